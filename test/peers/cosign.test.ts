@@ -1,5 +1,6 @@
 import { spawnSync } from 'node:child_process'
-import { readFileSync } from 'node:fs'
+import { generateKeyPairSync } from 'node:crypto'
+import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { clearWrapper } from '@leastwise/identity/node'
 import { admit, createTrust, type Repository } from '@leastwise/trust'
@@ -11,12 +12,19 @@ import { type LoopbackServer, pushImage, startRegistry } from './support/image-s
 import { describePeer, needs, program } from './support/needs.ts'
 import { stateDirectory } from './support/orchestrator.ts'
 
+const FORMATS = [
+  ['as a bundle', ['--signing-config=no-services.json']],
+  ['as a text', ['--new-bundle-format=false', '--use-signing-config=false', '--tlog-upload=false']],
+] as const
+
 describePeer('cosign', needs('cosign', 'docker-registry', 'setpriv'), () => {
   const directory = stateDirectory()
   let registry: LoopbackServer
 
   const cosign = (...args: readonly string[]): void => {
-    const env = { HOME: directory.path, COSIGN_PASSWORD: 'a long passphrase' }
+    // cosign asks Sigstore for its roots, and goes on without them. The proxy keeps that request on this machine.
+    const proxy = `http://127.0.0.1:${registry.port}`
+    const env = { HOME: directory.path, COSIGN_PASSWORD: 'a long passphrase', HTTPS_PROXY: proxy }
     const done = spawnSync(program('cosign'), args, { cwd: directory.path, env, encoding: 'utf8', timeout: 60_000 })
     if (done.status !== 0) throw new Error(`cosign ${args[0]}: ${done.stderr}`)
   }
@@ -35,20 +43,17 @@ describePeer('cosign', needs('cosign', 'docker-registry', 'setpriv'), () => {
     directory[Symbol.dispose]()
   })
 
-  async function repository(): Promise<Repository> {
+  async function repository(file = 'cosign.pub'): Promise<Repository> {
     const published = tempDir()
     const publisher = await createPublisher({ directory: published, wrapper: clearWrapper })
-    const key = readFileSync(join(directory.path, 'cosign.pub'), 'utf8')
+    const key = readFileSync(join(directory.path, file), 'utf8')
     await publisher.setPolicy({ rules: [{ signers: [key], may: { secrets: ['db-*'] } }] })
     const source = directorySource(join(published, 'public'))
     const root = readFileSync(join(published, 'public/root.json'))
     return await (await createTrust(root, systemTrust({ file: join(tempDir(), 'seen'), source }))).refresh()
   }
 
-  it.each([
-    ['as a bundle', ['--signing-config=no-services.json']],
-    ['as a text', ['--new-bundle-format=false', '--use-signing-config=false', '--tlog-upload=false']],
-  ])('signs %s, and only what it has signed runs', async (kind, options) => {
+  it.each(FORMATS)('signs %s, and only what it has signed runs', async (kind, options) => {
     const trusted = await repository()
     const ask = async (image: string) => {
       const signatures = await imageSignatures(trusted, image)
@@ -63,6 +68,22 @@ describePeer('cosign', needs('cosign', 'docker-registry', 'setpriv'), () => {
     await pushImage(registry, 'shop/app', tag, `second ${kind}`)
     expect(await ask(`${name}:${tag}`)).toMatchObject({ allowed: false })
     expect(await ask(`${name}@sha256:${sha256}`)).toMatchObject({ allowed: true })
+  })
+
+  it.each([
+    ['p384', FORMATS, () => generateKeyPairSync('ec', { namedCurve: 'P-384' })],
+    // cosign fails to write a bundle with this type of key.
+    ['ed25519', FORMATS.slice(1), () => generateKeyPairSync('ed25519')],
+  ])('signs with an imported key of the type %s', async (type, formats, generate) => {
+    writeFileSync(join(directory.path, 'key.pem'), generate().privateKey.export({ format: 'pem', type: 'pkcs8' }))
+    cosign('import-key-pair', '--key=key.pem', `--output-key-prefix=${type}`)
+    const trusted = await repository(`${type}.pub`)
+    for (const [tag, options] of formats) {
+      const { sha256 } = await pushImage(registry, 'shop/keys', type, `${type} ${tag}`)
+      const image = `127.0.0.1:${registry.port}/shop/keys@sha256:${sha256}`
+      sign(image, ...options, `--key=${type}.key`)
+      expect.soft((await imageSignatures(trusted, image))?.keys, tag).toHaveLength(1)
+    }
   })
 
   it('attests a list of parts, which lets nothing run', async () => {

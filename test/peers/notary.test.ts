@@ -2,10 +2,20 @@ import { createPublicKey, generateKeyPairSync } from 'node:crypto'
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { createNodeKey } from '@leastwise/identity/node'
-import { createTrust, findTarget, type MetadataSource, openTrust, type Trust, type TrustParts } from '@leastwise/trust'
+import {
+  admit,
+  createTrust,
+  findTarget,
+  type MetadataSource,
+  openTrust,
+  type Trust,
+  type TrustParts,
+} from '@leastwise/trust'
 import { httpSource, signTags, systemTrust } from '@leastwise/trust/node'
+import { imageSignatures } from '@leastwise/trust/node/images'
 import { afterAll, beforeAll, expect, it } from 'vitest'
 import { tempDir } from '../support/temp-dir.ts'
+import { NOW, repositoryWithRules } from '../trust/forge.ts'
 import {
   type LoopbackServer,
   notaryClient,
@@ -113,6 +123,41 @@ describePeer('Docker Notary', needs('notary', 'notary-server', 'docker-registry'
     // Where nothing is left, Notary writes null for the list.
     owner('delegation', 'remove', '-p', name, 'targets/releases', '--yes')
     expect(await signersOf(trust, '1.0')).toEqual([])
+  })
+
+  it('signs tags that count in a policy, with the release before the older tag of the owner', async () => {
+    const name = newCollection()
+    const [older, newer] = [await push(name, 'latest', 'older'), await push(name, 'latest', 'newer')]
+    await push(name, 'latest', 'unsigned')
+    sign(name, 'latest', older)
+    const signer = createNodeKey()
+    const spki = { key: Buffer.from(signer.publicKey), format: 'der', type: 'spki' } as const
+    const signerPem = String(createPublicKey(spki).export({ format: 'pem', type: 'spki' }))
+    const trust = await pin(name)
+    const { signed } = JSON.parse(Buffer.from((await sourceOf(name).fetch('root.json', 100_000))!).toString()) as {
+      signed: { keys: Record<string, { keyval: { public: string } }>; roles: { root: { keyids: string[] } } }
+    }
+    const rootPem = atob(signed.keys[signed.roles.root.keyids[0]!]!.keyval.public)
+    const notary = `http://127.0.0.1:${server.port}`
+    const runs = async (pem: string, image = name) => {
+      const repository = await repositoryWithRules([{ signers: [pem], notary }])
+      const signatures = await imageSignatures(repository, image)
+      const verdict = admit(repository, { image, command: [], wants: {}, signatures }, { zone: null }, NOW)
+      return verdict.allowed ? verdict.sha256 : verdict.reasons[0]?.code
+    }
+    expect([await runs(rootPem), await runs(signerPem)]).toEqual([older.sha256, 'NOT_SIGNED'])
+
+    delegate(name, 'targets/releases', signerPem)
+    await signTags({ latest: newer }, { trust, signer, url: `${notary}/v2/${name}/_trust/tuf` })
+    expect([await runs(rootPem), await runs(signerPem)]).toEqual([newer.sha256, newer.sha256])
+    expect(await runs(rootPem, `${name}@sha256:${newer.sha256}`)).toBe(newer.sha256)
+    for (const image of [`${name}@sha256:${older.sha256}`, `${name}:other`, `${name}-other`])
+      expect(await runs(rootPem, image), image).toBe('NOT_SIGNED')
+
+    const direct = (image: string) =>
+      admit(trust.repository(), { image, command: [], wants: {} }, { zone: null }, Date.now())
+    expect(direct(name)).toMatchObject({ allowed: true, sha256: newer.sha256, signers: ['targets/releases'] })
+    expect(direct(`${name}-other`).allowed).toBe(false)
   })
 
   it('is followed over new keys of every role', async () => {

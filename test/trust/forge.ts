@@ -1,6 +1,13 @@
 import { createHash, generateKeyPairSync, type KeyObject, sign } from 'node:crypto'
 import { systemDigest } from '@leastwise/tokens/node'
-import type { MetadataSource, TrustMemory, TrustParts } from '../../packages/trust/src/index.ts'
+import {
+  createTrust,
+  type MetadataSource,
+  type Repository,
+  type Rule,
+  type TrustMemory,
+  type TrustParts,
+} from '../../packages/trust/src/index.ts'
 
 import { systemKeys } from '../../packages/trust/src/node/system-keys.ts'
 
@@ -10,7 +17,7 @@ export const DAY: number = 24 * 3_600_000
 export type DialectName = 'tuf' | 'notary'
 type Body = Record<string, unknown>
 
-/** As the formats want it signed: sorted members, no white space. Only for texts of ordinary letters. */
+/** As the formats want it signed: sorted members, no white space. Only for texts of ordinary letters and line breaks. */
 export function canonical(value: unknown): string {
   if (Array.isArray(value)) return `[${value.map(canonical).join(',')}]`
   if (typeof value !== 'object' || value === null) return JSON.stringify(value)
@@ -119,7 +126,7 @@ export function forge(dialect: DialectName): Forge {
     }
     edits.get(name)?.(body)
     const text = canonical(body)
-    const file = canonical({ signatures: signers.map((key) => key.sign(text)), signed: body })
+    const file = canonical({ signatures: signers.map((key) => key.sign(text.replaceAll('\\n', '\n'))), signed: body })
     return damage.get(name)?.(file) ?? file
   }
   const keysOf = (roles: readonly TestRole[]): Body =>
@@ -188,6 +195,17 @@ export function forge(dialect: DialectName): Forge {
   }
   made.publish()
   return made
+}
+
+/** Returns a verified repository with this policy, in which `targets` has signed the text `hello` under each name. */
+export async function repositoryWithRules(rules: readonly Rule[], signed: readonly string[] = []): Promise<Repository> {
+  const made = forge('tuf')
+  made.targets.targets = {
+    ...Object.fromEntries(signed.map((name) => [name, { text: 'hello' }])),
+    policy: { text: '', custom: { leastwise: { rules } } },
+  }
+  made.publish()
+  return await (await createTrust(made.pinned(), made.parts)).refresh()
 }
 
 function partsFor(dialect: DialectName, files: ReadonlyMap<string, string>): Forge['parts'] {

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest'
-import { admit, createTrust, type ImageSignatures, parseImage, type Rule } from '../../packages/trust/src/index.ts'
-import { forge, NOW } from './forge.ts'
+import { admit, type ImageSignatures, parseImage, type Rule } from '../../packages/trust/src/index.ts'
+import { NOW, repositoryWithRules } from './forge.ts'
 
 const HELLO = '2cf24dba5fb0a30e26e83b2ac5b9e29e1b161e5c1fa7425e73043362938b9824'
 const BUILD = '-----BEGIN PUBLIC KEY-----build-----END PUBLIC KEY-----'
@@ -8,13 +8,7 @@ const AUDIT = '-----BEGIN PUBLIC KEY-----audit-----END PUBLIC KEY-----'
 
 /** Returns a function that gives the verdict for an image whose digest the key BUILD has signed. */
 async function judgeBy(rules: readonly Rule[], signed: readonly string[] = []) {
-  const made = forge('tuf')
-  made.targets.targets = {
-    ...Object.fromEntries(signed.map((name) => [name, { text: 'hello' }])),
-    policy: { text: '', custom: { leastwise: { rules } } },
-  }
-  made.publish()
-  const repository = await (await createTrust(made.pinned(), made.parts)).refresh()
+  const repository = await repositoryWithRules(rules, signed)
   return (image: string, more: Partial<ImageSignatures> = {}) => {
     const signatures = { sha256: HELLO, keys: [BUILD], ...more }
     const verdict = admit(repository, { image, command: [], wants: {}, signatures }, { zone: null }, NOW)

@@ -9,6 +9,7 @@ import { admit, createTrust, type Repository, type Rule, type Task } from '../..
 import { imageSignatures } from '../../packages/trust/src/node/images/index.ts'
 import { createPublisher, directorySource, systemTrust } from '../../packages/trust/src/node/index.ts'
 import { tempDir } from '../support/temp-dir.ts'
+import { repositoryWithRules } from './forge.ts'
 
 interface Content {
   readonly manifests: Readonly<Record<string, string>>
@@ -173,7 +174,7 @@ describe('an image that cosign signed', () => {
     })
     for (const pem of [privateKey, `${p256}${privateKey}`])
       await expect(repositoryWith({ signers: [pem] })).rejects.toThrowCode('METADATA_MALFORMED')
-    const broken = await repositoryWith({ signers: [p256.replace('MFkw', 'AAAA')] })
+    const broken = await repositoryWithRules([{ signers: [p256.replace('MFkw', 'AAAA')] }])
     await expect(imageSignatures(broken, '127.0.0.1:1/app')).rejects.toThrowCode('KEY_INVALID')
   })
 })

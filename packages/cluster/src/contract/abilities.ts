@@ -26,6 +26,8 @@ export interface NodeAbilities {
   readonly handlers: readonly string[] | null
   /** The most tasks that the node runs at once; null for no limit. */
   readonly maxTasks: number | null
+  /** The error code of the node's last refresh of signed metadata, if that failed. */
+  readonly refreshFailure?: string
 }
 
 export const OLDER_WORKER: NodeAbilities = {
@@ -45,13 +47,21 @@ export const STOCK_ENGINE: NodeAbilities = {
 }
 
 /** Formats abilities as words, such as `worker programs functions =bill max=4`. Equal abilities give equal strings. */
-export const formatAbilities = ({ kind, programs, containers, handlers, maxTasks }: NodeAbilities): string =>
+export const formatAbilities = ({
+  kind,
+  programs,
+  containers,
+  handlers,
+  maxTasks,
+  refreshFailure,
+}: NodeAbilities): string =>
   [
     kind,
     ...(programs ? ['programs'] : []),
     ...(containers ? ['containers'] : []),
     ...(handlers === null ? [] : ['functions', ...handlers.map((name) => `=${name}`).sort()]),
     ...(maxTasks === null ? [] : [`max=${maxTasks}`]),
+    ...(refreshFailure === undefined ? [] : [`stale=${refreshFailure}`]),
   ].join(' ')
 
 /** Parses any string. It skips invalid names, and words that a later release may add. */
@@ -61,11 +71,13 @@ export function parseAbilities(text: string): NodeAbilities {
   if (!words.has('worker')) return OLDER_WORKER
   const names = [...words].flatMap((word) => (word.startsWith('=') ? [word.slice(1)] : []))
   const limit = / max=([1-9]\d{0,15})(?: |$)/.exec(text)?.[1]
+  const refreshFailure = / stale=(\w{1,64})(?: |$)/.exec(text)?.[1]
   return {
     kind: 'worker',
     programs: words.has('programs'),
     containers: words.has('containers'),
     handlers: words.has('functions') ? names.filter((name) => name === UNNAMED_HANDLER || isHandlerName(name)) : null,
     maxTasks: limit === undefined ? null : Number(limit),
+    ...(refreshFailure === undefined ? {} : { refreshFailure }),
   }
 }

@@ -35,8 +35,17 @@ export interface SignedPolicy extends Pick<NodeTrust, 'now' | 'zone'> {
   readonly follow: (look: () => void) => void
 }
 
+/** Why a refresh of the signed metadata failed. */
+export interface RefreshFailure {
+  readonly code: string
+  readonly message: string
+}
+
 /** The trust options, with the function that waits between two polls of the source. */
-type PolledTrust = NodeTrust & Partial<Pick<Clock, 'sleep'>>
+interface PolledTrust extends NodeTrust, Partial<Pick<Clock, 'sleep'>> {
+  /** Called with the outcome of each refresh; with null for a success. */
+  readonly onRefresh?: (failure: RefreshFailure | null) => void
+}
 
 /** A sleep that does not keep the process alive. */
 const sleepUnreferenced: Clock['sleep'] = async (ms, { signal }) => {
@@ -97,7 +106,7 @@ async function openPolicyFromManagers(
 }
 
 async function openPolicy(
-  { root, zone, sleep = sleepUnreferenced, ...given }: PolledTrust & Pick<TrustParts, 'source'>,
+  { root, zone, sleep = sleepUnreferenced, onRefresh, ...given }: PolledTrust & Pick<TrustParts, 'source'>,
   mark: TrustMarker,
   signal: AbortSignal,
   /** Called after each refresh. */
@@ -119,24 +128,40 @@ async function openPolicy(
   let failure = ''
   let refreshing: Promise<void> | null = null
   let limitedWait = Promise.resolve()
+  const note = (outcome: RefreshFailure | null): void => {
+    failure = outcome === null ? '' : `; the last refresh of the metadata failed: ${outcome.code}: ${outcome.message}`
+    if (!signal.aborted) onRefresh?.(outcome)
+  }
   const take = async (): Promise<void> => {
     try {
       await trust.refresh()
       if (!mark.isSet()) await mark.set()
-      failure = ''
+      note(null)
     } catch (error) {
-      const { code, message } = toPublicError(error)
-      failure = `; the last refresh of the metadata failed: ${code}: ${message}`
+      note(toPublicError(error))
     } finally {
       refreshing = null
       refreshed()
     }
   }
+  const giveUp = (late: Promise<void>): void => {
+    note({ code: 'SOURCE_UNREACHABLE', message: `the source has not answered within ${MAX_WAIT_MS / 1000} seconds` })
+    // The late answer may revoke a manager or running work.
+    void late.then(() => {
+      if (!signal.aborted) for (const look of followers) look()
+    })
+  }
   const refresh = async (): Promise<void> => {
     if (refreshing === null) {
-      refreshing = take()
+      const taking = take()
+      refreshing = taking
       const over = new AbortController()
-      const late = pause(MAX_WAIT_MS, undefined, { signal: over.signal, ref: false }).catch(() => undefined)
+      const late = pause(MAX_WAIT_MS, undefined, { signal: over.signal, ref: false }).then(
+        () => {
+          giveUp(taking)
+        },
+        () => undefined,
+      )
       limitedWait = Promise.race([refreshing, late]).finally(() => {
         over.abort()
       })

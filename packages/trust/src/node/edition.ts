@@ -5,6 +5,7 @@ import type { JsonObject } from '../json/json.ts'
 import type { Metadata, Root, Signers, Targets } from '../metadata.ts'
 import { emptyBody, stamped } from '../publish/bodies.ts'
 import { type Change, changesOf } from '../publish/changes.ts'
+import { checkAccepted, checkNotExpired } from '../publish/checks.ts'
 import { countSigners } from '../verify/quorum.ts'
 import { verifyFiles } from '../verify/verify-files.ts'
 import { readPinnedRoot } from '../verify/walk-roots.ts'
@@ -198,7 +199,10 @@ export async function complete(draft: Draft, desk: Desk): Promise<Publication | 
   const next = root === undefined ? published?.root : readPinnedRoot(fileOf(root), dialect)
   if (next === undefined) throw new TypeError('a first publication needs a root')
   const versions = new Map(published?.versions)
-  await verifyFiles({
+  const top = files.get('targets')
+  const ends = top === undefined ? [] : [{ role: 'targets', expires: metadataOf('targets', top).expires }]
+  checkNotExpired([{ role: 'root', expires: next.root.expires }, ...ends], now)
+  const { repository } = await verifyFiles({
     dialect,
     digest: systemDigest,
     root: next.root,
@@ -207,5 +211,6 @@ export async function complete(draft: Draft, desk: Desk): Promise<Publication | 
     now,
     fetch: async (role) => await Promise.resolve(files.get(role) ?? null),
   })
-  return { root: next, files, versions }
+  checkAccepted(repository.targets, draft.keys())
+  return { root: next, files, versions, top: repository.targets }
 }

@@ -7,6 +7,7 @@ import type { JsonObject } from '../json/json.ts'
 import { readObject } from '../json/read-json.ts'
 import { MAX_ROOT_BYTES } from '../limits.ts'
 import type { Dialect } from '../metadata.ts'
+import type { Role } from '../verify/repository.ts'
 import type { Seen } from '../verify/seen.ts'
 import { verifyFiles } from '../verify/verify-files.ts'
 import { type KnownRoot, readPinnedRoot, walkRoots } from '../verify/walk-roots.ts'
@@ -28,6 +29,8 @@ export interface Publication {
   readonly files: ReadonlyMap<string, Uint8Array>
   /** The newest version of each role's file. */
   readonly versions: ReadonlyMap<string, number>
+  /** The top role, with its delegations as nodes see them. */
+  readonly top: Role
 }
 
 /** The signed part of a file that was verified before. */
@@ -43,7 +46,7 @@ export async function readPublication(directory: string, seen: Seen): Promise<Pu
   let root = readPinnedRoot(seen.root, dialect)
   for await (const next of walkRoots(root.root, { dialect, source })) root = next
   const versions = new Map(seen.versions)
-  const { files } = await verifyFiles({
+  const { files, repository } = await verifyFiles({
     dialect,
     digest: systemDigest,
     root: root.root,
@@ -53,7 +56,7 @@ export async function readPublication(directory: string, seen: Seen): Promise<Pu
     fetch: async (role, facts, maxBytes) =>
       await source.fetch(dialect.fileName(role, facts?.version ?? null), maxBytes),
   })
-  return { root, files, versions }
+  return { root, files, versions, top: repository.targets }
 }
 
 /**

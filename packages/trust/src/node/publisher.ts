@@ -2,21 +2,19 @@ import { join } from 'node:path'
 import { formatHex } from '@leastwise/base'
 import type { KeyWrapper, Signer } from '@leastwise/identity'
 import { systemDigest } from '@leastwise/identity/node'
-import { POLICY_NAME, type Policy } from '../admit/policy.ts'
-import { policyOf } from '../admit/signed-work.ts'
+import { isPem, POLICY_NAME, type Policy } from '../admit/policy.ts'
 import { TrustError, type TrustErrorCode } from '../errors.ts'
 import { objectIn } from '../json/fields.ts'
-import type { JsonObject } from '../json/json.ts'
-import type { Targets } from '../metadata.ts'
 import {
   emptyTargets,
   type Keyholders,
-  type TopRole,
   withDelegateHolders,
   withDelegation,
   withHolders,
   withTargets,
 } from '../publish/bodies.ts'
+import { checkPatterns, checkRoleFileName } from '../publish/checks.ts'
+import { findWarnings, refusedWorkWarnings, resigningWarning } from '../publish/warnings.ts'
 import { decodeSeen, encodeSeen } from '../verify/seen.ts'
 import { type Draft, draftId, readDraft, writeDraft } from './draft.ts'
 import {
@@ -33,13 +31,11 @@ import {
 } from './edition.ts'
 import type { Credentials } from './fetch-as.ts'
 import { fileMemory } from './file-memory.ts'
-import { bodyOf, dialect, type Publication, readPublication, writePublication } from './publication.ts'
+import { openImageKey } from './images/image-key.ts'
+import { bodyOf, type Publication, readPublication, writePublication } from './publication.ts'
+import { checkNames, isName, isTopRole, listOf, lists, otherSpellings, presentPolicy, TOP } from './published-lists.ts'
 import { readPublicKey, signingKeys } from './signing-keys.ts'
 import { type ListedWork, listWork, policyTarget, resolveWork, type WorkToSign, workTarget } from './work-to-sign.ts'
-
-const NAME = /^[^\p{C}]{1,512}$/u
-const TOP = 'targets'
-const TOP_ROLES: readonly TopRole[] = ['root', 'timestamp', 'snapshot', 'targets']
 
 /** Options of {@link createPublisher} and {@link openPublisher}. */
 export interface PublisherOptions {
@@ -57,6 +53,11 @@ export interface PublisherOptions {
   readonly credentials?: Credentials | readonly Credentials[]
   /** The present, in ms since 1970; the machine's clock unless it is given. */
   readonly now?: () => number
+  /**
+   * Called after a publication with each of the `warnings` of the status, and for new work that the policy does not
+   * accept. `rotate` also names the work that the new key signs again.
+   */
+  readonly onWarning?: (message: string) => void
 }
 
 /** Who signs a role. */
@@ -74,6 +75,8 @@ export interface PublisherStatus {
   readonly roles: readonly RoleFacts[]
   /** What waits for signatures, or `null`. */
   readonly draft: DraftFacts | null
+  /** What makes nodes refuse work, now or within 30 days, such as the end of a role. Absent if there is nothing. */
+  readonly warnings?: readonly string[]
 }
 
 /**
@@ -81,6 +84,9 @@ export interface PublisherStatus {
  *
  * What changes something gives `null` once it is published. If more operators have to sign, it gives the draft that waits for them, and until that is
  * finished or dropped there can be no other.
+ *
+ * A change is verified as a node would verify it. While `root` or `targets` has expired, each change but their renewal
+ * is refused with `METADATA_EXPIRED`.
  *
  * A role can have the keys of several operators:
  * `publisher.delegate('build', ['nightly-*'], { keys: [alice, bob, carol], threshold: 2 })`. What one of them signs is
@@ -101,7 +107,10 @@ export interface Publisher {
   readonly policy: () => Promise<Policy>
   /** Leaves names to a role of other signers. In each of the patterns `*` stands for any characters but a slash. A role that is there keeps its keys unless others are given. */
   readonly delegate: (role: string, names: readonly string[], keys?: RoleKeys) => Promise<DraftFacts | null>
-  /** Gives a role other keys. Those of a role that has several have to be given. */
+  /**
+   * Gives a role other keys. Those of a role that has several have to be given. The new keys sign the role's present
+   * work again. So after a leak, check `list`, and withdraw unwanted work.
+   */
   readonly rotate: (role: string, keys?: RoleKeys) => Promise<DraftFacts | null>
   /** Prolongs what was published: always the snapshot and the timestamp, and the roles that are named. */
   readonly renew: (roles?: readonly string[]) => Promise<DraftFacts | null>
@@ -115,7 +124,6 @@ export interface Publisher {
 }
 
 const refuse = (code: TrustErrorCode, message: string): TrustError => new TrustError(code, message)
-const isTopRole = (role: string): role is TopRole => (TOP_ROLES as readonly string[]).includes(role)
 
 /** A publisher, and how its first edition comes about. */
 export interface Workshop {
@@ -125,7 +133,7 @@ export interface Workshop {
 
 /** Works in a directory that is there. */
 export function workshop(options: PublisherOptions): Workshop {
-  const { directory, wrapper, signers = [], credentials = [], now = Date.now } = options
+  const { directory, wrapper, signers = [], credentials = [], now = Date.now, onWarning } = options
   const places = { open: join(directory, 'public'), draft: join(directory, 'draft'), keys: join(directory, 'keys') }
   const memory = fileMemory(join(places.keys, 'seen'))
   const keys = signingKeys(places.keys, wrapper, signers)
@@ -153,6 +161,10 @@ export function workshop(options: PublisherOptions): Workshop {
     if (!('files' in done)) return { draft: signed, facts: { ...facts, roles: [...facts.roles, ...done] } }
     await writePublication(places.open, done, published)
     await memory.save(encodeSeen({ root: done.root.bytes, versions: done.versions, time: 0, files: new Map() }))
+    if (onWarning !== undefined) {
+      for (const warning of findWarnings(done.top, rolesOf(done), desk.now)) onWarning(warning)
+      for (const warning of refusedWorkWarnings(done.top, published?.top ?? done.top, desk.now)) onWarning(warning)
+    }
     return { draft: new Map(), facts: null }
   }
   /** What is missing waits for the other operators. */
@@ -182,31 +194,10 @@ export function workshop(options: PublisherOptions): Workshop {
       throw refuse('KEY_INVALID', 'a role needs different keys, and at least as many as have to sign')
     return { keys: listed, threshold: needed }
   }
-  const listOf = ({ files }: Publication, role: string): JsonObject => {
-    const file = role === 'timestamp' || role === 'snapshot' ? undefined : files.get(role)
-    if (file === undefined) throw refuse('ROLE_UNKNOWN', 'there is no role with this name; delegate to it first')
-    return bodyOf(file)
-  }
-  const lists = ({ files }: Publication): readonly (readonly [string, Targets])[] =>
-    [...files]
-      .filter(([role]) => !isTopRole(role) || role === TOP)
-      .map(([role, file]) => [role, dialect.readTargets(file, role)] as const)
-
-  const presentPolicy = (published: Publication): Policy => {
-    const top = lists(published).find(([role]) => role === TOP)
-    const policy = top === undefined ? null : policyOf(top[1])
-    if (policy === null)
-      throw refuse('METADATA_MALFORMED', 'the repository has no policy that can be read; set one, with its managers')
-    return policy
-  }
-
-  const checkNames = (names: readonly string[], role: string, published: Publication): void => {
-    if (!names.every((name) => NAME.test(name) && (role !== TOP || name !== POLICY_NAME)))
-      throw refuse('NAME_INVALID', `work needs a name of 1 to 512 characters, and not "${POLICY_NAME}"`)
-    if (role === TOP) return
-    const given = lists(published).flatMap(([, { delegations }]) => delegations.filter((each) => each.role === role))
-    if (!names.every((name) => given.some(({ covers }) => covers(name))))
-      throw refuse('DELEGATION_REFUSED', 'this role was not given work of that name; delegate it first')
+  const warnOfResigning = (role: string, published: Publication): void => {
+    const [, list] = lists(published).find(([name]) => name === role) ?? []
+    const warning = list === undefined ? null : resigningWarning(role, list)
+    if (warning !== null) onWarning?.(warning)
   }
 
   const publisher: Publisher = {
@@ -217,7 +208,9 @@ export function workshop(options: PublisherOptions): Workshop {
         const signed = objectIn(body, 'targets')
         if (Object.entries(work).some(([name, one]) => one === null && !signed.has(name)))
           throw refuse('NAME_INVALID', 'this role has signed no work with this name; look at the name')
-        const targets: (readonly [string, object | null])[] = []
+        const images = Object.entries(work).flatMap(([name, one]) => (one?.image === undefined ? [] : [name]))
+        const replaced = otherSpellings(images, signed.keys())
+        const targets: (readonly [string, object | null])[] = replaced.map((name) => [name, null])
         for (const [name, one] of Object.entries(work))
           targets.push([name, one === null ? null : workTarget(await resolveWork(one, { credentials }), now())])
         return new Map([[role, withTargets(body, targets)]])
@@ -227,16 +220,20 @@ export function workshop(options: PublisherOptions): Workshop {
       await change((published) => {
         const managers = given === undefined ? presentPolicy(published).managers : (given ?? undefined)
         const policy = { ...rules, ...(managers === undefined ? {} : { managers }) }
-        return new Map([[TOP, withTargets(listOf(published, TOP), [[POLICY_NAME, policyTarget(policy)]])]])
+        const target = policyTarget(policy)
+        checkPatterns(policy)
+        for (const pem of policy.rules.flatMap((rule) => rule.signers.filter(isPem))) openImageKey(pem, now())
+        return new Map([[TOP, withTargets(listOf(published, TOP), [[POLICY_NAME, target]])]])
       }),
     policy: async () => await inTurn(async () => presentPolicy(await read())),
     delegate: async (role, names, roleKeys = {}) =>
       await change(async (published) => {
-        if (!NAME.test(role) || isTopRole(role))
-          throw refuse('NAME_INVALID', 'a role needs a name that no other one has')
+        if (!isName(role) || isTopRole(role)) throw refuse('NAME_INVALID', 'a role needs a name that no other one has')
         const own = published.files.get(role)
+        if (own === undefined) checkRoleFileName(role, published.files.keys())
         const keepsKeys = own !== undefined && roleKeys.keys === undefined && roleKeys.threshold === undefined
         const given = { role, paths: names, terminating: false, holders: keepsKeys ? null : await holders(roleKeys) }
+        if (!keepsKeys) warnOfResigning(role, published)
         const top = [TOP, withDelegation(listOf(published, TOP), given)] as const
         return new Map(keepsKeys ? [top] : [top, [role, own === undefined ? emptyTargets() : bodyOf(own)]])
       }),
@@ -246,6 +243,7 @@ export function workshop(options: PublisherOptions): Workshop {
         if (count > 1 && roleKeys?.keys === undefined)
           throw refuse('KEY_INVALID', 'this role has several keys; name all that it is to have in their place')
         const next = await holders(roleKeys)
+        warnOfResigning(role, published)
         if (isTopRole(role)) {
           const root = withHolders(bodyOf(published.root.bytes), role, next)
           return new Map([['root', root], ...(role === TOP ? [[TOP, listOf(published, TOP)] as const] : [])])
@@ -284,7 +282,10 @@ export function workshop(options: PublisherOptions): Workshop {
       await inTurn(async () => {
         const [published, draft] = [await read(), await readDraft(places.draft)]
         const root = formatHex(systemDigest.sha256(published.root.bytes))
-        return { root, roles: rolesOf(published), draft: draft.size === 0 ? null : factsOf(draft, published) }
+        const roles = rolesOf(published)
+        const warnings = findWarnings(published.top, roles, now())
+        const waiting = draft.size === 0 ? null : factsOf(draft, published)
+        return { root, roles, draft: waiting, ...(warnings.length === 0 ? {} : { warnings }) }
       }),
     createKey: async () => await inTurn(async () => (await keys.create()).pem),
   }

@@ -34,6 +34,13 @@ export interface SignedTarget extends Target {
   readonly delegator: string | null
 }
 
+/** Returns a role, and each role that was verified through its delegations. */
+export function rolesBelow(top: Role): ReadonlySet<Role> {
+  const roles = new Set([top])
+  for (const { delegated } of roles) for (const { role } of delegated) if (typeof role !== 'string') roles.add(role)
+  return roles
+}
+
 /**
  * Refuses an instant at which the repository says nothing.
  *

@@ -3,6 +3,7 @@ import { bundleFromJSON } from '@sigstore/bundle'
 import { toSignedEntity } from '@sigstore/verify'
 import { isObject, listIn, objectIn, textIn } from '../../json/fields.ts'
 import { readObject } from '../../json/read-json.ts'
+import { verifyEd25519ph } from './ed25519ph.ts'
 
 /** What cosign's own kind of signature says. The same key also signs lists of parts, test results and the like, which approve of nothing. */
 export const BUNDLE_SIGNATURE = 'https://sigstore.dev/cosign/sign/v1'
@@ -13,7 +14,8 @@ const CURVE_HASHES: Readonly<Record<string, readonly string[]>> = { secp384r1: [
 
 /** A signature does not name its algorithm. So this tries each one that cosign and its key services use with the key. */
 function isSignedWith(key: KeyObject, data: Uint8Array, signature: Uint8Array): boolean {
-  if (key.asymmetricKeyType === 'ed25519') return verify(null, data, key, signature)
+  if (key.asymmetricKeyType === 'ed25519')
+    return verify(null, data, key, signature) || verifyEd25519ph(data, key, signature)
   if (key.asymmetricKeyType === 'rsa')
     return ['sha256', 'sha384', 'sha512'].some((hash) =>
       [constants.RSA_PKCS1_PADDING, constants.RSA_PKCS1_PSS_PADDING].some((padding) =>

@@ -6,7 +6,7 @@ import { notaryDialect } from '../../dialect/notary.ts'
 import { MAX_ROOT_BYTES } from '../../limits.ts'
 import type { Metadata } from '../../metadata.ts'
 import type { MetadataSource } from '../../ports.ts'
-import { findTarget, type Role, type SignedTarget } from '../../verify/repository.ts'
+import { findTarget, rolesBelow, type SignedTarget } from '../../verify/repository.ts'
 import { verifyFiles } from '../../verify/verify-files.ts'
 import { readPinnedRoot } from '../../verify/walk-roots.ts'
 import { systemKeys } from '../system-keys.ts'
@@ -31,12 +31,6 @@ function hasSigned({ key }: ImageKey, { signed, signatures }: Metadata): boolean
   return signatures.some((signature) => opened?.verify(signed, signature.bytes) === true)
 }
 
-function listsOf(top: Role): ReadonlyMap<string, Metadata> {
-  const roles = new Set([top])
-  for (const { delegated } of roles) for (const { role } of delegated) if (typeof role !== 'string') roles.add(role)
-  return new Map([...roles].map(({ name, metadata }) => [name, metadata]))
-}
-
 /**
  * Looks an image up in its Notary collection. A key vouches for a tag if it signed a role's list with that tag. The key
  * of the collection's root vouches for the tags that Docker pulls.
@@ -59,7 +53,7 @@ export async function findNotarySigners(
     fetch: async (role, _, maxBytes) => await source.fetch(dialect.fileName(role, null), maxBytes),
   })
   const repository = { ...verified.repository, checked: now }
-  const lists = listsOf(repository.targets)
+  const lists = new Map([...rolesBelow(repository.targets)].map(({ name, metadata }) => [name, metadata]))
   // One root key often signs the collections of many images.
   const owners = isOfCollection(root.collection, image.name) ? keys.filter((key) => hasSigned(key, root)) : []
   const tags = image.tag === null ? (signedWorkOf(repository).byDigest.get(image.sha256 ?? '') ?? []) : [image.tag]

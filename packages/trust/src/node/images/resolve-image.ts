@@ -1,7 +1,7 @@
 import { canonicalHost, type ImageReference, parseImage } from '../../admit/image-reference.ts'
 import { TrustError } from '../../errors.ts'
 import type { Credentials } from '../fetch-as.ts'
-import { digestOf, registryOf } from './registry.ts'
+import { digestOf, parseFields, registryOf } from './registry.ts'
 
 /** Options of {@link imageSignatures} and {@link resolveImage}. */
 export interface ImageSearch {
@@ -64,6 +64,11 @@ export async function resolveImage(
     throw new TrustError(
       'NAME_INVALID',
       'the registry has no image with this name and tag; push it, or correct the name',
+    )
+  if (parseFields(manifest)['schemaVersion'] !== 2)
+    throw new TrustError(
+      'SOURCE_UNREACHABLE',
+      'the server does not answer with a manifest; check the name of the image',
     )
   return { name, tag, sha256: digestOf(manifest).slice('sha256:'.length), length: manifest.length }
 }

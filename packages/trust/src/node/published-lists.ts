@@ -1,0 +1,52 @@
+import { canonicalTargetName } from '../admit/image-reference.ts'
+import { POLICY_NAME, type Policy } from '../admit/policy.ts'
+import { policyOf } from '../admit/signed-work.ts'
+import { TrustError } from '../errors.ts'
+import type { JsonObject } from '../json/json.ts'
+import type { Targets } from '../metadata.ts'
+import type { TopRole } from '../publish/bodies.ts'
+import { bodyOf, dialect, type Publication } from './publication.ts'
+
+/** Whether work or a role can have this name. */
+export const isName = (name: string): boolean => /^[^\p{C}]{1,512}$/u.test(name)
+export const TOP = 'targets'
+const TOP_ROLES: readonly TopRole[] = ['root', 'timestamp', 'snapshot', 'targets']
+
+export const isTopRole = (role: string): role is TopRole => (TOP_ROLES as readonly string[]).includes(role)
+
+export const listOf = ({ files }: Publication, role: string): JsonObject => {
+  const file = role === 'timestamp' || role === 'snapshot' ? undefined : files.get(role)
+  if (file === undefined) throw new TrustError('ROLE_UNKNOWN', 'there is no role with this name; delegate to it first')
+  return bodyOf(file)
+}
+
+export const lists = ({ files }: Publication): readonly (readonly [string, Targets])[] =>
+  [...files]
+    .filter(([role]) => !isTopRole(role) || role === TOP)
+    .map(([role, file]) => [role, dialect.readTargets(file, role)] as const)
+
+export const presentPolicy = (published: Publication): Policy => {
+  const top = lists(published).find(([role]) => role === TOP)
+  const policy = top === undefined ? null : policyOf(top[1])
+  if (policy === null)
+    throw new TrustError(
+      'METADATA_MALFORMED',
+      'the repository has no policy that can be read; set one, with its managers',
+    )
+  return policy
+}
+
+export const checkNames = (names: readonly string[], role: string, published: Publication): void => {
+  if (!names.every((name) => isName(name) && (role !== TOP || name !== POLICY_NAME)))
+    throw new TrustError('NAME_INVALID', `work needs a name of 1 to 512 characters, and not "${POLICY_NAME}"`)
+  if (role === TOP) return
+  const given = lists(published).flatMap(([, { delegations }]) => delegations.filter((each) => each.role === role))
+  if (!names.every((name) => given.some(({ covers }) => covers(name))))
+    throw new TrustError('DELEGATION_REFUSED', 'this role was not given work of that name; delegate it first')
+}
+
+/** Returns the signed names that are other spellings of the given images. Their older digests would still count. */
+export function otherSpellings(images: readonly string[], signed: Iterable<string>): readonly string[] {
+  const canonical = new Set(images.flatMap((name) => canonicalTargetName(name) ?? []))
+  return canonical.size === 0 ? [] : [...signed].filter((name) => canonical.has(canonicalTargetName(name) ?? ''))
+}

@@ -1,0 +1,92 @@
+import { canonicalTargetName, parseImage } from '../admit/image-reference.ts'
+import { isPem, POLICY_NAME, type Rule } from '../admit/policy.ts'
+import { imageRules, namedImageRules, ruleFor } from '../admit/rules.ts'
+import { policyOf, statementOf } from '../admit/signed-work.ts'
+import type { Target, Targets } from '../metadata.ts'
+import { type Repository, type Role, rolesBelow } from '../verify/repository.ts'
+import { type RoleEnd, refusedRoles } from './checks.ts'
+
+const DAY_MS = 24 * 60 * 60 * 1000
+const WARNING_MS = 30 * DAY_MS
+const MAX_LISTED_NAMES = 50
+
+/** These roles are valid for less than 30 days, and each publication renews them. */
+const isTimed = (role: string): boolean => role === 'snapshot' || role === 'timestamp'
+
+function listNames(names: readonly string[]): string {
+  const more = names.length > MAX_LISTED_NAMES ? ` and ${names.length - MAX_LISTED_NAMES} more` : ''
+  return `${names.slice(0, MAX_LISTED_NAMES).join(', ')}${more}`
+}
+
+function* endWarnings(roles: readonly RoleEnd[], now: number): Generator<string> {
+  for (const { role, expires } of roles) {
+    const remedy = `run: trust renew DIR${isTimed(role) ? '' : ` ${role}`}`
+    const days = Math.ceil((expires - now) / DAY_MS)
+    if (expires <= now) yield `the role ${role} has expired, and nodes refuse the work that depends on it; ${remedy}`
+    else if (!isTimed(role) && expires - now <= WARNING_MS)
+      yield `the role ${role} expires in ${days === 1 ? '1 day' : `${days} days`}; ${remedy}`
+  }
+}
+
+function* policyWarnings({ name, metadata }: Role): Generator<string> {
+  const policy = policyOf(metadata)
+  if (policy === null) yield 'the policy cannot be read, so nodes refuse all work; set one with trust policy'
+  const known = new Set([name, ...metadata.delegations.map(({ role }) => role)])
+  for (const signer of new Set(policy?.rules.flatMap(({ signers }) => signers)))
+    if (!isPem(signer) && !known.has(signer))
+      yield `the policy names the signer ${signer}, which is not a role; correct the policy, or run trust delegate`
+}
+
+/** Returns what makes nodes refuse signed work, now or within 30 days. */
+export const findWarnings = (top: Role, roles: readonly RoleEnd[], now: number): readonly string[] => [
+  ...endWarnings(roles, now),
+  ...[...refusedRoles(top)].map(
+    ([role, code]) => `nodes refuse the role ${role} (${code}); run: trust rotate DIR ${role}`,
+  ),
+  ...policyWarnings(top),
+]
+
+/** Returns the warning that a role's new key signs the role's present list, or `null` if that list is empty. */
+export function resigningWarning(role: string, { targets, delegations }: Targets): string | null {
+  const names = [...targets.keys(), ...delegations.map((each) => `the delegation to ${each.role}`)]
+  if (names.length === 0) return null
+  return `the new key of ${role} signs again: ${listNames(names)}; if the former key has leaked, check trust ls, and remove unwanted work with trust revoke`
+}
+
+/** Returns the rules that work has to satisfy, and whether keys can sign it in a registry. */
+function rulesOf(repository: Repository, name: string, target: Target): { rules: readonly Rule[]; isImage: boolean } {
+  const statement = statementOf(target)
+  const said = statement === 'malformed' ? null : statement
+  if (said !== null && said.kind !== 'image') return { rules: [ruleFor(repository, name) ?? []].flat(), isImage: false }
+  const [named, own] = [parseImage(said?.image ?? ''), parseImage(canonicalTargetName(name) ?? '')]
+  if (named !== null) return { rules: namedImageRules(repository, { name, image: named }), isImage: true }
+  return { rules: own === null ? [] : imageRules(repository, own), isImage: true }
+}
+
+/** Returns warnings for the changed work that the policy does not accept. A new policy is tried on all work. */
+export function refusedWorkWarnings(top: Role, before: Role, now: number): readonly string[] {
+  const repository = { checked: now, expires: Infinity, targets: top }
+  const earlier = new Map([...rolesBelow(before)].map(({ name, metadata }) => [name, metadata.targets]))
+  const lists = new Map([...rolesBelow(top)].map(({ name, metadata }) => [name, metadata.targets]))
+  const isChanged = (role: string, name: string): boolean =>
+    lists.get(role)?.get(name)?.sha256 !== earlier.get(role)?.get(name)?.sha256
+  const [unruled, unsigned] = [new Set<string>(), new Set<string>()]
+  const isNewPolicy = isChanged(top.name, POLICY_NAME)
+  for (const [role, targets] of lists) {
+    for (const [name, target] of targets) {
+      if ((role === top.name && name === POLICY_NAME) || !(isNewPolicy || isChanged(role, name))) continue
+      const { rules, isImage } = rulesOf(repository, name, target)
+      const counts = (signer: string): boolean =>
+        isPem(signer) ? isImage : lists.get(signer)?.get(name)?.sha256 === target.sha256
+      if (rules.length === 0) unruled.add(name)
+      if (rules.some(({ signers, atLeast = signers.length }) => signers.filter(counts).length < atLeast))
+        unsigned.add(name)
+    }
+  }
+  const warn = (names: ReadonlySet<string>, why: string): readonly string[] =>
+    names.size === 0 ? [] : [`nodes refuse ${listNames([...names])} (${why})`]
+  return [
+    ...warn(unruled, 'NO_RULE: the policy has no rule with such a name'),
+    ...warn(unsigned, 'SIGNERS_MISSING: the policy asks for further signers'),
+  ]
+}
