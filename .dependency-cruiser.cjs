@@ -47,7 +47,7 @@ const LAYERS = [
 ]
 
 /** The folders of `cluster/src/manager`, by the same rule. */
-const MANAGER_LAYERS = 'startup server operations log tasks secrets nodes ca ports keys state'
+const MANAGER_LAYERS = 'startup server operations log services tasks secrets nodes ca ports keys state'
   .split(' ')
   .map((folder) => [folder])
 

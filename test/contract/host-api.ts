@@ -314,6 +314,30 @@ export function severalManagersContract(
       ])
     })
 
+    it('start each copy of a service once, and keep it running when one of them is gone', async () => {
+      const { open, joinManager, joinWorker } = await clusterOn(create)
+      const first = await open('first')
+      const second = await joinManager(first, 'second', {})
+      const node = await joinWorker(first)
+      const started: unknown[] = []
+      node.run('shop', async ({ spec }, { signal }) => {
+        started.push(spec)
+        if (!signal.aborted) await once(signal, 'abort')
+      })
+      const service = { name: 'shop', handler: 'shop', replicas: 4, monitorMs: 0 }
+      for (const spec of [1, 2]) {
+        await Promise.all([first, second].map(async ({ services }) => await services.apply({ ...service, spec })))
+        await Promise.all([first, second].map(async ({ services }) => await services.settled('shop')))
+      }
+      const { tasks } = await second.services.settled('shop')
+      await first.close()
+      await second.tasks.remove(tasks[0]!.id)
+      await until('the copy that replaces the removed one', () => started.length >= 9)
+      const after = await second.services.settled('shop')
+      expect(after.tasks.slice(1).map(({ id }) => id)).toEqual(tasks.slice(1).map(({ id }) => id))
+      expect(started).toEqual([1, 1, 1, 1, 2, 2, 2, 2, 2])
+    })
+
     it('number the concurrent commits of both without a gap or a repeat', async () => {
       const { open, joinManager } = await clusterOn(create)
       const first = await open('first', { state: { tickets: counter(10_000) } })

@@ -143,6 +143,12 @@ export const CLUSTER_ERROR_CODES = [
   'ROTATION_STOPPED',
   // An earlier rotation of the secret has not ended. Cause: It was stopped. Remedy: Run `secret rotate` with `--continue` or `--back`.
   'ROTATION_UNFINISHED',
+  // A service with this name exists, and has another definition. Cause: `service create` was run with other flags.
+  // Remedy: Use `service update`, or add `--replace`.
+  'SERVICE_EXISTS',
+  // A new copy of the service has ended during an update. The other copies keep running. Cause: The new work fails, or
+  // its nodes refuse it. Remedy: Read `service inspect`. Then change the service again, or run `service restart`.
+  'SERVICE_UPDATE_STOPPED',
   // The path of the data directory is too long for a socket. Cause: The directory is deeply nested. Remedy: Use a shorter path.
   'SOCKET_PATH_TOO_LONG',
   // A source of secrets outside the cluster gave no value. The message says why. Cause: It does not answer, is sealed, or another service has its address. Remedy: Look at this source. Tasks keep their values.

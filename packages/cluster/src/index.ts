@@ -29,6 +29,7 @@ export type {
   SecretMethods,
   SecretUpdate,
 } from './contract/operations/secrets.ts'
+export type { NewService, ServiceFilter, ServiceMethods } from './contract/operations/services.ts'
 export type { SettingsMethods, SettingsUpdate } from './contract/operations/settings.ts'
 export type { TaskFilter, TaskMethods } from './contract/operations/tasks.ts'
 export type { NewToken, TokenMethods, TokenRotation } from './contract/operations/tokens.ts'
@@ -42,6 +43,15 @@ export type { NodeHttp, PeerOfOptions, RequestPeer, RequestVerifier } from './no
 export type { Peer } from './node-to-node/service-connections.ts'
 export type { Admission, Callee, DispatcherOptions, Refusal, ServiceTls } from './node-to-node/service-types.ts'
 export type { ManagerCalls, ManagerMethods, SecretCalls } from './operator/manager-calls.ts'
+export { planService } from './services/plan-service.ts'
+export type {
+  ActualService,
+  DesiredService,
+  ServiceCopy,
+  ServiceNode,
+  ServicePlan,
+  ServiceStep,
+} from './services/plan-types.ts'
 export type { AnyDecider } from './storage/own-state/any-decider.ts'
 export type { Versioned } from './storage/own-state/rules.ts'
 export { loadCredentials } from './system/credentials.ts'

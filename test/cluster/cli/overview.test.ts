@@ -132,6 +132,7 @@ it('the overview warns of an unreachable log and delayed signing, and does not w
       ...{ nodeId, store: { ...store, upToDate }, presence: createPresenceTracker(), ...clock, rootSigner: null },
       issuing: { load: () => ({ issueLatencyMs: 1, queueDepth: 0 }), putOff: () => putOff },
       outside: { stale: () => [] },
+      keeper: { conditions: () => [] },
       announce: () => undefined,
     } as unknown as ConditionBoardOptions & OperationContext
     const overview = currentOverview({ ...parts, conditions: createConditionBoard(parts) })

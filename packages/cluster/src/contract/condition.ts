@@ -10,6 +10,8 @@
  * - `secret-stale` begins when the source of a secret gives no value. It ends when the source gives one.
  * - `secret-expired` begins when the current value of a secret, or its lease, has expired. It ends when the secret has
  *   a new value.
+ * - `service-failing` begins when a copy of a service keeps failing, has no node or cannot be created, or when an
+ *   update of the service has stopped. It ends when the cause does.
  * - `task-held-back` begins when a node cannot give a task the current or next version of a secret, for example because
  *   it does not fit a template. It ends when the task gets that version or a later one, or ends.
  */
@@ -18,14 +20,22 @@ export interface Condition {
    * `log-unreachable`: this manager cannot reach the shared log. `zone-not-ready`: no worker of `zone` is ready; without
    * `zone`, no worker at all. `secret-stale`: the secret does not follow its source. `secret-expired`: its current value
    * has expired. `task-held-back`: the node of the task cannot give it `version` of the secret.
+   * `service-failing`: `service` does not run as it should.
    */
-  readonly kind: 'log-unreachable' | 'secret-expired' | 'secret-stale' | 'task-held-back' | 'zone-not-ready'
+  readonly kind:
+    | 'log-unreachable'
+    | 'secret-expired'
+    | 'secret-stale'
+    | 'service-failing'
+    | 'task-held-back'
+    | 'zone-not-ready'
   /** The time at which the condition began, in epoch milliseconds. */
   readonly since: number
   readonly secretId?: string
   /** The name of the secret. */
   readonly secret?: string
   readonly version?: number
+  readonly service?: string
   readonly taskId?: string
   readonly nodeId?: string
   readonly zone?: string
@@ -40,6 +50,7 @@ export const CONDITION_KINDS: readonly Condition['kind'][] = [
   'secret-stale',
   'secret-expired',
   'task-held-back',
+  'service-failing',
 ]
 
 /**
@@ -50,12 +61,14 @@ export function conditionSubject({
   kind,
   secretId,
   secret,
+  service,
   taskId,
   zone,
-}: Condition): Pick<Condition, 'kind' | 'secret' | 'secretId' | 'taskId' | 'zone'> {
+}: Condition): Pick<Condition, 'kind' | 'secret' | 'secretId' | 'service' | 'taskId' | 'zone'> {
   return {
     kind,
     ...(secretId === undefined || secret === undefined ? {} : { secretId, secret }),
+    ...(service === undefined ? {} : { service }),
     ...(taskId === undefined ? {} : { taskId }),
     ...(zone === undefined ? {} : { zone }),
   }

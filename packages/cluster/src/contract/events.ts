@@ -127,6 +127,7 @@ export type ManagerAnnouncement =
       readonly secretId?: string
       readonly secret?: string
       readonly version?: number
+      readonly service?: string
       readonly taskId?: string
       readonly nodeId?: string
       readonly zone?: string
@@ -139,6 +140,7 @@ export type ManagerAnnouncement =
       readonly kind: Condition['kind']
       readonly secretId?: string
       readonly secret?: string
+      readonly service?: string
       readonly taskId?: string
       readonly zone?: string
     }

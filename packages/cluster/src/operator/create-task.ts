@@ -13,11 +13,11 @@ const MAX_RETRY_PAUSE_MS = 250
 const HANDLER_READY_WITHIN_MS = 2_000
 
 /** Formats a secret of a task as the flag `--secret` takes it. */
-function formatSecretReference([target, given]: readonly [string, SecretFile | string]): string {
+function formatSecretReference(method: string, [target, given]: readonly [string, SecretFile | string]): string {
   const { name, mode, ...numbers }: SecretFile = typeof given === 'string' ? { name: given } : given
   // A comma would begin another part, such as the owner of the file.
   if (`${target}${name}`.includes(','))
-    throw new TypeError('tasks.create: secrets has a name with a comma; no secret and no file of one has that')
+    throw new TypeError(`${method}: secrets has a name with a comma; no secret and no file of one has that`)
   const parts = {
     source: name,
     target,
@@ -29,11 +29,14 @@ function formatSecretReference([target, given]: readonly [string, SecretFile | s
     .join(',')
 }
 
-/** Converts the secrets of a task. The caller validates all other fields. */
-function toTaskRequest(task: NewTask): TaskRequest {
-  if (!hasExpectedType(task, 'an object') || task.secrets === undefined) return task as Omit<NewTask, 'secrets'>
-  checkArgument('tasks.create', 'secrets', task.secrets, "names by files, such as { password: 'db-password' }")
-  return { ...task, secrets: Object.entries(task.secrets).map(formatSecretReference) }
+/** Converts the secrets of a task or a service. The caller validates all other fields. */
+export function withSecretReferences<Work extends Pick<NewTask, 'secrets'>>(
+  method: string,
+  work: Work,
+): Omit<Work, 'secrets'> & Pick<TaskRequest, 'secrets'> {
+  if (!hasExpectedType(work, 'an object') || work.secrets === undefined) return work as Omit<Work, 'secrets'>
+  checkArgument(method, 'secrets', work.secrets, "names by files, such as { password: 'db-password' }")
+  return { ...work, secrets: Object.entries(work.secrets).map((entry) => formatSecretReference(method, entry)) }
 }
 
 /** Returns the method `tasks.create`, which can wait for a ready worker. */
@@ -48,7 +51,7 @@ export const createTaskMethod =
       signal: 'an AbortSignal?',
     })
     const until = signal === undefined ? closed : AbortSignal.any([closed, signal])
-    const request = toTaskRequest(task)
+    const request = withSecretReferences('tasks.create', task)
     const { handler, nodeId, zone } = Object(request) as TaskRequest
     const readyWithinMs = givenMs ?? (handler === undefined ? 0 : HANDLER_READY_WITHIN_MS)
     // A worker of the zone that may have the secrets can still join.

@@ -11,6 +11,7 @@ export type {
 } from '../contract/answers/nodes.ts'
 export type { OperatorAnswer, OperatorIdentityAnswer } from '../contract/answers/operators.ts'
 export type { RadiusStep, SecretAnswer, SecretExplained, SecretReader } from '../contract/answers/secrets.ts'
+export type { ServiceAnswer, ServiceDetails } from '../contract/answers/services.ts'
 export type { ClusterSettingsAnswer } from '../contract/answers/settings.ts'
 export type { ListedTask, TaskAnswer, TaskDetails } from '../contract/answers/tasks.ts'
 export type { NewTokenAnswer, TokenAnswer } from '../contract/answers/tokens.ts'

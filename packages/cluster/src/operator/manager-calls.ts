@@ -7,10 +7,11 @@ import { createNodeCalls, type NodeMethods } from '../contract/operations/nodes.
 import { createOperatorCalls, type OperatorMethods } from '../contract/operations/operators.ts'
 import { createRootCalls, type RootMethods } from '../contract/operations/root.ts'
 import { createSecretCalls, type SecretMethods } from '../contract/operations/secrets.ts'
+import { applyService, createServiceCalls, type ServiceMethods } from '../contract/operations/services.ts'
 import { createSettingsCalls, type SettingsMethods } from '../contract/operations/settings.ts'
 import { createTaskCalls, type TaskMethods } from '../contract/operations/tasks.ts'
 import { createTokenCalls, type TokenMethods } from '../contract/operations/tokens.ts'
-import { createTaskMethod } from './create-task.ts'
+import { createTaskMethod, withSecretReferences } from './create-task.ts'
 import { createRotateMethod } from './rotate-method.ts'
 
 /**
@@ -20,6 +21,7 @@ import { createRotateMethod } from './rotate-method.ts'
 export interface ManagerMethods<Where extends Place = 'here'> extends HealthMethods<Where>, KeyMethods {
   readonly secrets: SecretMethods<Where>
   readonly tasks: TaskMethods<Where>
+  readonly services: ServiceMethods<Where>
   readonly tokens: TokenMethods<Where>
   readonly nodes: NodeMethods<Where>
   readonly operators: OperatorMethods<Where>
@@ -43,6 +45,10 @@ export const createManagerCalls = <Where extends Place>(
   ...createKeyCalls(caller),
   secrets: { ...createSecretCalls(caller), rotate: createRotateMethod(caller, waiting) },
   tasks: { ...createTaskCalls(caller), create: createTaskMethod(caller, waiting) },
+  services: {
+    ...createServiceCalls(caller),
+    apply: async (service) => await caller.call(applyService, {}, withSecretReferences('services.apply', service)),
+  },
   tokens: createTokenCalls(caller),
   nodes: createNodeCalls(caller),
   operators: createOperatorCalls(caller),

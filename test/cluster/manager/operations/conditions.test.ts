@@ -36,6 +36,7 @@ async function scene(kind: LogEngine['kind'] = 'file') {
       },
     },
     outside: { stale: () => outer.stale },
+    keeper: { conditions: () => [] },
     announce: (event) => void events.push(event),
   })
   board.run(stop.signal).catch(() => undefined)

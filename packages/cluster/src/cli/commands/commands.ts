@@ -12,6 +12,7 @@ import { recoveryCommands } from './recovery-commands.ts'
 import { rootCommands } from './root-commands.ts'
 import { rotateCommand } from './rotate-command.ts'
 import { secretCommands } from './secret-commands.ts'
+import { serviceCommands } from './service-commands.ts'
 import { taskCommands } from './task-commands.ts'
 import { tokenCommands } from './token-commands.ts'
 
@@ -31,4 +32,5 @@ export const operatorCommands = (profile: CommandProfile): readonly OperatorComm
   receiptsCommand,
   ...reachCommands,
   ...taskCommands,
+  ...serviceCommands,
 ]

@@ -44,13 +44,11 @@ function parseSpecFlag(text: string): unknown {
  *
  * @throws ClusterError `USAGE`
  */
-export async function readTaskWork<Input extends TaskWorkRequest>(
+export async function readGivenWork<Input extends TaskWorkRequest>(
   input: Input,
   given: ParsedArguments,
 ): Promise<Input & Required<Pick<TaskWorkRequest, 'command' | 'secrets' | 'templates'>>> {
   const spec = readStringOption(given, 'spec')
-  if (given.rest.length === 0 && (input.handler ?? input.image ?? spec) === undefined)
-    throw new ClusterError('USAGE', 'the command is missing; put it after --')
   const templates = await Promise.all(readListOption(given, 'template').map(readTemplateFlag))
   return {
     ...input,
@@ -59,4 +57,11 @@ export async function readTaskWork<Input extends TaskWorkRequest>(
     secrets: (input.secrets ?? []).map(expandSecretReference),
     templates: toRecordWithoutDuplicates(templates, 'each template needs a name of its own'),
   }
+}
+
+/** Like {@link readGivenWork}, and refuses flags that name nothing to run. */
+export const readTaskWork: typeof readGivenWork = async (input, given) => {
+  if (given.rest.length === 0 && (input.handler ?? input.image ?? readStringOption(given, 'spec')) === undefined)
+    throw new ClusterError('USAGE', 'the command is missing; put it after --')
+  return await readGivenWork(input, given)
 }

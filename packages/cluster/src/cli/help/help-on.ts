@@ -22,7 +22,7 @@ Then, in another terminal:
 leastwise help lists everything, and leastwise help COMMAND explains one.`
 
 /** The most frequently used commands. The help lists them first. */
-const EVERYDAY_COMMANDS = ['status', 'task', 'secret', 'node', 'token'] as const
+const EVERYDAY_COMMANDS = ['status', 'task', 'service', 'secret', 'node', 'token'] as const
 
 const MANAGER_OPTION_HELP = [
   ['--data DIR', 'the manager of this machine with that directory; $LEASTWISE_DATA unless given'],

@@ -20,6 +20,8 @@ export function describeCondition(condition: Condition, { instant }: Pick<Output
       return `The value of the secret ${secret} expired at ${since}. Running tasks still have it. Give it a new value.`
     case 'task-held-back':
       return `Task ${taskId} on node ${nodeId} is held back from version ${version} of the secret ${secret} (${why}). It keeps the value that it has.`
+    case 'service-failing':
+      return `The service ${condition.service ?? '-'} does not run as it should since ${since}: ${why}. See: leastwise service ls`
     default:
       // A manager of a later release may report other kinds of conditions.
       return `${String(kind)} since ${since} (${why})`

@@ -55,5 +55,10 @@ export function describeTaskState(task: TaskWithNodeState): string {
 }
 
 /** Formats the task's image and command, or its handler and its `spec` as JSON. */
-export const formatCommandOrSpec = ({ command, handler, image, spec }: TaskAnswer): string =>
+export const formatCommandOrSpec = ({
+  command,
+  handler,
+  image,
+  spec,
+}: Pick<TaskAnswer, 'command' | 'handler' | 'image' | 'spec'>): string =>
   [image ?? handler ?? [], spec === undefined ? command : JSON.stringify(spec)].flat().join(' ')

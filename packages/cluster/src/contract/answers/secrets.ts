@@ -17,7 +17,7 @@ export interface SecretAnswer extends Reach {
 
 /** A party that can read a secret, with the reason. */
 export type SecretReader = { readonly why: string } & (
-  | { readonly kind: 'manager' | 'node' | 'operator'; readonly id: string }
+  | { readonly kind: 'manager' | 'node' | 'operator' | 'service'; readonly id: string }
   | { readonly kind: 'task'; readonly id: string; readonly nodeId: string }
   /** All workers of one zone, or all workers without a zone, that have a grant or could get a task with the secret. */
   | { readonly kind: 'workers'; readonly zone?: string; readonly count: number }

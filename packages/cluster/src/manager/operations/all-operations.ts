@@ -12,6 +12,7 @@ import { roleOperations } from './role-operations.ts'
 import { rootOperations } from './root-operations.ts'
 import { rotationOperations } from './rotation-operations.ts'
 import { secretOperations } from './secret-operations.ts'
+import { serviceOperations } from './services/service-operations.ts'
 import { settingsOperations } from './settings-operations.ts'
 import { taskOperations } from './task-operations.ts'
 import { tokenOperations } from './token-operations.ts'
@@ -33,6 +34,7 @@ const HANDLER_FACTORIES: readonly ((context: OperationContext, signal: AbortSign
     rootOperations,
     rotationOperations,
     secretOperations,
+    serviceOperations,
     settingsOperations,
     taskOperations,
     tokenOperations,

@@ -1,7 +1,7 @@
 import { nodeOf, parseZone } from '@leastwise/identity'
 import { createId } from '@leastwise/tokens'
 import { systemRandom } from '@leastwise/tokens/node'
-import type { ListedTask, TaskAnswer, TaskWithNodeState } from '../../contract/answers/tasks.ts'
+import type { ListedTask, TaskWithNodeState } from '../../contract/answers/tasks.ts'
 import {
   awaitTask,
   inspectTask,
@@ -17,7 +17,7 @@ import { mapValues } from '../../storage/shared-map.ts'
 import { findNode } from '../nodes/find-node.ts'
 import type { FetchedTaskSecrets } from '../secrets/sources/take-values.ts'
 import type { ClusterState } from '../state/cluster-state.ts'
-import { findTask, hasTaskEnded, TASK_STATES, type TaskRecord } from '../state/parts/task-list.ts'
+import { findTask, TASK_STATES, type TaskRecord } from '../state/parts/task-list.ts'
 import { checkNamedNode, chooseNode } from '../tasks/choose-node.ts'
 import { findTaskByPrefix } from '../tasks/find-task.ts'
 import { type ParsedTask, parseTask, taskCreationCommands } from '../tasks/new-task.ts'
@@ -29,29 +29,10 @@ import { waitForTaskEnd } from '../tasks/wait-for-end.ts'
 import { createFunctionWait } from '../tasks/wait-for-functions.ts'
 import { defineHandler, type OperationHandler, withoutLogCatchUp } from './handler.ts'
 import { answerListRequest, timeSortKey } from './lists.ts'
-import { nodeStateOf } from './node-answer.ts'
 import type { OperationContext } from './operation-context.ts'
+import { toListedTask, toTaskAnswer, toTaskWithNodeState } from './tasks/task-answer.ts'
 
-export const toTaskAnswer = (task: TaskRecord): TaskAnswer => ({
-  id: task.id,
-  nodeId: task.nodeId,
-  command: task.command,
-  secrets: task.secrets.map(({ name, target }) => ({ name, target })),
-  state: task.state,
-  exitCode: task.exitCode,
-  message: task.message,
-  createdAt: task.createdAt,
-  ...(task.handler === undefined ? {} : { handler: task.handler }),
-  ...(task.image === undefined ? {} : { image: task.image }),
-  ...(task.key === undefined ? {} : { key: task.key.name }),
-  ...(task.timeoutMs === undefined ? {} : { timeoutMs: task.timeoutMs }),
-  ...(task.service === undefined ? {} : { service: task.service }),
-  ...(task.secretSignal === undefined ? {} : { secretSignal: task.secretSignal }),
-  ...(task.stopGraceMs === undefined ? {} : { stopGraceMs: task.stopGraceMs }),
-  ...(task.spec === undefined ? {} : { spec: JSON.parse(task.spec) as unknown }),
-  ...(task.templates === undefined ? {} : { templates: Object.keys(task.templates) }),
-  ...(task.env === undefined ? {} : { env: Object.keys(task.env) }),
-})
+export { toTaskAnswer }
 
 /** Returns a function that picks a task's node: the named node, a node of a zone, or any ready node. */
 function createNodeChooser({ nodeId, zone }: TaskRequest, task: ParsedTask, presence: OperationContext['presence']) {
@@ -74,16 +55,8 @@ function createNodeChooser({ nodeId, zone }: TaskRequest, task: ParsedTask, pres
 export function taskOperations(context: OperationContext): readonly OperationHandler[] {
   const { store, now, sleep, presence, logs, outside } = context
   const waitForFunctions = createFunctionWait(store, presence, { now, sleep })
-  const awaited = (task: TaskRecord): TaskWithNodeState => {
-    const nodeState = nodeStateOf(context, task.nodeId)
-    // Without the reports of the other managers, the node may be connected to one of them.
-    const isAway = nodeState !== 'ready' && (nodeState === 'duplicated' || presence.isCurrent())
-    return { ...toTaskAnswer(task), ...(isAway && !hasTaskEnded(task) ? { nodeState } : {}) }
-  }
-  const listed = (task: TaskRecord): ListedTask => {
-    const { host } = presence.seen(task.nodeId)
-    return { ...awaited(task), ...(host === null ? {} : { host }) }
-  }
+  const awaited = (task: TaskRecord): TaskWithNodeState => toTaskWithNodeState(context, task)
+  const listed = (task: TaskRecord): ListedTask => toListedTask(context, task)
   const run = async (request: TaskRequest): Promise<TaskWithNodeState> => {
     const parsed = await parseTask(request)
     const key = parseTaskKey(request, parsed)

@@ -38,8 +38,9 @@ function diffActiveTasks(before: SharedMap<TaskRecord>, after: SharedMap<TaskRec
   const come: TaskRecord[] = []
   for (const one of diffMaps(before, after)) {
     // After a status report, the task has the same `secrets` array. A different array means that a new task reuses the
-    // id of a removed task.
-    if (one.before?.secrets === one.after?.secrets && isActiveTask(one.before) && isActiveTask(one.after)) continue
+    // id of a removed task. A task that is no longer wanted is sent again.
+    const isSame = one.before?.secrets === one.after?.secrets && one.before?.isUnwanted === one.after?.isUnwanted
+    if (isSame && isActiveTask(one.before) && isActiveTask(one.after)) continue
     if (isActiveTask(one.before)) gone.push(one.before)
     if (isActiveTask(one.after)) come.push(one.after)
   }
@@ -117,7 +118,7 @@ function toWireTask(task: TaskRecord, reaches: readonly Reach[]): Task {
     nodeId,
     serviceId: '',
     serviceName: service,
-    slot: 0,
+    slot: task.slot ?? 0,
     container: {
       image: task.image ?? '',
       labels: {
@@ -146,7 +147,7 @@ function toWireTask(task: TaskRecord, reaches: readonly Reach[]): Task {
       })),
     },
     state,
-    desiredState: 'running',
+    desiredState: task.isUnwanted === true ? 'shutdown' : 'running',
     networks: [],
   }
 }

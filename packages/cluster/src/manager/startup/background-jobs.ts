@@ -10,6 +10,7 @@ import type { ConditionBoard } from '../ports/condition-board.ts'
 import type { SecretEraser } from '../ports/eraser.ts'
 import { keepRotatingNetworkKeys } from '../secrets/change-keys.ts'
 import type { ExternalSources } from '../secrets/sources/external-sources.ts'
+import type { ServiceKeeper } from '../services/service-keeper.ts'
 import { repeatGenerationAnnouncement } from './announce-again.ts'
 import type { ListenerParts } from './listen-for-nodes.ts'
 import type { ManagerSettings } from './manager-settings.ts'
@@ -21,6 +22,7 @@ export interface BackgroundJobParts extends LocalManagerParts, ListenerParts {
   readonly eraser: SecretEraser
   readonly conditions: ConditionBoard
   readonly outside: ExternalSources
+  readonly keeper: ServiceKeeper
 }
 
 /**
@@ -44,6 +46,7 @@ export function runBackgroundJobs(
   }
   const sharing = engine.sharePresence({ store, presence, announce, manager, logs: parts.logs }, { signal })
   if (settings.replicas?.isVisitor === true) return supervise([sharing])
+  parts.keeper.start(signal)
   const usingKeys = supervise([
     parts.rotation.run(signal),
     parts.sightings.run(signal),

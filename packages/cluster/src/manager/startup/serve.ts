@@ -13,6 +13,7 @@ import { withCallerChecks } from '../server/caller-check.ts'
 import { listenOnAddress } from '../server/listen.ts'
 import { createAttachMethod, createUrlTunnelServer } from '../server/manager-url.ts'
 import { createOperatorEndpoint, type OperatorEndpoint } from '../server/serve-operators.ts'
+import { createServiceKeeper } from '../services/service-keeper.ts'
 import { createClusterLogReader } from '../tasks/logs-anywhere.ts'
 import { runBackgroundJobs } from './background-jobs.ts'
 import { type ListenOptions, listenForNodes } from './listen-for-nodes.ts'
@@ -47,8 +48,13 @@ export async function serveCluster(opened: UnlockedManager, options: ServeOption
 
   const outside = createExternalSources(settings.sources, { store, now, sleep, announce }, signal)
   const eraser = createEraser({ store, engine, now, sleep, announce })
-  const conditions = createConditionBoard({ nodeId, store, engine, presence, outside, now, sleep, announce })
-  const jobs = runBackgroundJobs({ ...parts, ...listening, settings, outside, eraser, conditions }, signal, fail)
+  const keeper = createServiceKeeper({ store, presence, clock, announce, outside })
+  const conditions = createConditionBoard({ nodeId, store, engine, presence, outside, keeper, now, sleep, announce })
+  const jobs = runBackgroundJobs(
+    { ...parts, ...listening, settings, outside, eraser, conditions, keeper },
+    signal,
+    fail,
+  )
   await engine.replicas?.introduced
 
   const context = {
@@ -61,6 +67,7 @@ export async function serveCluster(opened: UnlockedManager, options: ServeOption
     eraser,
     conditions,
     outside,
+    keeper,
     store: withCallerChecks(store),
     believeClock: clock.believe,
     logs:

@@ -13,6 +13,7 @@ import { networkKeysPart } from './parts/network-ring.ts'
 import { receiptsPart } from './parts/receipt-book.ts'
 import { replicaIdentityPart } from './parts/replica-identity.ts'
 import { secretsPart } from './parts/secrets.ts'
+import { servicesPart } from './parts/service-list.ts'
 import { tasksPart } from './parts/task-list.ts'
 import { tokensPart } from './parts/tokens.ts'
 import { trustDomainPart } from './parts/trust-domain.ts'
@@ -40,4 +41,5 @@ export const STATE_PARTS = {
   grants: grantsPart,
   replicas: replicaIdentityPart,
   drains: drainsPart,
+  services: servicesPart,
 } as const

@@ -21,6 +21,7 @@ import { withoutDrain } from './parts/drains.ts'
 import { indexEntriesOf } from './parts/grant-book.ts'
 import type { ListedManager } from './parts/manager-list.ts'
 import { afterTaskEvent, RECEIPTS_GENERATION } from './parts/receipt-book.ts'
+import { servicesOfSecret } from './parts/service-list.ts'
 import { tasksOnNode } from './parts/task-records.ts'
 import { receiptCommands } from './receipt-commands.ts'
 import type { StatePart } from './state-part.ts'
@@ -51,10 +52,16 @@ const findOlderManager = (
 ): [string, ListedManager] | null => [...managers].find(([, { reads }]) => reads < generation) ?? null
 
 /**
- * Refuses to remove a secret that is granted to nodes. Otherwise returns the event that deletes the records of the
- * secret's former readers.
+ * Refuses to remove a secret that a service needs, or that is granted to nodes. Otherwise returns the event that
+ * deletes the records of the secret's former readers.
  */
 function removeReadersOfSecret(state: ClusterState, secretId: string): readonly ClusterEvent[] {
+  const [service] = servicesOfSecret(state.services, secretId)
+  if (service !== undefined)
+    throw new SecretsError(
+      'SECRET_IN_USE',
+      `the service ${service} needs the secret; update the secret, or change or remove the service first`,
+    )
   if (indexEntriesOf(state.grants.grants, secretId).size > 0)
     throw new SecretsError('SECRET_IN_USE', 'the secret is granted to nodes; update it, or revoke its grants first')
   return decidePart(state, { part: 'grants', command: { type: 'readers-forgotten', secretId } })

@@ -1,3 +1,4 @@
+import { isDeepStrictEqual } from 'node:util'
 import { createTrigger, type Trigger } from '@leastwise/identity'
 import type { NodePresence } from '@leastwise/swarm'
 import { formatAbilities, type NodeAbilities } from '../../contract/abilities.ts'
@@ -49,6 +50,11 @@ export interface PresenceTracker {
   /** Resolves when the signal fires, or when the connection state or the abilities of any node may have changed. */
   readonly untilChange: (signal: AbortSignal) => Promise<void>
   /**
+   * Calls the listener with each node whose connection state or abilities may have changed. Null means that any node
+   * may look absent for a while, because another manager or the log has failed.
+   */
+  readonly onChange: (listener: (nodeId: string | null) => void) => void
+  /**
    * Records a connection state that this manager has observed. `heardAt` is the time of the last contact with a
    * disconnected node; the default is now.
    */
@@ -98,6 +104,10 @@ export function createPresenceTracker(
   const sighted = createTrigger()
   const sleepers = new Set<() => void>()
   const changeSleepers = new Set<() => void>()
+  const listeners: ((nodeId: string | null) => void)[] = []
+  const notify = (nodeId: string | null): void => {
+    for (const listener of listeners) listener(nodeId)
+  }
   let changes = 0
   let currentFrom = 0
   const tell = (): void => {
@@ -134,6 +144,7 @@ export function createPresenceTracker(
     get,
     currentFrom: (at) => {
       currentFrom = at
+      notify(null)
     },
     isCurrent: () => now() >= currentFrom,
     described: (nodeId, given) => {
@@ -141,10 +152,14 @@ export function createPresenceTracker(
       if (!isMember(nodeId) || (known !== undefined && formatAbilities(known) === formatAbilities(given))) return
       abilities.set(nodeId, given)
       tell()
+      notify(nodeId)
     },
     abilitiesOf: (nodeId) => {
       const managerId = own.get(nodeId) === 'ready' ? null : managerOf(nodeId)
       return (managerId === null ? abilities : abilitiesElsewhere.get(managerId))?.get(nodeId) ?? null
+    },
+    onChange: (listener) => {
+      listeners.push(listener)
     },
     untilChange: async (signal) => {
       await sleepUntilWoken(changeSleepers, signal)
@@ -165,6 +180,7 @@ export function createPresenceTracker(
       if (presence === 'ready') lastHeard.delete(nodeId)
       else lastHeard.set(nodeId, heardAt)
       tell()
+      notify(nodeId)
     },
     forget: (nodeId) => {
       hosts.delete(nodeId)
@@ -172,10 +188,12 @@ export function createPresenceTracker(
       lastHeard.delete(nodeId)
       if (own.delete(nodeId)) tell()
       else sighted.request()
+      notify(nodeId)
     },
     here,
     repeat: tell,
     elsewhere: (managerId, report) => {
+      const [nodesBefore, abilitiesBefore] = [others.get(managerId), abilitiesElsewhere.get(managerId)]
       const hostAt = (at: number): string => report?.hosts?.[at]?.slice(0, MAX_HOST_CHARS) ?? ''
       const nodes = new Map(report?.nodes.map((nodeId, at) => [nodeId, hostAt(at)]))
       for (const [nodeId, host] of others.get(managerId) ?? [])
@@ -192,6 +210,14 @@ export function createPresenceTracker(
       else versions.set(managerId, report.version)
       sighted.request()
       for (const wake of [...changeSleepers]) wake()
+      const abilitiesNow = abilitiesElsewhere.get(managerId)
+      for (const id of new Set([...(nodesBefore?.keys() ?? []), ...nodes.keys()]))
+        if (
+          nodesBefore?.has(id) !== nodes.has(id) ||
+          !isDeepStrictEqual(abilitiesBefore?.get(id), abilitiesNow?.get(id))
+        )
+          notify(id)
+      if (report === null && nodesBefore !== undefined) notify(null)
     },
     watchHere: async function* ({ signal }) {
       while (!signal.aborted) {

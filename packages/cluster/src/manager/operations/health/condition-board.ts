@@ -5,6 +5,7 @@ import type { ConditionBoard } from '../../ports/condition-board.ts'
 import type { ManagerParts } from '../../ports/parts.ts'
 import type { ExternalSources } from '../../secrets/sources/external-sources.ts'
 import { toSourcedSecret } from '../../secrets/sources/sourced-secrets.ts'
+import type { ServiceKeeper } from '../../services/service-keeper.ts'
 import {
   expiringSecretConditions,
   findZonesNotReady,
@@ -19,11 +20,12 @@ import {
 // - [events](../reference/events.md) | `condition-began` and `condition-ended`, each once. A manager that starts
 //   announces the conditions that it finds
 // - [metrics](../reference/events.md#metrics) | `leastwise_conditions{kind}` counts them.
-//   `leastwise_condition_start_timestamp_seconds{kind,secret,task,zone}` names each
+//   `leastwise_condition_start_timestamp_seconds{kind,secret,service,task,zone}` names each
 
 export interface ConditionBoardOptions
   extends Pick<ManagerParts, 'announce' | 'engine' | 'nodeId' | 'now' | 'presence' | 'sleep' | 'store'> {
   readonly outside: Pick<ExternalSources, 'stale'>
+  readonly keeper: Pick<ServiceKeeper, 'conditions'>
 }
 
 /**
@@ -72,6 +74,7 @@ export function createConditionBoard(parts: ConditionBoardOptions): ConditionBoa
       ...staleSecretConditions(state, outside.stale()),
       ...expiringSecretConditions(state),
       ...heldBackTaskConditions(state),
+      ...parts.keeper.conditions(),
     ]
     const [before, at] = [standing, now()]
     const after: [string, Condition][] = []

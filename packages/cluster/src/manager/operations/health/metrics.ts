@@ -48,11 +48,12 @@ function formatConditionMetrics(conditions: readonly Condition[]): string {
     value: conditions.filter((one) => one.kind === kind).length,
     labels: { kind },
   }))
-  const each = conditions.map(({ kind, secret, taskId, zone, since }) => ({
+  const each = conditions.map(({ kind, secret, service, taskId, zone, since }) => ({
     value: since / 1000,
     labels: {
       kind,
       ...(secret === undefined ? {} : { secret }),
+      ...(service === undefined ? {} : { service }),
       ...(taskId === undefined ? {} : { task: taskId }),
       ...(zone === undefined ? {} : { zone }),
     },

@@ -33,11 +33,11 @@ function createWarningIfAny(kind: Warning['kind'], all: readonly string[], at?: 
  * Returns the secrets that are not in use. Ended tasks in the history count as users, so the secret of a nightly job is
  * in use.
  */
-function findUnusedSecrets({ secrets, tasks, grants }: ClusterState): readonly string[] {
+function findUnusedSecrets({ secrets, tasks, grants, services }: ClusterState): readonly string[] {
   const used = new Set<string>()
   for (const task of mapValues(tasks.byId)) for (const { secretId } of task.secrets) used.add(secretId)
   return listSecrets(secrets).flatMap(({ id, name }) =>
-    used.has(id) || lookUpEntry(grants.grants, id) !== null ? [] : [name],
+    used.has(id) || (lookUpEntry(grants.grants, id) ?? lookUpEntry(services.bySecret, id)) !== null ? [] : [name],
   )
 }
 

@@ -5,6 +5,7 @@ import { findSecretUses } from '../../secrets/secret-uses.ts'
 import type { SourcedSecret } from '../../secrets/sources/sourced-secrets.ts'
 import type { ClusterState } from '../../state/cluster-state.ts'
 import { granteesOf, activeReadersOf as nodesReading } from '../../state/parts/grant-book.ts'
+import { servicesOfSecret } from '../../state/parts/service-list.ts'
 import { findTask } from '../../state/parts/task-list.ts'
 
 /**
@@ -60,8 +61,8 @@ function listWorkerReaders(
 }
 
 /**
- * Lists the readers of a secret, each with the reason: managers, tasks that have it, nodes with a grant, and
- * workers and operators that could get it through a task.
+ * Lists the readers of a secret, each with the reason: managers, tasks and services that have it, nodes with a
+ * grant, and workers and operators that could get it through a task.
  *
  * @param copies - The other secrets that get their value from the same source path.
  */
@@ -80,6 +81,9 @@ export function listSecretReaders(
     ),
     ...listTaskReaders(state, secret.id, 'the secret'),
     ...copies.flatMap((copy) => listTaskReaders(state, copy.id, inWords(copy))),
+    ...servicesOfSecret(state.services, secret.id).map(
+      (id) => ({ kind: 'service', id, why: 'each new copy gets the secret, on the node where it starts' }) as const,
+    ),
     ...listNodeReaders(state, secret.id, 'the secret'),
     ...copies.flatMap((copy) => listNodeReaders(state, copy.id, inWords(copy))),
     ...listWorkerReaders(state, secret, 'it'),

@@ -23,9 +23,11 @@ export type TaskWork = Pick<
 
 export type TaskCommand =
   | ({ readonly type: 'run'; readonly now: number } & TaskWork &
-      Pick<TaskRecord, 'id' | 'key' | 'nodeId' | 'secrets' | 'service'>)
+      Pick<TaskRecord, 'id' | 'key' | 'nodeId' | 'secrets' | 'service' | 'slot'>)
   | ({ readonly type: 'report'; readonly nodeId: string; readonly now: number } & TaskReport)
   | { readonly type: 'remove'; readonly id: string }
+  /** Asks the node to stop an active task. Unlike a removal, this keeps the task, so its end becomes known. */
+  | { readonly type: 'stop'; readonly id: string }
   | { readonly type: 'forget-node'; readonly nodeId: string; readonly now: number }
   /** Removes the oldest ended tasks if their number exceeds the history limit. */
   | { readonly type: 'trim-history' }
@@ -147,6 +149,12 @@ export function decideTasks(tasks: TaskList, command: TaskCommand): readonly Tas
       if (findTask(tasks, command.id) === null)
         throw new ClusterError('NOT_FOUND', 'there is no such task; look at the list of tasks')
       return [{ type: 'task-removed', id: command.id }]
+    case 'stop': {
+      const task = findTask(tasks, command.id)
+      return task === null || hasTaskEnded(task) || task.isUnwanted === true
+        ? []
+        : [{ type: 'task-unwanted', id: task.id }]
+    }
     case 'forget-node': {
       const { nodeId, now: orphanedAt } = command
       return tasksOnNode(tasks, nodeId).size === 0 ? [] : [{ type: 'node-forgotten', nodeId, orphanedAt }]

@@ -172,6 +172,7 @@ export function afterTaskEvent(
     case 'history-set':
     case 'task-created':
     case 'task-reported':
+    case 'task-unwanted':
       return book
   }
 }

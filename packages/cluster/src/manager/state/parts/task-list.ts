@@ -26,7 +26,7 @@ const DEFAULT_TASK_HISTORY = 10_000
 /** Release 0.1 ignores these fields of a task, and would start the task with incomplete settings. */
 const FIELDS_OF_GENERATION_2 = ['env', 'secretSignal', 'service', 'spec', 'templates'] as const
 /** Release 0.2 ignores these fields. */
-const FIELDS_OF_GENERATION_3 = ['handler', 'image', 'key', 'timeoutMs'] as const
+const FIELDS_OF_GENERATION_3 = ['handler', 'image', 'key', 'slot', 'timeoutMs'] as const
 
 function generationOfTask(task: TaskRecord): number {
   if (FIELDS_OF_GENERATION_3.some((name) => task[name] !== undefined)) return 3
@@ -40,8 +40,8 @@ function generationOfTask(task: TaskRecord): number {
 const TASK_OVERHEAD_BYTES = 4096
 
 /**
- * The fields that a node's reports change. `TASK_OVERHEAD_BYTES` reserves space for them, so a full cluster refuses no
- * report.
+ * The fields that change after a task is created. `TASK_OVERHEAD_BYTES` reserves space for them, so a full cluster
+ * refuses no report.
  */
 const CLEARED_REPORT_FIELDS = {
   state: undefined,
@@ -49,6 +49,7 @@ const CLEARED_REPORT_FIELDS = {
   message: undefined,
   startedAt: undefined,
   endedAt: undefined,
+  isUnwanted: undefined,
 } satisfies Partial<Record<keyof TaskRecord, undefined>>
 
 /**
@@ -76,6 +77,7 @@ function sizeChange(tasks: TaskList, event: TaskEvent): number {
       return event.orphanedAt === undefined ? -sizeOfTasks(mapValues(tasksOnNode(tasks, event.nodeId))) : 0
     case 'history-set':
     case 'task-reported':
+    case 'task-unwanted':
       return 0
   }
 }
@@ -119,6 +121,10 @@ export const tasksPart: StatePart<TaskList, TaskCommand, TaskEvent> = {
           hasTaskStarted(reported) && !hasTaskStarted(task) ? { ...reported, startedAt: at } : reported,
         )
       }
+      case 'task-unwanted': {
+        const task = findTask(tasks, event.id)
+        return task === null ? tasks : withTask(tasks, { ...task, isUnwanted: true })
+      }
       case 'task-removed':
         return withoutTasks(tasks, [findTask(tasks, event.id)])
       case 'ended-forgotten':
@@ -149,6 +155,7 @@ export const tasksPart: StatePart<TaskList, TaskCommand, TaskEvent> = {
     'task-created': { effect: 'gives', generation: ({ task }) => generationOfTask(task) },
     'task-reported': { effect: 'gives', generation: 1 },
     'task-removed': { effect: 'takes', generation: 1 },
+    'task-unwanted': { effect: 'takes', generation: 3 },
     'node-forgotten': { effect: 'takes', generation: 1 },
     'ended-forgotten': { effect: 'gives', generation: 1 },
     'history-set': { effect: 'gives', generation: 1 },

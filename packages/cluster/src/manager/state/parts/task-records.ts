@@ -36,6 +36,10 @@ export interface TaskRecord {
   readonly key?: TaskKey
   /** The service that the task belongs to. */
   readonly service?: string
+  /** Present if the task is a copy of its service, which the manager has created. */
+  readonly slot?: number
+  /** True once the node was asked to stop the task. The task keeps its secrets until its end is reported. */
+  readonly isUnwanted?: true
   readonly secrets: readonly TaskSecret[]
   /** The signal that tells the task's program about new secrets. */
   readonly secretSignal?: string
@@ -64,6 +68,7 @@ export type TaskEvent =
   | { readonly type: 'task-created'; readonly task: TaskRecord }
   | ({ readonly type: 'task-reported'; readonly at?: number } & TaskReport)
   | { readonly type: 'task-removed'; readonly id: string }
+  | { readonly type: 'task-unwanted'; readonly id: string }
   /**
    * A node was removed, together with its grants. With `orphanedAt` its ended tasks stay, and the others become
    * `orphaned`. Releases before 0.3 neither write nor read that field: they remove all tasks of the node.

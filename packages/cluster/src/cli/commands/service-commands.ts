@@ -1,0 +1,91 @@
+import {
+  applyService,
+  awaitService,
+  createService,
+  inspectService,
+  listServices,
+  removeService,
+  restartService,
+  updateService,
+} from '../../contract/operations/services.ts'
+import { ClusterError } from '../../errors.ts'
+import type { OperatorCommand } from '../flags/command.ts'
+import { readGivenWork, readTaskWork } from '../flags/work-flags.ts'
+import { formatServiceDetails, formatServices, formatWaitingNotice } from '../output/service-table.ts'
+import { buildRequest, defineCommand } from './define-command.ts'
+
+const WORK_USAGE =
+  '[--replicas N] [--zone ZONE|--node NODE] [--secret source=NAME[,target=FILE] ...] [OPTION ...] [--image NAME|--handler NAME] [-- COMMAND [ARG ...]]'
+
+const showName = ({ name }: { readonly name: string }): string => name
+
+export const serviceCommands: readonly OperatorCommand[] = [
+  defineCommand(createService, {
+    name: 'service create',
+    usage: `service create --name NAME ${WORK_USAGE}`,
+    summary: 'keep copies of a command, an image or a function running; it can be repeated',
+    takesRest: true,
+    flags: [['--replace', 'if the service exists and differs, give it this definition']],
+    ask: async (input, { given }) => {
+      if (given.options['name'] === undefined) throw new ClusterError('USAGE', '--name is missing; name the service')
+      return buildRequest(
+        given.options['replace'] === true ? applyService : createService,
+        await readTaskWork(input, given),
+      )
+    },
+    show: showName,
+    notice: formatWaitingNotice,
+  }),
+  defineCommand(listServices, {
+    name: 'service ls',
+    summary: 'list services, how many of their copies run, and why others do not',
+    show: formatServices,
+  }),
+  defineCommand(inspectService, {
+    name: 'service inspect',
+    summary: 'show everything about a service, with its tasks',
+    show: formatServiceDetails,
+  }),
+  defineCommand(awaitService, {
+    name: 'service wait',
+    summary: 'wait until exactly the wanted copies run; fail if an update stops',
+    show: ({ name, running }) => `${name} runs with ${running} ${running === 1 ? 'copy' : 'copies'}`,
+  }),
+  defineCommand(updateService, {
+    name: 'service update',
+    usage: `service update SERVICE ${WORK_USAGE}`,
+    summary:
+      'change what is given, and replace the copies one by one; --secret, --env and --template replace all of their kind',
+    takesRest: true,
+    ask: async (input, { given }) => buildRequest(updateService, await readGivenWork(input, given)),
+    show: showName,
+    notice: formatWaitingNotice,
+  }),
+  {
+    ...defineCommand(updateService, {
+      name: 'service scale',
+      usage: 'service scale SERVICE=N',
+      summary: 'change the number of copies',
+      ask: ({ name: given }) => {
+        const [, name, replicas] = /^([^=]+)=(\d{1,9})$/.exec(given) ?? []
+        if (name === undefined)
+          throw new ClusterError('USAGE', 'write the service and its number of copies as SERVICE=N')
+        return buildRequest(updateService, { name, replicas: Number(replicas) })
+      },
+      show: showName,
+      notice: formatWaitingNotice,
+    }),
+    options: {},
+    help: [],
+  },
+  defineCommand(restartService, {
+    name: 'service restart',
+    summary: 'replace the copies one by one; this also continues a stopped update',
+    show: showName,
+  }),
+  defineCommand(removeService, {
+    name: 'service rm',
+    summary: 'remove a service, stop its tasks and take their secrets back',
+    show: (removed) => removed.id,
+  }),
+]

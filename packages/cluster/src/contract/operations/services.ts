@@ -1,0 +1,202 @@
+import type { RemovalAnswer } from '../answers/common.ts'
+import type { ServiceAnswer, ServiceDetails } from '../answers/services.ts'
+import { type Abortable, type OperationCaller, type Place, type Reading, readFirstPart } from '../caller.ts'
+import type { NewTask } from '../new-task.ts'
+import {
+  type CallOperation,
+  defineListOperation,
+  type ListOperation,
+  type OperationField,
+  type OperationFields,
+  type ReadOperation,
+  type StreamOperation,
+} from '../operation.ts'
+import { TASK_WORK_FIELDS, type TaskWorkRequest } from './tasks.ts'
+
+/**
+ * Work that the manager keeps running. Each copy is a task with these fields.
+ *
+ * A change of `replicas`, `lostAfterMs` or `monitorMs` leaves the copies running. A change of their work, zone or node
+ * replaces them one by one.
+ *
+ * A worker that is root runs all programs of a service as one user, which it remembers by the service's name in its
+ * data directory. So a copy can use the files of earlier copies. Other services and single tasks never get that user.
+ */
+export interface NewService extends Omit<NewTask, 'key' | 'service' | 'timeoutMs'> {
+  /** 1 to 40 characters of a-z, 0-9 and hyphen, a letter first. A secret can be restricted to this name. */
+  readonly name: string
+  /** The number of copies. The default is 1. */
+  readonly replicas?: number
+  /**
+   * How long a node may be disconnected before its copies start elsewhere. The default is 30 seconds. After a manager
+   * has started or failed, and after all suitable nodes were away, nodes get at least 30 seconds to connect.
+   */
+  readonly lostAfterMs?: number
+  /** How long a new copy must run before it counts as working. The default is 2 seconds. */
+  readonly monitorMs?: number
+  /** Replaces the copies one by one when one of their secrets gets a new value. */
+  readonly restartOnSecretChange?: boolean
+}
+
+/** A service as a request carries it. */
+export interface ServiceRequest
+  extends Omit<NewService, 'secrets' | 'templates'>,
+    Pick<TaskWorkRequest, 'secrets' | 'templates'> {}
+
+/** Selects services. A service has to match each property, and one value of a list. */
+export interface ServiceFilter {
+  /** A part of the name. */
+  readonly name?: string | readonly string[]
+  /** The name or id of one of its secrets. */
+  readonly secret?: string | readonly string[]
+  readonly state?: ServiceAnswer['state'] | readonly ServiceAnswer['state'][]
+  readonly zone?: string | readonly string[]
+}
+
+type ServiceNameInput = Pick<NewService, 'name'>
+
+const nameField = { kind: 'name', argument: 'SERVICE' } as const satisfies OperationField
+const { timeoutMs: _, ...WORK_FIELDS } = TASK_WORK_FIELDS
+
+const SERVICE_FIELDS: OperationFields<Omit<ServiceRequest, 'name'>> = {
+  replicas: { kind: 'integer', optional: true, flag: '--replicas N', help: 'the number of copies; 1 at first' },
+  zone: { kind: 'string', optional: true, flag: '--zone ZONE', help: 'run the copies on nodes of this zone' },
+  nodeId: { kind: 'id', optional: true, flag: '--node NODE', help: 'run the copies on this node alone' },
+  ...WORK_FIELDS,
+  restartOnSecretChange: {
+    kind: 'boolean',
+    optional: true,
+    flag: '--restart-on-secret-change',
+    help: 'replace the copies one by one when one of their secrets gets a new value',
+  },
+  lostAfterMs: {
+    kind: 'duration',
+    optional: true,
+    flag: '--lost-after DURATION',
+    help: 'start the copies of a node elsewhere when it was disconnected for this long; 30s at first',
+  },
+  monitorMs: {
+    kind: 'duration',
+    optional: true,
+    flag: '--monitor DURATION',
+    zero: /^0[smhd]?$/,
+    help: 'how long a new copy must run before the next one is replaced; 2s at first',
+  },
+}
+
+const NEW_SERVICE_FIELDS: OperationFields<ServiceRequest> = {
+  name: { kind: 'name', flag: '--name NAME', help: 'the name of the service' },
+  ...SERVICE_FIELDS,
+}
+
+export const applyService: CallOperation<ServiceRequest, ServiceAnswer> = {
+  path: 'service/apply',
+  form: 'call',
+  method: 'services.apply',
+  refusesUndefined: true,
+  fields: NEW_SERVICE_FIELDS,
+}
+
+export const createService: CallOperation<ServiceRequest, ServiceAnswer> = {
+  path: 'service/create',
+  form: 'call',
+  method: { reason: '`services.apply` also creates a service' },
+  fields: NEW_SERVICE_FIELDS,
+}
+
+/** Changes the given fields of a service. An empty `command` or `secrets` counts as not given. */
+export const updateService: CallOperation<ServiceRequest, ServiceAnswer> = {
+  path: 'service/update',
+  form: 'call',
+  method: { reason: '`services.apply` takes the whole service' },
+  fields: { name: nameField, ...SERVICE_FIELDS },
+}
+
+export const restartService: CallOperation<ServiceNameInput, ServiceAnswer> = {
+  path: 'service/restart',
+  form: 'call',
+  method: 'services.restart',
+  fields: { name: nameField },
+}
+
+export const listServices: ListOperation<ServiceFilter, ServiceAnswer> = defineListOperation({
+  path: 'service/ls',
+  method: 'services.list',
+  filters: ['name', 'secret', 'state', 'zone'],
+})
+
+export const inspectService: ReadOperation<ServiceNameInput, ServiceDetails> = {
+  path: 'service/inspect',
+  form: 'read',
+  method: 'services.inspect',
+  fields: { name: nameField },
+}
+
+export const awaitService: StreamOperation<ServiceNameInput, ServiceDetails> = {
+  path: 'service/wait',
+  form: 'stream',
+  method: 'services.settled',
+  fields: { name: nameField },
+}
+
+export const removeService: CallOperation<ServiceNameInput, RemovalAnswer> = {
+  path: 'service/rm',
+  form: 'call',
+  method: 'services.remove',
+  fields: { name: nameField },
+}
+
+/** The calls for services. */
+export interface ServiceMethods<Where extends Place = 'here'> {
+  /**
+   * Creates a service, or gives it this definition. The same definition changes nothing, so a program can call it at
+   * each start. The call does not wait for the copies, and needs no ready node.
+   *
+   * @throws ClusterError `NOT_FOUND` if a secret does not exist, `TASK_INVALID` as `tasks.create` does.
+   * @throws SecretsError `SECRET_WRONG_ZONE` or `SECRET_WRONG_SERVICE` if no copy could have a secret.
+   *
+   * @example
+   * ```ts
+   * node.run('shop', async (_task, { signal }) => {
+   *   await new Promise((resolve) => signal.addEventListener('abort', resolve))
+   * })
+   * await manager.services.apply({ name: 'shop', replicas: 2, handler: 'shop', monitorMs: 0 })
+   * assert.equal((await manager.services.settled('shop')).tasks.length, 2)
+   * await manager.services.remove('shop')
+   * ```
+   */
+  readonly apply: (service: NewService) => Promise<ServiceAnswer>
+  /**
+   * Resolves when exactly the wanted copies run on connected nodes. A copy that is new, or has failed before, must have
+   * run for `monitorMs`. The call also waits while copies fail or have no node; `inspect` says why.
+   *
+   * @throws ClusterError `SERVICE_UPDATE_STOPPED` if a new copy has failed during an update, `NOT_FOUND` if the service
+   * is removed.
+   */
+  readonly settled: (name: string, options?: Abortable) => Promise<ServiceDetails>
+  readonly list: (filter?: ServiceFilter) => Reading<Where, readonly ServiceAnswer[]>
+  /** Describes one service, with its tasks. */
+  readonly inspect: (name: string) => Reading<Where, ServiceDetails>
+  /**
+   * Replaces all copies one by one. That also continues a stopped update, and spreads the copies over nodes that have
+   * come since they started.
+   */
+  readonly restart: (name: string) => Promise<ServiceAnswer>
+  /** Removes the service and its tasks. Their nodes stop them within their grace period, and the call does not wait. */
+  readonly remove: (name: string) => Promise<void>
+}
+
+export const createServiceCalls = <Where extends Place>({
+  call,
+  read,
+  list,
+  follow,
+}: OperationCaller<Where>): Omit<ServiceMethods<Where>, 'apply'> => ({
+  settled: async (name, options) => await readFirstPart(follow(awaitService, { name }, options)),
+  list: (filter) => list(listServices, filter),
+  inspect: (name) => read(inspectService, { name }),
+  restart: async (name) => await call(restartService, { name }),
+  remove: async (name) => {
+    await call(removeService, { name })
+  },
+})

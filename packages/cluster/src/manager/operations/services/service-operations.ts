@@ -1,0 +1,138 @@
+import type { ServiceAnswer, ServiceDetails } from '../../../contract/answers/services.ts'
+import {
+  applyService,
+  awaitService,
+  createService,
+  inspectService,
+  listServices,
+  removeService,
+  restartService,
+  type ServiceRequest,
+  updateService,
+} from '../../../contract/operations/services.ts'
+import { ClusterError } from '../../../errors.ts'
+import { mapValues } from '../../../storage/shared-map.ts'
+import { createDeadline } from '../../../system/deadline.ts'
+import { findNode } from '../../nodes/find-node.ts'
+import {
+  isSameService,
+  mergeServiceRequest,
+  type ParsedService,
+  parseServiceRequest,
+  requireService,
+  serviceDefinitionCommands,
+  serviceRemovalCommands,
+  serviceRestartCommand,
+} from '../../services/define-service.ts'
+import type { ClusterCommand, ClusterState } from '../../state/cluster-state.ts'
+import { findService } from '../../state/parts/service-list.ts'
+import { defineHandler, type OperationHandler } from '../handler.ts'
+import { answerListRequest } from '../lists.ts'
+import type { OperationContext } from '../operation-context.ts'
+import { toServiceAnswer, toServiceDetails } from './service-answer.ts'
+
+const SERVICE_STATES: readonly ServiceAnswer['state'][] = [
+  'changing',
+  'settled',
+  'update-stopped',
+  'updating',
+  'waiting',
+]
+
+/** A command that opens the database of replicas for one call keeps no services, so nothing wakes its wait. */
+const POLL_INTERVAL_MS = 1000
+
+async function waitUntilSettled(context: OperationContext, name: string, signal: AbortSignal): Promise<ServiceDetails> {
+  const { store, keeper } = context
+  for (;;) {
+    signal.throwIfAborted()
+    const service = requireService(store.state(), name)
+    const { state, reason = '' } = keeper.describe(service)
+    if (state === 'settled') return toServiceDetails(context, service)
+    if (state === 'update-stopped')
+      throw new ClusterError(
+        'SERVICE_UPDATE_STOPPED',
+        `the update of ${name} has stopped, because ${reason}; change the service again, or restart it`,
+      )
+    using deadline = createDeadline(signal, POLL_INTERVAL_MS, context)
+    await keeper.untilChange(name, deadline.signal)
+  }
+}
+
+export function serviceOperations(context: OperationContext): readonly OperationHandler[] {
+  const { store, presence, keeper, now } = context
+  const change = async (name: string, plan: (state: ClusterState) => readonly ClusterCommand[]) => {
+    const state = await store.commit(plan)
+    return toServiceAnswer(context, findService(store.state().services, name) ?? requireService(state, name))
+  }
+  const parse = async ({ nodeId: given, ...request }: ServiceRequest): Promise<ParsedService> => {
+    if (given === undefined) return await parseServiceRequest(request)
+    // The present node may have been removed. The service can still be changed, or be applied again.
+    const isPresent = findService(store.state().services, request.name)?.current.work.nodeId === given
+    const { nodeId } = isPresent ? { nodeId: given } : findNode(store.state(), given, { role: 'worker', presence })
+    return await parseServiceRequest({ ...request, nodeId })
+  }
+  return [
+    defineHandler(applyService, async (request) => {
+      const wanted = await parse(request)
+      return await change(wanted.name, (state) => serviceDefinitionCommands(state, wanted, now()))
+    }),
+    defineHandler(createService, async (request) => {
+      const wanted = await parse(request)
+      return await change(wanted.name, (state) => {
+        const service = findService(state.services, wanted.name)
+        if (service !== null && !isSameService(service, wanted))
+          throw new ClusterError(
+            'SERVICE_EXISTS',
+            'a service with this name exists, and differs; change it with service update, or add --replace',
+          )
+        return serviceDefinitionCommands(state, wanted, now())
+      })
+    }),
+    defineHandler(updateService, async (changes) => {
+      const { name } = changes
+      // The request is parsed outside of the commit. It is merged again if another change came in between.
+      for (;;) {
+        const before = requireService(store.state(), name)
+        const wanted = await parse(mergeServiceRequest(before, changes))
+        const outcome = { isCurrent: false }
+        const answer = await change(name, (state) => {
+          outcome.isCurrent = requireService(state, name).request === before.request
+          return outcome.isCurrent ? serviceDefinitionCommands(state, wanted, now()) : []
+        })
+        if (outcome.isCurrent) return answer
+      }
+    }),
+    defineHandler(
+      restartService,
+      async ({ name }) =>
+        await change(name, (state) => [serviceRestartCommand(state, requireService(state, name), now())]),
+    ),
+    defineHandler(listServices, (input) =>
+      answerListRequest(input, {
+        items: mapValues(store.state().services.byName),
+        keyOf: ({ name }) => name,
+        answerOf: (service) => toServiceAnswer(context, service),
+        filters: {
+          name: ({ name }, value) => name.includes(value),
+          secret: ({ current: { secretIds, work } }, value) =>
+            secretIds.includes(value) || work.references.some(({ source, from }) => (from ?? source) === value),
+          state: { values: SERVICE_STATES, of: (service) => keeper.describe(service).state },
+          zone: ({ current }, value) => current.work.zone === value,
+        },
+      }),
+    ),
+    defineHandler(inspectService, ({ name }) => toServiceDetails(context, requireService(store.state(), name))),
+    defineHandler(
+      awaitService,
+      ({ name }) =>
+        async function* (signal) {
+          yield await waitUntilSettled(context, name, signal)
+        },
+    ),
+    defineHandler(removeService, async ({ name }) => {
+      await store.commit((state) => serviceRemovalCommands(state, name))
+      return { id: name }
+    }),
+  ]
+}

@@ -1,0 +1,43 @@
+import type { ListedTask, TaskAnswer, TaskWithNodeState } from '../../../contract/answers/tasks.ts'
+import type { TaskWork } from '../../state/parts/decide-tasks.ts'
+import { hasTaskEnded, type TaskRecord } from '../../state/parts/task-list.ts'
+import { nodeStateOf } from '../node-answer.ts'
+import type { OperationContext } from '../operation-context.ts'
+
+/** Describes work without the texts of its templates and variables. */
+export const toWorkAnswer = (work: TaskWork): Pick<TaskAnswer, keyof TaskWork> => ({
+  command: work.command,
+  ...(work.handler === undefined ? {} : { handler: work.handler }),
+  ...(work.image === undefined ? {} : { image: work.image }),
+  ...(work.timeoutMs === undefined ? {} : { timeoutMs: work.timeoutMs }),
+  ...(work.secretSignal === undefined ? {} : { secretSignal: work.secretSignal }),
+  ...(work.stopGraceMs === undefined ? {} : { stopGraceMs: work.stopGraceMs }),
+  ...(work.spec === undefined ? {} : { spec: JSON.parse(work.spec) as unknown }),
+  ...(work.templates === undefined ? {} : { templates: Object.keys(work.templates) }),
+  ...(work.env === undefined ? {} : { env: Object.keys(work.env) }),
+})
+
+export const toTaskAnswer = (task: TaskRecord): TaskAnswer => ({
+  id: task.id,
+  nodeId: task.nodeId,
+  ...toWorkAnswer(task),
+  secrets: task.secrets.map(({ name, target }) => ({ name, target })),
+  state: task.state,
+  exitCode: task.exitCode,
+  message: task.message,
+  createdAt: task.createdAt,
+  ...(task.key === undefined ? {} : { key: task.key.name }),
+  ...(task.service === undefined ? {} : { service: task.service }),
+})
+
+export function toTaskWithNodeState(context: OperationContext, task: TaskRecord): TaskWithNodeState {
+  const nodeState = nodeStateOf(context, task.nodeId)
+  // Without the reports of the other managers, the node may be connected to one of them.
+  const isAway = nodeState !== 'ready' && (nodeState === 'duplicated' || context.presence.isCurrent())
+  return { ...toTaskAnswer(task), ...(isAway && !hasTaskEnded(task) ? { nodeState } : {}) }
+}
+
+export function toListedTask(context: OperationContext, task: TaskRecord): ListedTask {
+  const { host } = context.presence.seen(task.nodeId)
+  return { ...toTaskWithNodeState(context, task), ...(host === null ? {} : { host }) }
+}

@@ -1,0 +1,102 @@
+import { changedNodes, nodeOf } from '@leastwise/identity'
+import { changedSecrets, inspectSecret } from '@leastwise/secrets'
+import { diffMaps, mapValues } from '../../storage/shared-map.ts'
+import type { ManagerParts } from '../ports/parts.ts'
+import type { ClusterState } from '../state/cluster-state.ts'
+import { servicesOfSecret } from '../state/parts/service-list.ts'
+import { findTask, hasTaskEnded, type TaskRecord, tasksOnNode } from '../state/parts/task-list.ts'
+import type { ConnectionTimes } from './connection-times.ts'
+import { listMemberIds } from './service-nodes.ts'
+
+/** What a change of the log means for services. The cost of finding it does not depend on their number. */
+interface ServiceNews {
+  /** The services whose definition, copies or tasks have changed. */
+  readonly changed: readonly string[]
+  /** The services with a secret that has a new value. */
+  readonly withNewValues: readonly string[]
+  /** The nodes that have joined, left, or changed their role or their drain. */
+  readonly nodeIds: readonly string[]
+  /** The nodes on which a task has ended. */
+  readonly freedNodeIds: readonly string[]
+}
+
+const serviceOfCopy = (task: TaskRecord | null): readonly string[] =>
+  task?.slot === undefined || task.service === undefined ? [] : [task.service]
+
+const isActive = (task: TaskRecord | null): task is TaskRecord => task !== null && !hasTaskEnded(task)
+
+/** Returns the services that have an active task on a node. */
+const servicesOnNode = ({ tasks }: ClusterState, nodeId: string): readonly string[] =>
+  [...mapValues(tasksOnNode(tasks, nodeId))].filter(isActive).flatMap(serviceOfCopy)
+
+function servicesWithSecret(state: ClusterState, secretId: string): readonly string[] {
+  const named = servicesOfSecret(state.services, secretId)
+  if (named.length > 0) return named
+  // A value from a source is a secret of one task.
+  const users = inspectSecret(state.secrets, secretId)?.users ?? []
+  return users.flatMap(({ taskId }) => serviceOfCopy(findTask(state.tasks, taskId)))
+}
+
+function findServiceNews(before: ClusterState, after: ClusterState): ServiceNews {
+  const tasks = [...diffMaps(before.tasks.byId, after.tasks.byId)]
+  const members = [...changedNodes(before.membership, after.membership)].filter((id) => {
+    const [old, now] = [nodeOf(before.membership, id), nodeOf(after.membership, id)]
+    return old?.role !== now?.role || old?.availability !== now?.availability
+  })
+  return {
+    changed: [
+      ...[...diffMaps(before.services.byName, after.services.byName)].map(({ key }) => key),
+      ...tasks.flatMap((task) => serviceOfCopy(task.before ?? task.after)),
+    ],
+    withNewValues: changedSecrets(before.secrets, after.secrets).flatMap((id) => servicesWithSecret(after, id)),
+    nodeIds: [...members, ...[...diffMaps(before.drains, after.drains)].map(({ key }) => key)],
+    freedNodeIds: tasks.flatMap((task) => (isActive(task.before) && !isActive(task.after) ? task.before.nodeId : [])),
+  }
+}
+
+interface ChangeFollower {
+  readonly times: ConnectionTimes
+  /** Returns the services that could use another node of a zone. The empty string stands for any zone. */
+  readonly lacking: (zone: string) => readonly string[]
+  readonly touch: (name: string, hasNewValues?: boolean) => void
+}
+
+/** Calls `touch` for each service that a change of the log or of a node's connection concerns. */
+export function followChanges(
+  { store, presence }: Pick<ManagerParts, 'presence' | 'store'>,
+  { times, lacking, touch }: ChangeFollower,
+): void {
+  const touchAll = (): void => {
+    for (const { name } of mapValues(store.state().services.byName)) touch(name)
+  }
+  const touchLacking = (nodeId: string): void => {
+    const zone = nodeOf(store.state().membership, nodeId)?.zone
+    for (const name of [...lacking(''), ...(zone === undefined ? [] : lacking(zone))]) touch(name)
+  }
+  const touchNode = (nodeId: string): void => {
+    if (store.state().services.byName.size === 0) return
+    for (const name of servicesOnNode(store.state(), nodeId)) touch(name)
+    touchLacking(nodeId)
+  }
+  store.onChange(({ before, after }) => {
+    if (before.services.byName.size + after.services.byName.size === 0) return
+    const { changed, withNewValues, nodeIds, freedNodeIds } = findServiceNews(before, after)
+    for (const name of changed) touch(name)
+    for (const name of withNewValues) touch(name, true)
+    nodeIds.forEach(touchNode)
+    for (const id of new Set(freedNodeIds)) if ((presence.abilitiesOf(id)?.maxTasks ?? null) !== null) touchLacking(id)
+  })
+  presence.onChange((nodeId) => {
+    if (nodeId === null) {
+      times.reset()
+      touchAll()
+      return
+    }
+    if (nodeOf(store.state().membership, nodeId) === null) times.forget(nodeId)
+    else times.note(nodeId)
+    touchNode(nodeId)
+  })
+  for (const id of listMemberIds(store.state())) times.note(id)
+  times.reset()
+  touchAll()
+}

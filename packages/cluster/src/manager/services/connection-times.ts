@@ -1,0 +1,37 @@
+import type { SteadyClock } from '../../system/steady-clock.ts'
+import type { PresenceTracker } from '../state/presence-board.ts'
+
+/** Measures how long each node has been connected or disconnected. A change of the system clock has no effect. */
+export interface ConnectionTimes {
+  /** Call it when a node may have connected or disconnected. */
+  readonly note: (nodeId: string) => void
+  readonly forget: (nodeId: string) => void
+  /** Starts all measurements again. Call it when nodes may look absent although they work. */
+  readonly reset: () => void
+  /** Returns how long the node has had its present state; null if it has had that state since the last reset. */
+  readonly msInState: (nodeId: string) => number | null
+  readonly msSinceReset: () => number
+}
+
+export function createConnectionTimes(presence: Pick<PresenceTracker, 'get'>, clock: SteadyClock): ConnectionTimes {
+  const now = clock.isSteady === true ? clock.now : () => performance.now()
+  const states = new Map<string, { readonly isReady: boolean; readonly since: number }>()
+  let resetAt = now()
+  return {
+    note: (nodeId) => {
+      const isReady = presence.get(nodeId) === 'ready'
+      if (isReady !== (states.get(nodeId)?.isReady ?? false)) states.set(nodeId, { isReady, since: now() })
+    },
+    forget: (nodeId) => {
+      states.delete(nodeId)
+    },
+    reset: () => {
+      resetAt = now()
+    },
+    msInState: (nodeId) => {
+      const since = states.get(nodeId)?.since ?? resetAt
+      return since > resetAt ? now() - since : null
+    },
+    msSinceReset: () => now() - resetAt,
+  }
+}

@@ -1,0 +1,83 @@
+import type { ServiceCopy, ServiceStep } from '../../services/plan-types.ts'
+import type { ClusterCommand, ClusterState } from '../state/cluster-state.ts'
+import { findCopy, type ServiceRecord, type ServiceUpdate } from '../state/parts/service-list.ts'
+import { findTask, type TaskRecord } from '../state/parts/task-list.ts'
+
+/** Older tasks of a copy are removed, so that a copy that keeps failing does not displace other tasks' history. */
+// Limit (Secrets and tasks): ended tasks that are remembered for each copy of a service | $ | the oldest is removed
+const MAX_ENDED_TASKS = 3
+const MAX_REASON_CHARS = 500
+
+const ABANDONED_MESSAGE = 'unknown end: its node was away for too long, and stops the task when it is back'
+
+/** Says how a task has ended. */
+export const describeEnd = (task: TaskRecord | null): string =>
+  task === null || task.message === '' ? 'it has ended' : task.message.slice(0, MAX_REASON_CHARS)
+
+const toReleaseCommand = (taskId: string): ClusterCommand => ({ part: 'secrets', command: { type: 'release', taskId } })
+
+/** Returns the commands that remove those of the tasks that still exist. */
+export const taskRemovalCommands = ({ tasks }: ClusterState, ids: readonly string[]): readonly ClusterCommand[] =>
+  ids.flatMap((id): readonly ClusterCommand[] =>
+    findTask(tasks, id) === null ? [] : [{ part: 'tasks', command: { type: 'remove', id } }, toReleaseCommand(id)],
+  )
+
+/** Returns the commands that store a copy with its new task, or without a task. */
+export function copyCommands(
+  state: ClusterState,
+  service: ServiceRecord,
+  { state: _state, startedAt: _startedAt, ...copy }: ServiceCopy,
+  taskId: string | null,
+): readonly ClusterCommand[] {
+  const { taskId: lastId = null, endedTaskIds = [] } = findCopy(service, copy.slot) ?? {}
+  const ended = lastId === null ? endedTaskIds : [...endedTaskIds, lastId]
+  const record = { ...copy, taskId, endedTaskIds: ended.slice(-MAX_ENDED_TASKS) }
+  return [
+    ...taskRemovalCommands(state, ended.slice(0, -MAX_ENDED_TASKS)),
+    { part: 'services', command: { type: 'copy-set', name: service.name, copy: record } },
+  ]
+}
+
+/** Returns the commands for a step of a plan. A start has none here, because it may need values from a source. */
+export function stepCommands(
+  state: ClusterState,
+  service: ServiceRecord,
+  step: ServiceStep,
+  now: number,
+): readonly ClusterCommand[] {
+  const { name } = service
+  const setUpdate = (update: ServiceUpdate): ClusterCommand => ({
+    part: 'services',
+    command: { type: 'update-set', name, update },
+  })
+  if (step.type === 'end-update') return [setUpdate({ state: 'none' })]
+  const { copy } = step
+  const { taskId = null, endedTaskIds = [] } = findCopy(service, copy.slot) ?? {}
+  const id = taskId ?? ''
+  switch (step.type) {
+    case 'start':
+      return []
+    case 'stop':
+      return [{ part: 'tasks', command: { type: 'stop', id } }]
+    case 'wait':
+      return copyCommands(state, service, copy, null)
+    case 'stop-update':
+      return [
+        setUpdate({ state: 'stopped', reason: describeEnd(findTask(state.tasks, id)) }),
+        ...copyCommands(state, service, copy, null),
+      ]
+    case 'abandon': {
+      const end = { state: 'orphaned', exitCode: null, message: ABANDONED_MESSAGE } as const
+      return [
+        ...copyCommands(state, service, copy, null),
+        { part: 'tasks', command: { type: 'report', id, nodeId: copy.nodeId, ...end, now } },
+        toReleaseCommand(id),
+      ]
+    }
+    case 'forget':
+      return [
+        ...taskRemovalCommands(state, endedTaskIds),
+        { part: 'services', command: { type: 'copy-removed', name, slot: copy.slot } },
+      ]
+  }
+}

@@ -1,0 +1,203 @@
+import { isDeepStrictEqual } from 'node:util'
+import { nodeOf, parseZone } from '@leastwise/identity'
+import { checkPlace, grantOf, inspectSecret, MAX_REFERENCES, SecretsError, secretVersions } from '@leastwise/secrets'
+import type { ServiceRequest } from '../../contract/operations/services.ts'
+import { ClusterError } from '../../errors.ts'
+import { findSecret } from '../secrets/find-secret.ts'
+import type { ClusterCommand, ClusterState } from '../state/cluster-state.ts'
+import {
+  findService,
+  listCopies,
+  revisionsOf,
+  type ServiceDefinition,
+  type ServiceRecord,
+  type ServiceRevision,
+  type ServiceSettings,
+  type ServiceWork,
+  unknownServiceError,
+} from '../state/parts/service-list.ts'
+import { parseTask } from '../tasks/new-task.ts'
+import { taskRemovalCommands } from './copy-commands.ts'
+
+/** The removal of all tasks of a service has to fit into one entry of a log in etcd. */
+// Limit (Secrets and tasks): copies of a service | $ | `USAGE`
+const MAX_REPLICAS = 1000
+const DEFAULT_LOST_AFTER_MS = 30_000
+const DEFAULT_MONITOR_MS = 2000
+const MAX_MONITOR_MS = 3_600_000
+const SERVICE_NAME_PATTERN = /^[a-z](?:[0-9a-z-]{0,38}[0-9a-z])?$/
+
+/** A validated request for a service. */
+export interface ParsedService extends Omit<ServiceDefinition, 'current'> {
+  readonly work: ServiceWork
+}
+
+/** Validates a request. The state of the cluster is not needed for that. `nodeId` has to be a whole id. */
+export async function parseServiceRequest(given: ServiceRequest): Promise<ParsedService> {
+  const {
+    name,
+    zone,
+    nodeId,
+    replicas = 1,
+    lostAfterMs = DEFAULT_LOST_AFTER_MS,
+    monitorMs = DEFAULT_MONITOR_MS,
+    restartOnSecretChange = false,
+    ...fields
+  } = given
+  if (!SERVICE_NAME_PATTERN.test(name))
+    throw new ClusterError(
+      'USAGE',
+      'the name of a service has 1 to 40 characters of a-z, 0-9 and hyphen, a letter first',
+    )
+  if (replicas > MAX_REPLICAS)
+    throw new ClusterError('USAGE', `a service has at most ${MAX_REPLICAS} copies; ask for fewer`)
+  if (monitorMs > MAX_MONITOR_MS)
+    throw new ClusterError('USAGE', 'a new copy is monitored for at most one hour; give a shorter time')
+  if (nodeId !== undefined && zone !== undefined)
+    throw new ClusterError('USAGE', 'name the node of the service or its zone, not both')
+  // The copy is plain data, which the caller cannot change afterwards.
+  const request = JSON.parse(JSON.stringify(fields)) as typeof fields
+  const { references, ...task } = await parseTask(request)
+  if (references.length > MAX_REFERENCES)
+    throw new SecretsError('REFERENCE_INVALID', `a task has at most ${MAX_REFERENCES} references; merge some secrets`)
+  const work = {
+    ...task,
+    references: references.toSorted((a, b) => (a.target < b.target ? -1 : 1)),
+    ...(zone === undefined ? {} : { zone: parseZone(zone) }),
+    ...(nodeId === undefined ? {} : { nodeId }),
+  }
+  return { name, replicas, lostAfterMs, monitorMs, restartOnSecretChange, request, work }
+}
+
+/** Returns the request that a service has after some of its fields are changed. */
+export function mergeServiceRequest(service: ServiceRecord, changes: ServiceRequest): ServiceRequest {
+  const { command = [], secrets = [], templates = {}, ...others } = changes
+  const { zone, nodeId } = (changes.zone ?? changes.nodeId) === undefined ? service.current.work : changes
+  return {
+    ...service.request,
+    ...settingsOf(service),
+    ...(zone === undefined ? {} : { zone }),
+    ...(nodeId === undefined ? {} : { nodeId }),
+    ...others,
+    ...(command.length === 0 ? {} : { command }),
+    ...(secrets.length === 0 ? {} : { secrets }),
+    ...(Object.keys(templates).length === 0 ? {} : { templates }),
+  }
+}
+
+export function settingsOf({
+  replicas,
+  lostAfterMs,
+  monitorMs,
+  restartOnSecretChange,
+}: ServiceSettings): ServiceSettings {
+  return { replicas, lostAfterMs, monitorMs, restartOnSecretChange }
+}
+
+/** Compares two pieces of work. The order of the properties in a spec does not count. */
+function isSameWork(a: ServiceWork, b: ServiceWork): boolean {
+  const comparable = (work: ServiceWork): unknown =>
+    JSON.parse(JSON.stringify({ ...work, spec: work.spec === undefined ? [] : [JSON.parse(work.spec)] }))
+  return isDeepStrictEqual(comparable(a), comparable(b))
+}
+
+export const isSameService = (service: ServiceRecord, wanted: ParsedService): boolean =>
+  isDeepStrictEqual(settingsOf(service), settingsOf(wanted)) && isSameWork(service.current.work, wanted.work)
+
+const namedReferencesOf = ({ references }: ServiceWork) => references.filter(({ from }) => from === null)
+
+/** Returns the sum of the present versions of the secrets that the work follows. */
+export const sumSecretVersions = (state: ClusterState, work: ServiceWork): number =>
+  namedReferencesOf(work).reduce(
+    (sum, { source, version }) => sum + (version === undefined ? findSecret(state, source).valueVersion : 0),
+    0,
+  )
+
+/** Returns the ids of the secrets of the work. It refuses a secret that no copy could get. */
+function resolveSecrets(state: ClusterState, service: string, work: ServiceWork): readonly string[] {
+  const isPlaced = (work.zone ?? work.nodeId) !== undefined
+  const zone = work.nodeId === undefined ? work.zone : nodeOf(state.membership, work.nodeId)?.zone
+  const ids = namedReferencesOf(work).map(({ source, target, version }) => {
+    const { id, zones, services } = findSecret(state, source, target)
+    checkPlace({ services, zones: isPlaced ? zones : undefined }, { service, ...(zone === undefined ? {} : { zone }) })
+    const isKept = (one: { readonly valueVersion: number; readonly state: string }): boolean =>
+      one.valueVersion === version && one.state !== 'retired'
+    if (version !== undefined && !secretVersions(state.secrets, id).some(isKept))
+      throw new SecretsError(
+        'SECRET_VERSION_UNKNOWN',
+        `the secret for the file ${target} lacks this version; name another`,
+      )
+    return id
+  })
+  return [...new Set(ids)]
+}
+
+function toSetCommand(
+  service: Omit<ServiceDefinition, 'current'>,
+  current: ServiceRevision,
+  at: number,
+): ClusterCommand {
+  const { name, request } = service
+  return {
+    part: 'services',
+    command: { type: 'service-set', service: { name, ...settingsOf(service), request, current }, at },
+  }
+}
+
+/** Returns the commands that give a service this definition; none if it has it. */
+export function serviceDefinitionCommands(
+  state: ClusterState,
+  wanted: ParsedService,
+  at: number,
+): readonly ClusterCommand[] {
+  const { name, work } = wanted
+  const before = findService(state.services, name)
+  if (before !== null && isSameService(before, wanted)) return []
+  // After an update that has stopped, most copies have a former revision. They keep running if it is wanted again.
+  const known = before === null ? undefined : revisionsOf(before).find((one) => isSameWork(one.work, work))
+  const revision = known ?? {
+    number: (before?.lastRevision ?? 0) + 1,
+    work,
+    secretIds: resolveSecrets(state, name, work),
+    secretVersions: sumSecretVersions(state, work),
+  }
+  return [toSetCommand(wanted, revision, at)]
+}
+
+/** Returns the command that replaces all copies: it gives the same work a new revision. */
+export function serviceRestartCommand(state: ClusterState, service: ServiceRecord, at: number): ClusterCommand {
+  const { current, lastRevision } = service
+  const revision = { ...current, number: lastRevision + 1, secretVersions: sumSecretVersions(state, current.work) }
+  return toSetCommand(service, revision, at)
+}
+
+/** Whether the service asks for a restart because one of its secrets has a new value. */
+export function needsRestartForSecrets(state: ClusterState, service: ServiceRecord): boolean {
+  const { current, restartOnSecretChange } = service
+  if (!restartOnSecretChange) return false
+  if (sumSecretVersions(state, current.work) !== current.secretVersions) return true
+  if (current.work.references.every(({ from }) => from === null)) return false
+  // A value from a source becomes a secret of one task, which begins at version 1.
+  const hasNewValue = (secretId: string): boolean =>
+    !current.secretIds.includes(secretId) && (inspectSecret(state.secrets, secretId)?.valueVersion ?? 1) > 1
+  return listCopies(service).some(
+    ({ revision, taskId }) =>
+      revision === current.number &&
+      taskId !== null &&
+      grantOf(state.secrets, taskId)?.secretIds.some(hasNewValue) === true,
+  )
+}
+
+export function requireService({ services }: ClusterState, name: string): ServiceRecord {
+  const service = findService(services, name)
+  if (service === null) throw unknownServiceError()
+  return service
+}
+
+/** Returns the commands that remove a service with all its tasks. */
+export const serviceRemovalCommands = (state: ClusterState, name: string): readonly ClusterCommand[] => [
+  ...listCopies(requireService(state, name)).flatMap(({ taskId, endedTaskIds }) =>
+    taskRemovalCommands(state, taskId === null ? endedTaskIds : [taskId, ...endedTaskIds]),
+  ),
+  { part: 'services', command: { type: 'service-removed', name } },
+]

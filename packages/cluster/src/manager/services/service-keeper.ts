@@ -1,0 +1,173 @@
+import type { Condition } from '../../contract/condition.ts'
+import { toPublicError } from '../../errors.ts'
+import { sleepUntilWoken } from '../../system/sleepers.ts'
+import type { SteadyClock } from '../../system/steady-clock.ts'
+import type { ManagerParts } from '../ports/parts.ts'
+import { findService, type ServiceRecord } from '../state/parts/service-list.ts'
+import { advanceService } from './advance-service.ts'
+import { followChanges } from './affected-services.ts'
+import { createConnectionTimes } from './connection-times.ts'
+import { describeService, findTrouble } from './service-status.ts'
+import { type ServiceView, viewService } from './service-view.ts'
+import type { CopyStartParts } from './start-copy.ts'
+
+/** Keeps the copies of all services running. A change wakes only the services that it concerns. */
+export interface ServiceKeeper {
+  /** Returns the present state of a service. */
+  readonly describe: (service: ServiceRecord) => ReturnType<typeof describeService>
+  /** Resolves when the state of a service may have changed, or the signal fires. */
+  readonly untilChange: (name: string, signal: AbortSignal) => Promise<void>
+  readonly conditions: () => readonly Condition[]
+  /** Starts the work, which goes on until the signal fires. */
+  readonly start: (signal: AbortSignal) => void
+}
+
+export interface ServiceKeeperOptions extends Pick<ManagerParts, 'announce' | 'presence' | 'store'> {
+  readonly clock: SteadyClock
+  readonly outside: CopyStartParts['outside']
+}
+
+/** The pause after a refused step doubles within these bounds. */
+const FIRST_RETRY_PAUSE_MS = 1000
+const MAX_RETRY_PAUSE_MS = 60_000
+/** Timers have a maximum delay. */
+const LONGEST_SLEEP_MS = 86_400_000
+
+/** What this manager remembers about one service. */
+interface Watch {
+  isDue: boolean
+  isBusy: boolean
+  timer: AbortController | null
+  /** The error of the last step. While `isPaused`, no copy is started. */
+  refusal: { readonly message: string; readonly pauseMs: number; readonly revision: number; isPaused: boolean } | null
+  /** The key under which the service is listed as lacking a node. */
+  lacksIn: string | null
+}
+
+/** Sets by key. An empty set is deleted. */
+function createSetMap<Item>() {
+  const sets = new Map<string, Set<Item>>()
+  return {
+    get: (key: string): readonly Item[] => [...(sets.get(key) ?? [])],
+    add: (key: string, item: Item): void => {
+      sets.set(key, (sets.get(key) ?? new Set<Item>()).add(item))
+    },
+    delete: (key: string, item: Item): void => {
+      if (sets.get(key)?.delete(item) === true && sets.get(key)?.size === 0) sets.delete(key)
+    },
+  }
+}
+
+export function createServiceKeeper(options: ServiceKeeperOptions): ServiceKeeper {
+  const { store, presence, clock, announce } = options
+  const times = createConnectionTimes(presence, clock)
+  const parts = { ...options, times, now: clock.now }
+  const watches = new Map<string, Watch>()
+  const troubled = new Map<string, Condition>()
+  /** The services that could use another node, by their zone. The empty string stands for any zone. */
+  const lacking = createSetMap<string>()
+  const waiters = createSetMap<Set<() => void>>()
+  let stopped = AbortSignal.abort()
+
+  /** Records what others need to know about a service, and wakes the callers that wait for it. */
+  const publish = (name: string, watch: Watch, service: ServiceRecord | null, view: ServiceView | null): void => {
+    if (watch.lacksIn !== null) lacking.delete(watch.lacksIn, name)
+    const zone = service?.former.length === 0 ? (service.current.work.zone ?? '') : ''
+    watch.lacksIn = view?.wantsNode === true ? zone : null
+    if (watch.lacksIn !== null) lacking.add(watch.lacksIn, name)
+    const reason = service && view && findTrouble(service, view, watch.refusal !== null, clock.now())
+    const since = troubled.get(name)?.since ?? clock.now()
+    if (reason === null) troubled.delete(name)
+    else troubled.set(name, { kind: 'service-failing', service: name, reason, since })
+    for (const sleepers of waiters.get(name)) for (const wake of [...sleepers]) wake()
+  }
+
+  const wakeAfter = (ms: number, signal: AbortSignal, wake: () => void): void => {
+    clock.sleep(Math.min(Math.ceil(ms), LONGEST_SLEEP_MS), { signal }).then(wake, () => undefined)
+  }
+
+  const refuse = (name: string, watch: Watch, revision: number, error: unknown): void => {
+    const { code, message } = toPublicError(error)
+    if (watch.refusal === null) announce({ event: 'background-failed', code })
+    if (watch.refusal?.isPaused === true) return
+    const pauseMs = Math.min(2 * (watch.refusal?.pauseMs ?? FIRST_RETRY_PAUSE_MS / 2), MAX_RETRY_PAUSE_MS)
+    const refusal = { message, pauseMs, revision, isPaused: true }
+    watch.refusal = refusal
+    wakeAfter(pauseMs, stopped, () => {
+      refusal.isPaused = false
+      touch(name)
+    })
+  }
+
+  const visit = async (name: string, watch: Watch): Promise<void> => {
+    watch.timer?.abort()
+    watch.timer = null
+    const state = store.state()
+    const service = findService(state.services, name)
+    if (watch.refusal?.revision !== service?.current.number) watch.refusal = null
+    let view: ServiceView | null = null
+    try {
+      if (service === null) return
+      view = viewService(state, service, parts)
+      const isPaused = watch.refusal?.isPaused === true
+      const hasTried = await advanceService(parts, { service, view, mayStart: !isPaused })
+      if (!isPaused || view.plan.steps.length === 0) watch.refusal = null
+      // A step that was taken causes the next visit. This pause is for a step that was dropped.
+      const validForMs = Math.min(view.validForMs, hasTried ? FIRST_RETRY_PAUSE_MS : Infinity)
+      if (validForMs === Infinity || watch.isDue || stopped.aborted) return
+      watch.timer = new AbortController()
+      wakeAfter(validForMs, watch.timer.signal, () => {
+        touch(name)
+      })
+    } catch (error) {
+      if (!stopped.aborted) refuse(name, watch, service?.current.number ?? 0, error)
+    } finally {
+      publish(name, watch, service, view)
+    }
+  }
+
+  const work = async (name: string, watch: Watch): Promise<void> => {
+    // All changes of one log entry share one visit.
+    await Promise.resolve()
+    while (watch.isDue && !stopped.aborted) {
+      watch.isDue = false
+      await visit(name, watch)
+    }
+    watch.isBusy = false
+    if (findService(store.state().services, name) === null) watches.delete(name)
+  }
+
+  function touch(name: string, hasNewValues = false): void {
+    if (stopped.aborted) return
+    const watch = watches.get(name) ?? { isDue: false, isBusy: false, timer: null, refusal: null, lacksIn: null }
+    watches.set(name, watch)
+    if (hasNewValues) watch.refusal = null
+    watch.isDue = true
+    if (watch.isBusy) return
+    watch.isBusy = true
+    void work(name, watch)
+  }
+
+  return {
+    describe: (service) => {
+      const state = store.state()
+      const view = viewService(state, service, parts)
+      const refusal = view.plan.steps.length === 0 ? null : (watches.get(service.name)?.refusal?.message ?? null)
+      return describeService(service, view, { state, presence, now: clock.now(), refusal })
+    },
+    untilChange: async (name, signal) => {
+      const sleepers = new Set<() => void>()
+      waiters.add(name, sleepers)
+      await sleepUntilWoken(sleepers, signal)
+      waiters.delete(name, sleepers)
+    },
+    conditions: () => [...troubled.values()],
+    start: (signal) => {
+      stopped = signal
+      signal.addEventListener('abort', () => {
+        for (const { timer } of watches.values()) timer?.abort()
+      })
+      followChanges(options, { times, lacking: lacking.get, touch })
+    },
+  }
+}

@@ -1,0 +1,87 @@
+import { changedNodes, membership, nodeOf } from '@leastwise/identity'
+import { SecretsError } from '@leastwise/secrets'
+import { ClusterError } from '../../errors.ts'
+import type { ServiceNode } from '../../services/plan-types.ts'
+import { hasDuplicatedIdentity } from '../nodes/two-holders.ts'
+import type { ClusterState } from '../state/cluster-state.ts'
+import { isDrained } from '../state/parts/drains.ts'
+import { revisionsOf, type ServiceRecord, type ServiceWork } from '../state/parts/service-list.ts'
+import { countActiveTasksOnNode } from '../state/parts/task-list.ts'
+import { checkNamedNode, chooseNode } from '../tasks/choose-node.ts'
+import { canRun, findObstacle, lacksFunctions, type NodeFacts, type Obstacle, taskNeedsOf } from '../tasks/node-fit.ts'
+
+/** Whether a node is connected, and gets its assignments. */
+export const isNodeReady = (state: ClusterState, presence: NodeFacts, nodeId: string): boolean =>
+  presence.get(nodeId) === 'ready' && !hasDuplicatedIdentity(state, nodeId)
+
+/** Returns a function that says why a node cannot take a copy with this work; null if it can. */
+export function createObstacleFinder(
+  state: ClusterState,
+  presence: NodeFacts,
+  service: string,
+  work: ServiceWork,
+): (nodeId: string) => Obstacle | null {
+  const needs = taskNeedsOf(state, { ...work, service })
+  return (nodeId) => {
+    if ((work.nodeId ?? nodeId) !== nodeId) return 'zone'
+    const obstacle = findObstacle(state, presence, nodeId, needs)
+    const abilities = presence.abilitiesOf(nodeId)
+    // A stock engine gets only work that names it.
+    if (obstacle === 'unable' && work.nodeId === nodeId && abilities?.kind === 'engine' && canRun(abilities, work))
+      return isNodeReady(state, presence, nodeId) ? null : 'away'
+    // A single task can wait on a node for its function. A copy waits here, and so can still go to any node.
+    const lacksFunction = work.spec !== undefined && lacksFunctions(abilities)
+    return lacksFunction && (obstacle === null || obstacle === 'full') ? 'unable' : obstacle
+  }
+}
+
+export const listMemberIds = (state: ClusterState): readonly string[] => [
+  ...changedNodes(membership.initial, state.membership),
+]
+
+/** Describes the members among these nodes for a plan. It calls no node `lost` or expected. */
+export function describeNodes(
+  state: ClusterState,
+  presence: NodeFacts,
+  service: ServiceRecord,
+  ids: Iterable<string>,
+): readonly (ServiceNode & { readonly obstacle: Obstacle | null })[] {
+  const finders = revisionsOf(service).map(({ number, work }) => ({
+    number,
+    find: createObstacleFinder(state, presence, service.name, work),
+  }))
+  return [...ids].flatMap((id) => {
+    const node = nodeOf(state.membership, id)
+    if (node === null) return []
+    const obstacles = finders.map(({ find }) => find(id))
+    const tasks = countActiveTasksOnNode(state.tasks, id)
+    return {
+      id,
+      state: isNodeReady(state, presence, id) ? 'ready' : 'away',
+      revisions: finders.flatMap(({ number }, at) => ((obstacles[at] ?? 'full') === 'full' ? number : [])),
+      tasks,
+      room: (presence.abilitiesOf(id)?.maxTasks ?? Infinity) - tasks,
+      isDrained: node.role !== 'worker' || node.availability === 'drain' || isDrained(state.drains, id),
+      obstacle: obstacles[0] ?? null,
+    }
+  })
+}
+
+/** Says why no node can take a copy of a service. */
+export function explainLackOfNode(state: ClusterState, presence: NodeFacts, { name, current }: ServiceRecord): string {
+  const { work } = current
+  const { nodeId } = work
+  try {
+    if (nodeId === undefined) chooseNode(state, taskNeedsOf(state, { ...work, service: name }), presence)
+    else if (nodeOf(state.membership, nodeId) === null)
+      return `the node ${nodeId} was removed; name another node or a zone`
+    else checkNamedNode(state, presence, nodeId, work)
+  } catch (error) {
+    if (error instanceof ClusterError || error instanceof SecretsError) return error.message
+    throw error
+  }
+  if (nodeId !== undefined) return `the node ${nodeId} is away, at its limit of tasks, or cannot run the work`
+  return work.spec === undefined
+    ? 'no worker is ready for the copies of an earlier revision; restart the service'
+    : 'no worker has a function for the spec; register one with node.run(fn)'
+}

@@ -1,0 +1,77 @@
+import type { ServiceAnswer } from '../../contract/answers/services.ts'
+import type { ClusterState } from '../state/cluster-state.ts'
+import { findCopy, type ServiceRecord } from '../state/parts/service-list.ts'
+import { findTask } from '../state/parts/task-list.ts'
+import type { NodeFacts } from '../tasks/node-fit.ts'
+import { describeEnd } from './copy-commands.ts'
+import { needsRestartForSecrets } from './define-service.ts'
+import { explainLackOfNode } from './service-nodes.ts'
+import type { CopyView, ServiceView } from './service-view.ts'
+
+/** What keeps a service from its desired state. It has no message of a task, which may repeat a secret. */
+export type ServiceTrouble =
+  | 'a copy cannot be created'
+  | 'a copy has no node'
+  | 'a copy keeps failing'
+  | 'its update has stopped'
+
+/** Whether a copy has failed, and has not run for `monitorMs` since. */
+function isFailing({ copy }: CopyView, { monitorMs }: ServiceRecord, now: number): boolean {
+  const isProven = copy.state === 'running' && Math.abs(now - (copy.startedAt ?? now)) >= monitorMs
+  return copy.failedOn.length > 1 && copy.state !== 'stopping' && !isProven
+}
+
+export function findTrouble(
+  service: ServiceRecord,
+  view: ServiceView,
+  isRefused: boolean,
+  now: number,
+): ServiceTrouble | null {
+  if (service.update.state === 'stopped') return 'its update has stopped'
+  if (isRefused) return 'a copy cannot be created'
+  if (view.plan.lacksNode) return 'a copy has no node'
+  return view.copies.some((copy) => isFailing(copy, service, now)) ? 'a copy keeps failing' : null
+}
+
+export interface StatusFacts {
+  readonly state: ClusterState
+  readonly presence: NodeFacts
+  readonly now: number
+  /** The message of the error that has refused the last start; null if there is none. */
+  readonly refusal: string | null
+}
+
+/** Returns the state of a service, and the reason for it. */
+export function describeService(
+  service: ServiceRecord,
+  view: ServiceView,
+  { state, presence, now, refusal }: StatusFacts,
+): Pick<ServiceAnswer, 'reason' | 'running' | 'state'> {
+  const { copies, plan } = view
+  const running = copies.filter(({ copy, isReachable }) => copy.state === 'running' && isReachable).length
+  const trouble = findTrouble(service, view, refusal !== null, now)
+  switch (trouble) {
+    case 'its update has stopped':
+      return { running, state: 'update-stopped', reason: `a new copy has failed: ${service.update.reason ?? ''}` }
+    case 'a copy cannot be created':
+      return { running, state: 'waiting', reason: `${trouble}: ${refusal ?? ''}` }
+    case 'a copy has no node':
+      return { running, state: 'waiting', reason: explainLackOfNode(state, presence, service) }
+    case 'a copy keeps failing': {
+      const slot = copies.find((copy) => isFailing(copy, service, now))?.copy.slot ?? 0
+      const lastId = findCopy(service, slot)?.endedTaskIds.at(-1) ?? ''
+      return { running, state: 'waiting', reason: `${trouble}: ${describeEnd(findTask(state.tasks, lastId))}` }
+    }
+    case null: {
+      if (service.update.state === 'running' || needsRestartForSecrets(state, service))
+        return { running, state: 'updating' }
+      if (plan.isSettled) return { running, state: 'settled' }
+      const away = copies.find(({ copy, isReachable }) => !isReachable && copy.state !== 'waiting')
+      return {
+        running,
+        state: 'changing',
+        ...(away === undefined ? {} : { reason: `the node ${away.copy.nodeId} is away` }),
+      }
+    }
+  }
+}

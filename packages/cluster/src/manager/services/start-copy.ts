@@ -1,0 +1,69 @@
+import { createId } from '@leastwise/tokens'
+import { systemRandom } from '@leastwise/tokens/node'
+import type { ServiceCopy } from '../../services/plan-types.ts'
+import type { ManagerParts } from '../ports/parts.ts'
+import type { ExternalSources } from '../secrets/sources/external-sources.ts'
+import type { ClusterState } from '../state/cluster-state.ts'
+import { findCopy, findService, revisionsOf, type ServiceRecord } from '../state/parts/service-list.ts'
+import { taskCreationCommands } from '../tasks/new-task.ts'
+import type { NodeFacts } from '../tasks/node-fit.ts'
+import { copyCommands } from './copy-commands.ts'
+import { createObstacleFinder } from './service-nodes.ts'
+
+export interface CopyStartParts extends Pick<ManagerParts, 'now' | 'store'> {
+  readonly presence: NodeFacts
+  readonly outside: Pick<ExternalSources, 'takeForTask'>
+}
+
+/** Ends a start that the log has overtaken. Values that were fetched for it are revoked. */
+class PlanOutdated extends Error {}
+
+/** Whether the facts on which a start was planned still hold. Of several managers, only the first one finds that. */
+function isStillDue(planned: ServiceRecord, service: ServiceRecord, copy: ServiceCopy): boolean {
+  const present = findCopy(service, copy.slot)
+  const isFree =
+    present === null
+      ? copy.starts === 1 && service.copies.size < service.replicas
+      : present.taskId === null && present.starts + 1 === copy.starts
+  return (
+    isFree &&
+    service.createdAt === planned.createdAt &&
+    service.current.number === planned.current.number &&
+    service.replicas === planned.replicas &&
+    service.update.state === planned.update.state
+  )
+}
+
+/**
+ * Creates the task of a copy, with the grants of its secrets. It does nothing if the start is no longer due.
+ *
+ * @param planned - The service as the plan has seen it.
+ * @throws the error that refuses the task, for example because a secret has expired or its source fails.
+ */
+export async function startCopy(parts: CopyStartParts, planned: ServiceRecord, copy: ServiceCopy): Promise<void> {
+  const { store, presence, outside, now } = parts
+  const { name } = planned
+  const { work } = revisionsOf(planned).find(({ number }) => number === copy.revision) ?? planned.current
+  const { zone: _, ...fields } = work
+  const task = { ...fields, id: createId(systemRandom), nodeId: copy.nodeId, service: name, slot: copy.slot }
+  const confirm = (state: ClusterState): ServiceRecord => {
+    const service = findService(state.services, name)
+    if (service === null || !isStillDue(planned, service, copy)) throw new PlanOutdated()
+    if (createObstacleFinder(state, presence, name, work)(copy.nodeId) !== null) throw new PlanOutdated()
+    return service
+  }
+  const place = (state: ClusterState): string => {
+    confirm(state)
+    return copy.nodeId
+  }
+  try {
+    await outside.takeForTask(work.references, { ...task, place }, async (own) => {
+      await store.commit((state) => [
+        ...copyCommands(state, confirm(state), copy, task.id),
+        ...taskCreationCommands(state, { ...task, now: now() }, own),
+      ])
+    })
+  } catch (error) {
+    if (!(error instanceof PlanOutdated)) throw error
+  }
+}

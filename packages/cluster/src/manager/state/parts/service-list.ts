@@ -1,0 +1,146 @@
+import { ClusterError } from '../../../errors.ts'
+import { emptySharedMap, lookUpEntry, mapValues, withEntry, withoutEntry } from '../../../storage/shared-map.ts'
+import type { StatePart } from '../state-part.ts'
+import { jsonByteLength } from '../stored-size.ts'
+import {
+  type CopyRecord,
+  findCopy,
+  findService,
+  listCopies,
+  revisionsOf,
+  type ServiceDefinition,
+  type ServiceHead,
+  type ServiceList,
+  type ServiceRecord,
+  type ServiceUpdate,
+} from './service-records.ts'
+
+export * from './service-records.ts'
+
+/** Each command is stored as it is. Its caller has decided it on the whole state of the cluster. */
+export type ServiceCommand =
+  | { readonly type: 'service-set'; readonly service: ServiceDefinition; readonly at: number }
+  | { readonly type: 'service-removed'; readonly name: string }
+  | { readonly type: 'update-set'; readonly name: string; readonly update: ServiceUpdate }
+  | { readonly type: 'copy-set'; readonly name: string; readonly copy: CopyRecord }
+  | { readonly type: 'copy-removed'; readonly name: string; readonly slot: number }
+
+export type ServiceEvent =
+  | ServiceCommand
+  | { readonly type: 'service-kept'; readonly service: ServiceHead; readonly copies: readonly CopyRecord[] }
+
+const SERVICES_GENERATION = 3
+/** The space that is reserved in a snapshot for the numbers and the update of a service, and for each copy. */
+const SERVICE_OVERHEAD_BYTES = 4096
+const COPY_BYTES = 1024
+
+export const unknownServiceError = (): ClusterError =>
+  new ClusterError('NOT_FOUND', 'there is no service with this name; look at the list of services')
+
+const withCopy = (service: ServiceRecord, copy: CopyRecord): ServiceRecord => ({
+  ...service,
+  copies: withEntry(service.copies, String(copy.slot), copy),
+})
+
+/** Returns the service with the former revisions among `revisions` that a copy still has. */
+function withFormerRevisions(service: ServiceRecord, revisions: ServiceRecord['former']): ServiceRecord {
+  const used = new Set([...mapValues(service.copies)].map(({ revision }) => revision))
+  return { ...service, former: revisions.filter(({ number }) => number !== service.current.number && used.has(number)) }
+}
+
+function redefine(before: ServiceRecord | null, definition: ServiceDefinition, at: number): ServiceRecord {
+  const { number } = definition.current
+  if (before === null) {
+    const empty = { former: [], copies: emptySharedMap<CopyRecord>(), update: { state: 'none' } } as const
+    return { ...definition, ...empty, lastRevision: number, createdAt: at, updatedAt: at }
+  }
+  const update = number === before.current.number ? before.update : ({ state: 'running' } as const)
+  const after = { ...before, ...definition, update, lastRevision: Math.max(before.lastRevision, number), updatedAt: at }
+  return withFormerRevisions(after, revisionsOf(before))
+}
+
+const nameOf = (event: ServiceEvent): string => ('service' in event ? event.service.name : event.name)
+
+/** Returns a service after an event; null if it does not exist then. */
+function evolveService(before: ServiceRecord | null, event: ServiceEvent): ServiceRecord | null {
+  if (event.type === 'service-set') return redefine(before, event.service, event.at)
+  if (event.type === 'service-kept')
+    return event.copies.reduce(withCopy, { ...event.service, copies: emptySharedMap<CopyRecord>() })
+  if (before === null) return null
+  switch (event.type) {
+    case 'service-removed':
+      return null
+    case 'update-set':
+      return withFormerRevisions({ ...before, update: event.update }, before.former)
+    case 'copy-set':
+      return withCopy(before, event.copy)
+    case 'copy-removed':
+      return { ...before, copies: withoutEntry(before.copies, String(event.slot)) }
+  }
+}
+
+const secretIdsOf = (service: ServiceRecord | null): readonly string[] =>
+  service === null ? [] : revisionsOf(service).flatMap(({ secretIds }) => secretIds)
+
+const hasSameRevisions = (a: ServiceRecord | null, b: ServiceRecord | null): boolean =>
+  a?.current === b?.current && a?.former === b?.former
+
+function reindexSecrets(list: ServiceList, name: string, after: ServiceRecord | null): ServiceList['bySecret'] {
+  const before = findService(list, name)
+  let { bySecret } = list
+  if (hasSameRevisions(before, after)) return bySecret
+  for (const id of secretIdsOf(before)) {
+    const names = withoutEntry(lookUpEntry(bySecret, id) ?? emptySharedMap<string>(), name)
+    bySecret = names.size === 0 ? withoutEntry(bySecret, id) : withEntry(bySecret, id, names)
+  }
+  for (const id of secretIdsOf(after))
+    bySecret = withEntry(bySecret, id, withEntry(lookUpEntry(bySecret, id) ?? emptySharedMap<string>(), name, name))
+  return bySecret
+}
+
+const sizeOfHead = (service: ServiceRecord | null): number =>
+  service === null ? 0 : SERVICE_OVERHEAD_BYTES + jsonByteLength([service.request, revisionsOf(service)])
+
+/** The services, with the task that each copy has. */
+export const servicesPart: StatePart<ServiceList, ServiceCommand, ServiceEvent> = {
+  initial: { byName: emptySharedMap(), bySecret: emptySharedMap() },
+
+  decide(list: ServiceList, command: ServiceCommand): readonly ServiceEvent[] {
+    if (command.type === 'service-set') return [command]
+    const service = findService(list, command.name)
+    if (service === null) throw unknownServiceError()
+    return command.type === 'copy-removed' && findCopy(service, command.slot) === null ? [] : [command]
+  },
+
+  evolve(list: ServiceList, event: ServiceEvent): ServiceList {
+    const name = nameOf(event)
+    const after = evolveService(findService(list, name), event)
+    return {
+      byName: after === null ? withoutEntry(list.byName, name) : withEntry(list.byName, name, after),
+      bySecret: reindexSecrets(list, name, after),
+    }
+  },
+
+  *history({ byName }) {
+    for (const record of mapValues(byName)) {
+      const { copies: _, ...service } = record
+      yield { type: 'service-kept', service, copies: listCopies(record) }
+    }
+  },
+
+  kinds: {
+    'service-set': { effect: 'takes', generation: SERVICES_GENERATION },
+    'service-removed': { effect: 'takes', generation: SERVICES_GENERATION },
+    'update-set': { effect: 'gives', generation: SERVICES_GENERATION },
+    'copy-set': { effect: 'gives', generation: SERVICES_GENERATION },
+    'copy-removed': { effect: 'gives', generation: SERVICES_GENERATION },
+    'service-kept': { effect: 'snapshot-only' },
+  },
+
+  sizeChange(list: ServiceList, event: ServiceEvent): number {
+    const before = findService(list, nameOf(event))
+    const after = evolveService(before, event)
+    const heads = hasSameRevisions(before, after) ? 0 : sizeOfHead(after) - sizeOfHead(before)
+    return heads + COPY_BYTES * ((after?.copies.size ?? 0) - (before?.copies.size ?? 0))
+  },
+}

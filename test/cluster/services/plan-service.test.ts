@@ -1,0 +1,140 @@
+import { type ActualService, planService, type ServiceCopy, type ServiceNode } from '@leastwise/cluster'
+import fc from 'fast-check'
+import { describe, expect, it } from 'vitest'
+
+const NOW = 1_000_000_000
+const MONITOR_MS = 2000
+
+const node = (id: string, more: Partial<ServiceNode> = {}): ServiceNode => ({
+  id,
+  state: 'ready',
+  revisions: [1, 2],
+  tasks: 0,
+  ...more,
+})
+
+const copy = (slot: number, nodeId: string, more: Partial<ServiceCopy> = {}): ServiceCopy => ({
+  ...{ slot, nodeId, revision: 1, state: 'running', startedAt: NOW - MONITOR_MS },
+  ...{ endedAt: null, failedOn: [], starts: 1, ...more },
+})
+
+function plan(replicas: number, actual: Partial<ActualService>, revision = 1) {
+  const state = { now: NOW, update: 'none', copies: [], nodes: [node('a'), node('b')], ...actual } as const
+  const result = planService({ replicas, revision, monitorMs: MONITOR_MS }, state)
+  const steps = result.steps.map((step) =>
+    'copy' in step ? `${step.type} ${step.copy.slot}${step.copy.nodeId}` : step.type,
+  )
+  return { ...result, said: steps.join(', ') }
+}
+
+describe('planService', () => {
+  it('starts a copy on the node with the fewest copies, and then with the fewest tasks', () => {
+    expect(plan(4, { nodes: [node('a', { tasks: 9 }), node('b'), node('c', { tasks: 1 })] }).said).toBe(
+      'start 1b, start 2c, start 3a, start 4b',
+    )
+  })
+
+  it('uses no node that is away, drained, full or unable', () => {
+    const nodes = [
+      node('a', { state: 'away' }),
+      node('b', { isDrained: true }),
+      node('c', { room: 1 }),
+      node('d', { revisions: [] }),
+    ]
+    expect(plan(3, { nodes })).toMatchObject({ said: 'start 1c', lacksNode: true })
+  })
+
+  it('lets a second copy wait for an expected node', () => {
+    const nodes = [node('a', { revisions: [], isExpected: true }), node('b')]
+    expect(plan(2, { nodes })).toMatchObject({ said: 'start 1b', lacksNode: false })
+  })
+
+  it('restarts a failed copy at once, and then doubles the pause up to five minutes', () => {
+    const pauses = [1, 2, 3, 4, 11, 12].map((failures) => {
+      const failed = copy(1, 'a', { state: 'waiting', endedAt: NOW, failedOn: Array<string>(failures).fill('a') })
+      return (plan(1, { copies: [failed] }).wakeAt ?? NOW) - NOW
+    })
+    expect(pauses).toEqual([0, 1000, 2000, 4000, 300_000, 300_000])
+  })
+
+  it('counts failures anew after a task that ran for five minutes, and does not wait for a wrong clock', () => {
+    const failed = copy(1, 'a', { state: 'failed', startedAt: NOW - 300_000, endedAt: NOW, failedOn: ['a', 'a'] })
+    expect(plan(1, { copies: [failed] }).steps).toMatchObject([{ type: 'wait', copy: { failedOn: ['a'] } }])
+    expect(plan(1, { copies: [{ ...failed, state: 'waiting', endedAt: NOW + 3_600_000 }] }).said).toBe('start 1a')
+  })
+
+  it('restarts a copy on its node, until it has failed there three times', () => {
+    const nodes = [node('a'), node('b', { tasks: 5 })]
+    const after = (failedOn: string[]) =>
+      plan(1, { nodes, copies: [copy(1, 'b', { state: 'waiting', failedOn })] }).said
+    expect([after(['b', 'b']), after(['b', 'b', 'b'])]).toEqual(['start 1b', 'start 1a'])
+  })
+
+  it('abandons the copy of a lost node only if another node can take it', () => {
+    const copies = [copy(1, 'a')]
+    expect(plan(1, { copies, nodes: [node('a', { state: 'away' }), node('b')] }).said).toBe('')
+    expect(plan(1, { copies, nodes: [node('a', { state: 'lost' })] }).said).toBe('')
+    expect(plan(1, { copies, nodes: [node('a', { state: 'lost' }), node('b')] }).said).toBe('abandon 1a')
+  })
+
+  it('stops the copies of a drained node one by one', () => {
+    const nodes = [node('a', { isDrained: true }), node('b')]
+    expect(plan(2, { nodes, copies: [copy(1, 'a'), copy(2, 'a')] }).said).toBe('stop 1a')
+    expect(plan(2, { nodes, copies: [copy(1, 'b', { state: 'starting' }), copy(2, 'a')] }).said).toBe('')
+  })
+
+  it('scales down by the copies that do not run, and then on the fullest node', () => {
+    const copies = [copy(1, 'a', { state: 'waiting' }), copy(2, 'a'), copy(3, 'a'), copy(4, 'b')]
+    expect(plan(2, { copies }).said).toBe('stop 3a, forget 1a')
+  })
+
+  it('stops the next outdated copy when the new one has run for monitorMs, and only if a node can take its successor', () => {
+    const young = { update: 'running', copies: [copy(1, 'a', { revision: 2, startedAt: NOW }), copy(2, 'b')] } as const
+    expect(plan(2, young, 2)).toMatchObject({ said: '', wakeAt: NOW + MONITOR_MS })
+    const later = { ...young, now: NOW + MONITOR_MS }
+    expect(plan(2, later, 2).said).toBe('stop 2b')
+    expect(plan(2, { ...later, nodes: ['a', 'b'].map((id) => node(id, { room: 0 })) }, 2).said).toBe('stop 2b')
+    const unable = ['a', 'b'].map((id) => node(id, { revisions: [1] }))
+    expect(plan(2, { ...later, nodes: unable }, 2)).toMatchObject({ said: '', lacksNode: true })
+  })
+
+  it('stops an update when a new copy fails, and then restarts each copy with the revision that it has', () => {
+    const copies = [copy(1, 'a', { revision: 2, state: 'failed' }), copy(2, 'b')]
+    expect(plan(2, { update: 'running', copies }, 2).said).toBe('stop-update 1a')
+    const waiting = copies.map((one) => ({ ...one, state: 'waiting' as const }))
+    expect(plan(2, { update: 'stopped', copies: waiting }, 2).steps).toMatchObject([
+      { copy: { revision: 2 } },
+      { copy: { revision: 1 } },
+    ])
+    expect(plan(2, { update: 'stopped', copies: [copy(1, 'a', { revision: 2 }), copy(2, 'b')] }, 2).said).toBe('')
+  })
+
+  it('leads a host from any state to exactly the wanted copies, and changes none of its arguments', () => {
+    const states = fc.constantFrom('failed', 'running', 'starting', 'stopped', 'stopping', 'waiting' as const)
+    const anyCopy = fc.record({
+      state: states,
+      revision: fc.constantFrom(1, 2),
+      nodeId: fc.constantFrom('a', 'b', 'c', 'd', 'removed'),
+    })
+    const nodes = [node('a'), node('b'), node('c', { isDrained: true }), node('d', { state: 'lost' })]
+    const answer = { starting: 'running', stopping: 'stopped' } as const
+    fc.assert(
+      fc.property(fc.array(anyCopy, { maxLength: 8 }), fc.nat(6), (given, replicas) => {
+        const copies = new Map(given.map((one, at) => [at + 1, copy(at + 1, one.nodeId, one)]))
+        for (let round = 0; round < 100; round += 1) {
+          const now = NOW + round * MONITOR_MS
+          const { steps, isSettled } = plan(replicas, { now, nodes, copies: Object.freeze([...copies.values()]) }, 2)
+          if (isSettled) break
+          for (const step of steps)
+            if (step.type === 'forget') copies.delete(step.copy.slot)
+            else if ('copy' in step) copies.set(step.copy.slot, Object.freeze(step.copy))
+          for (const { state, ...one } of copies.values())
+            if ((state === 'starting' || state === 'stopping') && one.nodeId !== 'd')
+              copies.set(one.slot, { ...one, state: answer[state], startedAt: now })
+        }
+        const wanted = { state: 'running', revision: 2, nodeId: expect.toBeOneOf(['a', 'b']) as string }
+        expect([...copies.values()]).toMatchObject(Array.from({ length: replicas }, () => wanted))
+      }),
+    )
+  })
+})
