@@ -25,6 +25,7 @@ const AREAS: Readonly<Record<string, () => Promise<Area>>> = {
   growth: async () => (await import('./scale-growth.ts')).growth,
   push: async () => (await import('./scale-push.ts')).push,
   postgres: async () => (await import('./postgres.ts')).postgres,
+  services: async () => (await import('./services.ts')).services,
   idle: async () => (await import('./idle.ts')).idle,
 }
 
