@@ -1,6 +1,7 @@
 import { existsSync, readdirSync, statSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import type { PublisherStatus } from '@leastwise/trust/node'
+import { clearWrapper } from '@leastwise/identity/node'
+import { createPublisher, type PublisherStatus } from '@leastwise/trust/node'
 import { describe, expect, it } from 'vitest'
 import type { TaskAnswer, TaskDetails } from '../../../packages/cluster/src/contract/answers/tasks.ts'
 import { tempDir } from '../../support/temp-dir.ts'
@@ -58,6 +59,24 @@ describe('the commands that sign work', () => {
     const shown = await done('status', directory)
     expect(shown).toMatch(/^ROLE +VERSION +EXPIRES +KEYS +NEEDED\n/)
     expect(shown).toMatch(/^build +3 +20.* 1 +1$/m)
+  })
+
+  it('warn before the root ends, refuse to publish after that, and name what a rotation signs again', async () => {
+    const madeAgo = async (days: number): Promise<string> => {
+      const directory = tempDir()
+      await createPublisher({ directory, wrapper: clearWrapper, now: () => Date.now() - days * 86_400_000 })
+      return directory
+    }
+    const [ending, ended] = [await madeAgo(350), await madeAgo(367)]
+    for (const name of ['renew', 'status'])
+      expect(await done(name, ending)).toContain('\nwarning: the role root expires in 16 days')
+    expect(await refused('renew', ended)).toBe('METADATA_EXPIRED')
+    expect(await done('renew', ended, 'root', 'targets')).not.toContain('warning')
+    await done('sign', ended, 'greet', '--', '/bin/echo')
+    expect(answerOf(await trust('rotate', ended, 'targets', '--json'))).toEqual({
+      draft: null,
+      warnings: [expect.stringContaining('signs again: greet')],
+    })
   })
 
   it('run one at a time, so that no command undoes what another has published', async () => {

@@ -105,7 +105,12 @@ const TRUST_COMMANDS: Readonly<Record<string, TrustCommand>> = {
 const formatWaitingDraft = ({ id, roles }: DraftFacts): string =>
   `draft ${id} waits for signatures: ${roles.map(({ role, missing }) => `${role} ${missing}`).join(', ')}`
 
-const formatPublisherStatus = ({ root, roles, draft }: PublisherStatus, { instant }: OutputStyle): string =>
+const formatWarning = (warning: string): string => `warning: ${warning}`
+
+const formatPublisherStatus = (
+  { root, roles, draft, warnings = [] }: PublisherStatus,
+  { instant }: OutputStyle,
+): string =>
   [
     formatTable(
       ['ROLE', 'VERSION', 'EXPIRES', 'KEYS', 'NEEDED'],
@@ -119,6 +124,7 @@ const formatPublisherStatus = ({ root, roles, draft }: PublisherStatus, { instan
     ),
     `\nSHA-256 of root.json, for --trust-root: ${root}`,
     ...(draft === null ? [] : ['', formatWaitingDraft(draft)]),
+    ...warnings.map(formatWarning),
   ].join('\n')
 
 function readPublisherOptions(directory: string, given: ParsedArguments): PublisherOptions {
@@ -161,7 +167,11 @@ export async function runTrustCommand(
   const directory = resolve(place)
   const isJson = given.options['json'] === true
   try {
-    const settings = readPublisherOptions(directory, given)
+    const warnings: string[] = []
+    const settings = {
+      ...readPublisherOptions(directory, given),
+      onWarning: (each: string) => void warnings.push(each),
+    }
     if (name === 'status') {
       const status = await (await openPublisher(settings)).status()
       await printAndFlush(
@@ -191,13 +201,11 @@ export async function runTrustCommand(
     const unsigned = command?.listUnsigned?.(given) ?? []
     if (unsigned.length > 0 && !isJson)
       await printAndFlush(`not signed, since managers decide that: ${unsigned.join(', ')}`, stdout)
-    if (isJson)
-      await printAndFlush(toTerminalSafeJson({ draft: waiting, ...(unsigned.length > 0 ? { unsigned } : {}) }), stdout)
-    else
-      await printAndFlush(
-        waiting === null ? `published in ${escapeAnswerStrings(`${place}/public`)}` : formatWaitingDraft(waiting),
-        stdout,
-      )
+    const notes = { ...(unsigned.length > 0 ? { unsigned } : {}), ...(warnings.length > 0 ? { warnings } : {}) }
+    const outcome =
+      waiting === null ? `published in ${escapeAnswerStrings(`${place}/public`)}` : formatWaitingDraft(waiting)
+    const lines = [outcome, ...escapeAnswerStrings(warnings).map(formatWarning)]
+    await printAndFlush(isJson ? toTerminalSafeJson({ draft: waiting, ...notes }) : lines.join('\n'), stdout)
     return 0
   } catch (error) {
     throw describeSystemError(error, directory)

@@ -77,7 +77,7 @@ export const trustCommandHelp: readonly ProcessHelp[] = [
   {
     name: 'trust rotate',
     usage: 'trust rotate DIR ROLE',
-    summary: 'give a role a new key; workers follow by themselves',
+    summary: 'give a role a new key, which signs its work again; workers follow by themselves',
     options: commonTrustOptionHelp,
   },
   {
