@@ -93,7 +93,7 @@ export interface NewTask {
    *
    * A shell or `npm start` around the program is paused until the program has ended, so it starts no further command.
    * The task has the program's exit code; a worker that is root needs `CAP_SYS_PTRACE` to read it there. Signed work
-   * needs no signature for this field.
+   * can have any grace period, unless its signature has one.
    */
   readonly stopGraceMs?: number
   /**
