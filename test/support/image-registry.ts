@@ -5,6 +5,8 @@ import { onTestFinished } from 'vitest'
 
 export const sha256Of = (text: string): string => createHash('sha256').update(text).digest('hex')
 
+export const manifestOf = (version: number): string => JSON.stringify({ schemaVersion: 2, annotations: { version } })
+
 /** Starts a registry on this machine. Each image name has the same manifests, by tag, and the same blobs. */
 export async function startRegistry(
   tags: Readonly<Record<string, string>>,

@@ -11,7 +11,7 @@ import {
   type Task,
 } from '../../packages/trust/src/index.ts'
 import { createPublisher, directorySource, systemTrust, type WorkToSign } from '../../packages/trust/src/node/index.ts'
-import { sha256Of, startRegistry } from '../support/image-registry.ts'
+import { manifestOf, sha256Of, startRegistry } from '../support/image-registry.ts'
 import { tempDir } from '../support/temp-dir.ts'
 
 const command = ['/opt/shop']
@@ -53,7 +53,7 @@ it('a stored repository of release 0.3 admits its functions, images and exact fi
 
 describe('the publisher', () => {
   it('writes a form that release 0.2 refuses to read exactly if that release would not check all of the work', async () => {
-    const [{ publisher, trust }, { host }] = [await openRepository(), await startRegistry({ 1: 'one' })]
+    const [{ publisher, trust }, { host }] = [await openRepository(), await startRegistry({ 1: manifestOf(1) })]
     const older = {
       plain: { command, may: { secrets: ['*'] } },
       empty: { command, secrets: {}, templates: {}, env: {} },
@@ -78,10 +78,10 @@ describe('the publisher', () => {
   })
 
   it('lists the work of all roles in the form that signs it again', async () => {
-    const [{ publisher }, { host }] = [await openRepository(), await startRegistry({ 1: 'one' })]
+    const [{ publisher }, { host }] = [await openRepository(), await startRegistry({ 1: manifestOf(1) })]
     const work = {
-      'app:1': { image: { sha256: sha256Of('one'), length: 3 }, command: ['sh'] },
-      mysql: { image: `${host}/app:1@sha256:${sha256Of('one')}` },
+      'app:1': { image: { sha256: sha256Of(manifestOf(1)), length: 3 }, command: ['sh'] },
+      mysql: { image: `${host}/app:1@sha256:${sha256Of(manifestOf(1))}` },
       shop: { command, ...fields, files: { '/opt/shop': sha256Of('') }, may: { secrets: ['x'] } },
     }
     await publisher.delegate('build', ['bill'])

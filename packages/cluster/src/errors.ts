@@ -170,9 +170,9 @@ export const CLUSTER_ERROR_CODES = [
   'TASK_INVALID',
   // A different task has this key. Cause: The key was used again for other work, or for another node or zone. Remedy: Use a new key, or remove that task.
   'TASK_KEY_IN_USE',
-  // The operators have not signed the task, or have not allowed its secrets. The message says why. Cause: The command
-  // is not signed, has other arguments, or the metadata has expired. Remedy: Run `leastwise trust sign` or
-  // `leastwise trust renew`. See [content trust](../guides/content-trust.md).
+  // The operators have not signed the task, or have not allowed its secrets. The message says why. Cause: The work is
+  // not signed, differs from its signature, or the metadata has expired. Remedy: Check and run the line in the message,
+  // or `leastwise trust renew`. See [content trust](../guides/content-trust.md).
   'TASK_UNTRUSTED',
   // The node has not joined yet, and has no join token. Cause: The node starts for the first time. Remedy: Pass a token
   // with `--token-file FILE`.

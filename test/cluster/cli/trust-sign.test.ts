@@ -5,7 +5,7 @@ import { openManager, openNode } from '@leastwise/cluster'
 import { directorySource, type ListedWork, systemTrust } from '@leastwise/trust/node'
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { tmpfsMissing } from '../../secrets/tmpfs-root.ts'
-import { sha256Of, startRegistry } from '../../support/image-registry.ts'
+import { manifestOf, sha256Of, startRegistry } from '../../support/image-registry.ts'
 import { tempDir } from '../../support/temp-dir.ts'
 import { until } from '../../support/until.ts'
 import { answerOf, operate, refusalCode } from '../support/operator-command.ts'
@@ -26,7 +26,7 @@ async function initTrust(): Promise<string> {
 
 describe('trust sign and trust ls', () => {
   it('sign the flags of task run, and list them', async () => {
-    const [directory, { host }] = [await initTrust(), await startRegistry({ 10: 'ten' })]
+    const [directory, { host }] = [await initTrust(), await startRegistry({ 10: manifestOf(10) })]
     expect(await trust('ls', directory)).toBe('Nothing is signed.\n')
     const template = join(tempDir(), 'shop.env')
     writeFileSync(template, 'PASSWORD={{ db }}\n')
@@ -46,7 +46,7 @@ describe('trust sign and trust ls', () => {
     expect(await trust('sign', directory, 'bill', '--handler', 'bill', ...unsigned)).toContain(
       'not signed, since managers decide that: --zone, --spec, the version of a secret',
     )
-    const image = `${host}/mariadb:10@sha256:${sha256Of('ten')}`
+    const image = `${host}/mariadb:10@sha256:${sha256Of(manifestOf(10))}`
     expect((await listed(directory)).map(({ name, role, work }) => [name, role, work])).toEqual([
       ['bill', 'targets', { handler: 'bill', secrets: { key: 'key' } }],
       ['mysql', 'targets', { image, secrets: { root: 'vault:kv/db' } }],

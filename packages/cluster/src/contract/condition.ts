@@ -13,7 +13,8 @@
  * - `service-failing` begins when a copy of a service keeps failing, has no node or cannot be created, or when an
  *   update of the service has stopped. It ends when the cause does.
  * - `task-held-back` begins when a node cannot give a task the current or next version of a secret, for example because
- *   it does not fit a template. It ends when the task gets that version or a later one, or ends.
+ *   it does not fit a template, or the task's signature is revoked. It ends when the task gets that version or a later
+ *   one, or ends.
  */
 export interface Condition {
   /**

@@ -243,14 +243,21 @@ export type NodeAnnouncement =
       readonly signal: string | null
     }
   /** A task could not be started. */
-  | { readonly event: 'task-rejected'; readonly taskId: string; readonly code: string; readonly message: string }
+  | {
+      readonly event: 'task-rejected'
+      readonly taskId: string
+      readonly code: string
+      readonly message: string
+      /** For unsigned work: the command line that signs it. Read it before you run it, since a manager chose the task. */
+      readonly signWith?: string
+    }
   /** The end of a task could not be saved. After a restart the node may not remember it. */
   | { readonly event: 'task-history-failed'; readonly taskId: string; readonly code: string; readonly message: string }
   /** A running task has new values of its secrets. */
   | { readonly event: 'secrets-updated'; readonly taskId: string }
   /**
    * New values could not be delivered to a running task yet. The task keeps its current values. The delivery is tried
-   * again, unless a template refuses the value.
+   * again, unless a template refuses the value. A task that is no longer signed has the code `TASK_UNTRUSTED`.
    */
   | { readonly event: 'secrets-delayed'; readonly taskId: string; readonly code: string; readonly message: string }
   /**

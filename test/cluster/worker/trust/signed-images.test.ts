@@ -2,10 +2,10 @@ import { readFileSync } from 'node:fs'
 import type { ContainerSpec } from '@leastwise/swarm'
 import { describe, expect, it } from 'vitest'
 import { TEMPLATES_LABEL } from '../../../../packages/cluster/src/contract/labels.ts'
-import { sha256Of, startRegistry } from '../../../support/image-registry.ts'
+import { manifestOf, sha256Of, startRegistry } from '../../../support/image-registry.ts'
 import { openSignedWork, secretFile, wireTask } from '../../support/signed-work-support.ts'
 
-const [TEN, ELEVEN] = ['{"version":10}', '{"version":11}']
+const [TEN, ELEVEN] = [manifestOf(10), manifestOf(11)]
 const secrets = [secretFile('password', 'root-password')]
 
 const cosign = JSON.parse(readFileSync(new URL('../../../vectors/trust/cosign.json', import.meta.url), 'utf8')) as {
