@@ -1,31 +1,14 @@
-import { execFileSync } from 'node:child_process'
-import { join } from 'node:path'
 import type { Task, TaskOutput, TaskState } from '@leastwise/swarm'
 import { expect, it } from 'vitest'
-import { type DockerEngine, startDockerd } from './support/dockerd.ts'
+import { startDockerd } from './support/dockerd.ts'
 import { swarmJoin, swarmOf } from './support/engine-swarm.ts'
+import { importImage } from './support/import-image.ts'
 import { describePeer, needs } from './support/needs.ts'
 import { createSegment } from './support/netns.ts'
 import { startProbeManager } from './support/probe-manager.ts'
 import { until } from './support/until.ts'
 
 const IMAGE = 'shell'
-
-/** Makes an image of this machine's shell and the libraries that it needs. */
-async function importShell(engine: DockerEngine): Promise<void> {
-  const libraries = execFileSync('ldd', ['/bin/sh', '/bin/sleep'], { encoding: 'utf8' }).match(/\/\S+(?= \()/g) ?? []
-  const archive = join(engine.directory, 'shell.tar')
-  execFileSync('tar', [
-    '-chf',
-    archive,
-    '-C',
-    '/',
-    'bin/sh',
-    'bin/sleep',
-    ...new Set(libraries.map((path) => path.slice(1))),
-  ])
-  expect(await engine.docker(['import', archive, IMAGE])).toMatchObject({ code: 0 })
-}
 
 const shellTask = (id: string, nodeId: string, script: string): Task => ({
   ...{ id, nodeId, serviceId: 'service', serviceName: 'service', slot: 1 },
@@ -47,7 +30,7 @@ describePeer(
       using segment = createSegment(['manager', 'engine'])
       await using probe = await startProbeManager(segment.at('manager'))
       await using engine = await startDockerd(segment.at('engine'))
-      await importShell(engine)
+      await importImage(engine, IMAGE, { programs: ['/bin/sh', '/bin/sleep'] })
       expect(await swarmJoin(engine, probe.workerToken, probe.address)).toMatchObject({ code: 0 })
       const { nodeId } = await swarmOf(engine)
       const tasks = [

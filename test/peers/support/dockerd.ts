@@ -124,12 +124,23 @@ function sweep(): void {
   }
 }
 
-/** Starts an engine in the namespace and waits until it answers. Needs root, dockerd, docker, nsenter and setpriv. */
-export async function startDockerd(namespace: Namespace): Promise<DockerEngine> {
+/** Hides the machine's own containerd and plugins. So the engine starts its own, and leaves no socket there. */
+const HIDE_RUN_DIRECTORIES = `for each in /run/containerd /run/docker; do
+  mkdir -p "$each" && mount -t tmpfs hidden "$each" || exit
+done
+exec "$@"`
+
+/**
+ * Starts an engine in the namespace and waits until it answers. Needs root, dockerd, docker, nsenter and setpriv.
+ *
+ * @param options - `ownMounts` also gives it a mount namespace, for an engine that runs containers. It needs unshare.
+ */
+export async function startDockerd(namespace: Namespace, { ownMounts = false } = {}): Promise<DockerEngine> {
   sweep()
   const directory = mkdtempSync(join(tmpdir(), `${PREFIX}${process.pid}-`))
   const socket = `unix://${directory}/docker.sock`
   const [command, ...args] = namespace.enter([
+    ...(ownMounts ? [program('unshare'), '--mount', 'sh', '-c', HIDE_RUN_DIRECTORIES, 'sh'] : []),
     program('setpriv'),
     '--pdeathsig=KILL', // a killed test run takes its engine along
     program('dockerd'),

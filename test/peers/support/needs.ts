@@ -28,6 +28,7 @@ const PACKAGES = {
   'softhsm2-util': 'softhsm2',
   strace: 'strace',
   tinyproxy: 'tinyproxy-bin',
+  unshare: 'util-linux',
   'wine-stable': 'wine',
   'wineserver-stable': 'wine',
 } as const
