@@ -49,12 +49,13 @@ function addContainer(engine: MockEngine, name: string, node: string, task = 'ta
 }
 
 describe.skipIf(tmpfsMissing() !== null)('a node with a container engine', () => {
-  it('gets the tasks with an image', async () => {
+  it('gets the tasks with an image, and the manager refuses a secret in a variable', async () => {
     const { manager, open, engine } = await startCluster()
     await open('plain', {})
     await expect(manager.tasks.create({ image: IMAGE })).rejects.toThrowCode('NO_NODE_READY')
     const node = await open('node')
     const task = { image: IMAGE, secrets: { db: 'db' } }
+    await expect(manager.tasks.create({ ...task, env: { PW: '{{ db }}' } })).rejects.toThrowCode('TASK_INVALID')
     const { id, nodeId } = await manager.tasks.create({ ...task, env: { PW_FILE: '/run/secrets/db' } })
     const container = await engine.containerOf(id)
     container.exit(0)

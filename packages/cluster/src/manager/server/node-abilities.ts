@@ -2,7 +2,7 @@ import type { NodeDescription } from '@leastwise/swarm'
 import { ABILITIES_LABEL, type NodeAbilities, parseAbilities, STOCK_ENGINE } from '../../contract/abilities.ts'
 import type { ManagerParts } from '../ports/parts.ts'
 import { hasTaskStarted } from '../state/parts/task-list.ts'
-import { wouldIgnoreFields } from '../tasks/node-fit.ts'
+import { ENGINE_LIMITS, wouldIgnoreFields } from '../tasks/node-fit.ts'
 import type { Withholding } from './assignment-sets.ts'
 
 export function abilitiesInDescription({ labels, plugins }: NodeDescription): NodeAbilities {
@@ -23,6 +23,10 @@ export function withholdUnknownFields(
   abilities: NodeAbilities,
 ): Withholding | undefined {
   if (abilities.kind === 'worker') return undefined
+  const isEngine = abilities.kind === 'engine'
+  const message = isEngine
+    ? `TASK_INVALID: ${ENGINE_LIMITS}; change the task, or choose another node`
+    : WITHHELD_MESSAGE
   return {
     applies: (task) => wouldIgnoreFields(abilities, task),
     onWithheld: (task) => {
@@ -31,7 +35,7 @@ export function withholdUnknownFields(
       // If the write fails, the node's next stream of assignments repeats it.
       store
         .commit(() => [
-          { part: 'tasks', command: { type: 'report', id, nodeId, ...end, message: WITHHELD_MESSAGE, now: now() } },
+          { part: 'tasks', command: { type: 'report', id, nodeId, ...end, message, now: now() } },
           { part: 'secrets', command: { type: 'release', taskId: id } },
         ])
         .catch(() => undefined)

@@ -27,6 +27,7 @@ import { findTask, hasTaskEnded } from '../state/parts/task-list.ts'
 import type { PresenceTracker } from '../state/presence-board.ts'
 import { followAssignmentSets } from './assignment-sets.ts'
 import { createCertificateCalls } from './certificate-calls.ts'
+import { toEngineAssignments } from './engine-assignments.ts'
 import { abilitiesInDescription, withholdUnknownFields } from './node-abilities.ts'
 
 /** The longest time until all managers know that a node has moved from one manager to another. */
@@ -167,7 +168,8 @@ export function createSwarmManager(options: SwarmManagerOptions): SwarmManager {
         checkIdentityNotDuplicated(store.state(), nodeId)
       }
       const abilities = presence.abilitiesOf(nodeId) ?? OLDER_WORKER
-      return followAssignmentSets(store, nodeId, begin, withholdUnknownFields({ store, now }, abilities))
+      const sets = followAssignmentSets(store, nodeId, begin, withholdUnknownFields({ store, now }, abilities))
+      return abilities.kind === 'engine' ? toEngineAssignments(sets) : sets
     },
 
     taskStatus: async ({ nodeId }, updates) => {

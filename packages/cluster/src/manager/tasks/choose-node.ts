@@ -6,6 +6,7 @@ import { isDrained } from '../state/parts/drains.ts'
 import { countActiveTasksOnNode } from '../state/parts/task-list.ts'
 import {
   canRun,
+  ENGINE_LIMITS,
   findObstacle,
   lacksFunctions,
   type NodeFacts,
@@ -95,5 +96,7 @@ export function checkNamedNode(state: ClusterState, presence: NodeFacts, nodeId:
     throw noNodeError(`the node ${nodeId} is drained; choose another one, or end the drain with node undrain`)
   const abilities = presence.abilitiesOf(nodeId)
   if (abilities === null || (work.handler ?? work.image ?? work.timeoutMs) === undefined) return
-  if (!canRun(abilities, work)) throw noNodeError(`the node ${nodeId} cannot run ${describeWork(work)}`)
+  if (canRun(abilities, work)) return
+  if (abilities.kind === 'engine') throw noNodeError(`${ENGINE_LIMITS}; change the task, or choose another node`)
+  throw noNodeError(`the node ${nodeId} cannot run ${describeWork(work)}`)
 }

@@ -1,5 +1,6 @@
-import { parseService } from '@leastwise/secrets'
+import { filesOf, parseService } from '@leastwise/secrets'
 import { HANDLER_NAME_RULE, isHandlerName } from '../../contract/abilities.ts'
+import { secretInVariableError } from '../../contract/container-task.ts'
 import type { TaskRequest } from '../../contract/operations/tasks.ts'
 import { parseSignal } from '../../contract/secret-signal.ts'
 import { parseTaskEnvironment, parseTaskTemplates } from '../../contract/tasks/task-templates.ts'
@@ -43,6 +44,8 @@ export async function parseTask(request: Omit<TaskRequest, 'key' | 'nodeId' | 'z
     secrets: files,
     templates: Object.keys(templates.templates ?? {}),
   })
+  if (image !== undefined && Object.values(env.env ?? {}).some((value) => filesOf(value).length > 0))
+    throw secretInVariableError()
   const task = { ...fields, ...templates, ...env, references }
   checkTaskWork(task, files)
   return task
