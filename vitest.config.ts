@@ -40,12 +40,63 @@ const LONG = [
   'test/swarm/http2/fuzz.test.ts',
 ]
 
+/**
+ * Quick tests that calculate for a second or more, with the same result on every version of Node. A test belongs here
+ * only if it tests nothing that uses sockets, disks or threads, and measures neither time nor memory. `npm test` runs
+ * them. CI sets `ONLY_PER_VERSION` for the other versions, which leaves them out.
+ */
+const SAME_ON_EACH_VERSION = [
+  'test/architecture/arrows.test.ts',
+  'test/cluster/api/node-leave.test.ts',
+  'test/cluster/manager/ca/issuers.test.ts',
+  'test/cluster/manager/log/admission.test.ts',
+  'test/cluster/manager/log/shared-store.test.ts',
+  'test/cluster/manager/nodes/temporary-nodes.test.ts',
+  'test/cluster/manager/operations/lists.test.ts',
+  'test/cluster/manager/secrets/grants.test.ts',
+  'test/cluster/manager/secrets/secrets-from-sources.test.ts',
+  'test/cluster/manager/state/cluster-state.laws.test.ts',
+  'test/cluster/manager/state/stored-size.test.ts',
+  'test/cluster/manager/state/stored-size.laws.test.ts',
+  'test/cluster/manager/state/task-list.test.ts',
+  'test/cluster/manager/tasks/tasks-at-scale.test.ts',
+  'test/cluster/worker/output/output-store.test.ts',
+  'test/identity/eviction.test.ts',
+  'test/identity/eviction.laws.test.ts',
+  'test/identity/membership.test.ts',
+  'test/identity/membership.laws.test.ts',
+  'test/identity/renewal.test.ts',
+  'test/identity/renewal-crash.test.ts',
+  'test/identity/rotation-roster.laws.test.ts',
+  'test/identity/rotation.laws.test.ts',
+  'test/identity/wheel.laws.test.ts',
+  'test/model/host-api.test.ts',
+  'test/raftlog-etcd/concurrency.laws.test.ts',
+  'test/raftlog-etcd/key-races.laws.test.ts',
+  'test/raftlog-etcd/membership.test.ts',
+  'test/raftlog/anchor-crash-points.test.ts',
+  'test/raftlog/anchor.laws.test.ts',
+  'test/raftlog/keepers-shares.laws.test.ts',
+  'test/raftlog/model.laws.test.ts',
+  'test/raftlog/read-ahead.test.ts',
+  'test/raftlog/rotation.test.ts',
+  'test/raftlog/splice.test.ts',
+  'test/raftlog/tools-repair.test.ts',
+  'test/raftlog/written-over.test.ts',
+  'test/secrets/template.laws.test.ts',
+  'test/tokens/leak-scanner.laws.test.ts',
+  'test/tokens/registry.test.ts',
+]
+const leftOut = process.env.ONLY_PER_VERSION === undefined ? [] : SAME_ON_EACH_VERSION
+
 /** Begins with the longest, so that the last of them does not keep one processor busy while the others wait. */
 class LongestFirst extends BaseSequencer {
   override async sort(files: TestSpecification[]): Promise<TestSpecification[]> {
     const sorted = await super.sort(files)
     const of = (name: string): TestSpecification[] => sorted.filter(({ project }) => project.name === name)
-    return [...of('long'), ...of('slow'), ...of('quick')]
+    // A fresh clone has no durations, and Vitest then sorts by size. Many of these files are small.
+    const early = of('quick').filter(({ moduleId }) => SAME_ON_EACH_VERSION.some((path) => moduleId.endsWith(path)))
+    return [...new Set([...of('long'), ...of('slow'), ...early, ...of('quick')])]
   }
 }
 
@@ -82,7 +133,7 @@ export default defineConfig({
           name: 'quick',
           include: ['test/**/*.test.ts'],
           setupFiles: ['test/support/seeded-laws.ts'],
-          exclude: ['test/peers/**', '**/node_modules/**', '**/dist/**', ...slow, ...LONG],
+          exclude: ['test/peers/**', '**/node_modules/**', '**/dist/**', ...slow, ...LONG, ...leftOut],
           isolate: false,
         },
       },
