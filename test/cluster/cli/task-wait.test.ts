@@ -220,7 +220,10 @@ it('reasonFor describes each way in which a task can wait or end', () => {
     expect(reasonOf({ state: 'failed', exitCode, message: `exit code ${exitCode}` })).toBe(meaning)
 })
 
-it("a task's output is followed to its end on an engine that never closes the stream", async () => {
+it.each([
+  ['an engine that never closes the stream', 1],
+  ['a node that sends nothing for some seconds', 0],
+])("a task's output is followed to its end on %s", async (_node, followedLines) => {
   const task = { id: 't1', nodeId: 'n1' }
   const tasks = [
     { type: 'run', ...task, command: ['true'], secrets: [], now: 1 } as const,
@@ -231,8 +234,10 @@ it("a task's output is followed to its end on an engine that never closes the st
     state: () => state,
     follow: createFollow(() => state, new Set()),
   }
-  const read: LogBroker['read'] = async function* (_task, { signal }) {
-    yield { taskId: 't1', stream: 'stdout', at: 1, data: Buffer.from('hello\n') }
+  const read: LogBroker['read'] = async function* (_task, { follow = false, since = 0, signal }) {
+    if (since <= 1 && (!follow || followedLines > 0))
+      yield { taskId: 't1', stream: 'stdout', at: 1, data: Buffer.from('hello\n') }
+    if (!follow) return
     await once(signal, 'abort')
     signal.throwIfAborted()
   }

@@ -40,10 +40,12 @@ export function* splitOutputIntoLines({ stream, at, data, missed }: TaskOutput):
 
 /** More output may arrive for this time after a task has ended. */
 const OUTPUT_QUIET_PERIOD_MS = 2_000
+/** The smallest difference between the timestamps of two outputs of a task, in milliseconds. */
+export const TIMESTAMP_RESOLUTION_MS = 0.001
 
 /**
- * Yields a task's output until the task has ended. Docker engines never end a followed stream. For them the iteration
- * ends when the task has ended and has printed nothing for a while.
+ * Yields a task's output until the task has ended. Docker engines never end a followed stream. So the stream is closed
+ * when the task has ended and has printed nothing for a while, and one more request gets the rest of the output.
  *
  * @throws SwarmError `OUTPUT_FORGOTTEN`, `OUTPUT_UNREACHABLE`
  */
@@ -62,20 +64,25 @@ export async function* followOutputUntilTaskEnds(
     over.abort()
   }
   endQuiet().catch(() => undefined)
+  let unreadSince = since
   try {
     quietSince = performance.now()
     for await (const output of logs.read({ nodeId, taskId: id }, { follow: true, since, signal: until })) {
       // The time that the reader needs for a line does not count as time without output.
       quietSince = Number.POSITIVE_INFINITY
+      unreadSince = output.at + TIMESTAMP_RESOLUTION_MS
       yield output
       quietSince = performance.now()
     }
+    return
   } catch (error) {
     signal.throwIfAborted()
     if (!over.signal.aborted) throw error
   } finally {
     over.abort()
   }
+  // The stream is also quiet while the node is slow or reconnects.
+  yield* logs.read({ nodeId, taskId: id }, { since: unreadSince, signal })
 }
 
 /**

@@ -2,15 +2,18 @@ import { setTimeout as pause } from 'node:timers/promises'
 import type { TaskLine, TaskProgress, TaskWithNodeState } from '../../contract/answers/tasks.ts'
 import { ClusterError, errorCodeOf } from '../../errors.ts'
 import { hasTaskEnded, hasTaskStarted, type TaskRecord } from '../state/parts/task-list.ts'
-import { followOutputUntilTaskEnds, splitOutputIntoLines, type TaskLinesOptions } from './task-lines.ts'
+import {
+  followOutputUntilTaskEnds,
+  splitOutputIntoLines,
+  type TaskLinesOptions,
+  TIMESTAMP_RESOLUTION_MS,
+} from './task-lines.ts'
 import { watchTask } from './watch-task.ts'
 
 /** The pause between two attempts to read output, if the node refuses the request immediately. */
 const RETRY_PAUSE_MS = 1_000
 /** How often the state of a task's node is checked. */
 const NODE_POLL_INTERVAL_MS = 1_000
-/** The smallest difference between the timestamps of two outputs of a task, in milliseconds. */
-const TIMESTAMP_RESOLUTION_MS = 0.001
 
 /** Options of {@link followTaskUntilEnd}. */
 export interface FollowTaskOptions extends TaskLinesOptions {
