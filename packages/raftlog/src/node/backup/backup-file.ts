@@ -31,7 +31,7 @@ export async function writeBackupFile(
       await found?.close()
       if (found !== null) throw exists()
       return await open(temporary, flags, PRIVATE_FILE).catch((error: unknown) => {
-        throw isPresent(error) ? exists() : error
+        throw isPresent(error) ? unfinished() : error
       })
     })
     try {
@@ -61,7 +61,13 @@ export async function writeBackupFile(
 }
 
 const exists = (): RaftLogError =>
-  new RaftLogError('LOG_EXISTS', 'there is a file with this name already, perhaps with .part added; give another name')
+  new RaftLogError('LOG_EXISTS', 'there is a file with this name already; give another name')
+
+const unfinished = (): RaftLogError =>
+  new RaftLogError(
+    'LOG_EXISTS',
+    'there is an unfinished backup with this name and .part added; if no backup is running, remove that file',
+  )
 
 /**
  * Reads a backup file piece by piece.
