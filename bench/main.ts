@@ -21,6 +21,7 @@ const AREAS: Readonly<Record<string, () => Promise<Area>>> = {
   scale: async () => (await import('./scale.ts')).scale,
   floor: async () => (await import('./scale-floor.ts')).floor,
   storm: async () => (await import('./scale-storm.ts')).storm,
+  proxy: async () => (await import('./scale-proxy.ts')).proxy,
   capacity: async () => (await import('./scale-capacity.ts')).capacity,
   growth: async () => (await import('./scale-growth.ts')).growth,
   push: async () => (await import('./scale-push.ts')).push,

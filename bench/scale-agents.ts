@@ -35,6 +35,7 @@ interface Node {
   readonly key: string
   readonly csr: string
   context: SecureContext | null
+  answerMs: number
   session: { readonly id: Buffer; readonly connection: ClientHttp2Session } | null
 }
 
@@ -44,7 +45,9 @@ const GROUPS = { ecdhCurve: 'X25519:prime256v1:secp384r1' }
 const ANONYMOUS = createSecureContext(GROUPS)
 /** A node that cannot get in waits for a part of this time that it draws. */
 const LONGEST_PAUSE_MS = 2000
+/** As on a real node, the wait for a session doubles with each failed attempt. */
 const FIRST_ANSWER_MS = 5000
+const LONGEST_ANSWER_MS = 60_000
 const ISSUED = 3
 const JOIN_TRIES = 5
 /** The state 576 in the second field. */
@@ -64,6 +67,7 @@ async function prepare(): Promise<Node> {
     key: `-----BEGIN PRIVATE KEY-----\n${der}\n-----END PRIVATE KEY-----\n`,
     csr: pem,
     context: null,
+    answerMs: FIRST_ANSWER_MS,
     session: null,
   }
 }
@@ -107,7 +111,8 @@ async function live(node: Node, address: string): Promise<void> {
   const session = dial(address, node.context!)
   const late = setTimeout(() => {
     session.destroy()
-  }, FIRST_ANSWER_MS)
+  }, node.answerMs)
+  node.answerMs = Math.min(2 * node.answerMs, LONGEST_ANSWER_MS)
   const open = async (path: string, body: Uint8Array, kind?: keyof typeof pushed): Promise<void> => {
     await call(session, path, body, () => {
       if (kind === undefined) return
@@ -121,6 +126,7 @@ async function live(node: Node, address: string): Promise<void> {
       if (status !== '0') session.destroy()
       else {
         connected.add(node)
+        node.answerMs = FIRST_ANSWER_MS
         clearTimeout(late)
         const period = fieldsOf(fieldsOf(message).get(1)!)
         await sleep(numberIn(period, 1) * 1000 + numberIn(period, 2) / 1e6)

@@ -1,5 +1,6 @@
 import { type ClientHttp2Session, connect } from 'node:http2'
 import { connect as connectTls, type SecureContext } from 'node:tls'
+import { openTunnel } from '@leastwise/swarm/node'
 
 /** The fields of a message that have bytes or text, by number; of a repeated one the last. */
 type Fields = ReadonlyMap<number, Buffer>
@@ -43,9 +44,9 @@ export const numberIn = (fields: Fields, number: number): number => {
 /** One connection, not checked: what it costs the manager is measured, and not what a node does. */
 export function dial(address: string, secureContext: SecureContext): ClientHttp2Session {
   const [host = '', port] = address.split(':')
+  const way = address.includes('://') ? { socket: openTunnel(address, 'nodes') } : { host, port: Number(port) }
   const session = connect('https://swarm-manager', {
-    createConnection: () =>
-      connectTls({ host, port: Number(port), secureContext, ALPNProtocols: ['h2'], rejectUnauthorized: false }),
+    createConnection: () => connectTls({ ...way, secureContext, ALPNProtocols: ['h2'], rejectUnauthorized: false }),
   })
   return session.on('error', () => undefined)
 }
