@@ -6,10 +6,10 @@ import { programsOf, type TaskProcess } from './process-tree.ts'
 import { endWithProcess } from './process-watch.ts'
 import { createReload, tellPrograms } from './reload-signal.ts'
 import type { IsolationPlan } from './task-isolation.ts'
-import { endProcessesOf, sendSignal, systemProcesses, watchChildren } from './task-processes.ts'
+import { sendSignal, systemProcesses, watchChildren } from './task-processes.ts'
 import { isDrawn } from './task-user.ts'
 import { terminate } from './terminate.ts'
-import { endUserLater } from './user-end.ts'
+import { holdSharedUser, holdUser } from './user-end.ts'
 
 /** Options of {@link startTask}. */
 export interface StartTaskOptions {
@@ -94,17 +94,23 @@ function withoutDeathSignal(args: readonly string[]): string[] {
  */
 export async function startTask(plan: IsolationPlan, options?: StartTaskOptions): Promise<RunningTask> {
   const { command, args, env } = withoutInheritedRights(plan)
-  const user = plan.uid !== undefined && isDrawn(plan.uid) ? { uid: plan.uid, end: endUserLater(plan.uid) } : null
-  const child = withoutInheritedFiles(options?.stdio ?? 'ignore', (stdio) =>
-    spawn(command, isMainThread ? [...args] : withoutDeathSignal(args), {
-      env: { ...env },
-      cwd: plan.cwd,
-      detached: true,
-      stdio,
-      ...(plan.uid === undefined ? {} : { uid: plan.uid }),
-      ...(plan.gid === undefined ? {} : { gid: plan.gid }),
-    }),
-  )
+  const uid = plan.uid !== undefined && isDrawn(plan.uid) ? plan.uid : null
+  const endUser = uid === null ? null : plan.sharesUser === true ? await holdSharedUser(uid) : holdUser(uid)
+  const child = withoutInheritedFiles(options?.stdio ?? 'ignore', (stdio) => {
+    try {
+      return spawn(command, isMainThread ? [...args] : withoutDeathSignal(args), {
+        env: { ...env },
+        cwd: plan.cwd,
+        detached: true,
+        stdio,
+        ...(plan.uid === undefined ? {} : { uid: plan.uid }),
+        ...(plan.gid === undefined ? {} : { gid: plan.gid }),
+      })
+    } catch (error) {
+      void endUser?.()
+      throw error
+    }
+  })
   const over = isMainThread || child.pid === undefined ? null : endWithProcess(child.pid)
   let ended = false
   let childrenAreOver: () => Promise<void> = async () => {
@@ -135,16 +141,13 @@ export async function startTask(plan: IsolationPlan, options?: StartTaskOptions)
     })
   }).then(async (exit) => {
     await childrenAreOver()
-    if (user !== null) {
-      await user.end()
-      await endProcessesOf(systemProcesses, user.uid)
-    }
+    await endUser?.()
     return programCode !== null && isByTerm(exit) ? { code: programCode, signal: null } : exit
   })
   await new Promise<void>((resolve, reject) => {
     child.once('spawn', resolve)
     child.once('error', (error) => {
-      void user?.end()
+      void endUser?.()
       reject(error)
     })
   })

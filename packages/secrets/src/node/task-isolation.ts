@@ -41,6 +41,11 @@ export interface IsolationRequest {
   readonly cwd?: string
   /** User and group of the task. Root must name them ({@link drawTaskUser}) except at level `directory`; anyone else cannot. */
   readonly user?: { readonly uid: number; readonly gid: number }
+  /**
+   * Other tasks of this process may have the same user. At level `uid`, processes that have left the process group of a
+   * task then end with the last of these tasks.
+   */
+  readonly sharesUser?: boolean
   /** More directories that the task must not see at level `namespace`, such as the worker's own state. */
   readonly hide?: readonly string[]
   /**
@@ -63,6 +68,8 @@ export interface IsolationPlan {
   /** User and group that the process is started with; absent when the plan changes them later, or never. */
   readonly uid?: number
   readonly gid?: number
+  /** See {@link IsolationRequest.sharesUser}. */
+  readonly sharesUser?: boolean
   /** Where the task sees its files. */
   readonly secretsDirectory: string
 }
@@ -190,6 +197,7 @@ export function planIsolation(capabilities: IsolationCapabilities, request: Isol
     env: { ...request.env, ...variableFor(secretsDirectory, request) },
     cwd: request.cwd ?? '/',
     ...(request.user ?? {}),
+    ...(request.sharesUser === true ? { sharesUser: true } : {}),
     secretsDirectory,
   }
 }

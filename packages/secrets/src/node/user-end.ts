@@ -1,5 +1,6 @@
 import { startKeeper, WATCH } from './process-watch.ts'
 import { findProgram } from './system-programs.ts'
+import { endProcessesOf, systemProcesses } from './task-processes.ts'
 import { isDrawn } from './task-user.ts'
 
 /**
@@ -33,5 +34,41 @@ export function endUserLater(uid: number): () => Promise<void> {
     keeper.ref()
     keeper.stdin?.end('\n')
     await over
+  }
+}
+
+/** Returns the function that ends all processes of a task's user. They also end when this process is gone. */
+export function holdUser(uid: number): () => Promise<void> {
+  const end = endUserLater(uid)
+  return async () => {
+    await end()
+    await endProcessesOf(systemProcesses, uid)
+  }
+}
+
+interface SharedUser {
+  tasks: number
+  readonly end: () => Promise<void>
+  /** Set while the processes of the user are being ended. */
+  ending: Promise<void> | null
+}
+
+const sharedUsers = new Map<number, SharedUser>()
+
+/**
+ * Like {@link holdUser}, for a user that several tasks have. The processes end when the last task has called its
+ * function. The call waits while that happens, because a new task would be ended, too.
+ */
+export async function holdSharedUser(uid: number): Promise<() => Promise<void>> {
+  while ((sharedUsers.get(uid)?.ending ?? null) !== null) await sharedUsers.get(uid)?.ending
+  const user = sharedUsers.get(uid) ?? { tasks: 0, end: holdUser(uid), ending: null }
+  sharedUsers.set(uid, user)
+  user.tasks += 1
+  let isHeld = true
+  return async () => {
+    if (isHeld) user.tasks -= 1
+    isHeld = false
+    if (user.tasks > 0) return
+    await (user.ending ??= user.end().finally(() => sharedUsers.delete(uid)))
   }
 }

@@ -18,6 +18,7 @@ import { openTaskSecrets } from '../secrets/task-secrets.ts'
 import { type HandlerRegistry, handlerNameOf } from './handler-registry.ts'
 import { type PlanOptions, planTask } from './plan-task.ts'
 import { runHandler } from './run-handler.ts'
+import type { TaskUser } from './service-users.ts'
 import type { TaskWorkExit } from './task-end.ts'
 import { containerStarter, programStarter, type StartTaskProcess } from './task-process.ts'
 import { type TrackedTask, trackTask } from './track-task.ts'
@@ -36,6 +37,8 @@ export interface LaunchOptions extends PlanOptions {
 /** The callbacks for starting one task. */
 export interface LaunchCallbacks {
   readonly reader: SecretReader
+  /** The user of the task's programs; null if they have the worker's user. */
+  readonly user: TaskUser | null
   /** The task's container; null for a program or a function. */
   readonly prepared: PreparedContainer | null
   /** Returns the versions of the values that the secret reader returns now. */
@@ -70,7 +73,7 @@ const FILES_LOST_MESSAGE =
 export async function launchTask(
   task: Task,
   options: LaunchOptions,
-  { reader, prepared, versions, checkRenewal, openOutput, delivered, begin: mayBegin, signal }: LaunchCallbacks,
+  { reader, user, prepared, versions, checkRenewal, openOutput, delivered, begin: mayBegin, signal }: LaunchCallbacks,
 ): Promise<LaunchedTask> {
   const { id, container } = task
   const { announce, reporter, clock } = options
@@ -85,7 +88,7 @@ export async function launchTask(
   const handler = handlerName === null ? undefined : options.handlers?.byName.get(handlerName)
   const signalText = container.labels[SIGNAL_LABEL]
   const signalName = signalText === undefined ? null : parseSignal(signalText)
-  const { files, templates, variables, planProgram } = planTask(task, options, reader)
+  const { files, templates, variables, planProgram } = planTask(task, options, reader, user)
   if (handlerName !== null && handler === undefined)
     throw new ClusterError('TASK_INVALID', 'this worker runs commands; a task with a spec needs a node with a handler')
   const secrets = await openTaskSecrets({

@@ -1,7 +1,7 @@
 import { realpathSync, statSync } from 'node:fs'
 import { resolve } from 'node:path'
 import { type DeliveryPlan, planDelivery, readTemplates, type SecretReader, withTemplates } from '@leastwise/secrets'
-import { drawTaskUser, type IsolationCapabilities, type IsolationPlan, planIsolation } from '@leastwise/secrets/node'
+import { type IsolationCapabilities, type IsolationPlan, planIsolation } from '@leastwise/secrets/node'
 import type { Task } from '@leastwise/swarm'
 import { containerFileMode, isContainerTask } from '../../contract/container-task.ts'
 import { ENV_LABEL, TEMPLATES_LABEL } from '../../contract/labels.ts'
@@ -9,6 +9,7 @@ import { ClusterError } from '../../errors.ts'
 import type { DeliveryMount } from '../secrets/delivery-place.ts'
 import { rewriteSecretPaths } from '../secrets/task-environment.ts'
 import type { ProgramCwdAndEnv } from './handler-programs.ts'
+import type { TaskUser } from './service-users.ts'
 
 /** The options that a worker needs to plan tasks. */
 export interface PlanOptions {
@@ -48,12 +49,11 @@ const planForContainer = ({ taskId, files }: DeliveryPlan): DeliveryPlan => ({
   })),
 })
 
-/** Chooses a task's user, and plans its secret files and the isolation of its programs. */
-export function planTask(task: Task, options: PlanOptions, reader: SecretReader) {
+/** Plans a task's secret files and the isolation of its programs. Without a user it runs as the worker does. */
+export function planTask(task: Task, options: PlanOptions, reader: SecretReader, runsAs: TaskUser | null) {
   const { id, container } = task
   const { mount, capabilities } = options
-  const number = drawTaskUser()
-  const user = capabilities.root ? { uid: number, gid: number } : null
+  const user = runsAs === null ? null : { uid: runsAs.uid, gid: runsAs.uid }
   const secretFiles = container.secrets.map(({ secretId, target, uid, gid, mode }) => ({
     secretId,
     target,
@@ -85,7 +85,7 @@ export function planTask(task: Task, options: PlanOptions, reader: SecretReader)
       // The directory may have been renamed, so its current path is used.
       hide: [realpathSync(options.dataDirectory)],
       share: options.share,
-      ...(user === null ? {} : { user }),
+      ...(user === null ? {} : { user, sharesUser: runsAs?.isShared === true }),
     }
     const { secretsDirectory } = planIsolation(capabilities, request)
     return planIsolation(capabilities, { ...request, env: rewriteSecretPaths(secretsDirectory, request.env) })

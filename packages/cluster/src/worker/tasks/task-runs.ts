@@ -17,6 +17,7 @@ import type { SecretReporter } from '../secrets/secret-reports.ts'
 import type { Admission } from '../trust/admission.ts'
 import type { AssignmentCheck } from './assignment-check.ts'
 import { type LaunchedTask, type LaunchOptions, launchTask } from './launch-task.ts'
+import { chooseTaskUser, createTaskUsers } from './service-users.ts'
 import type { TaskStatusStore } from './status-board.ts'
 import { type StopReason, toTaskEnd, toTimedOutEnd } from './task-end.ts'
 import type { TaskHistory } from './task-history.ts'
@@ -112,6 +113,7 @@ function createLauncher(
   },
 ) {
   const { history } = options
+  const users = createTaskUsers(options.dataDirectory)
   return async ({ task, setNumber }: Waiting, signal: AbortSignal): Promise<LaunchedTask> => {
     const { id } = task
     // Removes the files of an earlier run. This also cancels pending retries, which would wipe the new files.
@@ -121,12 +123,14 @@ function createLauncher(
     // An invalid limit refuses the task before it starts.
     timeLimitOf(task)
     const image = admitted === undefined ? task.container.image : admitted.image
+    const user = options.capabilities.root ? await chooseTaskUser(users, task, admitted) : null
     const prepared = await prepareContainer(task, { containers: options.containers, image, post, signal })
     return await launchTask(
       task,
       { ...options, reporter },
       {
         reader: hold.reader(id),
+        user,
         prepared,
         versions: () => hold.versions(id),
         checkRenewal: admitted?.checkRenewal,

@@ -10,6 +10,11 @@ import { readTaskWork, type TaskWork } from './task-fields.ts'
 
 /** A task that the operators have signed. */
 export interface AdmittedTask {
+  /**
+   * The name under which the task was signed, if that signature does not name the task's service. Otherwise null. The
+   * service is then only the manager's word, and must not give the task the user of other work.
+   */
+  readonly nameWithoutService: () => Promise<string | null>
   /** The verified image as `NAME@sha256:HEX`. Start exactly this reference. Null for a program or a function. */
   readonly image: string | null
   /**
@@ -146,6 +151,11 @@ export function createAdmission(policy: SignedPolicy, loginFor?: LoginFor): Admi
     const admittedAt = policy.now()
     return {
       image,
+      nameWithoutService: async () => {
+        const { service: _, ...alone } = work
+        const verdict = await judge(alone, facts)
+        return verdict.allowed ? verdict.name : null
+      },
       checkStart: async () => {
         if (Math.abs(policy.now() - admittedAt) <= VERDICT_VALID_MS) return
         await update(work, facts)

@@ -1,0 +1,117 @@
+import { readFile, rm } from 'node:fs/promises'
+import { join } from 'node:path'
+import { replaceAtomically } from '@leastwise/base/node'
+import { drawTaskUser, TASK_USER_RANGE } from '@leastwise/secrets/node'
+import type { Task } from '@leastwise/swarm'
+import { isContainerTask } from '../../contract/container-task.ts'
+import { ClusterError, errorCodeOf } from '../../errors.ts'
+import type { AdmittedTask } from '../trust/admission.ts'
+
+/** The user of a task's programs. Its group has the same number. */
+export interface TaskUser {
+  readonly uid: number
+  /** True for the user of a service, which all copies on this worker have. */
+  readonly isShared: boolean
+}
+
+/** Chooses the users of a worker's tasks. Only a worker that is root needs them. */
+export interface TaskUsers {
+  /** Returns a new user, which no service has. */
+  readonly forTask: () => Promise<number>
+  /**
+   * Returns the user of a service. It is stored in the data directory before it is first returned.
+   *
+   * @throws ClusterError `JOURNAL_UNREADABLE` if that file is damaged, `TASK_INVALID` if it is full.
+   */
+  readonly forService: (key: string) => Promise<number>
+}
+
+const USERS_FILE_NAME = 'service-users.json'
+const USERS_FILE_VERSION = 1
+// Limit (Secrets and tasks): services whose user a worker remembers | $ | `TASK_INVALID`
+const MAX_SERVICES = 10_000
+const MAX_KEY_CHARS = 512
+/** No person and no system program has a user id from this one up. */
+const FIRST_TASK_USER = TASK_USER_RANGE.first
+
+const unreadableError = (): ClusterError =>
+  new ClusterError(
+    'JOURNAL_UNREADABLE',
+    `${USERS_FILE_NAME} in the data directory of this worker is damaged, or a later version wrote it; restore it, or remove it: services then get new users`,
+  )
+
+function parseUsers(text: string): ReadonlyMap<string, number> {
+  try {
+    const { version, users } = JSON.parse(text) as { readonly version?: unknown; readonly users: object }
+    const entries = Object.entries(users) as [string, number][]
+    const isValid =
+      entries.every(([, uid]) => Number.isSafeInteger(uid) && uid >= FIRST_TASK_USER && uid < 2 ** 31) &&
+      new Set(Object.values(users)).size === entries.length
+    if (version === USERS_FILE_VERSION && isValid) return new Map(entries)
+  } catch {
+    // The error below covers this case.
+  }
+  throw unreadableError()
+}
+
+export function createTaskUsers(dataDirectory: string, draw: () => number = drawTaskUser): TaskUsers {
+  const path = join(dataDirectory, USERS_FILE_NAME)
+  let known: ReadonlyMap<string, number> | null = null
+  let last: Promise<unknown> = Promise.resolve()
+
+  const load = async (): Promise<ReadonlyMap<string, number>> => {
+    if (known !== null) return known
+    const text = await readFile(path, 'utf8').catch((error: unknown) => {
+      if (errorCodeOf(error) === 'ENOENT') return null
+      throw error
+    })
+    return (known ??= text === null ? new Map() : parseUsers(text))
+  }
+  const drawBeside = (users: ReadonlyMap<string, number>): number => {
+    const taken = new Set(users.values())
+    for (;;) {
+      const uid = draw()
+      if (!taken.has(uid)) return uid
+    }
+  }
+  const findOrAdd = async (key: string): Promise<number> => {
+    const users = await load()
+    const found = users.get(key)
+    if (found !== undefined) return found
+    if (users.size >= MAX_SERVICES || key.length > MAX_KEY_CHARS)
+      throw new ClusterError(
+        'TASK_INVALID',
+        `this worker remembers the users of at most ${MAX_SERVICES} services, with short names; remove old ones from ${USERS_FILE_NAME}`,
+      )
+    const uid = drawBeside(users)
+    const added = new Map(users).set(key, uid)
+    const text = JSON.stringify({ version: USERS_FILE_VERSION, users: Object.fromEntries(added) })
+    await rm(`${path}.new`, { force: true })
+    await replaceAtomically(path, `${path}.new`, [Buffer.from(`${text}\n`)])
+    known = added
+    return uid
+  }
+  return {
+    // A damaged file stops only services.
+    forTask: async () => drawBeside(await load().catch(() => new Map<string, number>())),
+    forService: async (key) => {
+      const finding = last.then(async () => await findOrAdd(key))
+      last = finding.catch(() => undefined)
+      return await finding
+    },
+  }
+}
+
+/** Returns the user of its service for a copy, and a new user for every other task. */
+export async function chooseTaskUser(
+  users: TaskUsers,
+  task: Task,
+  admitted: AdmittedTask | undefined,
+): Promise<TaskUser> {
+  const { serviceName, slot } = task
+  if (slot === 0 || serviceName === '' || isContainerTask(task)) return { uid: await users.forTask(), isShared: false }
+  const signedName = (await admitted?.nameWithoutService()) ?? null
+  // The encoding keeps a manager from writing the key of other work as the name of a service.
+  const key = [serviceName, ...(signedName === null ? [] : [signedName])].map(encodeURIComponent).join('/')
+  return { uid: await users.forService(key), isShared: true }
+}

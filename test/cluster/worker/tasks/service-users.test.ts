@@ -1,0 +1,93 @@
+import { chmodSync, copyFileSync, existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import type { ServiceDetails, TaskAnswer } from '@leastwise/cluster/operator'
+import { describe, expect, it } from 'vitest'
+import { chooseTaskUser, createTaskUsers } from '../../../../packages/cluster/src/worker/tasks/service-users.ts'
+import { tempDir } from '../../../support/temp-dir.ts'
+import { until } from '../../../support/until.ts'
+import { isRoot, Sandbox } from '../../support/cluster-processes.ts'
+import { openSignedWork, wireTask } from '../../support/signed-work-support.ts'
+
+const STORED_USER = 2_000_312_345
+
+describe('the user of a service', () => {
+  it('is read as release 0.3 stored it, and is drawn for no other service or task', async () => {
+    const directory = tempDir()
+    copyFileSync(
+      new URL('../../../vectors/cluster/service-users.json', import.meta.url),
+      join(directory, 'service-users.json'),
+    )
+    const draws = [0, 1, 0, 1, 2].map((offset) => STORED_USER + offset)
+    const users = createTaskUsers(directory, () => draws.shift()!)
+    expect(await Promise.all(['shop', 'mail', 'mail'].map(users.forService))).toEqual(
+      [0, 1, 1].map((offset) => STORED_USER + offset),
+    )
+    expect(await users.forTask()).toBe(STORED_USER + 2)
+    expect(await createTaskUsers(directory).forService('mail')).toBe(STORED_USER + 1)
+  })
+
+  it.each(['', 'null', '{"version":2,"users":{}}', '{"version":1,"users":{"shop":0}}'])(
+    'is refused if its file is %j, while single tasks still get a user',
+    async (text) => {
+      const directory = tempDir()
+      writeFileSync(join(directory, 'service-users.json'), text)
+      await expect(createTaskUsers(directory).forService('shop')).rejects.toThrowCode('JOURNAL_UNREADABLE')
+      expect(await createTaskUsers(directory).forTask()).toBeGreaterThan(2_000_000_000)
+    },
+  )
+
+  it('is not given to other signed work that a manager calls a copy of the service', async () => {
+    const { publisher, admission } = await openSignedWork()
+    const signed = (name: string, more = {}) => ({ [name]: { command: [name], ...more } })
+    const service = { service: 'db' }
+    await publisher.sign({ ...signed('v1', service), ...signed('v2', service), ...signed('plain'), ...signed('other') })
+    const users = createTaskUsers(tempDir())
+    const userOf = async (name: string, serviceName = 'db'): Promise<number> => {
+      const task = { ...wireTask({ command: [name] }), serviceName, slot: 1 }
+      return (await chooseTaskUser(users, task, await admission(task))).uid
+    }
+    const [db, plain] = [await userOf('v1'), await userOf('plain')]
+    expect([await userOf('v2'), await userOf('plain')]).toEqual([db, plain])
+    expect(new Set([db, plain, await userOf('other'), await userOf('other', 'db/plain')]).size).toBe(4)
+  })
+
+  it.runIf(isRoot)(
+    'is shared by its copies, outlives the end of one and a restart of the worker, and no task gets it',
+    async () => {
+      await using sandbox = new Sandbox()
+      const manager = await sandbox.manager()
+      const place = sandbox.path('files')
+      mkdirSync(place)
+      chmodSync(place, 0o1777)
+      // Without mount namespaces, a worker ends a task by ending all processes of its user.
+      const through = ['setpriv', '--bounding-set', '-sys_admin', '--inh-caps', '-sys_admin']
+      const worker = await sandbox.worker(manager, 'worker', { through })
+      const command = ['sh', '-c', `id -u >${place}/$LEASTWISE_TASK_ID; exec sleep 1000`]
+      const userOf = async ({ id }: TaskAnswer): Promise<string> =>
+        await until(
+          'the user of a task',
+          () => (existsSync(join(place, id)) && readFileSync(join(place, id), 'utf8').trim()) || null,
+        )
+      const copiesWithout = async (gone: readonly TaskAnswer[]): Promise<readonly TaskAnswer[]> =>
+        await until('two copies', async () => {
+          const { tasks, running } = await manager.call<ServiceDetails>('service/inspect', { name: 'shop' })
+          return running === 2 && tasks.every(({ id }) => !gone.some((task) => task.id === id)) && tasks
+        })
+      await manager.call('service/apply', { name: 'shop', replicas: 2, command })
+      const first = await copiesWithout([])
+      const user = await userOf(first[0]!)
+      expect(await userOf(first[1]!)).toBe(user)
+      await manager.call('task/rm', { task: first[0]!.id })
+      await worker.process.wait('task-ended', ({ taskId }) => taskId === first[0]!.id)
+      const second = await copiesWithout(first.slice(0, 1))
+      expect(
+        await userOf(await manager.call<TaskAnswer>('task/run', { service: 'shop', command, secrets: [] })),
+      ).not.toBe(user)
+      expect(worker.process.events.filter(({ event }) => event === 'task-ended')).toHaveLength(1)
+
+      await worker.process.kill('SIGTERM')
+      await sandbox.worker(manager, 'worker', { through, token: null })
+      expect(await Promise.all((await copiesWithout(second)).map(userOf))).toEqual([user, user])
+    },
+  )
+})
