@@ -1,0 +1,194 @@
+import { describe, expect, it } from 'vitest'
+import { openServiceBed } from './service-bed.ts'
+
+const API = { a: 'api', b: 'api', c: 'api' }
+
+describe('the copies of a service', () => {
+  it('are spread over their zone, and move from a removed and from a drained node', async () => {
+    await using cluster = await openServiceBed({ ...API, w: 'web' })
+    await cluster.apply({ zone: 'api' })
+    await cluster.settled()
+    expect(cluster.places()).toBe('abc')
+    await cluster.manager.nodes.evict(cluster.nodes['a']!.id)
+    await cluster.settled()
+    expect(cluster.places()).toMatch(/^b[bc]c$/)
+    await cluster.manager.nodes.drain(cluster.nodes['b']!.id)
+    const { tasks, running, state } = await cluster.settled()
+    expect([cluster.places(), tasks.length, running, state]).toEqual(['ccc', 3, 3, 'settled'])
+    await cluster.manager.services.remove('shop')
+    await cluster.pass(1000)
+    expect([cluster.places(), cluster.manager.tasks.list(), cluster.manager.services.list()]).toEqual(['', [], []])
+    await expect(cluster.manager.services.settled('shop')).rejects.toThrowCode('NOT_FOUND')
+  })
+
+  it('start elsewhere when their node is lost, and the old copy stops when that node is back', async () => {
+    await using cluster = await openServiceBed({ a: 'api', b: 'api' })
+    await cluster.apply({ replicas: 2, lostAfterMs: 60_000 })
+    await cluster.settled()
+    const reconnect = cluster.bed.disconnect(cluster.nodes['a']!)
+    await cluster.pass(50_000, 2000)
+    expect(cluster.manager.services.inspect('shop')).toMatchObject({
+      running: 1,
+      reason: expect.stringContaining('is away') as string,
+    })
+    expect(cluster.places()).toBe('ab')
+    const { endedTasks } = await cluster.settled()
+    expect([cluster.places(), endedTasks.map(({ state }) => state)]).toEqual(['abb', ['orphaned']])
+    reconnect()
+    await cluster.pass(20_000, 1000)
+    expect(cluster.places()).toBe('bb')
+  })
+
+  it('stay where they are after a restart of the manager or an outage, although one node is back first', async () => {
+    await using cluster = await openServiceBed(API)
+    await cluster.apply({ lostAfterMs: 1000 })
+    await cluster.settled()
+    for (const fault of ['restart', 'outage']) {
+      const [first, ...others] = Object.values(cluster.nodes).map((node) => cluster.bed.disconnect(node))
+      if (fault === 'restart') await cluster.manager.close()
+      await cluster.bed.advance(3_600_000)
+      if (fault === 'restart') await cluster.reopenManager()
+      first!()
+      await cluster.pass(12_000, 1000)
+      for (const reconnect of others) reconnect()
+      await cluster.settled()
+      expect([fault, cluster.places(), cluster.runs.length]).toEqual([fault, 'abc', 3])
+    }
+  })
+
+  it('start again after a restart of their worker, and after their task was removed', async () => {
+    await using cluster = await openServiceBed({ a: 'api' })
+    await cluster.apply({ replicas: 1 })
+    await cluster.settled()
+    await cluster.nodes['a']!.close()
+    await cluster.open('a')
+    const { tasks } = await cluster.settled()
+    await cluster.manager.tasks.remove(tasks[0]!.id)
+    await cluster.settled()
+    expect(cluster.runs.map(({ isRunning }) => isRunning)).toEqual([false, false, true])
+  })
+
+  it('say why they have no node, and start when one comes or has room', async () => {
+    await using cluster = await openServiceBed({ w: 'web' })
+    const { manager } = cluster
+    expect(await cluster.apply({ zone: 'api', replicas: 2 })).toMatchObject({
+      state: 'waiting',
+      reason: 'no worker belongs to zone api, but to web; let one join with a join token of this zone',
+    })
+    await cluster.pass(2000)
+    expect((await manager.status()).conditions).toMatchObject([{ kind: 'service-failing', service: 'shop' }])
+    await manager.services.apply({ name: 'other', zone: 'api', handler: 'shop', replicas: 0 })
+    await cluster.open('a', 'api', { maxTasks: 2 })
+    await cluster.settled()
+    const other = await manager.services.apply({ name: 'other', zone: 'api', handler: 'shop' })
+    expect(other.reason).toContain('limit of tasks')
+    await cluster.apply({ zone: 'api', replicas: 1 })
+    await cluster.drive(manager.services.settled('other'))
+    expect([cluster.places(), (await manager.status()).conditions]).toEqual(['aa', []])
+  })
+
+  it('that keep failing start once in five minutes, and leave three ended tasks each', async () => {
+    await using cluster = await openServiceBed({ a: 'api' })
+    await cluster.apply({ replicas: 1, spec: 'broken' })
+    await cluster.pass(1_800_000, 60_000)
+    expect(cluster.runs.length).toBeGreaterThan(8)
+    expect(cluster.runs.length).toBeLessThan(17)
+    expect(cluster.manager.tasks.list({ state: 'failed' }).length).toBeOneOf([3, 4])
+    expect(cluster.manager.services.list()).toMatchObject([
+      { state: 'waiting', reason: 'a copy keeps failing: the handler failed: out of order' },
+    ])
+    const began = cluster.bed.now()
+    await cluster.apply({ replicas: 1, spec: 'mended' })
+    await cluster.settled()
+    expect(cluster.bed.now() - began).toBeLessThan(30_000)
+  })
+})
+
+describe('a change of a service', () => {
+  it('replaces no copy if the work is the same, in whatever order it is written', async () => {
+    await using cluster = await openServiceBed(API)
+    for (const name of ['db', 'key']) await cluster.manager.secrets.create({ name, value: name })
+    const first = await cluster.apply({ spec: { x: 1, y: 2 }, secrets: { db: 'db', key: 'key' } })
+    await cluster.settled()
+    const same = { spec: { y: 2, x: 1 }, secrets: { key: 'key', db: 'db' } }
+    expect(await cluster.apply(same)).toMatchObject({ revision: 1, updatedAt: first.updatedAt, state: 'settled' })
+    await cluster.apply({ ...same, replicas: 5 })
+    await cluster.settled()
+    await cluster.apply({ ...same, replicas: 3 })
+    await cluster.settled()
+    expect([cluster.places(), cluster.runs.length, cluster.manager.tasks.list().length]).toEqual(['abc', 5, 3])
+  })
+
+  it('replaces the copies one by one, each on its node', async () => {
+    await using cluster = await openServiceBed(API)
+    await cluster.apply({ spec: 1 })
+    await cluster.settled()
+    await cluster.apply({ spec: 2, monitorMs: 60_000 })
+    const seen = new Set<string>()
+    while (cluster.manager.services.inspect('shop').state !== 'settled') {
+      await cluster.pass(5000, 5000)
+      expect(cluster.running().length).toBeOneOf([2, 3])
+      if (cluster.places() === 'abc')
+        seen.add(
+          cluster
+            .running()
+            .map(({ spec }) => spec)
+            .join(''),
+        )
+    }
+    expect([...seen].filter((specs) => specs !== '111')).toEqual(['112', '122', '222'])
+  })
+
+  it('stops at a copy that fails, keeps the others in their version, and can be taken back', async () => {
+    await using cluster = await openServiceBed(API)
+    await cluster.apply({ spec: 1 })
+    await cluster.settled()
+    await cluster.apply({ spec: 'broken' })
+    await expect(cluster.settled()).rejects.toThrowCode('SERVICE_UPDATE_STOPPED')
+    await cluster.manager.close()
+    await cluster.reopenManager()
+    expect(await cluster.apply({ spec: 'broken' })).toMatchObject({
+      state: 'update-stopped',
+      reason: 'a new copy has failed: the handler failed: out of order',
+    })
+    cluster.running()[0]!.crash()
+    await cluster.pass(20_000, 1000)
+    const kept = cluster.running()
+    expect(kept.map(({ spec }) => spec)).toEqual([1, 1])
+    await cluster.apply({ spec: 1 })
+    await cluster.settled()
+    expect(cluster.running().slice(0, 2)).toEqual(kept)
+    expect(cluster.running().map(({ spec }) => spec)).toEqual([1, 1, 1])
+  })
+
+  it('stops no copy while no node can run the new work', async () => {
+    await using cluster = await openServiceBed(API)
+    await cluster.apply()
+    await cluster.settled()
+    await cluster.apply({ handler: 'later' })
+    await cluster.pass(10_000, 2000)
+    expect([cluster.places(), cluster.manager.services.inspect('shop').reason]).toEqual([
+      'abc',
+      expect.stringContaining('the function later'),
+    ])
+  })
+
+  it('is refused as a whole if a field is wrong', async () => {
+    await using cluster = await openServiceBed({})
+    for (const wrong of [{ name: 'Shop' }, { replicas: 1001 }, { monitorMs: 3_600_001 }])
+      await expect(cluster.apply(wrong)).rejects.toThrowCode('USAGE')
+    for (const wrong of [
+      { replicas: -1 },
+      { replicas: 1.5 },
+      { timeoutMs: 1 },
+      { key: 'k' },
+      { zone: undefined },
+      { secrets: ['db'] },
+    ])
+      await expect(cluster.apply(wrong as never)).rejects.toThrow(/^services\.apply/)
+    await expect(cluster.apply({ command: ['true'] })).rejects.toThrowCode('TASK_INVALID')
+    await expect(cluster.apply({ nodeId: 'nobody' })).rejects.toThrowCode('NOT_FOUND')
+    await expect(cluster.manager.services.restart('shop')).rejects.toThrowCode('NOT_FOUND')
+    expect(cluster.manager.services.list()).toEqual([])
+  })
+})
