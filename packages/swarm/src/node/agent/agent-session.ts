@@ -16,7 +16,6 @@ import { decodeSessionMessage } from '../../wire/session-message.ts'
 import { errorCodeOf, eventCodeOf } from '../../wire/status.ts'
 import { encodeTaskStatus, splitStatusesIntoBatches } from '../../wire/task-status.ts'
 import { followEvictions } from './agent-evictions.ts'
-import { sendChangedLabels } from './agent-labels.ts'
 import { publishOutput } from './agent-output.ts'
 import { sendSecretReports } from './agent-secret-reports.ts'
 import { CALL_TIMEOUT_MS, runStreamingCall, runUnaryCall } from './manager-link.ts'
@@ -70,6 +69,29 @@ async function sendHeartbeats({
     const ms = Math.min(MAX_HEARTBEAT_MS, Math.max(MIN_HEARTBEAT_MS, wireDurationToMs(answer.period, 'manager')))
     pauseMs = pauseAfter(ms)
     await clock.sleep(pauseMs, { signal })
+  }
+}
+
+/**
+ * Sends the node's description with an extra heartbeat whenever the worker's labels change, until the session ends. A
+ * manager that does not know the field takes the call as a plain heartbeat.
+ */
+async function sendChangedLabels({ calls, description, sessionId, signal, worker }: RunningSession): Promise<void> {
+  const source = worker.labels
+  if (source === undefined) {
+    using abortion = listenForAbort(signal)
+    await abortion.aborted
+    return
+  }
+  for (let sent = description.labels; ; ) {
+    signal.throwIfAborted()
+    const labels = { ...description.labels, ...source.current() }
+    if (JSON.stringify(labels) === JSON.stringify(sent)) await source.changed({ signal })
+    else {
+      const request = { sessionId, description: encodeDescription({ ...description, labels }) }
+      await runUnaryCall(signal, async (options) => await calls().dispatcher.heartbeat(request, options))
+      sent = labels
+    }
   }
 }
 
