@@ -54,9 +54,14 @@ async function clusterOn(create: CreateEngine) {
       const { token } = await first.tokens.create({ role: 'manager' })
       return await open(name, { state, token, managers: [first.address] })
     },
-    joinWorker: async (manager: Manager): Promise<Node> => {
+    joinWorker: async (manager: Manager, more: { readonly maxTasks?: number } = {}): Promise<Node> => {
       const { token } = await manager.tokens.create({ role: 'worker' })
-      const node = await engine.openNode({ directory: join(directory, 'node'), managers: [manager.address], token })
+      const node = await engine.openNode({
+        directory: join(directory, 'node'),
+        managers: [manager.address],
+        token,
+        ...more,
+      })
       opened.push(node)
       return node
     },
@@ -393,6 +398,21 @@ export function severalManagersContract(
       expect(await second.secrets.rotate('mail', { value: 'egret', change: () => Promise.resolve() })).toMatchObject({
         name: 'mail',
       })
+    })
+
+    it("know the functions and limits of each other's nodes, and share keys and drains", async () => {
+      const { open, joinManager, joinWorker } = await clusterOn(create)
+      const first = await open('first')
+      const node = await joinWorker(first, { maxTasks: 1 })
+      const second = await joinManager(first, 'second', {})
+      node.run('bill', () => ({ message: 'done' }))
+      await until('the function', () => second.nodes.inspect(node.id).runs?.handlers.includes('bill') === true)
+      expect(second.nodes.inspect(node.id).runs).toMatchObject({ maxTasks: 1 })
+      const task = { handler: 'bill', key: 'once' }
+      const [one, other] = await Promise.all([second.tasks.create(task), first.tasks.create(task)])
+      expect(await second.tasks.ended(other.id)).toMatchObject({ id: one.id, message: 'done' })
+      await first.nodes.drain(node.id)
+      await expect(second.tasks.create({ handler: 'bill' }, { readyWithinMs: 0 })).rejects.toThrow('drained')
     })
 
     it('keep the events of a new version through a snapshot by a leader with the old version', async () => {

@@ -1,10 +1,12 @@
 import type { Clock } from '@leastwise/identity'
+import type { TaskAnswer } from '../contract/answers/tasks.ts'
 import type { OperationCaller, Place } from '../contract/caller.ts'
 import type { NewTask, SecretFile } from '../contract/new-task.ts'
 import { runTask, type TaskMethods, type TaskRequest } from '../contract/operations/tasks.ts'
 import { errorCodeOf } from '../errors.ts'
 import { createDeadline } from '../system/deadline.ts'
 import { checkArgument, hasExpectedType, validateOptions } from '../system/options.ts'
+import { createWaitingLines } from './waiting-lines.ts'
 
 /** The pause before the next attempt doubles within these bounds while no worker is ready. */
 const FIRST_RETRY_PAUSE_MS = 10
@@ -39,13 +41,20 @@ export function withSecretReferences<Work extends Pick<NewTask, 'secrets'>>(
   return { ...work, secrets: Object.entries(work.secrets).map((entry) => formatSecretReference(method, entry)) }
 }
 
-/** Returns the method `tasks.create`, which can wait for a ready worker. */
-export const createTaskMethod =
-  (
-    { call }: Pick<OperationCaller<Place>, 'call'>,
-    { clock, closed }: { readonly clock: Clock; readonly closed: AbortSignal },
-  ): TaskMethods['create'] =>
-  async (task, options = {}) => {
+/** Returns equal strings for tasks that the same nodes can take. */
+const describeNeeds = ({ handler, image, nodeId, secrets, service, spec, timeoutMs, zone }: TaskRequest): string =>
+  JSON.stringify([handler, image, nodeId, secrets, service, spec === undefined, timeoutMs === undefined, zone])
+
+/**
+ * Returns the method `tasks.create`, which can wait for a ready worker. Of the calls that wait for the same nodes, only
+ * the oldest one keeps asking. So a thousand waiting calls cost the manager no more than one.
+ */
+export function createTaskMethod(
+  { call }: Pick<OperationCaller<Place>, 'call'>,
+  { clock, closed }: { readonly clock: Clock; readonly closed: AbortSignal },
+): TaskMethods['create'] {
+  const joinLine = createWaitingLines()
+  return async (task, options = {}) => {
     const { readyWithinMs: givenMs, signal } = validateOptions('tasks.create', options, {
       readyWithinMs: 'a number?',
       signal: 'an AbortSignal?',
@@ -59,14 +68,25 @@ export const createTaskMethod =
       code === 'NO_NODE_READY' ||
       (code === 'SECRET_WRONG_ZONE' && givenMs !== undefined && (nodeId ?? zone) === undefined)
     using deadline = createDeadline(until, readyWithinMs, clock)
-    for (let pauseMs = FIRST_RETRY_PAUSE_MS; ; pauseMs = Math.min(2 * pauseMs, MAX_RETRY_PAUSE_MS)) {
+    /** Returns null if the call has to wait. */
+    const attempt = async (): Promise<TaskAnswer | null> => {
       until.throwIfAborted()
       const isLastTry = readyWithinMs <= 0 || deadline.signal.aborted
       try {
         return await call(runTask, {}, request)
       } catch (error) {
         if (!isWorthWaiting(errorCodeOf(error)) || isLastTry) throw error
-        await clock.sleep(pauseMs, { signal: deadline.signal }).catch(() => undefined)
+        return null
       }
     }
+    const first = await attempt()
+    if (first !== null) return first
+    using place = joinLine(describeNeeds(request))
+    await place.turn(deadline.signal)
+    for (let pauseMs = FIRST_RETRY_PAUSE_MS; ; pauseMs = Math.min(2 * pauseMs, MAX_RETRY_PAUSE_MS)) {
+      const created = await attempt()
+      if (created !== null) return created
+      await clock.sleep(pauseMs, { signal: deadline.signal }).catch(() => undefined)
+    }
   }
+}

@@ -182,6 +182,25 @@ describe('a node with maxTasks', () => {
     await expect(join('b', { maxTasks: 0 })).rejects.toThrow('maxTasks')
   })
 
+  it('serves waiting calls in their order, also after an earlier call was aborted or has timed out', async () => {
+    const { manager, join, hasFunction } = await cluster()
+    const [node, jobs] = [await join('a', { maxTasks: 1 }), createJobs()]
+    node.run('job', jobs.handler)
+    await hasFunction(node, 'job')
+    const first = await manager.tasks.create({ handler: 'job' })
+    const stop = new AbortController()
+    const aborted = Promise.allSettled(
+      ['other', 'job'].map((handler) => manager.tasks.create({ handler }, { ...PATIENT, signal: stop.signal })),
+    )
+    const waiting = [1, 2, 3].map((spec) => manager.tasks.create({ handler: 'job', spec }, PATIENT))
+    await expect(manager.tasks.create({ handler: 'job', spec: 4 }, { readyWithinMs: 20 })).rejects.toThrow('limit')
+    stop.abort(new Error('enough'))
+    expect(await aborted).toMatchObject([{ reason: { message: 'enough' } }, { reason: { message: 'enough' } }])
+    await jobs.finish(first)
+    for (const created of waiting) await jobs.finish(await created)
+    expect(jobs.started.map((id) => manager.tasks.inspect(id).spec)).toEqual([undefined, 1, 2, 3])
+  })
+
   it('runs tasks that name it in turn, skips removed ones, and counts their time limit from their start', async () => {
     const { bed, manager, join } = await cluster()
     const [node, jobs] = [await join('a', { maxTasks: 1 }), createJobs()]

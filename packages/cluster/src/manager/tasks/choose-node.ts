@@ -27,11 +27,13 @@ const lessLoaded = (a: Candidate | null, b: Candidate): Candidate =>
 
 /** Names the ability that a task needs, and the remedy. */
 function describeWork({ handler, image, spec, timeoutMs }: WorkKind): string {
-  const limit = timeoutMs === undefined ? '' : ' with a time limit'
-  if (image !== undefined) return `containers${limit}; start a worker with --containers`
+  if (image !== undefined) return 'containers; start a worker with --containers'
   if (handler !== undefined) return `the function ${handler}; register it with node.run('${handler}', fn)`
-  if (spec !== undefined) return `a spec without a handler${limit}; register a function with node.run(fn)`
-  return `programs${limit}; use a worker of release 0.3 or later`
+  const work =
+    spec === undefined
+      ? 'programs; let a worker join that can'
+      : 'a spec without a handler; register a function with node.run(fn)'
+  return timeoutMs === undefined ? work : `${work}. A time limit needs a worker of release 0.3 or later`
 }
 
 /** Explains why no node can take a task, by the obstacle that is most likely to end. */
@@ -98,5 +100,7 @@ export function checkNamedNode(state: ClusterState, presence: NodeFacts, nodeId:
   if (abilities === null || (work.handler ?? work.image ?? work.timeoutMs) === undefined) return
   if (canRun(abilities, work)) return
   if (abilities.kind === 'engine') throw noNodeError(`${ENGINE_LIMITS}; change the task, or choose another node`)
+  if (abilities.kind === 'older')
+    throw noNodeError(`the node ${nodeId} runs a release without handlers, images and time limits; update it`)
   throw noNodeError(`the node ${nodeId} cannot run ${describeWork(work)}`)
 }
