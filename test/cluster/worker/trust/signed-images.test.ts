@@ -100,6 +100,8 @@ describe('an image that cosign has signed', () => {
     const labels = { [TEMPLATES_LABEL]: '{"password":["exit 7"]}' }
     expect(await outcome(wireTask({ image: `${name}:text`, labels }))).toContain('(templates: password)')
 
+    await expect(admission(task, AbortSignal.abort())).rejects.toMatchObject({ code: 'SOURCE_UNREACHABLE' })
+
     registry.state.isDown = true
     await admitted.checkRenewal()
     await expect(admission(task)).rejects.toMatchObject({ code: 'SOURCE_UNREACHABLE' })

@@ -118,7 +118,7 @@ function createLauncher(
     const { id } = task
     // Removes the files of an earlier run. This also cancels pending retries, which would wipe the new files.
     await files.remove(id)
-    const admitted = await options.admission?.(task)
+    const admitted = await options.admission?.(task, signal)
     checkSecretRestrictions(task, options.zone)
     // An invalid limit refuses the task before it starts.
     timeLimitOf(task)

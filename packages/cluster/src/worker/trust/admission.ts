@@ -34,9 +34,10 @@ export interface AdmittedTask {
 /**
  * Resolves if the operators have signed the task.
  *
+ * @param signal - Ends the task's requests to registries.
  * @throws ClusterError `TASK_UNTRUSTED` with the reasons if they have not.
  */
-export type Admission = (task: Task) => Promise<AdmittedTask>
+export type Admission = (task: Task, signal?: AbortSignal) => Promise<AdmittedTask>
 
 /** Returns the login for the registry of an image. */
 export type LoginFor = (image: string) => Credentials | undefined
@@ -45,6 +46,8 @@ export type LoginFor = (image: string) => Credentials | undefined
 interface Facts {
   files: Readonly<Record<string, string>>
   signatures?: ImageSignatures | null
+  /** Ends the requests that fetch them. */
+  readonly signal?: AbortSignal
 }
 
 /** How long a verdict is valid for the start of its task. */
@@ -74,15 +77,18 @@ const reasonCount = (verdict: Verdict): number => (verdict.allowed ? 0 : verdict
 /** Admits only the tasks that the node's operators have signed. */
 export function createAdmission(policy: SignedPolicy, loginFor?: LoginFor): Admission {
   const refresh = createRefresher(policy)
-  const accessTo = (image: string) => {
+  const accessTo = (image: string, { signal }: Facts) => {
     const credentials = loginFor?.(image)
     const [host = ''] = parseImage(image)?.name.split('/') ?? []
-    return credentials === undefined ? {} : { credentials: { ...credentials, host } }
+    return {
+      credentials: credentials === undefined ? [] : [{ ...credentials, host }],
+      ...(signal === undefined ? {} : { signal }),
+    }
   }
 
-  const fetchSignatures = async (image: string): Promise<ImageSignatures | null> => {
+  const fetchSignatures = async (image: string, facts: Facts): Promise<ImageSignatures | null> => {
     const { imageSignatures } = await loadImages()
-    return await imageSignatures(policy.repository(), image, { ...accessTo(image), now: policy.now })
+    return await imageSignatures(policy.repository(), image, { ...accessTo(image, facts), now: policy.now })
   }
 
   /** Fetches the metadata again, and the signatures outside it. An unreachable server changes nothing. */
@@ -90,7 +96,7 @@ export function createAdmission(policy: SignedPolicy, loginFor?: LoginFor): Admi
     await refresh()
     const known = facts.signatures
     if (image === undefined || known === undefined) return
-    const fresh = await fetchSignatures(image).catch(() => known)
+    const fresh = await fetchSignatures(image, facts).catch(() => known)
     // A tag that led to the digest at the start may have moved since.
     facts.signatures = fresh === null || known?.tag === undefined ? fresh : { ...fresh, tag: known.tag }
   }
@@ -108,7 +114,7 @@ export function createAdmission(policy: SignedPolicy, loginFor?: LoginFor): Admi
         verdict.allowed ? [] : verdict.reasons.flatMap(({ code, subject }) => (code === wanted ? (subject ?? '') : [])),
       )
     if (work.image !== undefined && subjectsOf('SIGNATURES_UNKNOWN').length > 0) {
-      facts.signatures = await fetchSignatures(work.image)
+      facts.signatures = await fetchSignatures(work.image, facts)
       verdicts = askAll()
     }
     const paths = subjectsOf('FILE_UNKNOWN')
@@ -132,7 +138,7 @@ export function createAdmission(policy: SignedPolicy, loginFor?: LoginFor): Admi
     const { name = '', tag = null, sha256: given } = parseImage(image) ?? {}
     const resolve = async (): Promise<string> => {
       const { resolveImage } = await loadImages()
-      return (await resolveImage(image, { ...accessTo(image), timeoutMs: RESOLVE_TIMEOUT_MS })).sha256
+      return (await resolveImage(image, { ...accessTo(image, facts), timeoutMs: RESOLVE_TIMEOUT_MS })).sha256
     }
     // The signed digest is safe to run without an answer of the registry. The engine may have that image.
     const sha256 = given ?? facts.signatures?.sha256 ?? (await resolve().catch(() => signed))
@@ -142,10 +148,10 @@ export function createAdmission(policy: SignedPolicy, loginFor?: LoginFor): Admi
     return { work: pinned, image: `${name}@sha256:${sha256}` }
   }
 
-  return async (task) => {
+  return async (task, signal) => {
     const asked = readTaskWork(task)
     await refresh()
-    const facts: Facts = { files: {} }
+    const facts: Facts = { files: {}, ...(signal === undefined ? {} : { signal }) }
     const digest = await requireSignature(asked, facts)
     const { work, image } = digest === null ? { work: asked, image: null } : await pinImage(asked, digest, facts)
     const admittedAt = policy.now()
