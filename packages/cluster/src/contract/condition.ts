@@ -15,13 +15,15 @@
  * - `task-held-back` begins when a node cannot give a task the current or next version of a secret, for example because
  *   it does not fit a template, or the task's signature is revoked. It ends when the task gets that version or a later
  *   one, or ends.
+ * - `trust-stale` begins when a connected node cannot refresh the operators' signed metadata. It ends when a refresh
+ *   succeeds, or the node disconnects. A node tries before each task, and every 5 minutes.
  */
 export interface Condition {
   /**
    * `log-unreachable`: this manager cannot reach the shared log. `zone-not-ready`: no worker of `zone` is ready; without
    * `zone`, no worker at all. `secret-stale`: the secret does not follow its source. `secret-expired`: its current value
    * has expired. `task-held-back`: the node of the task cannot give it `version` of the secret.
-   * `service-failing`: `service` does not run as it should.
+   * `service-failing`: `service` does not run as it should. `trust-stale`: `nodeId` may miss revocations.
    */
   readonly kind:
     | 'log-unreachable'
@@ -29,6 +31,7 @@ export interface Condition {
     | 'secret-stale'
     | 'service-failing'
     | 'task-held-back'
+    | 'trust-stale'
     | 'zone-not-ready'
   /** The time at which the condition began, in epoch milliseconds. */
   readonly since: number
@@ -52,6 +55,7 @@ export const CONDITION_KINDS: readonly Condition['kind'][] = [
   'secret-expired',
   'task-held-back',
   'service-failing',
+  'trust-stale',
 ]
 
 /**
@@ -60,14 +64,16 @@ export const CONDITION_KINDS: readonly Condition['kind'][] = [
  */
 export function conditionSubject({
   kind,
+  nodeId,
   secretId,
   secret,
   service,
   taskId,
   zone,
-}: Condition): Pick<Condition, 'kind' | 'secret' | 'secretId' | 'service' | 'taskId' | 'zone'> {
+}: Condition): Pick<Condition, 'kind' | 'nodeId' | 'secret' | 'secretId' | 'service' | 'taskId' | 'zone'> {
   return {
     kind,
+    ...(kind === 'trust-stale' && nodeId !== undefined ? { nodeId } : {}),
     ...(secretId === undefined || secret === undefined ? {} : { secretId, secret }),
     ...(service === undefined ? {} : { service }),
     ...(taskId === undefined ? {} : { taskId }),

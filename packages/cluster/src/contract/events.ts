@@ -142,6 +142,7 @@ export type ManagerAnnouncement =
       readonly secret?: string
       readonly service?: string
       readonly taskId?: string
+      readonly nodeId?: string
       readonly zone?: string
     }
   /**
@@ -169,6 +170,10 @@ type Told<Event> = Event extends { readonly type: infer Kind }
 
 export type NodeAnnouncement =
   | SharedAnnouncement
+  /** The node cannot refresh the operators' signed metadata. What it verified last stays in force until that expires. */
+  | { readonly event: 'trust-refresh-failed'; readonly code: string; readonly reason: string }
+  /** The node has refreshed the signed metadata after a failure. */
+  | { readonly event: 'trust-refreshed' }
   /** The node has joined a cluster and has its identity. */
   | {
       readonly event: 'joined'

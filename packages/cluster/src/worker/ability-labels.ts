@@ -2,15 +2,14 @@ import { isWindows } from '@leastwise/base/node'
 import type { Worker } from '@leastwise/swarm'
 import { ABILITIES_LABEL, formatAbilities, UNNAMED_HANDLER } from '../contract/abilities.ts'
 import { sleepUntilWoken } from '../system/sleepers.ts'
+import type { RefreshReport } from '../trust/refresh-report.ts'
 import type { NodeSettings } from './node-settings.ts'
 
 /** Returns the labels by which a node tells its manager what it can run. */
-export function createAbilityLabels({
-  containers,
-  handlers,
-  maxTasks,
-  trust,
-}: NodeSettings): NonNullable<Worker['labels']> {
+export function createAbilityLabels(
+  { containers, handlers, maxTasks, trust }: NodeSettings,
+  refreshes: RefreshReport,
+): NonNullable<Worker['labels']> {
   // A function without a name cannot be signed.
   const mayRun = (name: string): boolean => trust === undefined || name !== UNNAMED_HANDLER
   return {
@@ -21,10 +20,19 @@ export function createAbilityLabels({
         containers: containers !== undefined,
         handlers: handlers === undefined ? null : [...handlers.byName.keys()].filter(mayRun),
         maxTasks: maxTasks ?? null,
+        ...refreshes.status(),
       }),
     }),
     changed: async ({ signal }) => {
-      await sleepUntilWoken(handlers?.listeners ?? new Set(), signal)
+      const over = new AbortController()
+      const end = (): void => {
+        over.abort()
+      }
+      refreshes.listeners.add(end)
+      signal.addEventListener('abort', end)
+      if (!signal.aborted) await sleepUntilWoken(handlers?.listeners ?? new Set(), over.signal)
+      signal.removeEventListener('abort', end)
+      refreshes.listeners.delete(end)
     },
   }
 }

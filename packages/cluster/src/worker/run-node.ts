@@ -10,6 +10,7 @@ import { formatAddress } from '../system/address.ts'
 import { describeSystemError } from '../system/data-directory.ts'
 import { sleepUntilWoken } from '../system/sleepers.ts'
 import { openTrustPolicy } from '../trust/node-trust.ts'
+import { createRefreshReport } from '../trust/refresh-report.ts'
 import { restrictLinksToSignedManagers } from '../trust/signed-managers.ts'
 import { createAbilityLabels } from './ability-labels.ts'
 import { toNodeAnnouncement } from './agent-announcement.ts'
@@ -60,9 +61,10 @@ export async function runNode(settings: NodeSettings): Promise<'evicted' | 'stop
   try {
     const life = AbortSignal.any([signal, over.signal])
     const openContainers = await connectContainers(settings.containers, { announce, clock, signal })
+    const refreshes = createRefreshReport(announce)
     const home = await openHome({ ...settings, token: useToken }, async (path, mark, managers) => {
-      const trust = settings.trust?.(path)
-      return await openTrustPolicy(trust && { ...trust, sleep: clock.sleep }, mark, life, managers)
+      const trust = settings.trust && { ...settings.trust(path), sleep: clock.sleep, onRefresh: refreshes.note }
+      return await openTrustPolicy(trust, mark, life, managers)
     })
     const { credentials, evictions, history, recoveryKey, policy } = home
     const containers = await openContainers?.(credentials.nodeId, home.place.mount).catch(async (error: unknown) => {
@@ -133,7 +135,7 @@ export async function runNode(settings: NodeSettings): Promise<'evicted' | 'stop
         managers: home.managers,
         ...(settings.findManagers === undefined ? {} : { findManagers: settings.findManagers }),
         description: describeThisNode(reading.labels, settings.name),
-        worker: { ...reading.worker, labels: createAbilityLabels(settings) },
+        worker: { ...reading.worker, labels: createAbilityLabels(settings, refreshes) },
         evictions,
         ...(recoveryKey === null ? {} : { recoveryKey }),
         saveRecoveryKey: home.saveRecoveryKey,

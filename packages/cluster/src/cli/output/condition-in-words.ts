@@ -22,6 +22,8 @@ export function describeCondition(condition: Condition, { instant }: Pick<Output
       return `Task ${taskId} on node ${nodeId} is held back from version ${version} of the secret ${secret} (${why}). It keeps the value that it has.`
     case 'service-failing':
       return `The service ${condition.service ?? '-'} does not run as it should since ${since}: ${why}. See: leastwise service ls`
+    case 'trust-stale':
+      return `Node ${nodeId} cannot refresh the signed metadata since ${since} (${why}). It misses new and revoked work. Check its --trust-source, and: leastwise trust status`
     default:
       // A manager of a later release may report other kinds of conditions.
       return `${String(kind)} since ${since} (${why})`

@@ -8,6 +8,7 @@ import { toSourcedSecret } from '../../secrets/sources/sourced-secrets.ts'
 import type { ServiceKeeper } from '../../services/service-keeper.ts'
 import {
   expiringSecretConditions,
+  findStaleTrust,
   findZonesNotReady,
   heldBackTaskConditions,
   staleSecretConditions,
@@ -20,7 +21,7 @@ import {
 // - [events](../reference/events.md) | `condition-began` and `condition-ended`, each once. A manager that starts
 //   announces the conditions that it finds
 // - [metrics](../reference/events.md#metrics) | `leastwise_conditions{kind}` counts them.
-//   `leastwise_condition_start_timestamp_seconds{kind,secret,service,task,zone}` names each
+//   `leastwise_condition_start_timestamp_seconds{kind,node,secret,service,task,zone}` names each
 
 export interface ConditionBoardOptions
   extends Pick<ManagerParts, 'announce' | 'engine' | 'nodeId' | 'now' | 'presence' | 'sleep' | 'store'> {
@@ -74,6 +75,7 @@ export function createConditionBoard(parts: ConditionBoardOptions): ConditionBoa
       ...staleSecretConditions(state, outside.stale()),
       ...expiringSecretConditions(state),
       ...heldBackTaskConditions(state),
+      ...findStaleTrust(parts),
       ...parts.keeper.conditions(),
     ]
     const [before, at] = [standing, now()]
@@ -82,7 +84,9 @@ export function createConditionBoard(parts: ConditionBoardOptions): ConditionBoa
     for (const condition of found) {
       const key = conditionKey(condition)
       // A worker that joins a zone ends the zone's condition only when it is ready.
-      const since = condition.kind === 'zone-not-ready' ? (before.get(key)?.since ?? condition.since) : condition.since
+      // A node does not report when its refreshes began to fail.
+      const keepsStart = condition.kind === 'zone-not-ready' || condition.kind === 'trust-stale'
+      const since = keepsStart ? (before.get(key)?.since ?? condition.since) : condition.since
       if (hasConditionBegun({ ...condition, since }, at)) after.push([key, { ...condition, since }])
       else nextAt = Math.min(nextAt, since)
     }

@@ -92,3 +92,16 @@ export const heldBackTaskConditions = (state: ClusterState): readonly Condition[
       return [{ kind: 'task-held-back', ...secretIdAndName(state, secretId), version, taskId, nodeId, reason, since }]
     })
   })
+
+/** Returns a condition for each connected node whose last refresh of the signed metadata has failed. */
+export const findStaleTrust = ({
+  now,
+  presence,
+  store,
+}: Pick<ManagerParts, 'now' | 'presence' | 'store'>): readonly Condition[] =>
+  listNodes(store.state().membership).flatMap(({ nodeId }): readonly Condition[] => {
+    const code = presence.abilitiesOf(nodeId)?.refreshFailure
+    return code === undefined || presence.get(nodeId) !== 'ready'
+      ? []
+      : [{ kind: 'trust-stale', nodeId, code, since: now() }]
+  })

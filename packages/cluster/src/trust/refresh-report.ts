@@ -1,0 +1,32 @@
+import type { NodeAbilities } from '../contract/abilities.ts'
+import type { NodeAnnouncement } from '../contract/events.ts'
+import type { RefreshFailure } from './node-trust.ts'
+
+/** Tracks whether a node can refresh its signed metadata. Each change causes one event. */
+export interface RefreshReport {
+  /** Records the outcome of a refresh; null for a success. */
+  readonly note: (failure: RefreshFailure | null) => void
+  /** What the node tells its manager. */
+  readonly status: () => Pick<NodeAbilities, 'refreshFailure'>
+  /** Each of these is called when the code changes. */
+  readonly listeners: Set<() => void>
+}
+
+export function createRefreshReport(announce: (event: NodeAnnouncement) => void): RefreshReport {
+  const listeners = new Set<() => void>()
+  let code: string | null = null
+  return {
+    listeners,
+    status: () => (code === null ? {} : { refreshFailure: code }),
+    note: (failure) => {
+      if (code === (failure?.code ?? null)) return
+      code = failure?.code ?? null
+      announce(
+        failure === null
+          ? { event: 'trust-refreshed' }
+          : { event: 'trust-refresh-failed', code: failure.code, reason: failure.message },
+      )
+      for (const wake of [...listeners]) wake()
+    },
+  }
+}
