@@ -7,6 +7,7 @@ import { type Command, command } from './commands/command.ts'
 import { grantCommands } from './commands/grants.ts'
 import { ownStateCommands } from './commands/own-state.ts'
 import { secretCommands } from './commands/secrets.ts'
+import { serviceCommands } from './commands/services.ts'
 import { taskCommands } from './commands/tasks.ts'
 import { checkAlways, settle } from './laws.ts'
 import { emptyModel } from './model.ts'
@@ -23,9 +24,16 @@ const withLaws = (step: Command): Command =>
 
 describe('the host API under random calls, restarts, lost connections and clock steps', () => {
   it(
-    'loses and doubles nothing, runs a task at most once, delivers the present values and shows none',
+    'loses and doubles nothing, runs a task at most once, keeps the wanted copies running, delivers the present values and shows none',
     async () => {
-      const all = [...ownStateCommands, ...secretCommands, ...grantCommands, ...taskCommands, ...clusterCommands]
+      const all = [
+        ...ownStateCommands,
+        ...secretCommands,
+        ...grantCommands,
+        ...taskCommands,
+        ...serviceCommands,
+        ...clusterCommands,
+      ]
       const steps = all.map((arbitrary) => arbitrary.map(withLaws))
       await fc.assert(
         fc.asyncProperty(fc.commands(steps, { maxCommands: 60, size: 'max' }), async (commands) => {
@@ -43,6 +51,6 @@ describe('the host API under random calls, restarts, lost connections and clock 
         },
       )
     },
-    Math.max(120_000, RUNS * 3000),
+    RUNS * 10_000,
   )
 })

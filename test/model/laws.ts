@@ -1,5 +1,6 @@
 import { expect } from 'vitest'
 import { granteesOf, MACHINES, MARK, type Model, type ModelTask, type TaskEnd } from './model.ts'
+import { checkServicesAlways, checkServicesQuiet, continueStoppedUpdates } from './service-laws.ts'
 import type { System } from './system.ts'
 import { ENDINGS, readable } from './work.ts'
 
@@ -14,8 +15,12 @@ export function checkAlways(model: Model, system: System): void {
     expect(runs.length, 'starts of a task').toBeLessThanOrEqual(task.mustNotBegin ? 0 : 1)
     if (!model.evicted.includes(task.nodeId)) expect(runs[0]?.keptSecrets, 'secrets during the grace').not.toBe(false)
   }
+  checkServicesAlways(model, system)
   const manager = system.openManager
-  const shown = manager === null ? [] : [manager.tasks.list(), manager.secrets.list(), manager.secrets.receipts()]
+  const shown =
+    manager === null
+      ? []
+      : [manager.tasks.list(), manager.services.list(), manager.secrets.list(), manager.secrets.receipts()]
   const leaks = [...system.told.splice(0), ...shown].filter((told) => JSON.stringify(told).includes(MARK))
   expect(leaks, 'events, errors and lists with the value of a secret').toEqual([])
   if (manager === null) return
@@ -34,7 +39,7 @@ export function checkAlways(model: Model, system: System): void {
   const joined = MACHINES.map((name) => system.machines[name].id).filter((id) => id !== '')
   expect(nodes.sort(), 'nodes').toEqual(joined.sort())
 
-  const listed = new Map(manager.tasks.list().map((task) => [task.id, task]))
+  const listed = new Map(manager.tasks.list().flatMap((task) => (task.service === undefined ? [[task.id, task]] : [])))
   for (const task of model.tasks) {
     const found = listed.get(task.id)
     listed.delete(task.id)
@@ -76,7 +81,7 @@ export function checkQuiet(model: Model, system: System): void {
 
 /** Ends all faults, and waits until the laws of a quiet cluster hold. */
 export async function settle(model: Model, system: System): Promise<void> {
-  await system.manager()
+  const manager = await system.manager()
   for (const name of MACHINES) {
     system.reconnect(name)
     await system.openNode(name)
@@ -90,7 +95,9 @@ export async function settle(model: Model, system: System): Promise<void> {
       broken = error
       return
     }
+    continueStoppedUpdates(manager)
     checkQuiet(model, system)
+    checkServicesQuiet(model, system, manager)
   })
   if (broken !== null) throw broken as Error
 }

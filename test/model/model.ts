@@ -6,8 +6,11 @@ export const MARK = 's3cr3t'
 export const SECRETS = ['db', 'api'] as const
 export type SecretName = (typeof SECRETS)[number]
 
-export const MACHINES = ['a', 'b'] as const
+export const MACHINES = ['a', 'b', 'c'] as const
 export type Machine = (typeof MACHINES)[number]
+
+export const ZONES = { a: 'shop', b: 'shop', c: 'web' } as const satisfies Record<Machine, string>
+export type Zone = (typeof ZONES)[Machine]
 
 export interface ModelSecret {
   /** The value that tasks get. */
@@ -47,12 +50,33 @@ export interface ModelTask {
   end: TaskEnd | null
 }
 
+export interface CopySpec {
+  readonly service: string
+  /** Tells the definitions of a service apart. */
+  readonly version: number
+  readonly zone: Zone
+  readonly secrets: readonly SecretName[]
+}
+
+export interface ModelService {
+  readonly replicas: number
+  readonly spec: CopySpec
+  readonly restartOnSecretChange: boolean
+  /** The highest number of copies, and all secrets, that any of its definitions had. */
+  readonly mostReplicas: number
+  readonly secretsEver: readonly SecretName[]
+  hasCrashed: boolean
+}
+
 /** What the host was told. The system has to agree with it. */
 export interface Model {
   readonly entries: string[]
   readonly secrets: Map<SecretName, ModelSecret>
   grants: readonly ModelGrant[]
   readonly tasks: ModelTask[]
+  readonly services: Map<string, ModelService>
+  /** The ids of the drained nodes. */
+  readonly drained: Set<string>
   /** By id, whether the token is revoked. */
   readonly tokens: Map<string, boolean>
   readonly evicted: string[]
@@ -65,6 +89,8 @@ export const emptyModel = (): Model => ({
   secrets: new Map(),
   grants: [],
   tasks: [],
+  services: new Map(),
+  drained: new Set(),
   tokens: new Map(),
   evicted: [],
   counter: 0,

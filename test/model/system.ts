@@ -1,7 +1,8 @@
 import { setTimeout as pause } from 'node:timers/promises'
 import type { Manager, Node } from '@leastwise/cluster'
 import { createTestbed, type Testbed } from '@leastwise/cluster/testing'
-import { MACHINES, type Machine } from './model.ts'
+import { type CopyRun, copyOf } from './copies.ts'
+import { MACHINES, type Machine, ZONES } from './model.ts'
 import { type Run, workOf } from './work.ts'
 
 export interface Entry {
@@ -40,10 +41,11 @@ const LISTEN = '127.0.0.1:4242'
 const PATIENCE_MS = 20_000
 const STEP_MS = 500
 
-/** A manager and two nodes on a testbed, with a record of all that they told their host. */
+/** A manager and three nodes on a testbed, with a record of all that they told their host. */
 export class System implements AsyncDisposable {
   readonly testbed: Testbed = createTestbed()
   readonly runs: Run[] = []
+  readonly copies: CopyRun[] = []
   /** Events and errors, which must contain no value of a secret. */
   readonly told: unknown[] = []
   readonly machines = Object.fromEntries(
@@ -73,7 +75,8 @@ export class System implements AsyncDisposable {
   async openNode(name: Machine): Promise<void> {
     const machine = this.machines[name]
     if (machine.node !== null) return
-    const joining = machine.id === '' ? await (await this.manager()).tokens.create({ role: 'worker' }) : null
+    const zone = ZONES[name]
+    const joining = machine.id === '' ? await (await this.manager()).tokens.create({ role: 'worker', zone }) : null
     machine.node = await this.drive(
       this.testbed.openNode({
         directory: `${name}-${machine.life}`,
@@ -84,6 +87,7 @@ export class System implements AsyncDisposable {
     )
     machine.id = machine.node.id
     machine.node.run(workOf(this.runs))
+    machine.node.run('copy', copyOf(this.copies, { nodeId: machine.id, zone }))
   }
 
   async closeNode(name: Machine): Promise<void> {

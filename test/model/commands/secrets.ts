@@ -46,8 +46,11 @@ const remove = (name: SecretName): Command =>
       (task) => task.secrets.includes(name) && !task.isRemoved && task.fate !== 'evicted',
     )
     const isInUse = users.some((task) => system.runs.find((run) => run.task.id === task.id)?.state === 'running')
-    if (isInUse || granteesOf(model, name).length > 0) expect(refusal).toBe('SECRET_IN_USE')
-    else expect(refusal).toBeOneOf(users.every(({ end }) => end !== null) ? [null] : [null, 'SECRET_IN_USE'])
+    const services = [...model.services.values()]
+    const isNamed = services.some(({ spec }) => spec.secrets.includes(name))
+    const isFree = users.every(({ end }) => end !== null) && !services.some((one) => one.secretsEver.includes(name))
+    if (isInUse || isNamed || granteesOf(model, name).length > 0) expect(refusal).toBe('SECRET_IN_USE')
+    else expect(refusal).toBeOneOf(isFree ? [null] : [null, 'SECRET_IN_USE'])
     if (refusal === null) model.secrets.delete(name)
   })
 

@@ -10,6 +10,7 @@ const create = ([machine, spec]: [Machine, Spec]): Command =>
     const manager = await system.manager()
     for (const name of spec.secrets) await existingSecret(model, system, name)
     const nodeId = system.machines[machine].id
+    if (model.drained.has(nodeId)) return
     const secrets = Object.fromEntries(spec.secrets.map((name) => [name, name]))
     const { id } = await manager.tasks.create({ nodeId, spec, secrets })
     model.tasks.push({

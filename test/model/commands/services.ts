@@ -1,0 +1,86 @@
+import fc from 'fast-check'
+import { expect } from 'vitest'
+import { settle } from '../laws.ts'
+import { type CopySpec, MACHINES, type Machine, SECRETS, ZONES } from '../model.ts'
+import { type Command, command } from './command.ts'
+import { existingSecret } from './secrets.ts'
+
+const apply = ({ replicas, ...spec }: CopySpec & { readonly replicas: number }): Command =>
+  command(`apply a service with ${replicas} copies: ${JSON.stringify(spec)}`, async (model, system) => {
+    const { services } = await system.manager()
+    for (const name of spec.secrets) await existingSecret(model, system, name)
+    const { service: name, zone } = spec
+    const secrets = Object.fromEntries(spec.secrets.map((secret) => [secret, secret]))
+    // The function reads its secrets once, so a rotation can finish only through restarts.
+    const restartOnSecretChange = spec.version !== 3
+    const definition = { name, replicas, zone, handler: 'copy', spec, secrets, restartOnSecretChange, monitorMs: 500 }
+    await services.apply(definition)
+    const before = model.services.get(name)
+    model.services.set(name, {
+      replicas,
+      spec,
+      restartOnSecretChange,
+      mostReplicas: Math.max(replicas, before?.mostReplicas ?? 0),
+      hasCrashed: before?.hasCrashed ?? false,
+      secretsEver: [...(before?.secretsEver ?? []), ...spec.secrets],
+    })
+  })
+
+const remove = (name: string): Command =>
+  command(`remove the service ${name}`, async (model, system) => {
+    const { services } = await system.manager()
+    expect(await system.refusalOf(services.remove(name))).toBe(model.services.delete(name) ? null : 'NOT_FOUND')
+  })
+
+/** Lets a copy fail, or removes its task, also while its node is away. */
+const endCopy = ([index, way]: [number, 'crash' | 'remove']): Command =>
+  command(`${way} running copy ${index}`, async (model, system) => {
+    const running = system.copies.filter(({ isRunning }) => isRunning)
+    const run = running[index % running.length]
+    const service = model.services.get(run?.task.spec.service ?? '')
+    if (run === undefined || service === undefined) return
+    service.hasCrashed ||= way === 'crash'
+    if (way === 'crash') run.crash()
+    else
+      expect(await system.refusalOf((await system.manager()).tasks.remove(run.task.id))).toBeOneOf([null, 'NOT_FOUND'])
+  })
+
+const toggleDrain = (name: Machine): Command =>
+  command(`drain node ${name}, or end its drain`, async (model, system) => {
+    const { nodes } = await system.manager()
+    const { id } = system.machines[name]
+    if (model.drained.delete(id)) await nodes.undrain(id)
+    else {
+      await nodes.drain(id)
+      model.drained.add(id)
+    }
+  })
+
+const restartQuietManager = command('restart the manager of a quiet cluster after an hour', async (model, system) => {
+  await settle(model, system)
+  const starts = system.copies.length
+  await system.closeManager()
+  await system.testbed.advance(3_600_000)
+  await settle(model, system)
+  expect(system.copies.length, 'starts of copies').toBe(starts)
+})
+
+const name = fc.constantFrom('shop', 'mail')
+const service = fc.record(
+  {
+    service: name,
+    replicas: fc.constantFrom(0, 1, 2, 3, 3),
+    version: fc.constantFrom(1, 1, 2, 3),
+    zone: fc.constantFrom(...Object.values(ZONES)),
+    secrets: fc.subarray([...SECRETS]),
+  },
+  { noNullPrototype: true },
+)
+
+export const serviceCommands: readonly fc.Arbitrary<Command>[] = [
+  ...[1, 2, 3].map(() => service.map(apply)),
+  name.map(remove),
+  ...[1, 2].map(() => fc.tuple(fc.nat(5), fc.constantFrom('crash' as const, 'remove' as const)).map(endCopy)),
+  fc.constantFrom(...MACHINES).map(toggleDrain),
+  fc.constant(restartQuietManager),
+]

@@ -1,0 +1,51 @@
+import type { Manager } from '@leastwise/cluster'
+import { expect } from 'vitest'
+import { MACHINES, type Model, ZONES } from './model.ts'
+import type { System } from './system.ts'
+
+type ServiceReader = Pick<Manager, 'services'>
+
+/** The laws of services that hold after every command. */
+export function checkServicesAlways(model: Model, { copies, openManager: manager }: System): void {
+  expect(new Set(copies.map(({ task }) => task.id)).size, 'tasks of copies that started').toBe(copies.length)
+  for (const { task, zone } of copies) expect(zone, 'the zone of a copy').toBe(task.spec.zone)
+  if (manager === null) return
+  const services = manager.services.list()
+  expect(Object.fromEntries(services.map(({ name, replicas }) => [name, replicas])), 'services').toEqual(
+    Object.fromEntries([...model.services].map(([name, { replicas }]) => [name, replicas])),
+  )
+  const tasks = manager.tasks.list().filter(({ service }) => service !== undefined)
+  const owned = services.flatMap(({ name }) => {
+    const { tasks: active, endedTasks, state } = manager.services.inspect(name)
+    const { mostReplicas = 0, hasCrashed = false } = model.services.get(name) ?? {}
+    expect(active.length, 'active tasks of a service').toBeLessThanOrEqual(mostReplicas)
+    if (!hasCrashed) expect(state, 'an update without a failure').not.toBe('update-stopped')
+    return [...active, ...endedTasks].map(({ id }) => id)
+  })
+  expect(tasks.map(({ id }) => id).sort(), 'tasks of services').toEqual(owned.sort())
+}
+
+/** Does what an operator does after a copy has crashed during an update. */
+export function continueStoppedUpdates({ services }: ServiceReader): void {
+  for (const { name } of services.list({ state: 'update-stopped' })) services.restart(name).catch(() => undefined)
+}
+
+/** After the last fault, exactly the wanted copies run, on nodes that are not drained. */
+export function checkServicesQuiet(model: Model, system: System, { services }: ServiceReader): void {
+  const running = system.copies.filter(({ isRunning }) => isRunning)
+  for (const { task, nodeId } of running) {
+    expect([...model.services.keys()], 'the service of a running copy').toContain(task.spec.service)
+    expect([...model.drained], 'drained nodes').not.toContain(nodeId)
+  }
+  for (const [name, { replicas, spec, restartOnSecretChange }] of model.services) {
+    const copies = running.filter(({ task }) => task.spec.service === name)
+    const { state, tasks } = services.inspect(name)
+    expect(copies.map(({ task }) => task.id).sort(), 'running copies').toEqual(tasks.map(({ id }) => id).sort())
+    const hasNode = MACHINES.some((one) => ZONES[one] === spec.zone && !model.drained.has(system.machines[one].id))
+    expect(state, 'the state of a service').toBe(hasNode || replicas === 0 ? 'settled' : 'waiting')
+    if (!hasNode) continue
+    expect(copies.map(({ task }) => task.spec)).toEqual(Array.from({ length: replicas }, () => spec))
+    const values = Object.fromEntries(spec.secrets.map((secret) => [secret, model.secrets.get(secret)?.current]))
+    if (restartOnSecretChange) for (const copy of copies) expect(copy.values, 'values at the start').toEqual(values)
+  }
+}
