@@ -14,6 +14,7 @@ import {
 import { httpSource, signTags, systemTrust } from '@leastwise/trust/node'
 import { imageSignatures } from '@leastwise/trust/node/images'
 import { afterAll, beforeAll, expect, it } from 'vitest'
+import { openSignedWork, wireTask } from '../cluster/support/signed-work-support.ts'
 import { tempDir } from '../support/temp-dir.ts'
 import { NOW, repositoryWithRules } from '../trust/forge.ts'
 import {
@@ -147,9 +148,17 @@ describePeer('Docker Notary', needs('notary', 'notary-server', 'docker-registry'
     }
     expect([await runs(rootPem), await runs(signerPem)]).toEqual([older.sha256, 'NOT_SIGNED'])
 
+    // A worker starts the signed digest. A newer signature of the tag revokes the task that runs the older one.
+    const worker = await openSignedWork()
+    await worker.publisher.setPolicy({ rules: [{ names: [name], signers: [rootPem], notary }] })
+    const admitted = await worker.admission(wireTask({ image: name }))
+    expect(admitted.image).toBe(`${name}@sha256:${older.sha256}`)
+    await admitted.checkRenewal()
+
     delegate(name, 'targets/releases', signerPem)
     await signTags({ latest: newer }, { trust, signer, url: `${notary}/v2/${name}/_trust/tuf` })
     expect([await runs(rootPem), await runs(signerPem)]).toEqual([newer.sha256, newer.sha256])
+    await expect(admitted.checkRenewal()).rejects.toThrowCode('TASK_UNTRUSTED')
     expect(await runs(rootPem, `${name}@sha256:${newer.sha256}`)).toBe(newer.sha256)
     for (const image of [`${name}@sha256:${older.sha256}`, `${name}:other`, `${name}-other`])
       expect(await runs(rootPem, image), image).toBe('NOT_SIGNED')
