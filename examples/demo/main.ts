@@ -26,7 +26,7 @@ const STEPS: readonly Step[] = [
   ['Every node renews with a new key, its stream stays open', renew],
   ['A thief with all that a manager has meets a worker that asks its operators', contain],
   ['Autolock, a crash in the middle of writing, and the way back', lock],
-  ['A node is thrown out', remove],
+  ['A node is thrown out, and its work moves', remove],
   ['Tasks end, and nothing secret is on any disk', scan],
 ]
 const MORE_MANAGERS: Step = ['Two more managers join; the three share one sealed log in etcd', joinManagers]

@@ -5,11 +5,12 @@ import type { NodeAnswer } from '@leastwise/cluster/operator'
 import { openKeyFile } from '@leastwise/identity/node'
 import { openManagerLink } from '@leastwise/swarm/node'
 import { reach } from './direct.ts'
+import { startService } from './moving-work.ts'
 import { refusalOf } from './refusal.ts'
 import { type Scene, workerAt } from './scene.ts'
 import { createSecret, startLooking } from './step-4-deliver.ts'
 
-/** A node is removed: stream cut, certificate refused, secrets gone. */
+/** A node is removed: stream cut, certificate refused, secrets gone, work moved. */
 export async function remove(scene: Scene): Promise<void> {
   const { stage, cluster } = scene
   const worker = workerAt(scene, 2)
@@ -20,12 +21,13 @@ export async function remove(scene: Scene): Promise<void> {
     'worker 3 holds a secret, in memory and on tmpfs',
     readdirSync(root).includes(task.id) && value.length > 0,
   )
+  const checkMove = await startService(scene)
   const credentials = await loadCredentials(await openKeyFile(join(worker.data, 'node.key')))
   if (credentials === null) throw new Error('worker 3 has no credentials')
   const neighbour = workerAt(scene, 0)
   const service = String((await neighbour.process.wait('serving'))['address'])
   const direct = await reach(service, credentials)
-  stage.check("worker 1's own service answers it, with no manager in between", (await direct.ask()) === worker.nodeId)
+  stage.check("worker 1's own server answers it, with no manager in between", (await direct.ask()) === worker.nodeId)
 
   const begun = Date.now()
   await cluster.operator(['node', 'rm', worker.nodeId])
@@ -41,7 +43,7 @@ export async function remove(scene: Scene): Promise<void> {
   const answered = await again.ask()
   const refusal = await neighbour.process.wait('peer-refused', (line) => line.at >= begun)
   stage.check('worker 1 has cut its connection, too', answered === null)
-  stage.refused('worker 3 at the service of worker 1', String(refusal['code']), ['PEER_EVICTED'])
+  stage.refused('worker 3 at the server of worker 1', String(refusal['code']), ['PEER_EVICTED'])
   const wiped = await worker.process.wait('wiped')
   stage.check('it wiped its secrets: none in its hold, no file left', wiped['held'] === 0 && wiped['files'] === 0)
   stage.check('its place on tmpfs is gone', !isThere(root))
@@ -64,6 +66,7 @@ export async function remove(scene: Scene): Promise<void> {
   for (const [what, act] of attempts) stage.refused(`the removed node, ${what}`, await refusalOf(act), ['PEER_EVICTED'])
   const nodes = await cluster.operator<readonly NodeAnswer[]>(['node', 'ls'])
   stage.check('the manager lists it no more', !nodes.some((node) => node.id === worker.nodeId))
+  await checkMove(worker.nodeId, begun)
 }
 
 function isThere(directory: string): boolean {
