@@ -140,8 +140,10 @@ describePeer('containers on a real engine', needs('root', ...PEERS, 'ip', 'nsent
     await importMariaDb(engine, 'mariadb')
     const reference = await push('mariadb', 'mariadb:10')
     const secret = 'source=password,target=mysql-root-password'
-    await leastwise('trust', 'sign', 'trust', 'mysql', '--image', database().image, '--secret', secret)
-    databaseId = (await manager.tasks.create({ ...database(), service: 'mysql' })).id
+    const work = ['--image', database().image, '--secret', secret]
+    await leastwise('trust', 'sign', 'trust', 'mysql', ...work)
+    await leastwise('service', 'create', '--data', managerProcess.data, '--name', 'mysql', ...work)
+    databaseId = await until('the task', WAIT_MS, async () => (await manager.tasks.list())[0]?.id ?? null)
     const answer = await until('MariaDB answers', WAIT_MS, async () => {
       const { state, message } = await manager.tasks.inspect(databaseId)
       if (state === 'failed' || state === 'rejected') throw new Error(`${message}\n${await outputOf(databaseId)}`)
@@ -184,9 +186,9 @@ describePeer('containers on a real engine', needs('root', ...PEERS, 'ip', 'nsent
     }
   })
 
-  it('a removed task leaves no container, volume or secret file', async () => {
+  it('a removed service leaves no container, volume or secret file', async () => {
     expect(await docker('volume', 'ls', '-q')).not.toBe('')
-    await manager.tasks.remove(databaseId)
+    await manager.services.remove('mysql')
     expect(await worker.wait('task-ended', ({ taskId }) => taskId === databaseId)).toMatchObject({ exitCode: 0 })
     expect([await docker('ps', '-aq'), await docker('volume', 'ls', '-q')]).toEqual(['', ''])
     expect(readdirSync(join(secretsRoot, '.containers'))).toEqual([])

@@ -23,6 +23,7 @@ export class MockContainer {
   readonly waiting: ServerResponse[] = []
   readonly config: MockConfig
   isRunning = false
+  exitCode = 0
 
   constructor(config: MockConfig) {
     this.config = config
@@ -38,6 +39,7 @@ export class MockContainer {
   }
   exit(code: number): void {
     this.isRunning = false
+    this.exitCode = code
     for (const socket of this.attached.splice(0)) socket.end()
     for (const response of this.waiting.splice(0)) response.end(JSON.stringify({ StatusCode: code }))
   }
@@ -111,12 +113,18 @@ export class MockEngine {
     const [key = '', value] = label[0].split('=')
     return [...this.containers]
       .filter(([, { config }]) => key in config.Labels && (value === undefined || config.Labels[key] === value))
-      .map(([name, { config }]) => ({ Id: name, Names: [`/${name}`], Labels: config.Labels }))
+      .map(([name, { config, isRunning }]) => ({
+        Id: name,
+        State: isRunning ? 'running' : 'exited',
+        Names: [`/${name}`],
+        Labels: config.Labels,
+      }))
   }
   #act(name: string, action: string, query: URLSearchParams, response: ServerResponse): void {
     const container = this.containers.get(name)
     if (container === undefined) answer(response, 404, { message: 'No such container' })
-    else if (action === 'json') answer(response, 200, { State: { Running: container.isRunning, Pid: 0 } })
+    else if (action === 'json')
+      answer(response, 200, { State: { Running: container.isRunning, ExitCode: container.exitCode, Pid: 0 } })
     else if (action === 'start' && this.startError !== null) answer(response, 400, { message: this.startError })
     else if (action === 'wait') {
       response.flushHeaders()

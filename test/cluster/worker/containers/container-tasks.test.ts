@@ -242,14 +242,21 @@ describe.skipIf(tmpfsMissing() !== null)('a task with an image', () => {
     expect(warnings).toHaveLength(1)
   })
 
-  it('fails when its container does not survive a restart of the engine', async () => {
+  it.each([
+    [0, null],
+    [143, 143],
+  ])('fails when its container exits with %i during a restart of the engine', async (code, exitCode) => {
     const { run, engine, tickUntil, endOf, told } = await startWorker()
-    await run(imageTask('t'))
+    const container = await run(imageTask('t'))
     await engine.goAway()
-    engine.containers.clear()
+    container.exit(code)
     await engine.listen()
     await tickUntil('the end', () => told.at(-1)?.state === 'failed')
-    expect((await endOf('t')).error).toBe('its container ended while the container engine was away')
+    expect(await endOf('t')).toMatchObject({
+      exitCode,
+      error: 'its container ended while the container engine was away',
+    })
+    await until('the removal', () => engine.containers.size === 0)
   })
 
   it.each(['it is removed', 'a minute passes'])(

@@ -37,15 +37,19 @@ async function startCluster() {
 }
 
 /** Adds a container of a worker whose directory is on a file system that this process does not see. */
-function addContainer(engine: MockEngine, name: string, node: string, task = 'task'): void {
+function addContainer(engine: MockEngine, name: string, node: string, task = 'task'): MockContainer {
   const labels = {
     'leastwise.node': node,
     'leastwise.run': 'run',
     'leastwise.task': task,
     'leastwise.root': '/dev/shm/unseen',
     'leastwise.device': '0',
+    'leastwise.boot': 'another',
   }
-  engine.containers.set(name, new MockContainer({ Labels: labels }))
+  const container = new MockContainer({ Labels: labels })
+  container.isRunning = true
+  engine.containers.set(name, container)
+  return container
 }
 
 describe.skipIf(tmpfsMissing() !== null)('a node with a container engine', () => {
@@ -74,13 +78,14 @@ describe.skipIf(tmpfsMissing() !== null)('a node with a container engine', () =>
     expect([[...engine.containers.values()], stays.isRunning]).toEqual([[stays], true])
   })
 
-  it('removes the containers of its earlier run, and no others that have such labels', async () => {
+  it('removes the containers of its earlier run and of an earlier boot, and no others that have such labels', async () => {
     const { open, engine } = await startCluster()
     const node = await open('node')
     await node.close()
     addContainer(engine, 'leastwise-task-run', node.id)
     addContainer(engine, 'from-a-committed-image', node.id)
     addContainer(engine, 'leastwise-elsewhere-run', 'a-node-with-other-mounts', 'elsewhere')
+    addContainer(engine, 'leastwise-rebooted-run', 'a-node-of-an-earlier-boot', 'rebooted').exit(255)
     await open('node')
     expect([...engine.containers.keys()]).toEqual(['from-a-committed-image', 'leastwise-elsewhere-run'])
   })

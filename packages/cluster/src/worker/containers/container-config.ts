@@ -18,6 +18,8 @@ export const OWNER_LABELS = {
   root: 'leastwise.root',
   /** The number of the file system in which the worker sees the parent of that directory. */
   device: 'leastwise.device',
+  /** The kernel's id of this start of the machine. */
+  boot: 'leastwise.boot',
   task: 'leastwise.task',
 } as const
 
@@ -79,6 +81,7 @@ export function toContainerConfig({ id, container, serviceName }: Task, facts: C
       [OWNER_LABELS.run]: owner.run,
       [OWNER_LABELS.root]: owner.root,
       [OWNER_LABELS.device]: owner.device,
+      [OWNER_LABELS.boot]: owner.boot,
       [OWNER_LABELS.task]: id,
     },
     AttachStdout: true,
@@ -92,8 +95,8 @@ export function toContainerConfig({ id, container, serviceName }: Task, facts: C
       // Output and core dumps may hold secrets, so neither reaches the engine's disk.
       LogConfig: { Type: 'none' },
       Ulimits: [{ Name: 'core', Soft: 0, Hard: 0 }],
-      // This removes the anonymous volumes too, also after a restart of the machine.
-      AutoRemove: true,
+      // After its own restart, an engine would remove the container and leave its anonymous volumes.
+      AutoRemove: false,
       // Under an init, SIGTERM ends a program without a handler. A signal for new secrets would end it, too.
       Init: !hasOwnInit && container.labels[SIGNAL_LABEL] === undefined,
       SecurityOpt: ['no-new-privileges'],

@@ -1,4 +1,3 @@
-import { randomBytes } from 'node:crypto'
 import { join } from 'node:path'
 import type { Clock } from '@leastwise/identity'
 import type { Task } from '@leastwise/swarm'
@@ -14,7 +13,7 @@ import { type ContainerOptions, parseContainerOptions } from './container-option
 import { createEngineApi } from './engine-api.ts'
 import { pullImage } from './pull-image.ts'
 import { type RegistryLogin, readRegistryLogins, registryHostOf } from './registry-logins.ts'
-import { createContainerRemover, deviceAbove, isOrphaned, listWorkerContainers } from './remove-containers.ts'
+import { createContainerOwner, createContainerRemover, isOrphaned, listWorkerContainers } from './remove-containers.ts'
 import { type RunningContainer, runContainer } from './run-container.ts'
 
 /** A task whose image the engine has. */
@@ -53,8 +52,6 @@ export interface EnginePorts {
   readonly signal: AbortSignal
 }
 
-const RUN_ID_BYTES = 6
-
 /**
  * Checks the options and the engine. Call it before the node joins, so that a mistake does not use up a token.
  *
@@ -77,16 +74,11 @@ export async function connectContainerEngine(
   return async (nodeId, outer) => {
     const files = openContainerFiles(outer)
     const closed = createSharedAbort()
-    const owner = {
-      node: nodeId,
-      run: randomBytes(RUN_ID_BYTES).toString('hex'),
-      root: outer.root,
-      device: deviceAbove(outer.root),
-    }
+    const owner = createContainerOwner(nodeId, outer.root)
     const remover = createContainerRemover(api, { announce, clock, signal: closed.signal })
     // The previous process of this node may have created containers while this one waited for the directory.
     const listed = await listWorkerContainers(api, signal).catch(() => earlier)
-    const leftovers = listed.filter((container) => container.node === nodeId || isOrphaned(container))
+    const leftovers = listed.filter((container) => container.node === nodeId || isOrphaned(container, owner))
     await Promise.all(leftovers.map(remover.remove))
     if (leftovers.length > 0) announce({ event: 'leftover-containers', count: leftovers.length })
     const keeper = startContainerKeeper(socket, `${OWNER_LABELS.run}=${owner.run}`)

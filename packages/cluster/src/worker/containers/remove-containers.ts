@@ -1,4 +1,5 @@
-import { statSync } from 'node:fs'
+import { randomBytes } from 'node:crypto'
+import { readFileSync, statSync } from 'node:fs'
 import { dirname } from 'node:path'
 import type { Clock } from '@leastwise/identity'
 import type { AnnounceNode } from '../../contract/events.ts'
@@ -9,6 +10,8 @@ import { CONFLICT, type EngineApi, engineRefusedError, fieldOf, isSuccess, NOT_F
 /** A container that some worker has created. */
 export interface WorkerContainer extends ContainerOwner {
   readonly task: string
+  /** The engine's word, such as `running` or `exited`. */
+  readonly state: unknown
 }
 
 /** Removes containers with their anonymous volumes. A container that runs is killed. */
@@ -19,6 +22,7 @@ export interface ContainerRemover {
   readonly hasPending: () => boolean
 }
 
+const RUN_ID_BYTES = 6
 /** How often and how many times to ask again while the engine itself removes a container. */
 const BUSY_PAUSE_MS = 50
 const MAX_BUSY_ANSWERS = 100
@@ -37,21 +41,44 @@ export async function listWorkerContainers(api: EngineApi, signal: AbortSignal):
       run: label('run'),
       root: label('root'),
       device: label('device'),
+      boot: label('boot'),
       task: label('task'),
     }
     // A container also inherits the labels of its image, but not its name.
     const names = fieldOf(one, 'Names')
-    return Array.isArray(names) && names.includes(`/${containerNameOf(found.task, found.run)}`) ? [found] : []
+    return Array.isArray(names) && names.includes(`/${containerNameOf(found.task, found.run)}`)
+      ? [{ ...found, state: fieldOf(one, 'State') }]
+      : []
   })
 }
 
-export const deviceAbove = (root: string): string => String(statSync(dirname(root)).dev)
+const deviceAbove = (root: string): string => String(statSync(dirname(root)).dev)
+
+function readBootId(): string {
+  try {
+    return readFileSync('/proc/sys/kernel/random/boot_id', 'utf8').trim()
+  } catch {
+    // A service may run with a restricted /proc.
+    return ''
+  }
+}
+
+/** Returns the labels of a new run of a worker. */
+export const createContainerOwner = (node: string, root: string): ContainerOwner => ({
+  node,
+  run: randomBytes(RUN_ID_BYTES).toString('hex'),
+  root,
+  device: deviceAbove(root),
+  boot: readBootId(),
+})
 
 /**
- * Whether the directory of a container's worker is gone. A starting worker wipes the directories of dead workers. The
- * device is compared, since a worker in another mount namespace has a directory that this one cannot see.
+ * Whether the worker of a container is dead: the machine has restarted, or the worker's directory is gone. A starting
+ * worker wipes the directories of dead workers. The device is compared, since a worker in another mount namespace has a
+ * directory that this one cannot see.
  */
-export function isOrphaned({ root, device }: WorkerContainer): boolean {
+export function isOrphaned({ root, device, boot, state }: WorkerContainer, own: ContainerOwner): boolean {
+  if (boot !== own.boot && boot !== '' && own.boot !== '' && state !== 'running') return true
   try {
     return deviceAbove(root) === device && statSync(root, { throwIfNoEntry: false }) === undefined
   } catch {

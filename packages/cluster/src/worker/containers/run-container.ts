@@ -5,7 +5,7 @@ import type { Clock } from '@leastwise/identity'
 import type { RunningTask, TaskExit } from '@leastwise/secrets/node'
 import { createSharedAbort } from '../../system/shared-abort.ts'
 import { splitOutput } from './container-output.ts'
-import { createContainerReload } from './container-reload.ts'
+import { createContainerReload, isProcessVisible } from './container-process.ts'
 import {
   CONFLICT,
   type EngineApi,
@@ -17,7 +17,7 @@ import {
   readEngineAnswer,
 } from './engine-api.ts'
 
-/** How a container ended. The message is empty unless the exit code is unknown. */
+/** How a container ended. The message is empty unless the engine was away. */
 export interface ContainerExit extends TaskExit {
   readonly message: string
 }
@@ -55,6 +55,8 @@ const MAX_ENGINE_ABSENCE_MS = 60_000
 const KILLED_EXIT_CODE = 128 + constants.signals.SIGKILL
 /** How long an ended container's output may take. The task's printer has given up on it by then. */
 const OUTPUT_TIMEOUT_MS = 5_000
+
+const ENDED_MEANWHILE = 'its container ended while the container engine was away'
 
 const unknownExit = (why: string): ContainerExit => ({ code: null, signal: null, message: why })
 
@@ -110,14 +112,19 @@ async function waitForExit(
   link: ContainerLink,
   first: IncomingMessage,
   { clock, onEngineLost, signal }: Pick<RunOptions, 'clock' | 'onEngineLost' | 'signal'>,
+  isProcessGone: () => boolean,
 ): Promise<ContainerExit> {
   let exit: IncomingMessage | null = first
   let absentSince: number | null = null
   for (;;) {
     try {
       if (exit === null) {
-        if (fieldOf(await link.inspect(), 'Running') !== true)
-          return unknownExit('its container ended while the container engine was away')
+        const state = await link.inspect()
+        if (fieldOf(state, 'Running') !== true) {
+          const code = fieldOf(state, 'ExitCode')
+          // The engine may have stopped the container itself. So the code 0 does not show that the work is done.
+          return { code: typeof code === 'number' && code > 0 ? code : null, signal: null, message: ENDED_MEANWHILE }
+        }
         exit = await link.follow('not-running')
         absentSince = null
       }
@@ -128,6 +135,7 @@ async function waitForExit(
       signal.throwIfAborted()
       exit = null
       if (absentSince === null) onEngineLost(error)
+      else if (isProcessGone()) return unknownExit(ENDED_MEANWHILE)
       absentSince ??= clock.now()
       if (clock.now() - absentSince >= MAX_ENGINE_ABSENCE_MS)
         return unknownExit('the container engine was away for a minute')
@@ -170,6 +178,8 @@ export async function runContainer(options: RunOptions): Promise<RunningContaine
     throw error
   })
 
+  const wasVisible = isProcessVisible({ id, pid })
+  const isProcessGone = (): boolean => wasVisible && !isProcessVisible({ id, pid })
   let isKilled = false
   const kill = async (): Promise<void> => {
     isKilled = true
@@ -184,7 +194,9 @@ export async function runContainer(options: RunOptions): Promise<RunningContaine
       resolve(unknownExit('stopped while the container engine was away'))
     })
   })
-  const ended = waitForExit(link, exit, { ...options, signal: waiting.signal }).catch(async () => await abandoned)
+  const ended = waitForExit(link, exit, { ...options, signal: waiting.signal }, isProcessGone).catch(
+    async () => await abandoned,
+  )
   const exited = Promise.race([ended, abandoned]).then(async (end): Promise<ContainerExit> => {
     waiting.abort()
     const drained = link.endOutput().then(disconnect)

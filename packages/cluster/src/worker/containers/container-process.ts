@@ -20,6 +20,15 @@ function handlesSignal(pid: number | string, signal: NodeJS.Signals): boolean {
   return ((caught >> BigInt(constants.signals[signal] - 1)) & 1n) === 1n
 }
 
+/** The first process of a container, by the ids of both. */
+export interface ContainerProcess {
+  readonly id: string
+  readonly pid: number
+}
+
+/** False if the process has ended, and for a worker in another process namespace. */
+export const isProcessVisible = ({ id, pid }: ContainerProcess): boolean => readProcessFile(pid, 'cgroup').includes(id)
+
 /**
  * Brings one change of secrets to the first process of a container. Call the result until it returns null. Until then
  * it returns the reason for the delay.
@@ -27,7 +36,7 @@ function handlesSignal(pid: number | string, signal: NodeJS.Signals): boolean {
  * @param send - Sends the signal through the engine, and resolves to whether the engine has accepted it.
  */
 export function createContainerReload(
-  { id, pid }: { readonly id: string; readonly pid: number },
+  first: ContainerProcess,
   signal: NodeJS.Signals,
   send: () => Promise<boolean>,
 ): () => string | null {
@@ -35,10 +44,9 @@ export function createContainerReload(
   return () => {
     if (state === 'sent') return null
     if (state === 'due') {
-      // A worker in another process namespace cannot see the process. The kernel drops a signal that the first process
-      // of a container does not handle, so sending it is harmless.
-      const isVisible = readProcessFile(pid, 'cgroup').includes(id)
-      if (isVisible && !handlesSignal(pid, signal))
+      // The kernel drops a signal that the first process of a container does not handle. So a worker that cannot see
+      // the process sends the signal anyway.
+      if (isProcessVisible(first) && !handlesSignal(first.pid, signal))
         return `the first process of the container does not handle the signal ${signal}`
       state = 'sending'
       void send().then((isSent) => {
