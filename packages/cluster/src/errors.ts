@@ -51,6 +51,14 @@ export const CLUSTER_ERROR_CODES = [
   'EXTERNAL_CA_DIFFERS',
   // The cluster does not have the key of its root. Cause: `--external-ca`, `--hsm-library` or `--root-key-file` was left out. Remedy: Say where the key is, or use `--issue-from intermediate`.
   'EXTERNAL_CA_NEEDED',
+  // The cluster cannot issue identities for tasks. Cause: It has no trust domain, or no issuer for JWTs. Remedy: Give a
+  // manager the options `trustDomain` and `issuer`.
+  'IDENTITY_NOT_CONFIGURED',
+  // A worker has asked for an identity that none of its active tasks has. Cause: The task was just removed. Remedy: Nothing.
+  'IDENTITY_NOT_GRANTED',
+  // A worker has asked too often for one JWT or certificate. Cause: The keys were rotated many times, or the worker is
+  // faulty. Remedy: Nothing. The worker asks again.
+  'IDENTITY_TOO_OFTEN',
   // The container engine cannot pull the image. Cause: The name is wrong, or the registry is away or wants a login.
   // Remedy: Correct the name, or give the worker `--registry-auth`.
   'IMAGE_UNAVAILABLE',
@@ -170,6 +178,12 @@ export const CLUSTER_ERROR_CODES = [
   'TASK_INVALID',
   // A different task has this key. Cause: The key was used again for other work, or for another node or zone. Remedy: Use a new key, or remove that task.
   'TASK_KEY_IN_USE',
+  // A rotation would drop keys that tasks may still use. Cause: The last rotation was less than a lifetime of their
+  // files ago. Remedy: Wait until the time in the message, or add `--force`.
+  'TASK_KEYS_IN_USE',
+  // The cluster has no keys for the identities of tasks at the moment. Cause: A manager was removed, and can still read
+  // the log. Remedy: Try again in a moment.
+  'TASK_KEYS_WITHDRAWN',
   // The operators have not signed the task, or have not allowed its secrets. The message says why. Cause: The work is
   // not signed, differs from its signature, or the metadata has expired. Remedy: Check and run the line in the message,
   // or `leastwise trust renew`. See [content trust](../guides/content-trust.md).

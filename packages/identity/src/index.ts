@@ -258,6 +258,8 @@ export type {
   TrustDomainRoots,
 } from './spiffe/federation.ts'
 export { federatedRoots, federationEvents, federationOf, MAX_FEDERATED_DOMAINS } from './spiffe/federation.ts'
+export type { SvidGrant } from './spiffe/issue-svid.ts'
+export { issueSvid } from './spiffe/issue-svid.ts'
 export type { SpiffeId, TrustDomain } from './spiffe/spiffe-id.ts'
 export {
   MAX_SPIFFE_ID_BYTES,

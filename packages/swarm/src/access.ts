@@ -38,6 +38,7 @@ export const ACCESS_TABLE: Readonly<Record<string, Access>> = {
   'leastwise.v1.Recovery/Recover': 'anonymous',
   'leastwise.v1.SecretReports/Ask': ANY_NODE_ACCESS,
   'leastwise.v1.SecretReports/Report': ANY_NODE_ACCESS,
+  'leastwise.v1.TaskIdentities/Issue': WORKERS_ONLY,
 }
 
 /**

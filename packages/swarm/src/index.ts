@@ -52,6 +52,7 @@ export type {
   TaskStatusUpdate,
   UnreadableItem,
 } from './task.ts'
+export type { AskForTaskIdentity, TaskIdentityAnswer, TaskIdentityRequest } from './task-identity.ts'
 export type { LogSubscription, OutputRange, PublishedLogs, TaskOutput } from './task-output.ts'
 export { MAX_CSR_BYTES, MAX_REQUEST_BYTES, MAX_REQUESTED_SECRETS, MAX_TOKEN_CHARS } from './wire/limits.ts'
 export type { WireStatus } from './wire/status.ts'

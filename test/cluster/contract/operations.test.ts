@@ -39,6 +39,7 @@ const SAMPLES: FieldTypes = {
   count: 2,
   duration: 60_000,
   id: 'abcd',
+  identity: { jwt: { 'a.jwt': 'vault' } },
   integer: 0,
   json: null,
   key: Uint8Array.of(1, 2, 3),

@@ -13,6 +13,7 @@ import type { ServiceTls } from '../node-to-node/service-types.ts'
 import { createManagerCalls, type ManagerCalls } from '../operator/manager-calls.ts'
 import type { AnyDecider } from '../storage/own-state/any-decider.ts'
 import { createSharedAbort } from '../system/shared-abort.ts'
+import { createOidcHandler, type OidcHandler } from './oidc-handler.ts'
 import { createStateCalls, type DecidersByName, validateDeciders } from './state-calls.ts'
 
 type StateOf<Decider extends AnyDecider> = ReturnType<Decider['evolve']>
@@ -33,6 +34,11 @@ export interface Manager<States extends Readonly<Record<string, AnyDecider>> = R
   readonly tls: ServiceTls
   /** Lets nodes reach the manager through the application's own HTTP server. It needs the option `url`. */
   readonly http: ManagerHttp
+  /**
+   * The keys for the identities of tasks. `handler` serves OIDC discovery at the option `issuer`. It leaves other paths
+   * to `next` or to the server's other listeners, and answers 404 if there are none.
+   */
+  readonly oidc: ManagerCalls['oidc'] & { readonly handler: OidcHandler }
   /** Events for operators: the recent ones, and then each new one until the manager is closed. */
   readonly events: EventStream<ManagerAnnouncement>['read']
   /**
@@ -102,8 +108,14 @@ export function toPublicManager<const States extends Readonly<Record<string, Any
   })
   // Prevents an unhandled rejection if the program never awaits this promise.
   end.catch(() => undefined)
+  const calls = createManagerCalls(operations.caller(closed.signal), { clock, closed: closed.signal })
+  const handler = createOidcHandler(() => {
+    closed.signal.throwIfAborted()
+    return calls.oidc.documents()
+  })
   return {
-    ...createManagerCalls(operations.caller(closed.signal), { clock, closed: closed.signal }),
+    ...calls,
+    oidc: { ...calls.oidc, handler },
     closed: end,
     id: nodeId,
     clusterId,

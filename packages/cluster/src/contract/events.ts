@@ -74,6 +74,11 @@ export type ManagerAnnouncement =
     }
   /** Two machines use the identity of this node. It waits until an operator approves or removes it. */
   | { readonly event: 'identity-duplicated'; readonly nodeId: string }
+  /**
+   * Other keys sign the identities of tasks now. Publish `oidc export` and `ca tasks` again. With `all`, every key was
+   * replaced, and logins fail until then.
+   */
+  | { readonly event: 'task-keys-changed'; readonly keyId: string; readonly all: boolean }
   /** A node could not get its tasks and secrets. It asks again. */
   | { readonly event: 'assignments-failed'; readonly nodeId: string; readonly code: string }
   /** The manager has a new certificate of its own. */

@@ -1,4 +1,5 @@
 import type { ExpectedType } from '../system/options.ts'
+import type { TaskIdentity } from './tasks/task-identity.ts'
 
 /** A template in a request. Without `format`, the file name decides the format. */
 export type TemplateSource = string | { readonly text: string; readonly format?: string }
@@ -13,6 +14,7 @@ export interface FieldTypes {
   /** A duration in milliseconds. A flag takes a number with a unit. */
   readonly duration: number
   readonly id: string
+  readonly identity: TaskIdentity
   readonly integer: number
   readonly json: unknown
   /** A private key, as PKCS #8 in DER. */
@@ -81,6 +83,7 @@ export const KINDS: { readonly [Kind in FieldKind]: FieldKindRules<FieldTypes[Ki
   count: WHOLE_NUMBER_RULES,
   duration: WHOLE_NUMBER_RULES,
   id: { wanted: 'an id', refusesNull: true },
+  identity: { wanted: 'an object', refusesNull: true, copy: (value) => ({ ...value }) },
   integer: WHOLE_NUMBER_RULES,
   json: { wanted: 'JSON', refusesNull: true },
   key: {

@@ -16,6 +16,9 @@ export const HANDLER_LABEL = 'leastwise.handler'
 /** The label that holds a task's time limit, in milliseconds. */
 export const TIMEOUT_LABEL = 'leastwise.timeout'
 
+/** The label that names the identity files of a task, and the keys that sign them, as a JSON object. */
+export const IDENTITY_LABEL = 'leastwise.identity'
+
 /** The label that holds the templates of a task, as a JSON object by file name. */
 export const TEMPLATES_LABEL = 'leastwise.templates'
 

@@ -1,3 +1,5 @@
+import type { TaskIdentity } from './tasks/task-identity.ts'
+
 /** A fixed version of a secret. The task keeps this version when the secret is updated. */
 export interface PinnedSecret {
   readonly name: string
@@ -82,6 +84,8 @@ export interface NewTask {
    * a value from a source, only for this task.
    */
   readonly secrets?: Readonly<Record<string, SecretFile | string>>
+  /** JWTs and a certificate, with which the task logs in to other servers as its `service`. */
+  readonly identity?: TaskIdentity
   /**
    * A signal, such as `SIGHUP`, that the program gets when its secrets have new values. It is sent only if the program
    * handles that signal.

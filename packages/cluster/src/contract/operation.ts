@@ -24,6 +24,8 @@ export interface OperationField {
   readonly flag?: string
   /** The explanation of the flag. */
   readonly help?: string
+  /** In place of `flag`: several flags with their explanations, which the command itself combines to the field. */
+  readonly flags?: readonly (readonly [flag: string, help: string])[]
   /** The strings that the flag accepts for a duration of zero. If absent, the flag refuses zero. */
   readonly zero?: RegExp
 }

@@ -9,6 +9,7 @@ export type {
   RoleAnswer,
   WaitingNodeAnswer,
 } from '../contract/answers/nodes.ts'
+export type { OidcDocuments, TaskCaAnswer, TaskKeysAnswer } from '../contract/answers/oidc.ts'
 export type { OperatorAnswer, OperatorIdentityAnswer } from '../contract/answers/operators.ts'
 export type { RadiusStep, SecretAnswer, SecretExplained, SecretReader } from '../contract/answers/secrets.ts'
 export type { ServiceAnswer, ServiceDetails } from '../contract/answers/services.ts'

@@ -4,6 +4,7 @@ import { type CaMethods, createCaCalls } from '../contract/operations/ca.ts'
 import { createHealthCalls, type HealthMethods } from '../contract/operations/health.ts'
 import { createKeyCalls, type KeyMethods } from '../contract/operations/keys.ts'
 import { createNodeCalls, type NodeMethods } from '../contract/operations/nodes.ts'
+import { createOidcCalls, type OidcMethods } from '../contract/operations/oidc.ts'
 import { createOperatorCalls, type OperatorMethods } from '../contract/operations/operators.ts'
 import { createRootCalls, type RootMethods } from '../contract/operations/root.ts'
 import { createSecretCalls, type SecretMethods } from '../contract/operations/secrets.ts'
@@ -26,6 +27,7 @@ export interface ManagerMethods<Where extends Place = 'here'> extends HealthMeth
   readonly nodes: NodeMethods<Where>
   readonly operators: OperatorMethods<Where>
   readonly ca: CaMethods<Where>
+  readonly oidc: OidcMethods<Where>
   readonly root: RootMethods<Where>
   readonly settings: SettingsMethods<Where>
 }
@@ -53,6 +55,7 @@ export const createManagerCalls = <Where extends Place>(
   nodes: createNodeCalls(caller),
   operators: createOperatorCalls(caller),
   ca: createCaCalls(caller),
+  oidc: createOidcCalls(caller),
   root: createRootCalls(caller),
   settings: createSettingsCalls(caller),
 })

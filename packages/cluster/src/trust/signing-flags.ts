@@ -48,12 +48,20 @@ const toTemplateFlag = ([file, given]: readonly [string, Fields['templates'][str
 
 const inSeconds = (ms: number): string => `${ms / 1000}s`
 
+const toIdentityFlags = ({ jwt = {}, certificate, lifetimeMs, uid }: Fields['identity']): readonly Flag[] => [
+  ...Object.entries(jwt).map(([file, audience]): Flag => ['jwt', `${file}=${audience}`]),
+  ...(certificate === undefined ? [] : [['certificate', certificate] as const]),
+  ...(lifetimeMs === undefined ? [] : [['identity-lifetime', inSeconds(lifetimeMs)] as const]),
+  ...(uid === undefined ? [] : [['identity-uid', String(uid)] as const]),
+]
+
 const FLAGS: { readonly [Name in keyof Fields]: (value: Fields[Name]) => readonly Flag[] } = {
   handler: (name) => [['handler', name]],
   image: (name) => [['image', name]],
   secrets: (secrets) => Object.entries(secrets).map(toSecretFlag),
   templates: (templates) => Object.entries(templates).map(toTemplateFlag),
   env: (env) => Object.entries(env).map(([name, value]) => ['env', `${name}=${value}`]),
+  identity: toIdentityFlags,
   secretSignal: (signal) => [['secret-signal', signal]],
   service: (name) => [['service', name]],
   stopGraceMs: (ms) => [['stop-grace', inSeconds(ms)]],

@@ -140,9 +140,13 @@ function formatKey(root: Certificate): string {
 /**
  * The one text of a bundle in the JSON form of SPIFFE; {@link parseSpiffeBundle} reads it back to the same.
  *
+ * @param jwtKeys - Public JWKs with the use `jwt-svid`. They follow the roots, and the parser skips them.
  * @throws RangeError if sequence or hint are out of range, or there are more than {@link MAX_SPIFFE_BUNDLE_ROOTS} roots.
  */
-export function formatSpiffeBundle({ sequence, refreshHintMs, roots }: SpiffeBundle): string {
+export function formatSpiffeBundle(
+  { sequence, refreshHintMs, roots }: SpiffeBundle,
+  jwtKeys: readonly object[] = [],
+): string {
   const hint = refreshHintMs === null ? null : refreshHintMs / 1000
   if (sequence !== null && (sequence < 0n || sequence > MAX_SEQUENCE))
     throw new RangeError('sequence must be from 0 to 2^64 - 1')
@@ -152,7 +156,7 @@ export function formatSpiffeBundle({ sequence, refreshHintMs, roots }: SpiffeBun
   const members = [
     ...(sequence === null ? [] : [`"spiffe_sequence":${sequence}`]),
     ...(hint === null ? [] : [`"spiffe_refresh_hint":${hint}`]),
-    `"keys":[${roots.map(formatKey).join(',')}]`,
+    `"keys":[${[...roots.map(formatKey), ...jwtKeys.map((key) => JSON.stringify(key))].join(',')}]`,
   ]
   return `{${members.join(',')}}`
 }

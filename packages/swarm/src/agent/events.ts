@@ -3,6 +3,7 @@ import type { NodeDescription, NodeRole } from '../node-description.ts'
 import type { AskForSecrets } from '../secret-report.ts'
 import type { ManagerList, ManagerPeer, NetworkKey } from '../session-update.ts'
 import type { AssignmentSet, TaskStatusUpdate } from '../task.ts'
+import type { AskForTaskIdentity } from '../task-identity.ts'
 import type { OutputRange, TaskOutput } from '../task-output.ts'
 import type { SecretReportQueue } from './secret-report-queue.ts'
 
@@ -63,10 +64,10 @@ export interface Worker {
    */
   readonly secretReports?: SecretReportQueue
   /**
-   * Called for each new session, with the function that asks for secrets that the node reads without a task. That
-   * function rejects after the session has ended.
+   * Called for each new session, with the functions that ask for secrets that the node reads without a task, and for
+   * the identities of tasks. Both reject after the session has ended.
    */
-  readonly onSession?: (askForSecrets: AskForSecrets) => void
+  readonly onSession?: (askForSecrets: AskForSecrets, askForIdentity?: AskForTaskIdentity) => void
   /** Labels that can change during a session. They are added to those of the node's description. */
   readonly labels?: {
     readonly current: () => NodeDescription['labels']

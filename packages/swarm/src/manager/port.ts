@@ -3,6 +3,7 @@ import type { Availability, NodeDescription, NodeRole } from '../node-descriptio
 import type { SecretReport, SecretRequest } from '../secret-report.ts'
 import type { IssuanceState, SessionUpdate } from '../session-update.ts'
 import type { AssignmentSet, TaskStatusUpdate } from '../task.ts'
+import type { TaskIdentityAnswer, TaskIdentityRequest } from '../task-identity.ts'
 
 /**
  * Options of calls that wait.
@@ -217,6 +218,11 @@ export interface SwarmManager {
     request: SecretRequest,
     options: Waiting,
   ) => Promise<readonly string[]>
+  /**
+   * Issues a JWT or a certificate for a task. Refuse unless the task is active on the session's node. The file and the
+   * certificate request are not validated yet. Stock Docker engines do not use it.
+   */
+  readonly taskIdentities?: (session: NodeSession, request: TaskIdentityRequest) => Promise<TaskIdentityAnswer>
   /**
    * Called when two running processes with one node's identity connect in turns, for example after a disk was cloned.
    * Give neither of them anything new until an operator has decided. It is called again for each heartbeat of their

@@ -10,6 +10,7 @@ import { Logs } from '../gen/leastwise/v1/logs_pb.ts'
 import { Metadata } from '../gen/leastwise/v1/metadata_pb.ts'
 import { Recovery } from '../gen/leastwise/v1/recovery_pb.ts'
 import { SecretReports } from '../gen/leastwise/v1/secret_reports_pb.ts'
+import { TaskIdentities } from '../gen/leastwise/v1/task_identities_pb.ts'
 import type { Clock } from '../ports.ts'
 import { MAX_REQUEST_BYTES } from '../wire/limits.ts'
 import { departureService } from './departure.ts'
@@ -24,6 +25,7 @@ import { recoveryService } from './recovery.ts'
 import { secretReportsService } from './secret-reports.ts'
 import { ServerStream } from './server-stream.ts'
 import type { SessionRegistry } from './sessions.ts'
+import { taskIdentitiesService } from './task-identities.ts'
 
 /** The options of {@link createSwarmRoutes}. */
 export interface SwarmRoutesOptions {
@@ -71,6 +73,8 @@ export function createSwarmRoutes(manager: SwarmManager, options: SwarmRoutesOpt
     if (manager.metadata !== undefined) router.service(Metadata, metadataService(manager.metadata), handling)
     if (manager.secretReports !== undefined)
       router.service(SecretReports, secretReportsService(manager, sessions), handling)
+    if (manager.taskIdentities !== undefined)
+      router.service(TaskIdentities, taskIdentitiesService(manager.taskIdentities, sessions), handling)
     if (logs !== undefined) router.service(Logs, logsService(logs), handling)
     router.service(
       LogBrokerService,

@@ -18,6 +18,17 @@ export interface ExactFields {
   /** The text of each template, by file name. A task can have no other template. */
   readonly templates?: Readonly<Record<string, string | { readonly text: string; readonly format?: string }>>
   readonly env?: Readonly<Record<string, string>>
+  /**
+   * The audience of each JWT, and the file of the certificate. `may: { identity: ['vault', 'certificate'] }` permits
+   * an audience or a certificate in any file. Sign `service` as well, since it decides the task's identity.
+   */
+  readonly identity?: {
+    readonly jwt?: Readonly<Record<string, string>>
+    readonly certificate?: string
+    /** Unless this field is signed, the files have their default lifetimes. */
+    readonly lifetimeMs?: number
+    readonly uid?: number
+  }
   /** A task can have no other signal. A command that is signed with only `may` and `files` can have `SIGHUP`. */
   readonly secretSignal?: string
   /** Unless this field is signed, a task can belong to any service. */
@@ -101,6 +112,32 @@ function toTemplateSetting([file, given]: readonly [string, Fields['templates'][
   return { subject: `templates: ${file}`, value, wants: { secrets: [file] }, needsSignature: true }
 }
 
+function readIdentity(fields: JsonObject, field: string): Fields['identity'] {
+  const given = objectIn(fields, field)
+  checkMembers(given.keys(), ['certificate', 'jwt', 'lifetimeMs', 'uid'], 'a signed identity')
+  return {
+    ...(given.has('jwt') ? { jwt: byName(readText)(given, 'jwt') } : {}),
+    ...(given.has('certificate') ? { certificate: readText(given, 'certificate') } : {}),
+    ...(given.has('lifetimeMs') ? { lifetimeMs: countIn(given, 'lifetimeMs', 1) } : {}),
+    ...(given.has('uid') ? { uid: countIn(given, 'uid', 0) } : {}),
+  }
+}
+
+const toIdentitySettings = ({ jwt = {}, certificate, lifetimeMs, uid }: Fields['identity']): readonly Setting[] => [
+  ...Object.entries(jwt).map(([file, value]) => ({
+    subject: `identity.jwt: ${file}`,
+    value,
+    wants: { identity: [value] },
+  })),
+  ...(certificate === undefined
+    ? []
+    : [{ subject: 'identity.certificate', value: certificate, wants: { identity: ['certificate'] } }]),
+  ...(lifetimeMs === undefined
+    ? []
+    : [{ subject: 'identity.lifetimeMs', value: String(lifetimeMs), needsSignature: true } as const]),
+  ...(uid === undefined ? [] : [{ subject: 'identity.uid', value: String(uid) }]),
+]
+
 const withSignalPrefix = (signal: string): string => (signal.startsWith('SIG') ? signal : `SIG${signal}`)
 
 const singleValue = (value: number | string, name: string): readonly Setting[] => [
@@ -120,6 +157,7 @@ const FIELDS: { readonly [Name in keyof Fields]: FieldRules<Fields[Name]> } = {
         wants: { environment: [`${name}=${value}`] },
       })),
   },
+  identity: { read: readIdentity, settings: toIdentitySettings },
   secretSignal: {
     read: (fields, name) => withSignalPrefix(readText(fields, name)),
     settings: (signal, name) => [{ subject: name, value: withSignalPrefix(signal), needsSignature: true }],

@@ -3,7 +3,7 @@ import { namesIn } from '../json/fields.ts'
 import type { JsonObject } from '../json/json.ts'
 
 /**
- * Texts that are allowed, by kind, such as `secrets`, `mounts` or `environment`. In each, `*` stands for any characters
+ * Texts that are allowed, by kind, such as `secrets`, `identity` or `environment`. In each, `*` stands for any characters
  * but a slash.
  */
 export type Permissions = Readonly<Record<string, readonly string[]>>

@@ -4,6 +4,7 @@ import { backupCommands } from './backup-commands.ts'
 import { clusterCommands, statusCommand } from './cluster-commands.ts'
 import { eventCommands } from './event-commands.ts'
 import { nodeCommands } from './node-commands.ts'
+import { oidcCommands } from './oidc-commands.ts'
 import { identityCommands } from './operator-commands.ts'
 import { overviewCommand } from './overview-command.ts'
 import { reachCommands } from './reach-commands.ts'
@@ -26,6 +27,7 @@ export const operatorCommands = (profile: CommandProfile): readonly OperatorComm
   ...nodeCommands,
   ...identityCommands,
   ...rootCommands,
+  ...oidcCommands,
   ...recoveryCommands,
   ...secretCommands,
   rotateCommand,

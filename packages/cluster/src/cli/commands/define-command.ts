@@ -60,12 +60,15 @@ export function defineCommand<Input, Answer>(
 ): OperatorCommand {
   const fields = listOperationFields(operation).map(([, field]) => field)
   const positionals = fields.flatMap(({ argument }) => argument ?? [])
+  const combined = fields.flatMap((field) => field.flags ?? [])
   const help = [
     ...fields.flatMap(({ flag, help = '' }) => (flag === undefined ? [] : [[flag, help] as const])),
+    ...combined,
     ...flags,
   ]
   const optionOf = (flag: string) => {
-    const multiple = fields.some((field) => field.flag === flag && isRepeatableField(field))
+    const multiple =
+      combined.some(([one]) => one === flag) || fields.some((field) => field.flag === flag && isRepeatableField(field))
     return [flagName(flag), { type: flag.includes(' ') ? 'string' : 'boolean', multiple }] as const
   }
   return {

@@ -14,7 +14,7 @@ import { formatDuration } from '../../system/duration.ts'
 import type { OperatorCommand, OutputStyle } from '../flags/command.ts'
 import { readTaskWork } from '../flags/work-flags.ts'
 import { formatFieldList, formatHostName } from '../output/table.ts'
-import { describeTaskState, describeWaitForNode, formatCommandOrSpec } from '../output/task-in-words.ts'
+import { describeTaskState, describeWaitForNode, formatCommandOrSpec, formatIdentity } from '../output/task-in-words.ts'
 import { formatTasks } from '../output/task-table.ts'
 import type { CommandName } from '../profile.ts'
 import { buildRequest, defineCommand } from './define-command.ts'
@@ -58,6 +58,7 @@ function formatTaskDetails(task: TaskDetails, { command: called, instant, isForS
     ['MESSAGE', describeTaskState(task)],
     ['SECRETS', joinOrDash(task.secrets.map(({ name, target }) => (name === target ? name : `${name} as ${target}`)))],
     ...(task.templates === undefined ? [] : [['FILES', joinOrDash(task.templates)] as const]),
+    ...(task.identity === undefined ? [] : [['IDENTITY', formatIdentity(task.identity)] as const]),
     ...(task.env === undefined ? [] : [['ENV', joinOrDash(task.env)] as const]),
     ...(task.stopGraceMs === undefined ? [] : [['GRACE', formatDuration(task.stopGraceMs)] as const]),
     ...(task.timeoutMs === undefined ? [] : [['TIMEOUT', formatTimeLimit(task.timeoutMs)] as const]),
@@ -75,7 +76,7 @@ export const taskCommands: readonly OperatorCommand[] = [
   defineCommand<TaskRequest, TaskWithNodeState | TaskLine | TaskProgress>(runTask, {
     name: 'task run',
     usage:
-      'task run [--node NODE|--zone ZONE] [--service SERVICE] [--key KEY] [--wait] [--handler NAME] [--spec JSON] [--image NAME] [--timeout DURATION] [--stop-grace DURATION] [--secret source=NAME[,target=FILE][,uid=N][,gid=N][,mode=0400][,version=N] ...] [--secret-signal SIGNAL] [--template source=FILE[,target=FILE][,format=FORMAT] ...] [--env NAME=VALUE ...] -- COMMAND [ARG ...]',
+      'task run [--node NODE|--zone ZONE] [--service SERVICE] [--key KEY] [--wait] [--handler NAME] [--spec JSON] [--image NAME] [--timeout DURATION] [--stop-grace DURATION] [--secret source=NAME[,target=FILE][,uid=N][,gid=N][,mode=0400][,version=N] ...] [--secret-signal SIGNAL] [--template source=FILE[,target=FILE][,format=FORMAT] ...] [--env NAME=VALUE ...] [--jwt FILE=AUDIENCE ...] [--certificate FILE] -- COMMAND [ARG ...]',
     summary: 'run a command on a node, or on the least loaded one of a zone or of all, with the secrets it is granted',
     takesRest: true,
     flags: [['--wait', 'print what the command prints, and end with its exit code, or with 1 if it has none']],

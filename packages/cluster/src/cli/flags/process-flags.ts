@@ -47,6 +47,7 @@ export const managerFlags: readonly FlagDefinition<AnyManagerOptions>[] = [
   ['--root-key-file FILE', 'keep the key of the root in a file of this machine alone'],
   ['--issue-from intermediate', 'sign for workers with an intermediate of its own'],
   ['--spiffe-trust-domain DOMAIN', 'nodes are workloads spiffe://DOMAIN/node/ID'],
+  ['--issuer URL', 'where you publish oidc export, for the JWTs of tasks', { option: 'issuer' }],
   [
     '--trust-public DIR',
     "the operators' trust/public, from which workers read what is signed",

@@ -1,7 +1,9 @@
 import { basename } from 'node:path'
 import type { TemplateSource } from '../../contract/field-kinds.ts'
 import type { TaskWorkRequest } from '../../contract/operations/tasks.ts'
+import type { TaskIdentity } from '../../contract/tasks/task-identity.ts'
 import { ClusterError } from '../../errors.ts'
+import { parseDuration } from '../../system/duration.ts'
 import { type ParsedArguments, readListOption, readStringOption } from './command.ts'
 import { splitNameAndValue, toRecordWithoutDuplicates } from './field-flags.ts'
 
@@ -38,9 +40,27 @@ function parseSpecFlag(text: string): unknown {
   }
 }
 
+/** Returns null if none of the flags of an identity is given. */
+function readIdentityFlags(given: ParsedArguments): TaskIdentity | null {
+  const [certificate, lifetime, uid] = ['certificate', 'identity-lifetime', 'identity-uid'].map((flag) => {
+    const [value, ...more] = readListOption(given, flag)
+    if (more.length > 0) throw new ClusterError('USAGE', `--${flag} is given twice; give it once`)
+    return value
+  })
+  const jwts = readListOption(given, 'jwt').map((one) => splitNameAndValue(one, 'write a JWT as --jwt FILE=AUDIENCE'))
+  if (uid !== undefined && !/^\d{1,10}$/.test(uid)) throw new ClusterError('USAGE', '--identity-uid takes a user id')
+  const identity = {
+    ...(jwts.length === 0 ? {} : { jwt: toRecordWithoutDuplicates(jwts, 'each JWT needs a file of its own') }),
+    ...(certificate === undefined ? {} : { certificate }),
+    ...(lifetime === undefined ? {} : { lifetimeMs: parseDuration(lifetime, '--identity-lifetime') }),
+    ...(uid === undefined ? {} : { uid: Number(uid) }),
+  }
+  return Object.keys(identity).length === 0 ? null : identity
+}
+
 /**
- * Completes the fields that were read from the flags of `TASK_WORK_FIELDS`. It adds the command after `--`, the spec
- * and the templates, and expands the short form of secrets.
+ * Completes the fields that were read from the flags of `TASK_WORK_FIELDS`. It adds the command after `--`, the spec,
+ * the identity and the templates, and expands the short form of secrets.
  *
  * @throws ClusterError `USAGE`
  */
@@ -50,8 +70,10 @@ export async function readGivenWork<Input extends TaskWorkRequest>(
 ): Promise<Input & Required<Pick<TaskWorkRequest, 'command' | 'secrets' | 'templates'>>> {
   const spec = readStringOption(given, 'spec')
   const templates = await Promise.all(readListOption(given, 'template').map(readTemplateFlag))
+  const identity = readIdentityFlags(given)
   return {
     ...input,
+    ...(identity === null ? {} : { identity }),
     ...(spec === undefined ? {} : { spec: parseSpecFlag(spec) }),
     command: given.rest,
     secrets: (input.secrets ?? []).map(expandSecretReference),

@@ -2,7 +2,7 @@ import type { ServiceAnswer, ServiceDetails } from '../../contract/answers/servi
 import { formatDuration } from '../../system/duration.ts'
 import type { OutputStyle } from '../flags/command.ts'
 import { formatFieldList, truncateEnd } from './table.ts'
-import { formatCommandOrSpec } from './task-in-words.ts'
+import { formatCommandOrSpec, formatIdentity } from './task-in-words.ts'
 import { formatTasks } from './task-table.ts'
 
 const formatCopies = ({ running, replicas }: ServiceAnswer): string => `${running}/${replicas}`
@@ -37,6 +37,7 @@ export function formatServiceDetails(service: ServiceDetails, style: OutputStyle
     ['SECRETS', secrets.map(({ name, target }) => (name === target ? name : `${name} as ${target}`)).join(',') || '-'],
     ...optional('FILES', templates?.join(',')),
     ...optional('ENV', env?.join(',')),
+    ...optional('IDENTITY', service.identity && formatIdentity(service.identity)),
     ...optional('GRACE', stopGraceMs === undefined ? undefined : formatDuration(stopGraceMs)),
     ...optional('RESTART', service.restartOnSecretChange ? 'when a secret changes' : undefined),
     ['LOST', `after ${formatDuration(service.lostAfterMs)}`],

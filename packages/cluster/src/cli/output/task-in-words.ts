@@ -1,6 +1,7 @@
 import { constants } from 'node:os'
 import type { TaskAnswer, TaskWithNodeState } from '../../contract/answers/tasks.ts'
 import { WORKER_STOPPING_MESSAGE } from '../../contract/task-message.ts'
+import { listIdentityFiles, type TaskIdentity } from '../../contract/tasks/task-identity.ts'
 
 /** The exit codes with which a shell or the task launcher reports that the command could not run, or got a signal. */
 const EXIT_CODE_NOT_FOUND = 127
@@ -62,3 +63,8 @@ export const formatCommandOrSpec = ({
   spec,
 }: Pick<TaskAnswer, 'command' | 'handler' | 'image' | 'spec'>): string =>
   [image ?? handler ?? [], spec === undefined ? command : JSON.stringify(spec)].flat().join(' ')
+
+export const formatIdentity = (identity: TaskIdentity): string =>
+  listIdentityFiles(identity)
+    .map(({ name, audience }) => `${audience === null ? 'certificate' : `JWT for ${audience}`} as ${name}`)
+    .join(', ')

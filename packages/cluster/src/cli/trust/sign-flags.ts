@@ -24,7 +24,7 @@ export const TASK_RUN_OPTIONS = {
   ...Object.fromEntries(
     listOperationFields(runTask).flatMap(([, field]) =>
       field.flag === undefined
-        ? []
+        ? (field.flags ?? []).map(([flag]) => [flagName(flag), { type: 'string', multiple: true }] as const)
         : [[flagName(field.flag), { type: 'string', multiple: isRepeatableField(field) }] as const],
     ),
   ),

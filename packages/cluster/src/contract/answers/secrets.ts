@@ -30,7 +30,7 @@ export interface SecretExplained {
 
 /** A credential that a thief could use after stealing a node, until you replace it. */
 export interface RadiusStep {
-  readonly kind: 'identity' | 'lock' | 'root' | 'secret' | 'token'
+  readonly kind: 'identity' | 'lock' | 'root' | 'secret' | 'task-identity' | 'token'
   readonly id: string
   readonly why: string
   /** The command that replaces the credential, as a list of arguments. */

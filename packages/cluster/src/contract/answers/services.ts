@@ -4,7 +4,16 @@ import type { ListedTask, TaskAnswer } from './tasks.ts'
 export interface ServiceAnswer
   extends Pick<
     TaskAnswer,
-    'command' | 'env' | 'handler' | 'image' | 'secretSignal' | 'secrets' | 'spec' | 'stopGraceMs' | 'templates'
+    | 'command'
+    | 'env'
+    | 'handler'
+    | 'identity'
+    | 'image'
+    | 'secretSignal'
+    | 'secrets'
+    | 'spec'
+    | 'stopGraceMs'
+    | 'templates'
   > {
   readonly name: string
   /** The number of copies that should run. */

@@ -1,4 +1,5 @@
 import type { TaskState } from '@leastwise/swarm'
+import type { TaskIdentity } from '../tasks/task-identity.ts'
 import type { NodeAnswer } from './nodes.ts'
 
 /**
@@ -39,6 +40,7 @@ export interface TaskAnswer {
   readonly key?: string
   /** The time limit. Absent if the task has none. */
   readonly timeoutMs?: number
+  readonly identity?: TaskIdentity
   /** The service that the task belongs to. */
   readonly service?: string
   /** The signal that notifies the task's program of new secret values. Absent if the task has none. */

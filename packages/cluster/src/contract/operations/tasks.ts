@@ -68,6 +68,16 @@ export const TASK_WORK_FIELDS: OperationFields<TaskWorkRequest> = {
     flag: '--secret NAME|source=NAME,...',
     help: 'a secret for the task, as a file in the directory $LEASTWISE_SECRETS_DIR; with target=FILE, uid=N, gid=N, mode=0400 and version=N as needed; may be repeated',
   },
+  identity: {
+    kind: 'identity',
+    optional: true,
+    flags: [
+      ['--jwt FILE=AUDIENCE', "a file with a JWT of the task's service, which is renewed; may be repeated"],
+      ['--certificate FILE', "a file with a certificate of the task's service and its key, which is renewed"],
+      ['--identity-lifetime DURATION', 'how long those are valid; 10m for a JWT and 1h for a certificate unless given'],
+      ['--identity-uid N', 'the owner of those files, such as the user in a container'],
+    ],
+  },
   stopGraceMs: {
     kind: 'duration',
     optional: true,

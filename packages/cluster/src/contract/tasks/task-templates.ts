@@ -11,6 +11,7 @@ import {
 import { ClusterError } from '../../errors.ts'
 import type { TemplateSource } from '../field-kinds.ts'
 import type { TaskRequest } from '../operations/tasks.ts'
+import { identityInVariableError } from './task-identity.ts'
 
 /** The default format of a template, by its file extension. */
 const FORMAT_BY_EXTENSION: ReadonlyMap<string, TemplateFormat> = new Map(
@@ -158,20 +159,21 @@ function checkVariable(name: string, value: string, names: readonly string[], se
  * Parses the variables of a new task. Their values may contain secrets, as templates do.
  *
  * @param given - The field of an operator's request: strings by name.
- * @param files - The file names of the task's secrets and of its templates.
+ * @param files - The file names of the task's secrets, of its templates and of its identity.
  * @throws ClusterError `TASK_INVALID` when a variable is certainly a mistake; also the errors of `parseTemplate`.
  */
 export async function parseTaskEnvironment(
   given: TaskRequest['env'] = {},
-  files: { readonly secrets: readonly string[]; readonly templates: readonly string[] },
+  files: Readonly<Record<'identity' | 'secrets' | 'templates', readonly string[]>>,
 ): Promise<{ readonly env?: Readonly<Record<string, Template>> }> {
   const entries = Object.entries(given)
   if (entries.length === 0) return {}
   const names = entries.map(([name]) => name)
   const env: (readonly [string, Template])[] = []
   for (const [name, one] of entries) {
-    const value = checkVariable(name, one, names, [...files.secrets, ...files.templates])
+    const value = checkVariable(name, one, names, [...files.secrets, ...files.templates, ...files.identity])
     const template = await parseVariableValue(name, value)
+    for (const file of filesOf(template)) if (files.identity.includes(file)) throw identityInVariableError(file)
     checkTemplateSecrets(template, `the variable ${name}`, files.secrets)
     env.push([name, template])
   }

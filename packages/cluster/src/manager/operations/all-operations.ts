@@ -15,6 +15,7 @@ import { secretOperations } from './secret-operations.ts'
 import { serviceOperations } from './services/service-operations.ts'
 import { settingsOperations } from './settings-operations.ts'
 import { taskOperations } from './task-operations.ts'
+import { taskKeyOperations } from './tasks/task-key-operations.ts'
 import { tokenOperations } from './token-operations.ts'
 
 /**
@@ -36,6 +37,7 @@ const HANDLER_FACTORIES: readonly ((context: OperationContext, signal: AbortSign
     secretOperations,
     serviceOperations,
     settingsOperations,
+    taskKeyOperations,
     taskOperations,
     tokenOperations,
   ]

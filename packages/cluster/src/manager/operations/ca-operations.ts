@@ -1,4 +1,11 @@
-import { createCrl, evictionsIn, formatSpiffeBundle, parseTrustBundle, trustBundleOf } from '@leastwise/identity'
+import {
+  createCrl,
+  evictionsIn,
+  formatSpiffeBundle,
+  parseCertificate,
+  parseTrustBundle,
+  trustBundleOf,
+} from '@leastwise/identity'
 import { trustDigestOf } from '@leastwise/tokens'
 import { systemDigest } from '@leastwise/tokens/node'
 import type { CaAnswer } from '../../contract/answers/ca.ts'
@@ -6,7 +13,9 @@ import { listIssuers, readBundle, readCa, signCrl } from '../../contract/operati
 import { ClusterError } from '../../errors.ts'
 import { openCurrentIssuer } from '../ca/root/root-at-hand.ts'
 import { currentRootCertificate, requireFoundedAuthority } from '../state/founded-cluster.ts'
+import { listTaskKeySets } from '../state/parts/identity/task-keys.ts'
 import { listActiveIssuers } from '../state/parts/issuer-list.ts'
+import { listJwks } from '../tasks/identities/discovery.ts'
 import { defineHandler, type OperationHandler } from './handler.ts'
 import { answerUnpagedList } from './lists.ts'
 import type { OperationContext } from './operation-context.ts'
@@ -62,7 +71,7 @@ export function caOperations(context: OperationContext): readonly OperationHandl
       ),
     ),
     defineHandler(readBundle, () => {
-      const { spiffe } = store.state()
+      const { spiffe, taskKeys } = store.state()
       if (spiffe === null)
         throw new ClusterError(
           'NOT_FOUND',
@@ -72,8 +81,12 @@ export function caOperations(context: OperationContext): readonly OperationHandl
       const { roots } = parseTrustBundle(trustBundleOf(authority))
       // Each target of a rotation has a higher number, and has two bundles: first with two roots, and then with one. So
       // different bundles never share a sequence number.
-      const sequence = 2 * authority.aims + (authority.rotation?.target ? 0 : 1)
-      const bundle = formatSpiffeBundle({ sequence: BigInt(sequence), refreshHintMs: REFRESH_HINT_MS, roots })
+      const sequence = 2 * authority.aims + (authority.rotation?.target ? 0 : 1) + taskKeys.sequence
+      const ofTasks = listTaskKeySets(taskKeys.ring).map(({ caCertificate }) => parseCertificate(caCertificate))
+      const bundle = formatSpiffeBundle(
+        { sequence: BigInt(sequence), refreshHintMs: REFRESH_HINT_MS, roots: [...roots, ...ofTasks] },
+        listJwks({ taskKeys }, 'jwt-svid'),
+      )
       return { trustDomain: spiffe, sequence, bundle }
     }),
     defineHandler(signCrl, async ({ lifetimeMs: lifeMs = DEFAULT_CRL_LIFETIME_MS }) => {

@@ -6,6 +6,7 @@ import { findNode } from '../nodes/find-node.ts'
 import { findSecret } from '../secrets/find-secret.ts'
 import { requireFoundedAuthority } from '../state/founded-cluster.ts'
 import { listStoredReceipts } from '../state/parts/receipt-book.ts'
+import { tasksOnNode } from '../state/parts/task-list.ts'
 import { defineHandler, type OperationHandler } from './handler.ts'
 import { removeNodeAndDisconnect } from './node-operations.ts'
 import type { OperationContext } from './operation-context.ts'
@@ -16,9 +17,10 @@ import { commitTokenRevocation } from './token-operations.ts'
 /** The operations that show which nodes, tasks and operators can access which secrets. */
 export function secretAccessOperations(context: OperationContext): readonly OperationHandler[] {
   const { store, keys, now, outside } = context
-  /** Finds a node. An evicted node is also found, as long as the receipts name it. */
+  /** Finds a node. An evicted node is also found, as long as tasks or receipts name it. */
   const known = (given: string): string => {
     const state = store.state()
+    if (tasksOnNode(state.tasks, given).size > 0) return given
     if (nodeOf(state.membership, given) === null)
       for (const { nodeId } of listStoredReceipts(state.receipts)) if (nodeId === given) return given
     return findNode(state, given).nodeId
@@ -42,7 +44,10 @@ export function secretAccessOperations(context: OperationContext): readonly Oper
         if (step.kind === 'token') await commitTokenRevocation(context, step.id)
         // The removal of a manager that could read the key of the root starts a rotation.
         const isRotating = requireFoundedAuthority(store.state()).rotation?.policy.isExposed === true
-        const isDone = step.kind === 'identity' || step.kind === 'token' || (step.kind === 'root' && isRotating)
+        // It also withdraws the keys for tasks.
+        const hasNewKeys = step.kind === 'task-identity' && store.state().taskKeys.sequence > state.taskKeys.sequence
+        const isDone =
+          hasNewKeys || step.kind === 'identity' || step.kind === 'token' || (step.kind === 'root' && isRotating)
         after.push(isDone ? { ...step, done: true } : step)
       }
       return { id: nodeId, steps: after }

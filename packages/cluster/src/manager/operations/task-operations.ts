@@ -20,6 +20,7 @@ import type { ClusterState } from '../state/cluster-state.ts'
 import { findTask, TASK_STATES, type TaskRecord } from '../state/parts/task-list.ts'
 import { checkNamedNode, chooseNode } from '../tasks/choose-node.ts'
 import { findTaskByPrefix } from '../tasks/find-task.ts'
+import { prepareTaskKeys } from '../tasks/identities/change-task-keys.ts'
 import { type ParsedTask, parseTask, taskCreationCommands } from '../tasks/new-task.ts'
 import { taskNeedsOf } from '../tasks/node-fit.ts'
 import { findRepeatedTask, parseTaskKey } from '../tasks/task-key.ts'
@@ -62,6 +63,7 @@ export function taskOperations(context: OperationContext): readonly OperationHan
     const key = parseTaskKey(request, parsed)
     const earlier = findRepeatedTask(store.state().tasks, key)
     if (earlier !== null) return awaited(earlier)
+    await prepareTaskKeys(context, parsed)
     const id = createId(systemRandom)
     const place = createNodeChooser(request, parsed, presence)
     if (request.nodeId === undefined && (parsed.handler ?? parsed.spec) !== undefined) await waitForFunctions()

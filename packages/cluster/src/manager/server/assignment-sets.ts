@@ -12,6 +12,7 @@ import type { AssignedItem, AssignmentChange, AssignmentSet, Task } from '@least
 import {
   ENV_LABEL,
   HANDLER_LABEL,
+  IDENTITY_LABEL,
   RESTRICTIONS_LABEL,
   SIGNAL_LABEL,
   SPEC_LABEL,
@@ -21,7 +22,7 @@ import {
 } from '../../contract/labels.ts'
 import { DEFAULT_STOP_GRACE_MS } from '../../contract/stop-grace.ts'
 import type { Follower } from '../../storage/follow.ts'
-import { diffMaps, emptySharedMap, lookUpEntry, type SharedMap } from '../../storage/shared-map.ts'
+import { diffMaps, emptySharedMap, lookUpEntry, mapValues, type SharedMap } from '../../storage/shared-map.ts'
 import type { ClusterState } from '../state/cluster-state.ts'
 import { activeReadersOf } from '../state/parts/grant-book.ts'
 import { compareByAge, hasTaskEnded, type TaskRecord, tasksOnNode } from '../state/parts/task-list.ts'
@@ -109,7 +110,9 @@ const secretRestrictionsOfTask = (secrets: SecretsState, task: TaskRecord): read
     return Object.keys(reach).length === 0 ? [] : [reach]
   })
 
-function toWireTask(task: TaskRecord, reaches: readonly Reach[]): Task {
+const signingKeyIdOf = ({ taskKeys }: ClusterState): string => taskKeys.ring?.current.id ?? ''
+
+function toWireTask(task: TaskRecord, reaches: readonly Reach[], keyId: string): Task {
   const { id, nodeId, command, spec, service = '', secrets, secretSignal, state, templates, env = {} } = task
   const variables = Object.entries(env)
   const withSecrets = variables.filter((one) => !isTemplateWithoutSecrets(one))
@@ -125,6 +128,9 @@ function toWireTask(task: TaskRecord, reaches: readonly Reach[]): Task {
         ...(spec === undefined ? {} : { [SPEC_LABEL]: spec }),
         ...(task.handler === undefined ? {} : { [HANDLER_LABEL]: task.handler }),
         ...(task.timeoutMs === undefined ? {} : { [TIMEOUT_LABEL]: String(task.timeoutMs) }),
+        ...(task.identity === undefined
+          ? {}
+          : { [IDENTITY_LABEL]: JSON.stringify({ identity: task.identity, keyId }) }),
         ...(reaches.length === 0 ? {} : { [RESTRICTIONS_LABEL]: JSON.stringify(reaches) }),
         ...(secretSignal === undefined ? {} : { [SIGNAL_LABEL]: secretSignal }),
         ...(templates === undefined ? {} : { [TEMPLATES_LABEL]: JSON.stringify(templates) }),
@@ -198,11 +204,16 @@ function findChangedSecrets(before: SecretsState, after: SecretsState): ChangedS
   return found
 }
 
-/** Returns the nodes whose tasks or readers differ, or use a secret with a new value. */
+const hasIdentity = (task: TaskRecord): boolean => task.identity !== undefined && isActiveTask(task)
+
+/** Returns the nodes whose tasks or readers differ, or use a secret with a new value or an identity of former keys. */
 const affectedNodeIds = (before: ClusterState, after: ClusterState): readonly string[] => [
   ...[...diffMaps(before.tasks.byNode, after.tasks.byNode)].map(({ key }) => key),
   ...[...diffMaps(before.grants.readersByNode, after.grants.readersByNode)].map(({ key }) => key),
   ...findChangedSecrets(before.secrets, after.secrets).taskIds.keys(),
+  ...(signingKeyIdOf(before) === signingKeyIdOf(after)
+    ? []
+    : [...mapValues(after.tasks.byId)].filter(hasIdentity).map(({ nodeId }) => nodeId)),
   ...findChangedSecrets(before.secrets, after.secrets).secretIds.flatMap((id) =>
     activeReadersOf(after.grants, id).map(({ nodeId }) => nodeId),
   ),
@@ -224,6 +235,7 @@ class NodeAssignments implements Follower<ClusterState, AssignmentSet> {
   readonly #withholding: Withholding | undefined
   #tasks: SharedMap<TaskRecord> = emptySharedMap()
   #number = 0
+  #keyId = ''
 
   constructor(nodeId: string, withholding: Withholding | undefined) {
     this.name = nodeId
@@ -237,7 +249,8 @@ class NodeAssignments implements Follower<ClusterState, AssignmentSet> {
     const changed = secretIds.filter(this.#held.has)
     const read = this.#read.look(state, this.name, secretIds)
     const isSame = tasks === this.#tasks && changed.length + read.fresh.length + read.idle.length === 0
-    if (this.#number > 0 && isSame) return null
+    const keyId = signingKeyIdOf(state)
+    if (this.#number > 0 && isSame && keyId === this.#keyId) return null
     const isSent = (task: TaskRecord | null): boolean => isActiveTask(task) && this.#withholding?.applies(task) !== true
     const difference = diffActiveTasks(this.#tasks, tasks)
     const [gone, come] = [difference.gone.filter(isSent), difference.come.filter(isSent)]
@@ -249,10 +262,16 @@ class NodeAssignments implements Follower<ClusterState, AssignmentSet> {
     const idle = [...this.#held.leave(gone), ...this.#held.withdraw(changed, secrets), ...read.idle]
     // A new task may reuse the id of a removed task.
     const stays = new Set(come.map(({ id }) => id))
+    // A task with an identity is sent again when the keys change, so that its worker renews its files at once.
+    const rekeyed =
+      keyId === this.#keyId
+        ? []
+        : [...mapValues(tasks)].filter((task) => hasIdentity(task) && isSent(task) && !stays.has(task.id))
+    this.#keyId = keyId
     const changes = [
       ...fresh.map((secret) => toUpdateChange(toWireSecret(secret))),
-      ...come.map((task) =>
-        toUpdateChange({ kind: 'task', task: toWireTask(task, secretRestrictionsOfTask(state.secrets, task)) }),
+      ...[...come, ...rekeyed].map((task) =>
+        toUpdateChange({ kind: 'task', task: toWireTask(task, secretRestrictionsOfTask(state.secrets, task), keyId) }),
       ),
       ...gone.filter(({ id }) => !stays.has(id)).map(({ id }) => toRemoveChange('task', id)),
       ...idle.map((id) => toRemoveChange('secret', id)),

@@ -12,7 +12,7 @@ export function abilitiesInDescription({ labels, plugins }: NodeDescription): No
 }
 
 const WITHHELD_MESSAGE =
-  'TASK_INVALID: the node would ignore the handler, the image or the time limit of the task; use a worker of release 0.3 or later'
+  'TASK_INVALID: the node would ignore the handler, the image, the identity or the time limit of the task; use a worker of release 0.3 or later'
 
 /**
  * Ends the tasks that a node would run without one of their fields, and keeps their secrets from it. Such a task has

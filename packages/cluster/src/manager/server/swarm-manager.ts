@@ -25,6 +25,7 @@ import { requireFoundedAuthority } from '../state/founded-cluster.ts'
 import { toWireKeys } from '../state/parts/network-ring.ts'
 import { findTask, hasTaskEnded } from '../state/parts/task-list.ts'
 import type { PresenceTracker } from '../state/presence-board.ts'
+import { createIdentityIssuer } from '../tasks/identities/issue-identity.ts'
 import { followAssignmentSets } from './assignment-sets.ts'
 import { createCertificateCalls } from './certificate-calls.ts'
 import { toEngineAssignments } from './engine-assignments.ts'
@@ -118,6 +119,7 @@ const affectedNodeIds = (before: ClusterState, after: ClusterState): Iterable<st
 export function createSwarmManager(options: SwarmManagerOptions): SwarmManager {
   const { store, issuing, managers, presence, now, announce } = options
   const commonNews = createCommonFieldsCache(managers)
+  const issueIdentity = createIdentityIssuer(options)
   const rival = async (nodeId: string): Promise<void> => {
     const isKnown = hasDuplicatedIdentity(store.state(), nodeId)
     const state = await store.commit((latest) => duplicatedIdentityCommands(latest, nodeId, now()))
@@ -218,6 +220,8 @@ export function createSwarmManager(options: SwarmManagerOptions): SwarmManager {
     },
 
     secretRequests: async ({ nodeId }, request) => await answerSecretRequest(options, nodeId, request),
+
+    taskIdentities: async ({ nodeId }, request) => await issueIdentity(nodeId, request),
 
     rival,
 

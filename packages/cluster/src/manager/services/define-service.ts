@@ -16,6 +16,7 @@ import {
   type ServiceWork,
   unknownServiceError,
 } from '../state/parts/service-list.ts'
+import { resolveTaskNames } from '../tasks/identities/task-names.ts'
 import { parseTask } from '../tasks/new-task.ts'
 import { taskRemovalCommands } from './copy-commands.ts'
 
@@ -153,6 +154,7 @@ export function serviceDefinitionCommands(
   const { name, work } = wanted
   const before = findService(state.services, name)
   if (before !== null && isSameService(before, wanted)) return []
+  resolveTaskNames(state, { ...work, service: name })
   // After an update that has stopped, most copies have a former revision. They keep running if it is wanted again.
   const known = before === null ? undefined : revisionsOf(before).find((one) => isSameWork(one.work, work))
   const revision = known ?? {

@@ -87,6 +87,12 @@ export interface ManagerOptions<States extends Readonly<Record<string, AnyDecide
   /** The SPIFFE trust domain. Nodes get the SPIFFE ID `spiffe://DOMAIN/node/ID`. */
   readonly trustDomain?: string
   /**
+   * The URL at which verifiers find the keys for the JWTs of tasks, such as `https://id.example`. Serve them there with
+   * `oidc.handler`, or publish `oidc.documents()`. It needs a trust domain. The cluster keeps the URL that a manager has
+   * given last.
+   */
+  readonly issuer?: string
+  /**
    * Enables keys that all nodes share to encrypt their traffic; see `node.networkKeys()`. The keys stay enabled from
    * then on. Docker engines encrypt their overlay networks with them.
    */
@@ -120,6 +126,7 @@ const MANAGER_OPTION_TYPES = {
   advertise: 'a string?',
   directory: 'the path of a directory',
   issueFrom: "'root' or 'intermediate'?",
+  issuer: 'a string?',
   listen: 'a string?',
   log: 'an object?',
   managers: 'a list of strings?',

@@ -12,6 +12,7 @@ import type { OwnCa } from '../ca/root/new-root.ts'
 import type { RootPlace } from '../ca/root/root-place.ts'
 import type { SourcesByName } from '../secrets/sources/external-sources.ts'
 import { parseAdvertisedAddress } from '../server/advertised.ts'
+import { parseIssuer } from '../tasks/identities/discovery.ts'
 import type { AnyManagerOptions } from './manager-options.ts'
 import { isReplicaLog } from './replicas/replica-log.ts'
 import { type ReplicaSettings, resolveReplicaOptions } from './replicas/replica-settings.ts'
@@ -125,6 +126,7 @@ export function resolveManagerOptions(options: AnyManagerOptions): ManagerSettin
           },
     issueFrom: given.issueFrom ?? 'root',
     trustDomain: trustDomain === undefined ? null : parseTrustDomain(trustDomain),
+    ...(given.issuer === undefined ? {} : { issuer: parseIssuer(given.issuer) }),
     sources: given.sources ?? {},
     join: parseJoinSettings(managers, token),
     tokensFor: [],

@@ -13,6 +13,7 @@ import type { ExternalRootKey, RootSigner } from '../ports/root-signer.ts'
 import { announceRemovalsAndTaskEnds } from '../state/announce-ends.ts'
 import { currentRootCertificate, requireFoundedAuthority } from '../state/founded-cluster.ts'
 import { createPresenceTracker } from '../state/presence-board.ts'
+import { configureIssuer } from '../tasks/identities/change-task-keys.ts'
 import { createManagerClock } from './manager-clock.ts'
 import type { ManagerSettings } from './manager-settings.ts'
 import type { UnlockedManager } from './unlocking.ts'
@@ -68,6 +69,7 @@ export async function openLocalManagerParts(opened: UnlockedManager, options: Op
     await store.commit(() => [{ part: 'managers', command: { type: 'announce', nodeId, address: known.address } }])
   if (trustDomain !== null)
     await store.commit(() => [{ part: 'spiffe', command: { type: 'set-trust-domain', trustDomain } }])
+  if (settings.issuer !== undefined) await configureIssuer({ store, engine, now }, settings.issuer)
   checkRootSettingsMatchLog(requireFoundedAuthority(store.state()), { externalCa, rootSigner, issueFrom })
   const outside: RootSigner | null =
     externalCa === null

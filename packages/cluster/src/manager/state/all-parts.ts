@@ -7,6 +7,7 @@ import { evictionsPart } from './parts/identity/evictions.ts'
 import { membershipPart } from './parts/identity/membership.ts'
 import { operatorsPart } from './parts/identity/operators.ts'
 import { recoveriesPart } from './parts/identity/recoveries.ts'
+import { taskKeysPart } from './parts/identity/task-keys.ts'
 import { issuersPart } from './parts/issuer-list.ts'
 import { managersPart } from './parts/manager-list.ts'
 import { networkKeysPart } from './parts/network-ring.ts'
@@ -42,4 +43,5 @@ export const STATE_PARTS = {
   replicas: replicaIdentityPart,
   drains: drainsPart,
   services: servicesPart,
+  taskKeys: taskKeysPart,
 } as const

@@ -26,13 +26,14 @@ const lessLoaded = (a: Candidate | null, b: Candidate): Candidate =>
   a === null || b.load < a.load || (b.load === a.load && b.id < a.id) ? b : a
 
 /** Names the ability that a task needs, and the remedy. */
-function describeWork({ handler, image, spec, timeoutMs }: WorkKind): string {
+function describeWork({ handler, identity, image, spec, timeoutMs }: WorkKind): string {
   if (image !== undefined) return 'containers; start a worker with --containers'
   if (handler !== undefined) return `the function ${handler}; register it with node.run('${handler}', fn)`
   const work =
     spec === undefined
       ? 'programs; let a worker join that can'
       : 'a spec without a handler; register a function with node.run(fn)'
+  if (identity !== undefined) return `${work}. An identity needs a worker of release 0.3 or later`
   return timeoutMs === undefined ? work : `${work}. A time limit needs a worker of release 0.3 or later`
 }
 
@@ -97,7 +98,7 @@ export function checkNamedNode(state: ClusterState, presence: NodeFacts, nodeId:
   if (isDrained(state.drains, nodeId))
     throw noNodeError(`the node ${nodeId} is drained; choose another one, or end the drain with node undrain`)
   const abilities = presence.abilitiesOf(nodeId)
-  if (abilities === null || (work.handler ?? work.image ?? work.timeoutMs) === undefined) return
+  if (abilities === null || (work.handler ?? work.image ?? work.timeoutMs ?? work.identity) === undefined) return
   if (canRun(abilities, work)) return
   if (abilities.kind === 'engine') throw noNodeError(`${ENGINE_LIMITS}; change the task, or choose another node`)
   if (abilities.kind === 'older')

@@ -1,8 +1,9 @@
-import { filesOf, parseService } from '@leastwise/secrets'
+import { checkFiles, DEFAULT_FILE_MODE, filesOf, parseService } from '@leastwise/secrets'
 import { HANDLER_NAME_RULE, isHandlerName } from '../../contract/abilities.ts'
 import { secretInVariableError } from '../../contract/container-task.ts'
 import type { TaskRequest } from '../../contract/operations/tasks.ts'
 import { parseSignal } from '../../contract/secret-signal.ts'
+import { listIdentityFiles, parseTaskIdentity } from '../../contract/tasks/task-identity.ts'
 import { parseTaskEnvironment, parseTaskTemplates } from '../../contract/tasks/task-templates.ts'
 import { ClusterError } from '../../errors.ts'
 import { findSecret } from '../secrets/find-secret.ts'
@@ -11,6 +12,7 @@ import type { FetchedTaskSecrets } from '../secrets/sources/take-values.ts'
 import type { ClusterCommand, ClusterState } from '../state/cluster-state.ts'
 import { checkTaskWork, type TaskWork } from '../state/parts/decide-tasks.ts'
 import type { TaskRecord } from '../state/parts/task-list.ts'
+import { resolveTaskNames } from './identities/task-names.ts'
 
 /** A validated task that has no id and no node yet. It is plain data. */
 export interface ParsedTask extends TaskWork, Pick<TaskRecord, 'service'> {
@@ -29,8 +31,16 @@ export async function parseTask(request: Omit<TaskRequest, 'key' | 'nodeId' | 'z
     throw new ClusterError('TASK_INVALID', 'the image is not a reference; write REGISTRY/NAME:TAG')
   const references = secrets.map(parseSourcedReference)
   const files = references.map(({ target }) => target)
+  const identity = request.identity === undefined ? undefined : parseTaskIdentity(request.identity)
+  const identityFiles = listIdentityFiles(identity).map(({ name }) => name)
+  if (identity !== undefined)
+    checkFiles(
+      'task',
+      [...files, ...identityFiles].map((name) => ({ name, uid: null, gid: null, mode: DEFAULT_FILE_MODE })),
+    )
   const fields = {
     command,
+    ...(identity === undefined ? {} : { identity }),
     ...(spec === undefined ? {} : { spec: JSON.stringify(spec) }),
     ...(handler === undefined ? {} : { handler }),
     ...(image === undefined ? {} : { image }),
@@ -39,9 +49,10 @@ export async function parseTask(request: Omit<TaskRequest, 'key' | 'nodeId' | 'z
     ...(stopGraceMs === undefined ? {} : { stopGraceMs }),
     ...(timeoutMs === undefined ? {} : { timeoutMs }),
   }
-  const templates = await parseTaskTemplates(request.templates, files, command)
+  const templates = await parseTaskTemplates(request.templates, [...files, ...identityFiles], command)
   const env = await parseTaskEnvironment(request.env, {
     secrets: files,
+    identity: identityFiles,
     templates: Object.keys(templates.templates ?? {}),
   })
   if (image !== undefined && Object.values(env.env ?? {}).some((value) => filesOf(value).length > 0))
@@ -55,7 +66,7 @@ export async function parseTask(request: Omit<TaskRequest, 'key' | 'nodeId' | 'z
  * Returns the commands that create a task and grant its secrets.
  *
  * @param own - The values that were fetched for the task's references to `SOURCE:PATH`.
- * @throws ClusterError `NOT_FOUND` if a secret does not exist.
+ * @throws ClusterError `NOT_FOUND` if a secret does not exist; the errors of `resolveTaskNames`.
  */
 export function taskCreationCommands(
   state: ClusterState,
@@ -63,6 +74,7 @@ export function taskCreationCommands(
   own?: FetchedTaskSecrets,
 ): readonly ClusterCommand[] {
   const { id: taskId, nodeId, service, now } = task
+  resolveTaskNames(state, task)
   const secrets = references.map((asked) => {
     const { source, from: _, ...reference } = asked
     const secret = own?.secretOf(asked) ?? findSecret(state, source, reference.target)

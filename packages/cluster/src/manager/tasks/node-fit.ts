@@ -9,7 +9,10 @@ import type { PresenceTracker } from '../state/presence-board.ts'
 import type { ParsedTask } from './new-task.ts'
 
 /** The fields of a task that decide which abilities its node needs. */
-export type WorkKind = Pick<TaskRecord, 'handler' | 'image' | 'secretSignal' | 'spec' | 'templates' | 'timeoutMs'>
+export type WorkKind = Pick<
+  TaskRecord,
+  'handler' | 'identity' | 'image' | 'secretSignal' | 'spec' | 'templates' | 'timeoutMs'
+>
 
 /** What a task requires of its node. It is valid for one state of the cluster. */
 export interface TaskNeeds extends WorkKind {
@@ -65,12 +68,12 @@ export function taskNeedsOf(
 export function wouldIgnoreFields({ kind }: NodeAbilities, work: WorkKind): boolean {
   const { handler, image, secretSignal, templates, timeoutMs } = work
   if (kind === 'worker') return false
-  if (handler !== undefined || timeoutMs !== undefined) return true
+  if (handler !== undefined || timeoutMs !== undefined || work.identity !== undefined) return true
   return image !== undefined && (kind === 'older' || secretSignal !== undefined || templates !== undefined)
 }
 
 /** The fields that {@link wouldIgnoreFields} finds for a stock engine, for messages. */
-export const ENGINE_LIMITS = 'a stock engine runs only images, without templates, secretSignal and time limit'
+export const ENGINE_LIMITS = 'a stock engine runs only images, without templates, secretSignal, identity and time limit'
 
 /** A node without any function may still register the unnamed one, so a task with only a `spec` can wait there. */
 export function canRun(abilities: NodeAbilities, work: WorkKind): boolean {

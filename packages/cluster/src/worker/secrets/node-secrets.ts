@@ -173,7 +173,8 @@ export function createNodeSecretReader(
     labels: { [READER_LABEL]: readerId },
     worker: {
       ...worker,
-      onSession: (ask) => {
+      onSession: (ask, askForIdentity) => {
+        worker.onSession?.(ask, askForIdentity)
         link = { ask, request: createSecretRequests(ask, { readerId, signal: closed.signal }) }
         for (const wake of [...sleepers]) wake()
       },

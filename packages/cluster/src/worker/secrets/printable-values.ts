@@ -1,4 +1,5 @@
 import { type Placeholder, renderTemplate, type Secret, type Template } from '@leastwise/secrets'
+import { isIdentityValueId } from '../identities/identity-files.ts'
 import type { SharedSecretValues } from './shared-values.ts'
 import { withoutTrailingLineBreaks } from './task-environment.ts'
 
@@ -22,7 +23,7 @@ interface ValuesToMaskOptions {
   readonly variables: Iterable<Template>
 }
 
-/** How many former values of a task are still masked in its output. */
+/** How many former values of a task's secrets are still masked in its output, and as many of its identity. */
 const MAX_FORMER_VALUES = 64
 
 /** Returns the distinct placeholders of the templates. */
@@ -56,6 +57,8 @@ export function createValuesToMask({ shared, namesOf, templates, variables }: Va
    * The escaped forms of each value, with the most recently added value last. Each list begins with the value itself.
    */
   const entries = new Map<Secret, readonly Secret[]>()
+  /** Identities change every few minutes, and must not push former secrets out of the mask. */
+  const ofIdentity = new WeakSet<Secret>()
   const forget = (values: readonly Secret[]): void => {
     for (const value of values) {
       for (const form of entries.get(value) ?? []) shared.release(form)
@@ -80,6 +83,7 @@ export function createValuesToMask({ shared, namesOf, templates, variables }: Va
     all,
     add: (secretId, given) => {
       const value = shared.share(secretId, given)
+      if (isIdentityValueId(secretId)) ofIdentity.add(value)
       const known = entries.get(value)
       if (known !== undefined) shared.release(value)
       const forms = known ?? formsOf(secretId, value)
@@ -89,7 +93,10 @@ export function createValuesToMask({ shared, namesOf, templates, variables }: Va
       return value
     },
     trim: (current) => {
-      forget([...entries.keys()].filter((value) => !current.has(value)).slice(0, -MAX_FORMER_VALUES))
+      const former = [...entries.keys()].filter((value) => !current.has(value))
+      const oldest = (isIdentity: boolean) =>
+        former.filter((value) => ofIdentity.has(value) === isIdentity).slice(0, -MAX_FORMER_VALUES)
+      forget([...oldest(false), ...oldest(true)])
     },
     clear: () => {
       forget([...entries.keys()])

@@ -3,6 +3,8 @@ import { createHold, type RefusedValue } from '@leastwise/secrets'
 import type { AssignmentSet, Task, Worker } from '@leastwise/swarm'
 import { isContainerTask } from '../../contract/container-task.ts'
 import { sleepUntilWoken } from '../../system/sleepers.ts'
+import { hasIdentity } from '../identities/identity-files.ts'
+import { createIdentityKeeper } from '../identities/identity-keeper.ts'
 import { createOutputStore } from '../output/output-store.ts'
 import { type HeldTask, isPartialSet, toSecretSet, wipeSet } from '../secrets/held-set.ts'
 import { createSecretReporter } from '../secrets/secret-reports.ts'
@@ -40,7 +42,14 @@ export function createExecutor(options: TaskRunOptions): TaskExecutor {
   const onEnded = (): void => {
     if (waiting.size > 0) starting = starting.then(startWaiting)
   }
-  const runs = createTaskRuns(options, { hold, board, check, outputs, reporter, onEnded })
+  const identities = createIdentityKeeper({
+    clock,
+    announce,
+    onRenewed: (taskId) => {
+      runs.renew(taskId)
+    },
+  })
+  const runs = createTaskRuns(options, { hold, board, check, outputs, reporter, identities, onEnded })
   const { post } = runs
   const waiting = new Map<string, Waiting>()
   const stopping = new AbortController()
@@ -54,8 +63,8 @@ export function createExecutor(options: TaskRunOptions): TaskExecutor {
       if (runs.isFull()) return
       waiting.delete(taskId)
       const started = runs.start(turn)
-      // The pull of an image can take minutes, and must not delay other tasks.
-      if (isContainerTask(turn.task)) void started
+      // The pull of an image can take minutes, and so can the wait for an identity. Neither may delay other tasks.
+      if (isContainerTask(turn.task) || hasIdentity(turn.task)) void started
       else await started
       await nextTurn()
     }
@@ -83,6 +92,7 @@ export function createExecutor(options: TaskRunOptions): TaskExecutor {
   const take = (task: Task, setNumber: number): void => {
     const action = desiredActionOf(task)
     if (runs.has(task.id)) {
+      identities.update(task)
       if (action === 'end') void runs.stop(task.id)
       return
     }
@@ -154,6 +164,9 @@ export function createExecutor(options: TaskRunOptions): TaskExecutor {
       taskStatuses: board.updates,
       taskOutput: outputs.read,
       secretReports: reporter.queue,
+      onSession: (_askForSecrets, askForIdentity) => {
+        identities.connect(askForIdentity ?? null)
+      },
     },
     stop: async () => {
       stopAccepting()
@@ -161,7 +174,7 @@ export function createExecutor(options: TaskRunOptions): TaskExecutor {
     },
     wipe: async () => {
       stopAccepting()
-      return await (wiping ??= runs.wipe())
+      return await (wiping ??= runs.wipe().finally(identities.clear))
     },
     told: async () => {
       await board.told({ signal: AbortSignal.timeout(FINAL_REPORT_TIMEOUT_MS) })

@@ -9,6 +9,7 @@ import { SIGNAL_LABEL, SPEC_LABEL } from '../../contract/labels.ts'
 import { parseSignal } from '../../contract/secret-signal.ts'
 import { ClusterError } from '../../errors.ts'
 import type { PreparedContainer } from '../containers/container-runtime.ts'
+import { hasIdentity } from '../identities/identity-files.ts'
 import type { OutputWriter } from '../output/output-store.ts'
 import { createTaskPrinter, type TaskPrinter } from '../output/task-output.ts'
 import type { RestoreFiles } from '../secrets/restore-files.ts'
@@ -135,6 +136,8 @@ export async function launchTask(
     try {
       signal.throwIfAborted()
       await mayBegin()
+      // The first JWT or certificate may have expired while the task waited for its manager.
+      if (hasIdentity(task)) await (await secrets.renew())?.()
     } catch (error) {
       await end()
       throw error

@@ -6,6 +6,7 @@ import type { Task } from '@leastwise/swarm'
 import { containerFileMode, isContainerTask } from '../../contract/container-task.ts'
 import { ENV_LABEL, TEMPLATES_LABEL } from '../../contract/labels.ts'
 import { ClusterError } from '../../errors.ts'
+import { identityReferencesOf } from '../identities/identity-files.ts'
 import type { DeliveryMount } from '../secrets/delivery-place.ts'
 import { rewriteSecretPaths } from '../secrets/task-environment.ts'
 import type { ProgramCwdAndEnv } from './handler-programs.ts'
@@ -63,7 +64,10 @@ export function planTask(task: Task, options: PlanOptions, reader: SecretReader,
   }))
   const templates = readTemplates(container.labels[TEMPLATES_LABEL] ?? '{}')
   const variables = readTemplates(container.labels[ENV_LABEL] ?? '{}')
-  const { references } = withTemplates({ references: secretFiles, reader }, templates)
+  const { references } = withTemplates(
+    { references: [...secretFiles, ...identityReferencesOf(task)], reader },
+    templates,
+  )
   // Only the task can enter the directory, regardless of who owns the files in it.
   const access = user === null ? { gid: null, mode: 0o500 } : { gid: user.gid, mode: 0o550 }
   const files = isContainerTask(task)

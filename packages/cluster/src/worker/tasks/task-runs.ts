@@ -8,6 +8,7 @@ import { createDeadline } from '../../system/deadline.ts'
 import { sleepUntilWoken } from '../../system/sleepers.ts'
 import type { ContainerRuntime } from '../containers/container-runtime.ts'
 import { prepareContainer } from '../containers/prepare-container.ts'
+import type { IdentityKeeper } from '../identities/identity-keeper.ts'
 import type { OutputStore } from '../output/output-store.ts'
 import type { HeldTask } from '../secrets/held-set.ts'
 import { createFileRemover } from '../secrets/remove-files.ts'
@@ -43,6 +44,7 @@ interface WorkerParts {
   readonly check: AssignmentCheck
   readonly outputs: OutputStore
   readonly reporter: SecretReporter
+  readonly identities: IdentityKeeper
   /** Called when a started task has ended. */
   readonly onEnded: () => void
 }
@@ -101,7 +103,7 @@ export const stoppingError = (): Error => new Error('this node is stopping its t
 /** Returns the function that admits a task, records its start in the history, and launches it. */
 function createLauncher(
   options: TaskRunOptions,
-  { hold, check, outputs, reporter }: WorkerParts,
+  { hold, check, outputs, reporter, identities }: WorkerParts,
   {
     files,
     fileWatch,
@@ -125,14 +127,14 @@ function createLauncher(
     const image = admitted === undefined ? task.container.image : admitted.image
     const user = options.capabilities.root ? await chooseTaskUser(users, task, admitted) : null
     const prepared = await prepareContainer(task, { containers: options.containers, image, post, signal })
+    const values = await identities.open(task, { reader: hold.reader(id), versions: () => hold.versions(id) }, signal)
     return await launchTask(
       task,
       { ...options, reporter },
       {
-        reader: hold.reader(id),
+        ...values,
         user,
         prepared,
-        versions: () => hold.versions(id),
         checkRenewal: admitted?.checkRenewal,
         openOutput: () => outputs.open(id),
         delivered: (place) => {
@@ -148,6 +150,7 @@ function createLauncher(
             // The assignment is confirmed again. This sends a second request only if writing to the disk took a long
             // time.
             await check.confirmed(setNumber, signal)
+            await identities.whenFresh(id, signal)
             await admitted?.checkStart()
             signal.throwIfAborted()
           } catch (error) {
@@ -171,11 +174,11 @@ export function createTaskRuns(options: TaskRunOptions, parts: WorkerParts): Tas
   const killing = new AbortController()
   const ready = files.removeAll()
   let isStopping = false
-
   const { post, store, report, reject } = createTaskReports({ ...options, board, isStopping: () => isStopping })
 
   const wipeTask = async (taskId: string): Promise<void> => {
     fileWatch.remove(taskId)
+    parts.identities.close(taskId)
     await files.remove(taskId, () => {
       reporter.wiped(taskId)
     })

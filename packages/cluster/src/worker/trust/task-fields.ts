@@ -4,6 +4,7 @@ import type { ExactFields } from '@leastwise/trust'
 import { isContainerTask } from '../../contract/container-task.ts'
 import * as labels from '../../contract/labels.ts'
 import { parseSignal } from '../../contract/secret-signal.ts'
+import { parseAssignedIdentity } from '../../contract/tasks/task-identity.ts'
 import { ClusterError } from '../../errors.ts'
 import { timeLimitOf } from '../tasks/time-limit.ts'
 
@@ -83,6 +84,8 @@ const LABEL_RULES: Readonly<Record<Label, FieldRule<string>>> = {
   },
   [labels.TEMPLATES_LABEL]: (json) => ({ templates: readTemplates(json) }),
   [labels.ENV_LABEL]: readWith,
+  // The id of the keys only says when the files are renewed.
+  [labels.IDENTITY_LABEL]: (label) => ({ identity: parseAssignedIdentity(label).identity }),
   [labels.SIGNAL_LABEL]: (signal) => ({ secretSignal: parseSignal(signal) }),
   [labels.TIMEOUT_LABEL]: (_, task) => ({ timeoutMs: timeLimitOf(task) ?? 0 }),
   // Restrictions can only refuse a task.

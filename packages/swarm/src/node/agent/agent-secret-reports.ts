@@ -4,6 +4,7 @@ import type { AskForSecrets } from '../../secret-report.ts'
 import { isRefusedReport, isUnimplemented } from '../../wire/answer.ts'
 import { encodeSecretReport } from '../../wire/secret-report.ts'
 import { eventCodeOf } from '../../wire/status.ts'
+import { createTaskIdentityRequester } from './agent-task-identities.ts'
 import { runUnaryCall } from './manager-link.ts'
 import type { AgentSessionOptions } from './session-options.ts'
 
@@ -20,7 +21,7 @@ export type SendSecretReportsOptions = Pick<
  */
 export async function sendSecretReports(options: SendSecretReportsOptions): Promise<void> {
   const { calls, clock, random, emit, signal } = options
-  options.worker.onSession?.(createSecretRequester(options))
+  options.worker.onSession?.(createSecretRequester(options), createTaskIdentityRequester(options))
   const queue = options.worker.secretReports
   for (let backoffMs = 0; queue !== undefined; ) {
     const batch = await queue.take({ signal })

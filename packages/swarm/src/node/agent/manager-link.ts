@@ -36,6 +36,7 @@ import { Logs } from '../../gen/leastwise/v1/logs_pb.ts'
 import { Metadata } from '../../gen/leastwise/v1/metadata_pb.ts'
 import { Recovery } from '../../gen/leastwise/v1/recovery_pb.ts'
 import { SecretReports } from '../../gen/leastwise/v1/secret_reports_pb.ts'
+import { TaskIdentities } from '../../gen/leastwise/v1/task_identities_pb.ts'
 import { toNodeError } from '../../wire/answer.ts'
 import { MAX_ANSWER_BYTES, MAX_BOOTSTRAP_ANSWER_BYTES, MAX_METADATA_PART_BYTES } from '../../wire/limits.ts'
 import { createCallTransport } from '../grpc/call-transport.ts'
@@ -101,6 +102,7 @@ export interface ManagerLink extends Disposable {
   readonly dispatcher: Client<typeof Dispatcher>
   readonly recovery: Client<typeof Recovery>
   readonly departure?: Client<typeof Departure>
+  readonly taskIdentities?: Client<typeof TaskIdentities>
   readonly evictions: Client<typeof Evictions>
   readonly logBroker: Client<typeof LogBroker>
   readonly logs: Client<typeof Logs>
@@ -164,6 +166,7 @@ export const createServiceClients = (
   dispatcher: createClient(Dispatcher, transport),
   recovery: createClient(Recovery, transport),
   departure: createClient(Departure, transport),
+  taskIdentities: createClient(TaskIdentities, transport),
   evictions: createClient(Evictions, transport),
   logBroker: createClient(LogBroker, transport),
   logs: createClient(Logs, transport),

@@ -26,6 +26,8 @@ export const shouldDrainFormerRoots = (authority: FoundedAuthority): boolean =>
  * Returns the commands that plan a root rotation when a manager that could read the root key in the log is removed or
  * demoted. The plan is only recorded in the log. The new key is created after that manager has lost its read access.
  *
+ * They also drop the keys for tasks, which are replaced in the same way.
+ *
  * Commit them together with the commands that remove or demote the manager.
  */
 export function exposedRootCommands(
@@ -36,7 +38,9 @@ export function exposedRootCommands(
 ): readonly ClusterCommand[] {
   const authority = requireFoundedAuthority(state)
   // A log in a data directory or in PostgreSQL was never readable by another manager.
-  if (kind !== 'etcd' || nodeOf(state.membership, nodeId)?.role !== 'manager' || !logHasRootKey(authority)) return []
+  if (kind !== 'etcd' || nodeOf(state.membership, nodeId)?.role !== 'manager') return []
+  const withdrawal = { part: 'taskKeys', command: { type: 'withdraw' } } as const
+  if (!logHasRootKey(authority)) return [withdrawal]
   const policy = { ...(authority.rotation?.policy ?? DEFAULT_ROTATION_POLICY), isExposed: true, drains: false } as const
-  return [{ part: 'authority', command: { type: 'plan-rotation', policy, now } }]
+  return [{ part: 'authority', command: { type: 'plan-rotation', policy, now } }, withdrawal]
 }

@@ -3,6 +3,7 @@ import { listSecrets, secretVersions } from '@leastwise/secrets'
 import { listTokens } from '@leastwise/tokens'
 import type { RadiusStep } from '../../../contract/answers/secrets.ts'
 import { findOriginalVersion } from '../../../contract/rotation-stage.ts'
+import { longestIdentityLifetimeMs } from '../../../contract/tasks/task-identity.ts'
 import { mapValues } from '../../../storage/shared-map.ts'
 import type { ClusterState } from '../../state/cluster-state.ts'
 import { requireFoundedAuthority } from '../../state/founded-cluster.ts'
@@ -12,7 +13,7 @@ import { hasTaskEnded, tasksOnNode } from '../../state/parts/task-list.ts'
 import { readersOnNode, validVersionsSent } from '../../state/reader-commands.ts'
 
 // Table (theft of a worker):
-// - the running machine | the secrets of its tasks, in memory; new ones until you remove the node
+// - the running machine | the secrets and identities of its tasks, in memory; new ones until you remove the node
 // - the disk | the node's key and certificate, the managers' addresses, ids and exit codes of tasks. No secret, unless
 //   memory was written to swap: the event `delivery` says `swappable`
 // - the disk, and connects with it | what the node would get; nothing while the real node runs, because the manager
@@ -75,6 +76,23 @@ function secretsExposedToNode(state: ClusterState, nodeId: string): ReadonlyMap<
   return reached
 }
 
+/** Returns a step for each service whose JWTs or certificates a node has, or had less than their lifetime ago. */
+function listExposedIdentities({ tasks, taskKeys: { ring } }: ClusterState, nodeId: string, now: number): RadiusStep[] {
+  const untilByService = new Map<string, number>()
+  for (const { identity, service = '', endedAt = now } of mapValues(tasksOnNode(tasks, nodeId))) {
+    const until = endedAt + longestIdentityLifetimeMs(identity)
+    const isReplaced = ring === null || (ring.former === null && ring.changedAt > endedAt)
+    if (identity !== undefined && until > now && !isReplaced)
+      untilByService.set(service, Math.max(until, untilByService.get(service) ?? 0))
+  }
+  return [...untilByService].map(([id, until]) => ({
+    kind: 'task-identity',
+    id,
+    why: `a thief can log in as this service; once the node is removed, for ${Math.ceil((until - now) / 60_000)} more minute(s)`,
+    command: ['oidc', 'rotate', '--all'],
+  }))
+}
+
 /**
  * Lists what must be changed if a thief has all data that was ever on a node, the most urgent step first.
  *
@@ -104,6 +122,13 @@ export function stepsAfterTheft(
         why: 'a manager can read its key in the log',
         command: ['root', 'rotate'],
       })
+    if (state.taskKeys.ring !== null)
+      steps.push({
+        kind: 'task-identity',
+        id: 'keys',
+        why: 'a manager can sign as any task',
+        command: ['oidc', 'rotate', '--all'],
+      })
     if (locked)
       steps.push({
         kind: 'lock',
@@ -120,6 +145,7 @@ export function stepsAfterTheft(
           command: ['token', 'revoke', id],
         })
   }
+  steps.push(...listExposedIdentities(state, nodeId, now))
   for (const { id, name } of listSecrets(state.secrets)) {
     const isGranted = node !== null && findGrantForNode(state.grants, id, node) !== null
     const why =

@@ -26,6 +26,7 @@ import {
 } from '../../services/define-service.ts'
 import type { ClusterCommand, ClusterState } from '../../state/cluster-state.ts'
 import { findService } from '../../state/parts/service-list.ts'
+import { prepareTaskKeys } from '../../tasks/identities/change-task-keys.ts'
 import { defineHandler, type OperationHandler } from '../handler.ts'
 import { answerListRequest } from '../lists.ts'
 import type { OperationContext } from '../operation-context.ts'
@@ -66,6 +67,7 @@ export function serviceOperations(context: OperationContext): readonly Operation
     return toServiceAnswer(context, findService(store.state().services, name) ?? requireService(state, name))
   }
   const parse = async ({ nodeId: given, ...request }: ServiceRequest): Promise<ParsedService> => {
+    await prepareTaskKeys(context, request)
     if (given === undefined) return await parseServiceRequest(request)
     // The present node may have been removed. The service can still be changed, or be applied again.
     const isPresent = findService(store.state().services, request.name)?.current.work.nodeId === given

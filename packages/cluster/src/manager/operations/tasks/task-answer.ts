@@ -9,6 +9,7 @@ export const toWorkAnswer = (work: TaskWork): Pick<TaskAnswer, keyof TaskWork> =
   command: work.command,
   ...(work.handler === undefined ? {} : { handler: work.handler }),
   ...(work.image === undefined ? {} : { image: work.image }),
+  ...(work.identity === undefined ? {} : { identity: structuredClone(work.identity) }),
   ...(work.timeoutMs === undefined ? {} : { timeoutMs: work.timeoutMs }),
   ...(work.secretSignal === undefined ? {} : { secretSignal: work.secretSignal }),
   ...(work.stopGraceMs === undefined ? {} : { stopGraceMs: work.stopGraceMs }),

@@ -18,7 +18,16 @@ import {
 /** The fields of a task that say what it runs, apart from its secrets. */
 export type TaskWork = Pick<
   TaskRecord,
-  'command' | 'env' | 'handler' | 'image' | 'secretSignal' | 'spec' | 'stopGraceMs' | 'templates' | 'timeoutMs'
+  | 'command'
+  | 'env'
+  | 'handler'
+  | 'identity'
+  | 'image'
+  | 'secretSignal'
+  | 'spec'
+  | 'stopGraceMs'
+  | 'templates'
+  | 'timeoutMs'
 >
 
 export type TaskCommand =

@@ -26,7 +26,7 @@ const DEFAULT_TASK_HISTORY = 10_000
 /** Release 0.1 ignores these fields of a task, and would start the task with incomplete settings. */
 const FIELDS_OF_GENERATION_2 = ['env', 'secretSignal', 'service', 'spec', 'templates'] as const
 /** Release 0.2 ignores these fields. */
-const FIELDS_OF_GENERATION_3 = ['handler', 'image', 'key', 'slot', 'timeoutMs'] as const
+const FIELDS_OF_GENERATION_3 = ['handler', 'identity', 'image', 'key', 'slot', 'timeoutMs'] as const
 
 function generationOfTask(task: TaskRecord): number {
   if (FIELDS_OF_GENERATION_3.some((name) => task[name] !== undefined)) return 3

@@ -1,6 +1,7 @@
 import type { GrantReference, Template } from '@leastwise/secrets'
 import type { TaskState } from '@leastwise/swarm'
 import { WORKER_STOPPING_MESSAGE } from '../../../contract/task-message.ts'
+import type { TaskIdentity } from '../../../contract/tasks/task-identity.ts'
 import {
   emptySharedMap,
   lookUpEntry,
@@ -33,6 +34,7 @@ export interface TaskRecord {
   /** The image reference as it was given. */
   readonly image?: string
   readonly timeoutMs?: number
+  readonly identity?: TaskIdentity
   readonly key?: TaskKey
   /** The service that the task belongs to. */
   readonly service?: string

@@ -1,0 +1,106 @@
+import { Secret } from '@leastwise/secrets'
+import type { StatePart } from '../../state-part.ts'
+
+/** A key for JWTs and a CA for certificates, which are rotated together. Private keys are PKCS #8 in DER. */
+export interface TaskKeySet<PrivateKey = Secret> {
+  /** The `kid` of JWTs. It is also a part of the CA's name. */
+  readonly id: string
+  readonly jwtKey: PrivateKey
+  /** The public half of `jwtKey`, as the members of an RSA JWK. */
+  readonly jwk: { readonly n: string; readonly e: string }
+  readonly caKey: PrivateKey
+  /** In PEM. */
+  readonly caCertificate: string
+}
+
+/** Only the current keys sign. Verifiers get all three, so a copy of the public keys stays valid across one rotation. */
+export interface TaskKeyRing<PrivateKey = Secret> {
+  readonly former: TaskKeySet<PrivateKey> | null
+  readonly current: TaskKeySet<PrivateKey>
+  readonly next: TaskKeySet<PrivateKey>
+  readonly changedAt: number
+}
+
+/** The state from which the identities of tasks are issued. */
+export interface TaskKeys {
+  /** The `iss` of JWTs; null if the cluster issues none. */
+  readonly issuer: string | null
+  /** Null before the first use, and after a withdrawal. */
+  readonly ring: TaskKeyRing | null
+  /** The number of changes of the ring. */
+  readonly sequence: number
+}
+
+export type NewTaskKeySet = TaskKeySet<Uint8Array>
+
+export type TaskKeysCommand =
+  | { readonly type: 'set-issuer'; readonly issuer: string }
+  | { readonly type: 'replace'; readonly current: NewTaskKeySet; readonly next: NewTaskKeySet; readonly now: number }
+  | { readonly type: 'rotate'; readonly next: NewTaskKeySet; readonly now: number }
+  /** Drops all keys, because a removed manager knows them. */
+  | { readonly type: 'withdraw' }
+
+export type TaskKeysEvent =
+  | { readonly type: 'issuer-set'; readonly issuer: string }
+  | { readonly type: 'task-keys-changed'; readonly ring: TaskKeyRing<Uint8Array> | null; readonly sequence: number }
+
+const convertSet = <From, To>(set: TaskKeySet<From>, convert: (key: From) => To): TaskKeySet<To> => ({
+  ...set,
+  jwtKey: convert(set.jwtKey),
+  caKey: convert(set.caKey),
+})
+
+function convertRing<From, To>(ring: TaskKeyRing<From> | null, convert: (key: From) => To): TaskKeyRing<To> | null {
+  if (ring === null) return null
+  const { former, current, next, changedAt } = ring
+  return {
+    former: former && convertSet(former, convert),
+    current: convertSet(current, convert),
+    next: convertSet(next, convert),
+    changedAt,
+  }
+}
+
+const copyBytes = (key: Secret): Uint8Array => key.expose((bytes) => Uint8Array.from(bytes))
+
+/** Returns the key sets that verifiers should trust, the signing one first. */
+export const listTaskKeySets = (ring: TaskKeyRing | null): readonly TaskKeySet[] =>
+  ring === null ? [] : [ring.current, ring.next, ...(ring.former === null ? [] : [ring.former])]
+
+export const taskKeysPart: StatePart<TaskKeys, TaskKeysCommand, TaskKeysEvent> = {
+  initial: { issuer: null, ring: null, sequence: 0 },
+
+  decide({ issuer, ring, sequence }, command): readonly TaskKeysEvent[] {
+    const change = (to: TaskKeyRing<Uint8Array> | null): readonly TaskKeysEvent[] => [
+      { type: 'task-keys-changed', ring: to, sequence: sequence + 1 },
+    ]
+    switch (command.type) {
+      case 'set-issuer':
+        return command.issuer === issuer ? [] : [{ type: 'issuer-set', issuer: command.issuer }]
+      case 'replace':
+        return change({ former: null, current: command.current, next: command.next, changedAt: command.now })
+      case 'rotate': {
+        const kept = convertRing(ring, copyBytes)
+        if (kept === null) return []
+        return change({ former: kept.current, current: kept.next, next: command.next, changedAt: command.now })
+      }
+      case 'withdraw':
+        return ring === null ? [] : change(null)
+    }
+  },
+
+  evolve: (keys, event) =>
+    event.type === 'issuer-set'
+      ? { ...keys, issuer: event.issuer }
+      : { ...keys, sequence: event.sequence, ring: convertRing(event.ring, (key) => Secret.copyOf(key)) },
+
+  *history({ issuer, ring, sequence }) {
+    if (issuer !== null) yield { type: 'issuer-set', issuer }
+    if (sequence > 0) yield { type: 'task-keys-changed', ring: convertRing(ring, copyBytes), sequence }
+  },
+
+  kinds: {
+    'issuer-set': { effect: 'gives', generation: 3 },
+    'task-keys-changed': { effect: 'takes', generation: 3 },
+  },
+}

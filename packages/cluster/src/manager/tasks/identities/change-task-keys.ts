@@ -1,0 +1,165 @@
+import { generateKeyPair, type JsonWebKey, randomBytes } from 'node:crypto'
+import { promisify } from 'node:util'
+import { selfSignedRoot, type TrustDomain } from '@leastwise/identity'
+import { createNodeKey, exportPrivateKey, systemRandom, systemVerifier } from '@leastwise/identity/node'
+import { longestIdentityLifetimeMs } from '../../../contract/tasks/task-identity.ts'
+import { ClusterError, errorCodeOf } from '../../../errors.ts'
+import { mapValues } from '../../../storage/shared-map.ts'
+import { sleepUntilWoken } from '../../../system/sleepers.ts'
+import type { ManagerParts } from '../../ports/parts.ts'
+import type { ClusterState } from '../../state/cluster-state.ts'
+import type { NewTaskKeySet, TaskKeyRing, TaskKeysCommand } from '../../state/parts/identity/task-keys.ts'
+import { hasTaskEnded } from '../../state/parts/task-list.ts'
+import { requireTrustDomain } from './task-names.ts'
+
+type KeyParts = Pick<ManagerParts, 'engine' | 'now' | 'store'>
+
+const RETRY_PAUSE_MS = 1_000
+
+// Node's types do not know that the two halves can have these formats.
+const generateRsaPair = promisify(generateKeyPair) as unknown as (
+  type: 'rsa',
+  options: object,
+) => Promise<{ readonly privateKey: Uint8Array; readonly publicKey: JsonWebKey }>
+
+/** JWTs are signed with RSA, since some clouds refuse ES256. */
+async function createKeySet(trustDomain: TrustDomain, now: number): Promise<NewTaskKeySet> {
+  const { privateKey, publicKey } = await generateRsaPair('rsa', {
+    modulusLength: 2048,
+    publicKeyEncoding: { format: 'jwk' },
+    privateKeyEncoding: { format: 'der', type: 'pkcs8' },
+  })
+  const id = randomBytes(10).toString('hex')
+  const signer = createNodeKey()
+  const root = { now, trustDomain, commonName: `leastwise tasks ${id}`, random: systemRandom, verifier: systemVerifier }
+  const jwtKey = Uint8Array.from(privateKey)
+  privateKey.fill(0)
+  return {
+    id,
+    jwtKey,
+    jwk: { n: publicKey.n ?? '', e: publicKey.e ?? '' },
+    caKey: exportPrivateKey(signer),
+    caCertificate: (await selfSignedRoot(signer, root)).pem,
+  }
+}
+
+const keysWithdrawnError = (): ClusterError =>
+  new ClusterError(
+    'TASK_KEYS_WITHDRAWN',
+    'no new keys for tasks are stored while a removed manager can still read the log; try again in a moment',
+  )
+
+/** Stores new keys, unless `decide` returns null. No key is written while a removed manager could read it. */
+async function commitKeys(
+  { store, engine }: KeyParts,
+  decide: (state: ClusterState) => TaskKeysCommand | null,
+): Promise<TaskKeyRing> {
+  const { taskKeys } = await store.commit((state) => {
+    const command = decide(state)
+    if (command !== null && !engine.isPrivate(state.membership)) throw keysWithdrawnError()
+    return command === null ? [] : [{ part: 'taskKeys', command }]
+  })
+  const ring = taskKeys.ring ?? store.state().taskKeys.ring
+  if (ring === null) throw keysWithdrawnError()
+  return ring
+}
+
+async function replaceKeys(parts: KeyParts, isWanted: (state: ClusterState) => boolean): Promise<TaskKeyRing> {
+  const { store, engine, now } = parts
+  const domain = requireTrustDomain(store.state())
+  if (!engine.isPrivate(store.state().membership)) throw keysWithdrawnError()
+  const [current, next] = await Promise.all([createKeySet(domain, now()), createKeySet(domain, now())])
+  return await commitKeys(parts, (state) => (isWanted(state) ? { type: 'replace', current, next, now: now() } : null))
+}
+
+/** The creations that are in progress, by log. A thousand tasks that start at once share one. */
+const creations = new WeakMap<KeyParts['engine'], Promise<TaskKeyRing>>()
+
+/**
+ * Returns the keys for tasks, and creates them if there are none.
+ *
+ * @throws ClusterError `IDENTITY_NOT_CONFIGURED`, `TASK_KEYS_WITHDRAWN`, `MANAGER_TOO_OLD`
+ */
+export async function ensureTaskKeys(parts: KeyParts): Promise<TaskKeyRing> {
+  const { store, engine } = parts
+  const { ring } = store.state().taskKeys
+  if (ring !== null) return ring
+  const creation =
+    creations.get(engine) ??
+    replaceKeys(parts, ({ taskKeys }) => taskKeys.ring === null).finally(() => creations.delete(engine))
+  creations.set(engine, creation)
+  return await creation
+}
+
+/** Creates the first keys if the work has an identity. Withdrawn keys are replaced in the background. */
+export async function prepareTaskKeys(parts: KeyParts, work: { readonly identity?: unknown }): Promise<void> {
+  if (work.identity !== undefined && parts.store.state().taskKeys.sequence === 0) await ensureTaskKeys(parts)
+}
+
+/** Refuses to drop the former keys while a file that they have signed may be valid. */
+function checkFormerKeysUnused({ taskKeys: { ring }, tasks }: ClusterState, now: number): void {
+  if (!ring?.former) return
+  let until = 0
+  for (const task of mapValues(tasks.byId))
+    if (task.identity !== undefined && !hasTaskEnded(task) && task.createdAt <= ring.changedAt)
+      until = Math.max(until, ring.changedAt + longestIdentityLifetimeMs(task.identity))
+  if (now < until)
+    throw new ClusterError(
+      'TASK_KEYS_IN_USE',
+      `tasks may use the keys from before the last rotation until ${new Date(until).toISOString()}; rotate then, or add --force`,
+    )
+}
+
+/** @throws ClusterError `TASK_KEYS_IN_USE`, and the errors of {@link ensureTaskKeys}. */
+export async function rotateKeys(parts: KeyParts, { all = false, force = false }): Promise<TaskKeyRing> {
+  const { store, now } = parts
+  if (all) return await replaceKeys(parts, () => true)
+  // New keys were never published, so they need no rotation.
+  if (store.state().taskKeys.ring === null) return await ensureTaskKeys(parts)
+  const next = await createKeySet(requireTrustDomain(store.state()), now())
+  return await commitKeys(parts, (state) => {
+    if (!force) checkFormerKeysUnused(state, now())
+    return { type: 'rotate', next, now: now() }
+  })
+}
+
+/** Stores the issuer, and creates the keys, so that discovery works before the first task. */
+export async function configureIssuer(parts: KeyParts, issuer: string): Promise<void> {
+  requireTrustDomain(parts.store.state())
+  await parts.store.commit(() => [{ part: 'taskKeys', command: { type: 'set-issuer', issuer } }])
+  // Withdrawn keys are replaced in the background.
+  if (parts.store.state().taskKeys.sequence === 0 && parts.engine.isPrivate(parts.store.state().membership))
+    await ensureTaskKeys(parts)
+}
+
+/**
+ * Creates the keys whenever the cluster needs them and has none, as after the removal of a manager. It announces each
+ * change of the keys.
+ *
+ * @throws the reason of `signal`.
+ */
+export async function keepTaskKeys(
+  parts: KeyParts & Pick<ManagerParts, 'announce' | 'sleep'>,
+  signal: AbortSignal,
+): Promise<void> {
+  const { store, sleep, announce } = parts
+  const sleepers = new Set<() => void>()
+  store.onChange(({ before, after: { taskKeys } }) => {
+    if (before.taskKeys.sequence === taskKeys.sequence) return
+    if (taskKeys.ring !== null && before.taskKeys.sequence > 0)
+      announce({ event: 'task-keys-changed', keyId: taskKeys.ring.current.id, all: taskKeys.ring.former === null })
+    for (const wake of [...sleepers]) wake()
+  })
+  for (let lastCode = ''; ; ) {
+    signal.throwIfAborted()
+    const { issuer, ring, sequence } = store.state().taskKeys
+    if (ring !== null || (sequence === 0 && issuer === null)) await sleepUntilWoken(sleepers, signal)
+    else
+      await ensureTaskKeys(parts).catch(async (error: unknown) => {
+        const code = errorCodeOf(error) ?? 'INTERNAL'
+        if (code !== lastCode && code !== 'TASK_KEYS_WITHDRAWN') announce({ event: 'background-failed', code })
+        lastCode = code
+        await sleep(RETRY_PAUSE_MS, { signal })
+      })
+  }
+}

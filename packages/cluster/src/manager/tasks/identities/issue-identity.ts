@@ -1,0 +1,123 @@
+import { createPrivateKey, type KeyObject, randomUUID, sign } from 'node:crypto'
+import { type Authority, issueSvid, nodeOf, openAuthority, parseCertificate, parseCsr } from '@leastwise/identity'
+import { openSigner, systemDigest, systemRandom, systemVerifier } from '@leastwise/identity/node'
+import type { TaskIdentityAnswer, TaskIdentityRequest } from '@leastwise/swarm'
+import { type IdentityFile, listIdentityFiles } from '../../../contract/tasks/task-identity.ts'
+import { errorCodeOf } from '../../../errors.ts'
+import { checkIdentityNotDuplicated } from '../../nodes/two-holders.ts'
+import type { ManagerParts } from '../../ports/parts.ts'
+import type { TaskKeySet } from '../../state/parts/identity/task-keys.ts'
+import { findTask, hasTaskEnded, type TaskRecord } from '../../state/parts/task-list.ts'
+import { requireIssuer, resolveTaskNames } from './task-names.ts'
+
+// Limit (Secrets and tasks): requests of a worker for one identity file, at one manager | $ at once, then one in 10 seconds | `IDENTITY_TOO_OFTEN`
+const MAX_BURST = 10
+const REQUEST_INTERVAL_MS = 10_000
+
+/** A worker can act on these errors. Others reach it as `INTERNAL`. */
+const REFUSAL_CODE_PATTERN = /^(?:CSR_|TASK_|IDENTITY_NOT_CONFIGURED$)/
+
+/** Opening a key costs more than a signature. */
+const jwtKeys = new WeakMap<TaskKeySet, KeyObject>()
+const authorities = new WeakMap<TaskKeySet, Promise<Authority>>()
+
+const encodeJson = (value: object): string => Buffer.from(JSON.stringify(value)).toString('base64url')
+
+function signJwt(keys: TaskKeySet, claims: object): string {
+  const key =
+    jwtKeys.get(keys) ??
+    keys.jwtKey.expose(({ buffer, byteOffset, length }) =>
+      createPrivateKey({ key: Buffer.from(buffer, byteOffset, length), format: 'der', type: 'pkcs8' }),
+    )
+  jwtKeys.set(keys, key)
+  // JWT-SVID allows no other headers.
+  const signed = `${encodeJson({ alg: 'RS256', kid: keys.id, typ: 'JWT' })}.${encodeJson(claims)}`
+  return `${signed}.${sign('sha256', Buffer.from(signed), key).toString('base64url')}`
+}
+
+async function authorityOf(keys: TaskKeySet): Promise<Authority> {
+  const authority =
+    authorities.get(keys) ??
+    openAuthority(
+      { certificate: parseCertificate(keys.caCertificate), signer: keys.caKey.expose(openSigner) },
+      { verifier: systemVerifier },
+    )
+  authorities.set(keys, authority)
+  return await authority
+}
+
+/** Returns a function that counts a request for a file, and says whether it is within the limit. */
+function createRateLimit(now: () => number): (task: TaskRecord, file: IdentityFile) => boolean {
+  // A task has the same `secrets` array for its whole life. So its entry goes when the task does.
+  const paidUntil = new WeakMap<TaskRecord['secrets'], Map<string, number>>()
+  return ({ id, secrets }, { name }) => {
+    const ofTask = paidUntil.get(secrets) ?? new Map<string, number>()
+    paidUntil.set(secrets, ofTask)
+    const [key, at, burstMs] = [`${id}/${name}`, now(), MAX_BURST * REQUEST_INTERVAL_MS]
+    // The upper bound matters if the clock was set back.
+    const from = Math.min(Math.max(ofTask.get(key) ?? at, at), at + burstMs)
+    const isAllowed = from + REQUEST_INTERVAL_MS <= at + burstMs
+    ofTask.set(key, isAllowed ? from + REQUEST_INTERVAL_MS : from)
+    return isAllowed
+  }
+}
+
+/**
+ * Returns the function that answers a worker's request for a JWT or a certificate. A worker gets only the files of its
+ * own active tasks. Its request supplies a public key, and no claim. Nothing of it is written to the log.
+ */
+export function createIdentityIssuer({
+  store,
+  now,
+}: Pick<ManagerParts, 'now' | 'store'>): (nodeId: string, request: TaskIdentityRequest) => Promise<TaskIdentityAnswer> {
+  const isWithinLimit = createRateLimit(now)
+
+  const findGrant = (nodeId: string, { taskId, file: name }: TaskIdentityRequest) => {
+    const state = store.state()
+    checkIdentityNotDuplicated(state, nodeId)
+    const task = findTask(state.tasks, taskId)
+    if (task?.nodeId !== nodeId || hasTaskEnded(task) || nodeOf(state.membership, nodeId) === null) return null
+    const file = listIdentityFiles(task.identity).find((one) => one.name === name)
+    const names = resolveTaskNames(state, task)
+    return file === undefined || names === null ? null : { state, task, file, names }
+  }
+
+  const issue = async (nodeId: string, request: TaskIdentityRequest): Promise<TaskIdentityAnswer> => {
+    // Another manager may have evicted the node, removed the task, or replaced the keys.
+    await store.upToDate()
+    const grant = findGrant(nodeId, request)
+    // The answer does not show whether another node has such a task.
+    if (grant === null) return { refusal: 'IDENTITY_NOT_GRANTED' }
+    const { state, task, file, names } = grant
+    const keys = state.taskKeys.ring?.current
+    if (keys === undefined) return { refusal: 'TASK_KEYS_WITHDRAWN' }
+    if (!isWithinLimit(task, file)) return { refusal: 'IDENTITY_TOO_OFTEN' }
+    const { audience, lifetimeMs } = file
+    if (audience === null) {
+      const options = { now: now(), random: systemRandom, verifier: systemVerifier, digest: systemDigest }
+      const { pem } = await issueSvid(await authorityOf(keys), parseCsr(request.csr), { ...names, lifetimeMs }, options)
+      return { credential: pem, keyId: keys.id }
+    }
+    const iat = Math.floor(now() / 1000)
+    const claims = {
+      iss: requireIssuer(state),
+      sub: names.spiffeId,
+      aud: audience,
+      iat,
+      exp: iat + Math.floor(lifetimeMs / 1000),
+      jti: randomUUID(),
+      zone: names.zone,
+      service: names.service,
+      task: task.id,
+      node: nodeId,
+    }
+    return { credential: signJwt(keys, claims), keyId: keys.id }
+  }
+
+  return async (nodeId, request) =>
+    await issue(nodeId, request).catch((error: unknown) => {
+      const refusal = errorCodeOf(error) ?? ''
+      if (REFUSAL_CODE_PATTERN.test(refusal)) return { refusal }
+      throw error
+    })
+}

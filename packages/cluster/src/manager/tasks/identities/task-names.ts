@@ -1,0 +1,61 @@
+import { nodeOf, parseSpiffeId, type SpiffeId, spiffeIdOf, type TrustDomain } from '@leastwise/identity'
+import { ClusterError } from '../../../errors.ts'
+import type { ClusterState } from '../../state/cluster-state.ts'
+import type { TaskRecord } from '../../state/parts/task-list.ts'
+
+/** The names under which a task is known to other servers. */
+export interface TaskNames {
+  readonly spiffeId: SpiffeId
+  readonly commonName: string
+  readonly service: string
+  readonly zone: string | undefined
+}
+
+// Limit (Secrets and tasks): `SERVICE.ZONE` of a task with a certificate | $ characters | `TASK_INVALID`
+const MAX_COMMON_NAME_CHARS = 64
+
+/** @throws ClusterError `IDENTITY_NOT_CONFIGURED` */
+export function requireTrustDomain({ spiffe }: Pick<ClusterState, 'spiffe'>): TrustDomain {
+  if (spiffe !== null) return spiffe
+  throw new ClusterError(
+    'IDENTITY_NOT_CONFIGURED',
+    'the cluster has no trust domain; give a manager the option trustDomain, or --spiffe-trust-domain DOMAIN',
+  )
+}
+
+/** @throws ClusterError `IDENTITY_NOT_CONFIGURED` */
+export function requireIssuer({ taskKeys: { issuer } }: Pick<ClusterState, 'taskKeys'>): string {
+  if (issuer !== null) return issuer
+  throw new ClusterError(
+    'IDENTITY_NOT_CONFIGURED',
+    'the cluster has no issuer of JWTs; give a manager the option issuer, or --issuer URL',
+  )
+}
+
+/**
+ * Returns the names of a task, or null if it has no identity. The zone of a task comes from the record of its node.
+ *
+ * @param task - A task, or the work of a service, which may have a zone in place of a node.
+ * @throws ClusterError `IDENTITY_NOT_CONFIGURED` or `TASK_INVALID` if the cluster cannot issue the identity.
+ */
+export function resolveTaskNames(
+  state: ClusterState,
+  task: Pick<TaskRecord, 'identity' | 'service'> & { readonly nodeId?: string; readonly zone?: string },
+): TaskNames | null {
+  const { identity, service, nodeId } = task
+  if (identity === undefined) return null
+  if (service === undefined)
+    throw new ClusterError('TASK_INVALID', 'the identity of a task is that of its service; give the task a service')
+  const domain = requireTrustDomain(state)
+  if (identity.jwt !== undefined) requireIssuer(state)
+  const zone = nodeId === undefined ? task.zone : nodeOf(state.membership, nodeId)?.zone
+  // Neither name has a dot, so each pair of names has a common name of its own.
+  const commonName = zone === undefined ? service : `${service}.${zone}`
+  if (identity.certificate !== undefined && commonName.length > MAX_COMMON_NAME_CHARS)
+    throw new ClusterError(
+      'TASK_INVALID',
+      `the name ${commonName} is longer than the ${MAX_COMMON_NAME_CHARS} characters that a certificate allows; choose a shorter name for the service`,
+    )
+  const spiffeId = parseSpiffeId(`${spiffeIdOf(domain)}${zone === undefined ? '' : `/zone/${zone}`}/service/${service}`)
+  return { spiffeId, commonName, service, zone }
+}

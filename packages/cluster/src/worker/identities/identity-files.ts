@@ -1,0 +1,26 @@
+import { DEFAULT_FILE_MODE, type GrantReference } from '@leastwise/secrets'
+import type { Task } from '@leastwise/swarm'
+import { IDENTITY_LABEL } from '../../contract/labels.ts'
+import { type AssignedIdentity, listIdentityFiles, parseAssignedIdentity } from '../../contract/tasks/task-identity.ts'
+
+/** The worker delivers identity files as it does secrets, under ids that no secret of a cluster has. */
+const ID_PREFIX = 'leastwise-identity-'
+
+export const identityValueId = (position: number): string => `${ID_PREFIX}${position}`
+
+export const isIdentityValueId = (id: string): boolean => id.startsWith(ID_PREFIX)
+
+export const hasIdentity = ({ container }: Task): boolean => container.labels[IDENTITY_LABEL] !== undefined
+
+/** @throws ClusterError `TASK_INVALID` */
+export function readAssignedIdentity({ container }: Task): AssignedIdentity | null {
+  const label = container.labels[IDENTITY_LABEL]
+  return label === undefined ? null : parseAssignedIdentity(label)
+}
+
+/** Returns the identity files of a task in the form of references to secrets. */
+export function identityReferencesOf(task: Task): readonly GrantReference[] {
+  const identity = readAssignedIdentity(task)?.identity
+  const access = { uid: identity?.uid ?? null, gid: null, mode: DEFAULT_FILE_MODE }
+  return listIdentityFiles(identity).map(({ name }, at) => ({ secretId: identityValueId(at), target: name, ...access }))
+}

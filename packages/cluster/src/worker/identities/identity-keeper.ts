@@ -1,0 +1,213 @@
+import type { Clock } from '@leastwise/identity'
+import { Secret, type SecretReader, SecretsError } from '@leastwise/secrets'
+import type { AskForTaskIdentity, Task } from '@leastwise/swarm'
+import type { AnnounceNode } from '../../contract/events.ts'
+import { type IdentityFile, listIdentityFiles } from '../../contract/tasks/task-identity.ts'
+import { errorCodeOf, toPublicError } from '../../errors.ts'
+import { createDeadline } from '../../system/deadline.ts'
+import { createSharedAbort } from '../../system/shared-abort.ts'
+import { sleepUntilWoken } from '../../system/sleepers.ts'
+import { identityValueId, isIdentityValueId, readAssignedIdentity } from './identity-files.ts'
+import { type Credential, requestCredential, wipeCredential } from './identity-requests.ts'
+
+/** The values that a task's files are made from. */
+export interface TaskValues {
+  readonly reader: SecretReader
+  /** Returns the versions of the values that the reader returns now. */
+  readonly versions: () => ReadonlyMap<string, number>
+}
+
+/** Gets the JWTs and certificates of a worker's tasks, and renews them. */
+export interface IdentityKeeper {
+  /** Call it for each new session. */
+  readonly connect: (ask: AskForTaskIdentity | null) => void
+  /**
+   * Resolves when the task has all its identity files, and returns them with its secrets. It waits for a manager.
+   *
+   * @throws ClusterError `TASK_INVALID` if the manager will not issue them; the reason of `signal`.
+   */
+  readonly open: (task: Task, secrets: TaskValues, signal: AbortSignal) => Promise<TaskValues>
+  /** Resolves when no file of the task is due for its renewal. Throws as `open` does. */
+  readonly whenFresh: (taskId: string, signal: AbortSignal) => Promise<void>
+  /** Call it when the manager has sent a started task again. Its keys may have changed. */
+  readonly update: (task: Task) => void
+  /** Ends the renewals of a task, and wipes its values. */
+  readonly close: (taskId: string) => void
+  /** Closes every task, also one that could not be killed. */
+  readonly clear: () => void
+}
+
+interface IdentityKeeperOptions {
+  readonly clock: Clock
+  readonly announce: AnnounceNode
+  /** Called when a task has a new value. */
+  readonly onRenewed: (taskId: string) => void
+}
+
+interface KeptFile {
+  readonly id: string
+  readonly file: IdentityFile
+  credential: Credential | null
+  version: number
+  /** The keys that the manager has named since the last request; null if it has named none. */
+  wantedKeyId: string | null
+  /** The error of the last request; null if that request succeeded. */
+  failure: unknown
+}
+
+interface KeptTask {
+  readonly files: readonly KeptFile[]
+  readonly over: AbortController
+  /** The renewals of the task, while they wait. */
+  readonly renewals: Set<() => void>
+  /** The start of the task, while it waits for the files. */
+  readonly starts: Set<() => void>
+}
+
+const FIRST_RETRY_PAUSE_MS = 500
+const MAX_RETRY_PAUSE_MS = 10_000
+/** The suffix of the id under which a private key is masked. No file has that id. */
+const KEY_SUFFIX = '.key'
+
+function wakeAll(sleepers: ReadonlySet<() => void>): void {
+  for (const wake of [...sleepers]) wake()
+}
+
+/** Returns the time until a file has to be renewed; 0 if it is due. */
+function timeUntilRenewal({ credential, file, wantedKeyId }: KeptFile, now: number): number {
+  if (credential === null || (wantedKeyId ?? credential.keyId) !== credential.keyId) return 0
+  // A clock that was set back must not delay the renewal.
+  return Math.max(0, file.lifetimeMs / 2 - Math.abs(now - credential.askedAt))
+}
+
+function withIdentityFiles({ reader, versions }: TaskValues, files: readonly KeptFile[]): TaskValues {
+  const entries = () =>
+    files.flatMap(({ id, credential, version }) => [
+      { id, version, value: credential?.content },
+      ...(credential?.privateKey ? [{ id: `${id}${KEY_SUFFIX}`, version, value: credential.privateKey }] : []),
+    ])
+  return {
+    versions: () => new Map([...versions(), ...entries().map(({ id, version }) => [id, version] as const)]),
+    reader: {
+      read: async (id, options) => {
+        if (!isIdentityValueId(id)) return await reader.read(id, options)
+        const value = entries().find((entry) => entry.id === id)?.value
+        if (value === undefined) throw new SecretsError('SECRET_WIPED', 'the task is over; its identity is wiped')
+        return value.expose((bytes) => Secret.copyOf(bytes))
+      },
+    },
+  }
+}
+
+export function createIdentityKeeper({ clock, announce, onRenewed }: IdentityKeeperOptions): IdentityKeeper {
+  const tasks = new Map<string, KeptTask>()
+  let ask: AskForTaskIdentity | null = null
+
+  /** Renews one file until its task is closed. */
+  const keepRenewed = async (taskId: string, kept: KeptFile, { over, renewals, starts }: KeptTask): Promise<void> => {
+    const { signal } = over
+    const isOver = (): boolean => signal.aborted
+    const wait = async (ms: number): Promise<void> => {
+      using deadline = createDeadline(signal, ms, clock)
+      await sleepUntilWoken(renewals, deadline.signal)
+    }
+    for (let pauseMs = FIRST_RETRY_PAUSE_MS; !isOver(); ) {
+      const leftMs = timeUntilRenewal(kept, clock.now())
+      if (leftMs > 0) {
+        await wait(leftMs)
+        continue
+      }
+      const [asked, { wantedKeyId }] = [ask, kept]
+      kept.wantedKeyId = null
+      try {
+        const credential = await requestCredential(asked, { taskId, file: kept.file }, { clock, signal })
+        wipeCredential(isOver() ? credential : kept.credential)
+        if (isOver()) return
+        Object.assign(kept, { credential, version: kept.version + 1, failure: null })
+        pauseMs = FIRST_RETRY_PAUSE_MS
+        if (kept.version > 1) onRenewed(taskId)
+        wakeAll(starts)
+      } catch (error) {
+        if (isOver()) return
+        if (kept.failure === null) announce({ event: 'secrets-delayed', taskId, ...describeFailure(error) })
+        Object.assign(kept, { failure: error, wantedKeyId: (kept.wantedKeyId as string | null) ?? wantedKeyId })
+        wakeAll(starts)
+        if (asked === ask) await wait(pauseMs)
+        pauseMs = Math.min(2 * pauseMs, MAX_RETRY_PAUSE_MS)
+      }
+    }
+  }
+
+  const whenFresh: IdentityKeeper['whenFresh'] = async (taskId, signal) => {
+    const task = tasks.get(taskId)
+    if (task === undefined) return
+    wakeAll(task.renewals)
+    for (;;) {
+      signal.throwIfAborted()
+      const due = task.files.filter((kept) => timeUntilRenewal(kept, clock.now()) === 0)
+      if (due.length === 0) return
+      for (const { failure } of due) if (errorCodeOf(failure) === 'TASK_INVALID') throw failure
+      await sleepUntilWoken(task.starts, signal)
+    }
+  }
+
+  const close = (taskId: string): void => {
+    const kept = tasks.get(taskId)
+    tasks.delete(taskId)
+    kept?.over.abort()
+    for (const file of kept?.files ?? []) {
+      wipeCredential(file.credential)
+      file.credential = null
+    }
+  }
+
+  return {
+    connect: (next) => {
+      ask = next
+      for (const { renewals } of tasks.values()) wakeAll(renewals)
+    },
+    open: async (task, secrets, signal) => {
+      const identity = readAssignedIdentity(task)?.identity
+      if (identity === undefined) return secrets
+      signal.throwIfAborted()
+      const empty = { credential: null, version: 0, wantedKeyId: null, failure: null }
+      const files = listIdentityFiles(identity).map(
+        (file, at): KeptFile => ({ id: identityValueId(at), file, ...empty }),
+      )
+      const kept: KeptTask = { files, over: createSharedAbort(), renewals: new Set(), starts: new Set() }
+      tasks.set(task.id, kept)
+      for (const file of files) void keepRenewed(task.id, file, kept)
+      await whenFresh(task.id, signal)
+      return withIdentityFiles(secrets, files)
+    },
+    whenFresh,
+    update: (task) => {
+      const kept = tasks.get(task.id)
+      const keyId = kept === undefined ? '' : readKeyId(task)
+      if (kept === undefined || keyId === '') return
+      for (const file of kept.files) file.wantedKeyId = keyId
+      wakeAll(kept.renewals)
+    },
+    close,
+    clear: () => {
+      for (const taskId of tasks.keys()) close(taskId)
+    },
+  }
+}
+
+/** An invalid label of one task must not fail a whole set of assignments. */
+function readKeyId(task: Task): string {
+  try {
+    return readAssignedIdentity(task)?.keyId ?? ''
+  } catch {
+    return ''
+  }
+}
+
+/** The end of a session aborts a request with an error that has no code. */
+function describeFailure(error: unknown): { readonly code: string; readonly message: string } {
+  const { code, message } = toPublicError(error)
+  const reason =
+    code === 'INTERNAL' ? { code: 'MANAGER_UNREACHABLE', message: 'no manager answers' } : { code, message }
+  return { code: reason.code, message: `the task gets no new JWT or certificate: ${reason.message}` }
+}

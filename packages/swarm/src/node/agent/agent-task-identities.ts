@@ -1,0 +1,27 @@
+import { linkSignals } from '../../abortable.ts'
+import type { AskForTaskIdentity } from '../../task-identity.ts'
+import { isUnimplemented } from '../../wire/answer.ts'
+import { runUnaryCall } from './manager-link.ts'
+import type { AgentSessionOptions } from './session-options.ts'
+
+const UNSUPPORTED = { refusal: 'MANAGER_TOO_OLD' } as const
+
+/** Returns the function by which a worker asks for the identities of its tasks in this session. */
+export const createTaskIdentityRequester =
+  (session: Pick<AgentSessionOptions, 'calls' | 'signal'> & { readonly sessionId: string }): AskForTaskIdentity =>
+  async (request, options) => {
+    const { calls, sessionId, signal } = session
+    using both = linkSignals(signal, options.signal)
+    try {
+      const answer = await runUnaryCall(
+        both.signal,
+        async (within) => await calls().taskIdentities?.issue({ ...request, sessionId }, within),
+      )
+      if (answer === undefined) return UNSUPPORTED
+      const { refusal, credential, keyId } = answer
+      return refusal === '' ? { credential, keyId } : { refusal }
+    } catch (error) {
+      if (isUnimplemented(error)) return UNSUPPORTED
+      throw error
+    }
+  }
