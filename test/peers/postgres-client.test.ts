@@ -40,6 +40,44 @@ describePeer('the key-value store in PostgreSQL', needs('initdb', 'pgbouncer'), 
     expect((await Promise.all(Array.from({ length: 6 }, write))).sort()).toEqual([2n, 3n, 4n, 5n, 6n, 7n])
   })
 
+  it.each(['repeatable read', 'serializable'])('orders concurrent writes under the isolation %s', async (level) => {
+    const { url, pooledUrl, query } = await postgres.createDatabase()
+    await query(`ALTER DATABASE ${new URL(url).pathname.slice(1)} SET default_transaction_isolation = '${level}'`)
+    const clients = [connect(url), connect(url), connect(pooledUrl)]
+    const writes = clients.flatMap((client) =>
+      Array.from(
+        { length: 10 },
+        async (_, at) =>
+          await client.txn({ compare: [], success: [put('a', at)] }, { signal: new AbortController().signal }),
+      ),
+    )
+    const revisions = (await Promise.all(writes)).map(({ revision }) => Number(revision))
+    expect(revisions.sort((a, b) => a - b)).toEqual(Array.from({ length: 30 }, (_, at) => at + 2))
+  })
+
+  it('uses only the first schema of the search path', async () => {
+    const { url, query } = await postgres.createDatabase()
+    await query('CREATE SCHEMA "Own one"; CREATE SCHEMA other')
+    const inPath = (path: string) => connect(`${url}?options=${encodeURIComponent(`-c search_path=${path}`)}`)
+    const keysOf = async (client: EtcdClient) =>
+      (await client.range({ key: 'a', end: 'z' }, call)).kvs.map(({ key }) => key)
+    await inPath('public').txn({ compare: [], success: [put('public', 1)] }, call)
+    const own = inPath('"Own\\ one",public')
+    await own.txn({ compare: [], success: [put('own', 1)] }, call)
+    const clients = [own, inPath('public,"Own\\ one"'), inPath('other,public')]
+    expect(await Promise.all(clients.map(keysOf))).toEqual([['own'], ['public'], []])
+    await query('DROP TABLE "Own one".leastwise_counter, "Own one".leastwise_keys CASCADE')
+    await expect(keysOf(own)).rejects.toThrowCode('LOG_ROLLED_BACK')
+    await expect(keysOf(inPath('missing'))).rejects.toThrow('no schema of its search path')
+  })
+
+  it.each([
+    ['sslmode=verify-full', 'offers no TLS'],
+    ['sslmode=verify-full&sslrootcert=missing.pem', 'check sslrootcert'],
+  ])('names TLS as the cause of a failure with %s', async (settings, words) => {
+    await expect(connect(`${database.url}?${settings}`).range({ key: 'a' }, call)).rejects.toThrow(words)
+  })
+
   it('compares the bytes of a key beside its revision', async () => {
     const client = connect(database.url)
     const { revision } = await client.txn({ compare: [], success: [put('bytes', 1)] }, call)

@@ -1,3 +1,4 @@
+import { RaftLogError } from '@leastwise/raftlog'
 import { EtcdLogError } from '@leastwise/raftlog-etcd'
 import { ClusterError, errorCodeOf } from '../../errors.ts'
 import { POSTGRES_SCHEMA, RAISED_SQLSTATES } from './schema.ts'
@@ -55,10 +56,28 @@ const databaseUnreachableError = (what: string): EtcdLogError =>
 
 /** The SQLSTATEs of a missing function, table, row type of a table, and row of the counter. */
 const MISSING_SCHEMA_SQLSTATES = ['42883', '42P01', '42704', 'P0002']
+/**
+ * The SQLSTATEs of a serialization failure and a deadlock, which roll the call back. Concurrent writes cause the first
+ * one if the database's default isolation is `repeatable read` or `serializable`.
+ */
+const CONFLICT_SQLSTATES = ['40001', '40P01']
+
+/** Translates the errors that the driver raises itself before a login. They have no SQLSTATE. */
+function translateLoginError(error: unknown): EtcdLogError | null {
+  const untrusted = (message: string): EtcdLogError => new EtcdLogError('ETCD_UNTRUSTED', message)
+  if (!(error instanceof Error) || 'severity' in error) return null
+  if (error.message.includes('does not support SSL'))
+    return untrusted('PostgreSQL offers no TLS, but sslmode asks for it; switch ssl on in the server or its pooler')
+  if (error.message.startsWith('SASL:'))
+    return untrusted('the login to PostgreSQL failed (SASL); check that the connection string has the password')
+  if ('syscall' in error && error.syscall === 'open')
+    return untrusted(`a file for TLS cannot be read (${errorCodeOf(error)}); check sslrootcert, sslcert and sslkey`)
+  return null
+}
 
 /** Translates an error of the driver. The result has no cause, because that may hold the connection string. */
 function translateDriverError(error: unknown): Error {
-  if (error instanceof EtcdLogError || error instanceof ClusterError) return error
+  if (error instanceof EtcdLogError || error instanceof ClusterError || error instanceof RaftLogError) return error
   const code = errorCodeOf(error) ?? ''
   const said = error instanceof Error && 'severity' in error ? `${code}: ${error.message}` : code
   if (code === RAISED_SQLSTATES.compacted)
@@ -77,7 +96,10 @@ function translateDriverError(error: unknown): Error {
       'ETCD_REFUSED',
       `PostgreSQL refused the request (${said}); check the name of the database and the rights of the role`,
     )
-  return databaseUnreachableError(`PostgreSQL did not answer${said === '' ? '' : ` (${said})`}`)
+  return (
+    translateLoginError(error) ??
+    databaseUnreachableError(`PostgreSQL did not answer${said === '' ? '' : ` (${said})`}`)
+  )
 }
 
 /** Waits for the work until the signal fires or the time is over. The work itself may go on. */
@@ -98,13 +120,39 @@ async function awaitWithTimeout<T>(work: Promise<T>, signal: AbortSignal): Promi
   }
 }
 
+/** Options of a connection to the database. */
+export interface DatabaseOptions {
+  /** If true, a database without the tables is refused with `LOG_MISSING`, and is not changed. */
+  readonly mustExist?: boolean
+}
+
+export const noClusterError = (): RaftLogError =>
+  new RaftLogError('LOG_MISSING', 'the database holds no cluster; check its address, or restore a backup')
+
+/** Returns the quoted name of the first schema in the search path. */
+async function readFirstSchema(pool: PostgresPool): Promise<string> {
+  const schema = await selectText(pool, 'quote_ident(current_schema())')
+  if (schema !== null) return schema
+  throw new EtcdLogError('ETCD_REFUSED', 'the role can use no schema of its search path; create one, or grant its use')
+}
+
+/** The result is a string, so the type parsers of the application's pool do not change it. */
+async function selectText(pool: PostgresPool, expression: string, ...values: string[]): Promise<string | null> {
+  const { rows } = await pool.query(`SELECT ${expression}::text AS answer`, values)
+  return (rows[0] as { readonly answer: string | null }).answer
+}
+
 /**
- * Opens the database. It connects at the first call, and then creates the schema if it is missing. A pool that the
- * application has passed is never closed.
+ * Opens the database. It connects at the first call, and then creates the tables and functions if the first schema of
+ * the search path lacks them. A pool that the application has passed is never closed.
  */
-export function openDatabase(target: string | PostgresPool): PostgresDatabase {
+export function openDatabase(
+  target: string | PostgresPool,
+  { mustExist = false }: DatabaseOptions = {},
+): PostgresDatabase {
   let pools: Promise<ConnectionPools> | null = null
   let closing: Promise<void> | null = null
+  let schema: string | null = null
   let hasAnswered = false
 
   const query = async (name: SqlFunctionName, request: unknown): Promise<unknown> => {
@@ -113,18 +161,28 @@ export function openDatabase(target: string | PostgresPool): PostgresDatabase {
         ? openPools(target)
         : Promise.resolve({ main: target, leases: target, end: () => Promise.resolve() })
     const pool = (await pools)[name === 'lease' ? 'leases' : 'main']
-    // The answer is a string, so the type parsers of the application's pool do not change it.
-    const send = async () =>
-      await pool.query(`SELECT leastwise_v1_${name}($1::jsonb)::text AS answer`, [JSON.stringify(request)])
+    schema ??= await readFirstSchema(pool)
+    const prefix = `${schema}.leastwise`
+    const send = async () => await selectText(pool, `${prefix}_v1_${name}($1::jsonb)`, JSON.stringify(request))
     const isFirst = !hasAnswered
-    const { rows } = await send().catch(async (error: unknown) => {
+    const answer = await send().catch(async (error: unknown) => {
       if (!MISSING_SCHEMA_SQLSTATES.includes(errorCodeOf(error) ?? '')) throw error
       if (!isFirst) throw new EtcdLogError('LOG_ROLLED_BACK', 'the tables in PostgreSQL are gone; restore the database')
+      if (mustExist && (await selectText(pool, 'to_regclass($1)', `${prefix}_keys`)) === null) throw noClusterError()
       await pool.query(POSTGRES_SCHEMA)
       return await send()
     })
     hasAnswered = true
-    return JSON.parse((rows[0] as { readonly answer: string }).answer)
+    return JSON.parse(answer ?? 'null')
+  }
+  /** A conflict means that another transaction has won, so the next attempt needs no pause. */
+  const queryWithRetries = async (name: SqlFunctionName, request: unknown, call: { readonly isOver: boolean }) => {
+    for (;;)
+      try {
+        return await query(name, request)
+      } catch (error) {
+        if (call.isOver || !CONFLICT_SQLSTATES.includes(errorCodeOf(error) ?? '')) throw error
+      }
   }
   const close = async (): Promise<void> => {
     const open = await pools?.catch(() => null)
@@ -134,11 +192,14 @@ export function openDatabase(target: string | PostgresPool): PostgresDatabase {
     call: async (name, request, signal) => {
       signal.throwIfAborted()
       if (closing !== null) throw new EtcdLogError('ETCD_UNREACHABLE', 'the client of PostgreSQL is closed')
+      const call = { isOver: false }
       try {
-        return await awaitWithTimeout(query(name, request), signal)
+        return await awaitWithTimeout(queryWithRetries(name, request, call), signal)
       } catch (error) {
         signal.throwIfAborted()
         throw translateDriverError(error)
+      } finally {
+        call.isOver = true
       }
     },
     close: async () => {

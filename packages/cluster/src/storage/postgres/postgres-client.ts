@@ -7,7 +7,7 @@ import {
   type RangeAnswer,
   type RangeRequest,
 } from '@leastwise/raftlog-etcd'
-import { openDatabase, type PostgresPool } from './database.ts'
+import { type DatabaseOptions, openDatabase, type PostgresPool } from './database.ts'
 import { type KeyVersionRow, toKeyValue } from './rows.ts'
 import { createSharedPoll } from './shared-poll.ts'
 
@@ -48,8 +48,8 @@ const sizeOfOperations = (operations: readonly Operation[]): number =>
  *
  * @param target - A connection string, or a pool that stays open.
  */
-export function createPostgresClient(target: string | PostgresPool): EtcdClient {
-  const database = openDatabase(target)
+export function createPostgresClient(target: string | PostgresPool, options?: DatabaseOptions): EtcdClient {
+  const database = openDatabase(target, options)
   const closed = new AbortController()
   const lease = async (kind: string, id: bigint, signal: AbortSignal, seconds?: number): Promise<number> =>
     1000 * Number(await database.call('lease', { kind, id: String(id), seconds }, signal))

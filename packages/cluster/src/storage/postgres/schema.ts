@@ -138,7 +138,8 @@ BEGIN
     ELSE
       held := coalesce((step->>'lease')::bigint, 0);
       IF held <> 0 THEN
-        PERFORM FROM leastwise_leases WHERE id = held;
+        -- Above READ COMMITTED, only the row lock shows that the lease was revoked after the snapshot.
+        PERFORM FROM leastwise_leases WHERE id = held FOR KEY SHARE;
         IF NOT FOUND THEN RAISE 'the lease has ended' USING ERRCODE = '${RAISED_SQLSTATES.refused}'; END IF;
       END IF;
       SELECT * INTO old FROM leastwise_keys WHERE key = name ORDER BY key, revision DESC LIMIT 1;
@@ -222,6 +223,22 @@ BEGIN
 END $$;`
 
 /**
+ * Limits the functions to their own schema, because a later schema of the search path may hold another cluster. The
+ * inlined functions are left out: they use the path of their caller, and an option would prevent the inlining.
+ */
+const PIN_SEARCH_PATH_SQL = `
+DO $$
+DECLARE
+  signature text;
+BEGIN
+  FOREACH signature IN ARRAY
+    ARRAY['range(jsonb)', 'lock(bigint)', 'txn(jsonb)', 'changes(jsonb)', 'compact(jsonb)', 'lease(jsonb)']
+  LOOP
+    EXECUTE format('ALTER FUNCTION %1$I.leastwise_v1_%2$s SET search_path = %1$I, pg_temp', current_schema(), signature);
+  END LOOP;
+END $$;`
+
+/**
  * The SQL that creates the tables and functions of version 1, all named `leastwise_*`, in the first schema of the
  * search path. It can run again. A replica runs it if the functions are missing. Run it in your own migrations if the
  * replicas' role may not create tables.
@@ -237,4 +254,5 @@ export const POSTGRES_SCHEMA: string = [
   CHANGES_FUNCTION_SQL,
   COMPACT_FUNCTION_SQL,
   LEASE_FUNCTION_SQL,
+  PIN_SEARCH_PATH_SQL,
 ].join('\n')

@@ -42,6 +42,6 @@ export const rolledBackError = (mark: number | null): EtcdLogError =>
     `the database has lost changes that a replica had seen; restore its newest state${
       mark === null
         ? ''
-        : `, or accept the loss, evictions included, with acceptRollback: ${mark} in postgresLog or --accept-rolled-back-log ${mark}`
+        : `, or accept the loss, evictions included, with acceptRollback: ${mark} in postgresLog or by one start of leastwise manager --postgres --accept-rolled-back-log ${mark}`
     }`,
   )

@@ -1,6 +1,6 @@
-import { RaftLogError } from '@leastwise/raftlog'
 import type { EtcdClient } from '@leastwise/raftlog-etcd'
 import { ClusterError, errorCodeOf } from '../../../errors.ts'
+import { noClusterError } from '../../../storage/postgres/database.ts'
 import { acceptRollbackOf } from '../../log/etcd/accept-rollback.ts'
 import {
   type ClaimedLog,
@@ -64,8 +64,7 @@ async function openReplicaLog(
   const isAccepted = number !== null && number === acceptRollback
   if (mark !== null && !isAccepted) throw rolledBackError(number)
   if (!isClaimed(claim)) {
-    if (wanted !== null || head !== null || isVisitor)
-      throw new RaftLogError('LOG_MISSING', 'the database holds no cluster; check its address, or restore a backup')
+    if (wanted !== null || head !== null || isVisitor) throw noClusterError()
     if (mark !== null) await removeStopMark(client, signal)
     await foundInDatabase(client, first, founding)
     claim = await readClaim(client, signal)
@@ -108,7 +107,7 @@ export async function openReplica(settings: ReplicaSettings, founding: FoundingS
     )
   const first = deriveReplicaKey(settings.unlockKeys[0])
   const others = settings.unlockKeys.slice(1).map(deriveReplicaKey)
-  const client = settings.log.connect()
+  const client = settings.log.connect({ mustExist: settings.isVisitor || settings.log.clusterId !== null })
   try {
     const claimed = await openReplicaLog(client, settings, [first, ...others], founding)
     const { clusterId, nodeId, remember } = claimed

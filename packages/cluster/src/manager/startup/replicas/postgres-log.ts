@@ -31,7 +31,8 @@ export interface PostgresLogOptions {
 /**
  * Keeps all state of a manager in PostgreSQL, encrypted under `unlockKey`. All processes that open it are replicas of
  * one manager: they have the same id, key and certificate. The first one creates the tables and founds the cluster.
- * It also works through PgBouncer in transaction mode. Failures of the database have the codes `ETCD_UNREACHABLE`,
+ * Only the first schema of the search path is used, so each schema can hold a cluster. It also works through PgBouncer
+ * in transaction mode, and at every isolation level. Failures of the database have the codes `ETCD_UNREACHABLE`,
  * `ETCD_UNTRUSTED`, `ETCD_REFUSED`, `ETCD_FULL` and `APPEND_UNKNOWN`, as for etcd.
  *
  * `openManager` needs no `directory` then. If it has one, that holds only the socket for `leastwise --data`.
@@ -64,7 +65,7 @@ export function postgresLog(options: PostgresLogOptions): ReplicaLog {
   if (anchor !== undefined) checkArgument('postgresLog', 'anchor.advance', anchor.advance, 'a function')
   return {
     kind: 'replicas',
-    connect: () => createPostgresClient(target),
+    connect: (given) => createPostgresClient(target, given),
     clusterId: clusterId ?? null,
     rollbackAnchor: anchor ?? null,
     acceptRollback: acceptRollback ?? null,

@@ -4,8 +4,8 @@ import type { EtcdClient } from '@leastwise/raftlog-etcd'
 /** A database that holds all state of a manager, so that identical replicas need no disk. `postgresLog` returns it. */
 export interface ReplicaLog {
   readonly kind: 'replicas'
-  /** Opens a connection, which the caller closes. */
-  readonly connect: () => EtcdClient
+  /** Opens a connection, which the caller closes. With `mustExist`, an empty database is refused and unchanged. */
+  readonly connect: (options?: { readonly mustExist?: boolean }) => EtcdClient
   /** The cluster that the database must hold. With null, an empty database gets a new cluster. */
   readonly clusterId: string | null
   /** Remembers the position of the log outside the database; null for none. */
