@@ -1,11 +1,11 @@
 import type { CaAnswer } from '../../contract/answers/ca.ts'
+import type { AutolockAnswer } from '../../contract/answers/keys.ts'
 import { listIssuers, readBundle, readCa, signCrl } from '../../contract/operations/ca.ts'
 import { readStatus } from '../../contract/operations/health.ts'
 import { rotateAutolock, startAutolock, stopAutolock, unlockManager } from '../../contract/operations/keys.ts'
 import { ClusterError } from '../../errors.ts'
 import { formatDuration } from '../../system/duration.ts'
-import { extractCredential } from '../../system/typed-text.ts'
-import type { OperatorCommand } from '../flags/command.ts'
+import type { OperatorCommand, OutputStyle } from '../flags/command.ts'
 import { readUnlockKey } from '../flags/unlock-key.ts'
 import { describeCondition } from '../output/condition-in-words.ts'
 import { buildRequest, defineCommand } from './define-command.ts'
@@ -39,6 +39,18 @@ const CODES_WITHOUT_NEW_KEY: ReadonlySet<string> = new Set([
   'UNLOCK_KEY_UNSUPPORTED_VERSION',
   'USAGE',
 ])
+
+function formatAutolock({ autolock, unlockKey, oldKeyStays }: AutolockAnswer, { command }: OutputStyle): string {
+  if (!autolock) return 'autolock is off'
+  const done =
+    unlockKey === undefined
+      ? 'The first key in LEASTWISE_UNLOCK_KEY is now the only one that opens the database. Roll it out alone.\nOlder dumps and backups still open with the old key.'
+      : `${unlockKey}\n\nAfter a restart the manager stays locked until it gets this key (${command} unlock).\nIt is not stored anywhere: keep it safe. This is the only time that it is shown.`
+  if (oldKeyStays === undefined) return done
+  const remedy =
+    unlockKey === undefined ? 'Run the command again.' : 'The manager tries again, and reports it in its events.'
+  return `${done}\n\nThe former keys could not be replaced completely yet (${oldKeyStays}). ${remedy}`
+}
 
 /** The `status` command of `leastwise-orchestrator`. */
 export const statusCommand: OperatorCommand = defineCommand(readStatus, {
@@ -111,9 +123,8 @@ export const clusterCommands: readonly OperatorCommand[] = [
         throw new ClusterError('USAGE', 'autolock takes on, rotate or off')
       if (mode === 'off') return buildRequest(stopAutolock, {})
       if (mode === 'rotate' && given.options['postgres'] === true) {
-        // Replicas read their unlock keys from the environment. The new key is the first one in that list.
-        const [unlockKey = ''] = (await import('../flags/postgres-flags.ts')).readPostgresFlags(given).unlockKey
-        return buildRequest(rotateAutolock, { unlockKey: extractCredential('unlock key', unlockKey) })
+        const { rotateReplicaKey } = await import('./rotate-replica-key.ts')
+        return { parts: (target) => rotateReplicaKey(given, target) }
       }
       // The command creates the key, not the manager. If the manager crashed before it answered, the key to its data
       // would otherwise be lost.
@@ -132,14 +143,7 @@ export const clusterCommands: readonly OperatorCommand[] = [
         ? null
         : `${made}\n\nThe manager may have taken this unlock key before that: keep it until ca info and a restart show whether it did.`
     },
-    show: (lock, style) =>
-      lock.unlockKey === undefined
-        ? 'autolock is off'
-        : `${lock.unlockKey}\n\nAfter a restart the manager stays locked until it gets this key (${style.command} unlock).\nIt is not stored anywhere: keep it safe. This is the only time that it is shown.${
-            lock.oldKeyStays === undefined
-              ? ''
-              : `\n\nThe former keys could not be replaced completely yet (${lock.oldKeyStays}). The manager tries again, and reports it in its events.`
-          }`,
+    show: formatAutolock,
   }),
   defineCommand(unlockManager, {
     name: 'unlock',

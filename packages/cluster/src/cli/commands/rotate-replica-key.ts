@@ -1,0 +1,41 @@
+import type { AutolockAnswer } from '../../contract/answers/keys.ts'
+import { rotateAutolock } from '../../contract/operations/keys.ts'
+import { encodeRequest } from '../../contract/wire-form.ts'
+import { ClusterError } from '../../errors.ts'
+import { readClaim, readUnlockKeyRow } from '../../manager/log/replicas/claim.ts'
+import { deriveReplicaKey, type ReplicaKey } from '../../manager/log/replicas/replica-key.ts'
+import type { ReplicaLog } from '../../manager/startup/replicas/replica-log.ts'
+import { callManager } from '../../operator/client.ts'
+import { extractCredential } from '../../system/typed-text.ts'
+import type { LocalCall, ParsedArguments } from '../flags/command.ts'
+import { readPostgresFlags } from '../flags/postgres-flags.ts'
+
+/** Whether one of the other keys opens the database, or did so before an earlier run of the command retired it. */
+async function replacesAnotherKey(log: ReplicaLog, next: ReplicaKey, others: readonly ReplicaKey[]): Promise<boolean> {
+  await using client = log.connect({ mustExist: true })
+  const claim = await readClaim(client, new AbortController().signal)
+  const retired = readUnlockKeyRow(claim, next)?.retired ?? []
+  return others.some((key) => key.id !== next.id && (retired.includes(key.id) || readUnlockKeyRow(claim, key) !== null))
+}
+
+/**
+ * Makes the first unlock key in the environment the only key of the replicas. The answer leaves the key out, because
+ * the operator has it already.
+ *
+ * @throws ClusterError `USAGE` if that would retire none of the other keys in the environment.
+ */
+export async function* rotateReplicaKey(
+  given: ParsedArguments,
+  target: Parameters<LocalCall['parts']>[0],
+): AsyncGenerator<AutolockAnswer, void, void> {
+  const { log, unlockKey: keys } = readPostgresFlags(given)
+  const [next = '', ...others] = keys.map((key) => extractCredential('unlock key', key))
+  if (!(await replacesAnotherKey(log, deriveReplicaKey(next), others.map(deriveReplicaKey))))
+    throw new ClusterError(
+      'USAGE',
+      'the first key in LEASTWISE_UNLOCK_KEY replaces no other; make a key with createUnlockKey, roll out NEXT,OLD to the replicas, and give both keys in that order',
+    )
+  const request = encodeRequest(rotateAutolock, { unlockKey: next })
+  const { unlockKey: _, ...answer } = await callManager<AutolockAnswer>(await target(), request)
+  yield answer
+}
