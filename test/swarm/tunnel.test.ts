@@ -8,7 +8,7 @@ import { buffer, text } from 'node:stream/consumers'
 import { createServer as createTlsServer } from 'node:tls'
 import { inspect } from 'node:util'
 import { dangerouslyExposeManagerToTheInternet } from '@leastwise/identity/node'
-import { createTunnelServer, openTunnel } from '@leastwise/swarm/node'
+import { createTunnelServer, forwardProxyFor, openTunnel } from '@leastwise/swarm/node'
 import { beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest'
 import { WebSocket, WebSocketServer } from 'ws'
 import { listenForTest, setProxyVariables, startForwardProxy } from '../support/forward-proxy.ts'
@@ -239,6 +239,22 @@ describe('a forward proxy', () => {
   })
 
   it.each([
+    ['corp.example', 'https://corp.example/a', true],
+    ['other.example, Corp.Example', 'https://a.app.corp.example/a', true],
+    ['.corp.example', 'https://app.corp.example/a', true],
+    ['corp.example:8443', 'https://app.corp.example:8443/a', true],
+    ['corp.example:443', 'https://app.corp.example/a', true],
+    ['corp.example:8443', 'https://app.corp.example/a', false],
+    ['corp.example', 'https://notcorp.example/a', false],
+    ['app.corp.example', 'https://corp.example/a', false],
+    ['0.0.0.1', 'https://127.0.0.1/a', false],
+  ])('with NO_PROXY=%s is bypassed for %s: %s', async (names, url, isDirect) => {
+    setProxyVariables({ ALL_PROXY: 'http://127.0.0.1:9', NO_PROXY: names })
+    expect((await forwardProxyFor(url, new AbortController().signal)) === null).toBe(isDirect)
+  })
+
+  it.each([
+    [401, 'UPGRADE_REFUSED'],
     [407, 'UPGRADE_REFUSED'],
     [403, 'UPGRADE_REFUSED'],
     [503, 'MANAGER_UNREACHABLE'],
@@ -249,6 +265,7 @@ describe('a forward proxy', () => {
     const error = await failureAt(origin.replace('http', 'https'))
     expect(error.code).toBe(code)
     expect(error.message).toMatch(new RegExp(`^the proxy ${host} answered CONNECT .* HTTP ${status}`))
+    expect(error.message.includes('user and password')).toBe(status === 401 || status === 407)
     expect(inspect(error)).not.toContain('hunter2')
   })
 

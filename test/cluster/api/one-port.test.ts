@@ -152,6 +152,7 @@ describe('a manager at a URL', () => {
     await expect(openManager({ directory, url, advertise: '127.0.0.1:1' })).rejects.toThrow('advertise needs listen')
     for (const wrong of [{ url: '127.0.0.1:1' }, { url: `${url}?a` }, { listen: url }, { url, operatorListen: url }])
       await expect(openManager({ directory, ...wrong })).rejects.toMatchObject({ code: 'ADDRESS_INVALID' })
+    await expect(openNode({ directory, managers: [url.replace('http', 'ws')] })).rejects.toThrow('https:// for wss://')
     expect(() => {
       manager.http.attach((() => undefined) as never)
     }).toThrow('give a server')

@@ -43,6 +43,11 @@ export const isUrl = (text: string): boolean => /^\s*https?:\/\//i.test(text)
  * @throws ClusterError `ADDRESS_INVALID`
  */
 export function parseAddress(text: string): Address {
+  if (/^\s*wss?:\/\//i.test(text))
+    throw new ClusterError(
+      'ADDRESS_INVALID',
+      'the URL of a manager is that of its application; write https:// for wss://, and http:// for ws://',
+    )
   if (!isUrl(text)) return parseHostAndPort(text)
   const url = parseManagerUrl(text)
   const { hostname, port, protocol } = new URL(url)

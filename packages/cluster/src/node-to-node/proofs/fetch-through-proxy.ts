@@ -51,7 +51,8 @@ export async function fetchThroughProxy(
       sent.on('timeout', () => sent.destroy(new Error('the server sent nothing for five minutes')))
       // The agent would pass the proxy's own unencrypted answer on, as if the server had sent it.
       sent.once('proxyConnect', ({ statusCode }: { readonly statusCode: number }) => {
-        if (statusCode !== 200) reject(new Error(`the proxy answered CONNECT with HTTP ${statusCode}`))
+        const remedy = [401, 407].includes(statusCode) ? '; give the right user and password in its URL' : ''
+        if (statusCode !== 200) reject(new Error(`the proxy answered CONNECT with HTTP ${statusCode}${remedy}`))
       })
       sent.once('close', () => {
         reject(new Error('the connection ended without a response'))

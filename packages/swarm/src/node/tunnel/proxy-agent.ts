@@ -1,4 +1,5 @@
 import type { Agent } from 'node:http'
+import { isIP } from 'node:net'
 import { checkServerIdentity, type PeerCertificate } from 'node:tls'
 import { TunnelError } from '../../errors.ts'
 
@@ -40,6 +41,16 @@ function proxyAuthorizationHeader({ username, password }: URL): Record<string, s
   }
 }
 
+/** Returns the URL's origin with each parent domain in place of its host. An IP address has no parent domain. */
+function parentDomainOrigins(url: string): readonly string[] {
+  const { protocol, hostname, port } = new URL(url)
+  const labels = isIP(hostname) === 0 ? hostname.replace(/\.$/, '').split('.') : []
+  return labels
+    .slice(1)
+    .map((_, at) => `${protocol}//${labels.slice(at + 1).join('.')}:${port}`)
+    .filter((origin) => URL.canParse(origin))
+}
+
 /**
  * Reads `HTTPS_PROXY`, `HTTP_PROXY`, `ALL_PROXY` and `NO_PROXY`. Returns null for a direct connection.
  *
@@ -48,7 +59,8 @@ function proxyAuthorizationHeader({ username, password }: URL): Record<string, s
 export async function forwardProxyFor(url: string, signal: AbortSignal): Promise<ForwardProxy | null> {
   const { getProxyForUrl } = await import('proxy-from-env')
   const named = getProxyForUrl(url)
-  if (named === '') return null
+  // A name in NO_PROXY also covers its subdomains, as in curl and Go. The library matches only the name itself.
+  if (named === '' || parentDomainOrigins(url).some((origin) => getProxyForUrl(origin) === '')) return null
   // The library gives a proxy URL without a scheme the scheme of the target. Other tools assume `http:`, so this code
   // does too.
   const text = Object.values(process.env).includes(named) ? named : named.replace(/^https:/, 'http:')

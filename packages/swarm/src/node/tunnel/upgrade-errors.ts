@@ -5,7 +5,8 @@ import { CODE_TRAILER, errorCodeOf } from '../../wire/status.ts'
 // These errors never quote the server's answer, because its sender is not authenticated.
 
 const HTTP_UPGRADE_REQUIRED = 426
-const HTTP_PROXY_AUTHENTICATION_REQUIRED = 407
+/** Some proxies answer a wrong password with 401 instead of 407. */
+const PROXY_LOGIN_STATUSES = [401, 407]
 
 /** Whether a status says that a later attempt may succeed. */
 const isTemporaryStatus = (status: number): boolean => status >= 500 || status === 408 || status === 429
@@ -14,10 +15,9 @@ const describeStatus = (status: number): string => `HTTP ${status} ${STATUS_CODE
 
 /** The error for a forward proxy that did not open a connection to the URL. */
 export function proxyRefusedError(url: string, proxy: string, status: number): TunnelError {
-  const remedy =
-    status === HTTP_PROXY_AUTHENTICATION_REQUIRED
-      ? 'give the right user and password in the URL of the proxy'
-      : 'check that the proxy allows and reaches this host and port, or add the host to NO_PROXY'
+  const remedy = PROXY_LOGIN_STATUSES.includes(status)
+    ? 'give the right user and password in the URL of the proxy'
+    : 'check that the proxy allows and reaches this host and port, or add the host to NO_PROXY'
   return new TunnelError(
     isTemporaryStatus(status) ? 'MANAGER_UNREACHABLE' : 'UPGRADE_REFUSED',
     `the proxy ${proxy} answered CONNECT for ${new URL(url).host} with ${describeStatus(status)}; ${remedy}`,
