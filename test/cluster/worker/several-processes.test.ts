@@ -3,13 +3,15 @@ import { once } from 'node:events'
 import { chmodSync, mkdirSync, rmSync, writeFileSync } from 'node:fs'
 import type { IncomingMessage } from 'node:http'
 import { createServer, get } from 'node:https'
-import type { AddressInfo } from 'node:net'
+import { type AddressInfo, createServer as createSocketServer } from 'node:net'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { text } from 'node:stream/consumers'
 import { type Manager, type ManagerEvent, type Node, type NodeEvent, openManager, openNode } from '@leastwise/cluster'
 import { createTestbed } from '@leastwise/cluster/testing'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
+import { workerSocketPath } from '../../../packages/cluster/src/system/socket-paths.ts'
+import { createSecretClient } from '../../../packages/cluster/src/worker/processes/shared-secrets.ts'
 import { tempDir } from '../../support/temp-dir.ts'
 import { Sandbox } from '../support/cluster-processes.ts'
 
@@ -132,6 +134,27 @@ describe('a node with multiProcess', () => {
       await expect(second).rejects.toMatchObject({ code: 'ALREADY_RUNNING' })
       await node.close()
     }
+  })
+
+  it('stops waiting for a holder that does not answer after waitForDirectoryMs', async () => {
+    const directory = tempDir()
+    const silent = createSocketServer((socket) => socket.resume())
+    await once(silent.listen(workerSocketPath(directory)), 'listening')
+    onTestFinished(() => {
+      silent.close()
+    })
+    const opening = openNode({ directory, managers: ['127.0.0.1:9'], multiProcess: true, waitForDirectoryMs: 1 })
+    await expect(opening).rejects.toThrowCode('ALREADY_RUNNING')
+    await expect(opening).rejects.toThrow('does not answer')
+  })
+
+  it('stops waiting for a secret from a holder that does not answer, and cancels the request', async () => {
+    const sleep = vi.fn((_ms: number) => Promise.resolve())
+    const { connect, secrets } = createSecretClient(new AbortController().signal, { now: Date.now, sleep })
+    const sent: string[] = []
+    connect(({ type }) => sent.push(type))
+    await expect(secrets.get('smtp')).rejects.toThrowCode('MANAGER_UNREACHABLE')
+    expect([sent, sleep.mock.calls[0]?.[0]]).toEqual([['get', 'cancel'], 35_000])
   })
 
   it('is refused where another user could replace its socket, and in a testbed', async () => {

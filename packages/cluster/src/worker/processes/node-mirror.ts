@@ -56,7 +56,7 @@ export function createNodeMirror(settings: NodeSettings): NodeMirror {
   const origins = parseOrigins('openNode', settings.origin)
   const closed = createSharedAbort()
   const evicted = new AbortController()
-  const client = createSecretClient(closed.signal)
+  const client = createSecretClient(closed.signal, clock)
   const time = createManagerTime(clock, closed.signal)
   let node: { readonly id: string; readonly own: NodeTls; readonly takeEvictions: (bytes: Uint8Array) => void } | null =
     null

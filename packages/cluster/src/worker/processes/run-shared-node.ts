@@ -2,6 +2,7 @@ import { statSync } from 'node:fs'
 import { connect } from 'node:net'
 import { resolve } from 'node:path'
 import { isWindows } from '@leastwise/base/node'
+import type { Clock } from '@leastwise/identity'
 import { systemClock, systemFiles } from '@leastwise/identity/node'
 import { ClusterError, errorCodeOf } from '../../errors.ts'
 import { describeSystemError, prepareDataDirectory } from '../../system/data-directory.ts'
@@ -17,19 +18,39 @@ import { createNodeMirror, type NodeMirror } from './node-mirror.ts'
 const RETRY_MS = 50
 /** A holder that ends just then also closes a connection without an answer. So one refusal proves nothing. */
 const LEAST_REFUSALS = 5
+/** How long `openNode` waits for the holder's first answer if `waitForDirectoryMs` is 0. A holder may be busy. */
+// Limit (Members): wait of `openNode` with `multiProcess` for the process with the session | $, or `waitForDirectoryMs` | `ALREADY_RUNNING`
+const DEFAULT_ANSWER_WAIT_MS = 30_000
+const MIN_ANSWER_WAIT_MS = 1000
 const WRITABLE_BY_OTHERS = 0o022
+
+type FollowOutcome = 'absent' | 'ended' | 'refused' | 'silent'
+
+interface FollowOptions extends Pick<NodeSettings, 'announce' | 'signal'> {
+  readonly clock: Clock
+  /** How long to wait for the holder's first answer; null for no limit. */
+  readonly timeoutMs: number | null
+}
+
+const silentHolderError = (directory: string): ClusterError =>
+  new ClusterError(
+    'ALREADY_RUNNING',
+    `the process that holds the node in ${directory} does not answer; end that process, or raise waitForDirectoryMs`,
+  )
 
 /**
  * Follows the process that holds the session, until that process ends or the signal fires.
  *
- * @returns `absent` if no process listens, and `refused` if the process does not share its node.
+ * @returns `absent` if no process listens, `refused` if the process does not share its node, and `silent` if its first
+ * answer has not come in time.
  */
 async function follow(
   path: string,
   mirror: NodeMirror,
-  { announce, signal }: Pick<NodeSettings, 'announce' | 'signal'>,
-): Promise<'absent' | 'ended' | 'refused'> {
-  let outcome: 'absent' | 'ended' | 'refused' = 'absent'
+  { announce, signal, clock, timeoutMs }: FollowOptions,
+): Promise<FollowOutcome> {
+  let outcome: FollowOutcome = 'absent'
+  const timer = new AbortController()
   const socket = connect(path)
   const send = openChannel<{ sent: FollowerMessage; received: HolderMessage }>(socket, (message) => {
     if (message.type !== 'hello') {
@@ -37,6 +58,7 @@ async function follow(
       return
     }
     outcome = 'ended'
+    timer.abort()
     announce({ event: 'process-role', role: 'follower' })
     mirror.connect(send)
   })
@@ -44,12 +66,18 @@ async function follow(
     socket.destroy()
   }
   signal.addEventListener('abort', stop)
+  const giveUp = (): void => {
+    outcome = 'silent'
+    stop()
+  }
+  if (timeoutMs !== null) clock.sleep(timeoutMs, { signal: timer.signal }).then(giveUp, () => undefined)
   socket.on('connect', () => {
     outcome = 'refused'
     send({ type: 'hello', protocol: PROTOCOL })
   })
   await new Promise((done) => socket.on('close', done))
   signal.removeEventListener('abort', stop)
+  timer.abort()
   mirror.connect(null)
   return outcome
 }
@@ -69,9 +97,17 @@ async function takeTurns(settings: NodeSettings, mirror: NodeMirror): Promise<'e
   const home = (await systemFiles.hold?.(directory)) ?? { path: directory }
   const signal = AbortSignal.any([settings.signal, mirror.evicted])
   let refusals = { count: 0, since: 0 }
+  const answerWaitMs =
+    waitForDirectoryMs === 0 ? DEFAULT_ANSWER_WAIT_MS : Math.max(waitForDirectoryMs, MIN_ANSWER_WAIT_MS)
+  let silentSince = clock.now()
   while (!signal.aborted) {
-    const outcome = await follow(workerSocketPath(home.path), mirror, { announce, signal })
+    const leftMs = Math.max(silentSince + answerWaitMs - clock.now(), MIN_ANSWER_WAIT_MS)
+    // A node that is open already keeps its services, and waits for a holder without a limit.
+    const timeoutMs = mirror.nodeId() === null ? leftMs : null
+    const outcome = await follow(workerSocketPath(home.path), mirror, { announce, signal, clock, timeoutMs })
     if (settings.signal.aborted || mirror.evicted.aborted) break
+    if (outcome === 'ended') silentSince = clock.now()
+    if (outcome === 'silent') throw silentHolderError(directory)
     const count = outcome === 'refused' ? refusals.count + 1 : 0
     refusals = { count, since: count > 1 ? refusals.since : clock.now() }
     if (count >= LEAST_REFUSALS && clock.now() - refusals.since >= waitForDirectoryMs)
@@ -85,6 +121,8 @@ async function takeTurns(settings: NodeSettings, mirror: NodeMirror): Promise<'e
       } catch (error) {
         if (errorCodeOf(error) === 'NODE_EVICTED' && mirror.nodeId() !== null) return 'evicted'
         if (errorCodeOf(error) !== 'ALREADY_RUNNING') throw error
+        // A stopped holder also seems absent, once the backlog of its socket is full.
+        if (timeoutMs !== null && clock.now() - silentSince >= answerWaitMs) throw silentHolderError(directory)
       }
     await clock.sleep(RETRY_MS, { signal }).catch(() => undefined)
   }

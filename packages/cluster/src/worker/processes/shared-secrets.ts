@@ -1,7 +1,9 @@
+import type { Clock } from '@leastwise/identity'
 import { parseSecretName, SecretsError } from '@leastwise/secrets'
 import { SwarmError } from '@leastwise/swarm'
 import type { Abortable } from '../../contract/caller.ts'
 import { asError, ClusterError, errorCodeOf, toPublicError } from '../../errors.ts'
+import { createDeadline } from '../../system/deadline.ts'
 import { checkArgument, validateOptions } from '../../system/options.ts'
 import { sleepUntilWoken } from '../../system/sleepers.ts'
 import type { NodeSecrets } from '../secrets/node-secrets.ts'
@@ -72,6 +74,10 @@ export interface SecretClient {
   readonly take: (answer: SecretAnswer) => void
 }
 
+/** The holder waits 30 seconds for a manager. This wait is longer, so that the holder's own error arrives first. */
+// Limit (Secrets and tasks): wait of `node.secrets.get` for the process with the session | $ | `MANAGER_UNREACHABLE`
+const HOLDER_TIMEOUT_MS = 35_000
+
 function errorOf({ name, code, message }: NonNullable<SecretAnswer['error']>): Error {
   if (name === 'SecretsError') return new SecretsError(code as SecretsError['code'], message)
   if (name === 'SwarmError') return new SwarmError(code as SwarmError['code'], message)
@@ -79,7 +85,7 @@ function errorOf({ name, code, message }: NonNullable<SecretAnswer['error']>): E
 }
 
 /** @param closed - Fires when the node ends in this process. */
-export function createSecretClient(closed: AbortSignal): SecretClient {
+export function createSecretClient(closed: AbortSignal, clock: Clock): SecretClient {
   const sleepers = new Set<() => void>()
   const waiting = new Map<number, (answer: SecretAnswer) => void>()
   let holder: ((request: SecretRequest) => void) | null = null
@@ -140,10 +146,15 @@ export function createSecretClient(closed: AbortSignal): SecretClient {
     secrets: {
       get: async (name, options = {}) => {
         const { id, signal } = begin('node.secrets.get', name, options)
+        using patience = createDeadline(signal, HOLDER_TIMEOUT_MS, clock)
         try {
-          const value = await ask({ type: 'get', id, name }, signal)
-          if (value === null) throw signal.reason
-          return value
+          const value = await ask({ type: 'get', id, name }, patience.signal)
+          if (value !== null) return value
+          signal.throwIfAborted()
+          throw new SwarmError(
+            'MANAGER_UNREACHABLE',
+            'the process that holds the session has not sent the secret in time; see that it runs, and try again',
+          )
         } finally {
           holder?.({ type: 'cancel', id })
         }
