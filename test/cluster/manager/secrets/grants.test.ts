@@ -97,6 +97,16 @@ describe('grants to zones and nodes', () => {
     await manager.secrets.remove('smtp')
   })
 
+  it('say when a revocation has found no grant', async () => {
+    const { secrets } = (await cluster()).manager
+    const answers = [
+      await secrets.revoke('smtp', { zone: 'agent' }),
+      await secrets.revoke('smtp', { zone: 'agents' }),
+      await secrets.revoke('smtp'),
+    ]
+    expect(answers.map(({ nothingRevoked }) => nothingRevoked)).toEqual([true, undefined, true])
+  })
+
   it('cannot exceed the zones and services of the secret, and name exactly one zone or node', async () => {
     const { manager, join } = await cluster()
     const node = await join('a')

@@ -36,6 +36,11 @@ describe('an .env file', () => {
     )
   })
 
+  it('may have a quoted value on the line after its name, as for dotenv', async () => {
+    const text = 'A=\n"abc"\nB=2'
+    expect([await valuesIn(Buffer.from(text)), parse(text)['A']]).toEqual([{ A: 'abc', B: '2' }, 'abc'])
+  })
+
   it('is refused for bytes of another encoding', async () => {
     await expect(valuesIn(Buffer.from('A=1\nB=ä', 'latin1'))).rejects.toThrow('UTF-16: 2;')
   })
@@ -110,6 +115,7 @@ describe('secrets.import', () => {
     )
     expect(files).not.toEqual([])
     for (const { parentPath, name } of files) expect(readFileSync(join(parentPath, name)).includes('horse')).toBe(false)
-    expect(await run('revoke', 'SMTP')).toContain('granted to no node')
+    expect(await run('revoke', 'SMTP', '--zone', 'agent')).toContain('nothing was revoked')
+    expect(await run('revoke', 'SMTP')).toMatch(/granted to no node\n$/)
   })
 })

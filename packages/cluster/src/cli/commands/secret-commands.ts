@@ -108,6 +108,8 @@ export const secretCommands: readonly OperatorCommand[] = [
     usage: 'secret revoke NAME|ID [--zone ZONE|--node ID]',
     summary: 'end one grant of a secret, or all of them; the nodes wipe its value',
     show: formatGrants,
+    notice: ({ nothingRevoked }) =>
+      nothingRevoked === true ? 'nothing was revoked, because the secret has no such grant' : null,
   }),
   defineCommand(rollBackSecret, {
     name: 'secret rollback',

@@ -177,7 +177,10 @@ export const grantSecret: CallOperation<
   },
 }
 
-export const revokeSecret: typeof grantSecret = { ...grantSecret, path: 'secret/revoke', method: 'secrets.revoke' }
+export const revokeSecret: CallOperation<
+  SecretNameInput & { readonly zone?: string; readonly nodeId?: string },
+  SecretAnswer & { readonly nothingRevoked?: true }
+> = { ...grantSecret, path: 'secret/revoke', method: 'secrets.revoke' }
 
 export const rollBackSecret: CallOperation<SecretNameInput & { readonly to?: number }, SecretAnswer> = {
   path: 'secret/rollback',
@@ -316,11 +319,12 @@ export interface SecretMethods<Where extends Place = 'here'> {
   readonly grant: (secret: string, to: Grantee) => Promise<SecretAnswer>
   /**
    * Ends one grant, or all grants of the secret if you name none. Nodes without another grant wipe the value when they
-   * are connected. A program may have kept a copy, so update the secret, too. A repeated call changes nothing.
+   * are connected. A program may have kept a copy, so update the secret, too. If there is no such grant, as after
+   * a repeated call or a mistyped zone, nothing changes and the answer has `nothingRevoked`.
    *
    * @throws ClusterError `USAGE` for a node that has the secret only through its zone.
    */
-  readonly revoke: (secret: string, from?: Grantee) => Promise<SecretAnswer>
+  readonly revoke: (secret: string, from?: Grantee) => Promise<SecretAnswer & { readonly nothingRevoked?: true }>
   /**
    * Gives tasks the former value again, or that of the version `to`, as a new version.
    *

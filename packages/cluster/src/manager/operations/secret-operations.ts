@@ -111,11 +111,14 @@ export function secretOperations(context: OperationContext): readonly OperationH
       async ({ secret: given, ...to }) =>
         await commit(given, (state, secret) => grantCommands(state, secret, to, { presence, at: now() })),
     ),
-    defineHandler(
-      revokeSecret,
-      async ({ secret: given, ...to }) =>
-        await commit(given, (state, { id }) => revokeCommands(state, id, to, { presence })),
-    ),
+    defineHandler(revokeSecret, async ({ secret: given, ...to }) => {
+      let grantsBefore = 0
+      const answer = await commit(given, (state, { id }) => {
+        grantsBefore = toSecretAnswer(state, id).grants?.length ?? 0
+        return revokeCommands(state, id, to, { presence })
+      })
+      return (answer.grants?.length ?? 0) === grantsBefore ? { ...answer, nothingRevoked: true as const } : answer
+    }),
     defineHandler(readVersions, ({ secret }) =>
       secretVersions(store.state().secrets, findSecret(store.state(), secret).id),
     ),

@@ -12,9 +12,12 @@ export interface EnvEntry {
 const QUOTED_VALUE_PATTERN = ["'", '"', '`']
   .map((quote) => String.raw`${quote}(?:\\${quote}|[^${quote}])*${quote}`)
   .join('|')
-/** Matches an assignment with a quoted value, which may have several lines. Otherwise it matches one line. */
+/**
+ * Matches an assignment with a quoted value, which may have several lines and may begin on a later line. Otherwise it
+ * matches one line.
+ */
 const STATEMENT_PATTERN = new RegExp(
-  String.raw`[^\S\n]*(?:export[^\S\n]+)?[\w.-]+(?:[^\S\n]*=|:[^\S\n])[^\S\n]*(?:${QUOTED_VALUE_PATTERN})[^\S\n]*(?:#[^\n]*)?\n|[^\n]*\n`,
+  String.raw`[^\S\n]*(?:export[^\S\n]+)?[\w.-]+(?:[^\S\n]*=|:[^\S\n])\s*(?:${QUOTED_VALUE_PATTERN})[^\S\n]*(?:#[^\n]*)?\n|[^\n]*\n`,
   'gy',
 )
 
