@@ -63,7 +63,9 @@ const counted = (who: TestNode): ListSigner => {
 /** Draws the longest silence. */
 const unhurried: RandomSource = { bytes: (length) => new Uint8Array(length) }
 const publisherOf = (
-  options: { readonly lifeMs?: number; readonly beatMs?: number; readonly random?: RandomSource } = {},
+  options: Pick<Parameters<typeof createEvictionPublisher>[0], 'beatMs' | 'lagMs' | 'lifeMs'> & {
+    readonly random?: RandomSource
+  } = {},
 ) =>
   createEvictionPublisher({
     clusterId: cluster.clusterId,
@@ -585,4 +587,18 @@ it('law: what a book has since another one, joined with it, is the book', () => 
       for (const each of since) expect(each.until).toBeGreaterThan(ends.get(JSON.stringify({ ...each, until: 0 })) ?? 0)
     }),
   )
+})
+
+it('a list expires earlier by the lag of its book, and is replaced when the lag has ended', async () => {
+  let lagMs = 23 * HOUR_MS
+  const publisher = publisherOf({ lagMs: () => lagMs })
+  const remainingMs = async (): Promise<number> => {
+    const lists = publisher.lists(0, {})
+    const { value } = await lists.next()
+    await lists.return()
+    return (await read(value ?? undefined)).validUntil - START
+  }
+  expect(await remainingMs()).toBe(HOUR_MS)
+  lagMs = 0
+  expect(await remainingMs()).toBe(EVICTION_LIST_LIFETIME_MS)
 })

@@ -101,8 +101,8 @@ export const IDENTITY_ERROR_CODES = [
   'LAST_MANAGER',
   // The list of removed nodes and certificates is full. Cause: Entries were never forgotten, or certificates are revoked one by one in masses. Remedy: Forget those that have expired. Remove whole nodes instead.
   'EVICTIONS_FULL',
-  // No current eviction list has come for too long. Cause: No manager can be reached, or an attacker blocks the lists.
-  // Remedy: See whether a manager can be reached.
+  // No current eviction list has come for too long. Cause: No manager can be reached, an attacker blocks the lists, or
+  // the manager cannot read its log. Remedy: See whether a manager can be reached, and whether it reaches its database.
   'EVICTIONS_STALE',
   // The bytes are not an eviction list. Cause: It was cut off or changed. Remedy: Ask a manager for its current list.
   'EVICTION_LIST_MALFORMED',

@@ -37,6 +37,16 @@ describe('testbed.advance ends', () => {
     await expect.poll(created).toMatchObject({ code: 'NO_NODE_READY' })
   })
 
+  it('a root rotation with its renewals, and then the overlap of its tokens', async () => {
+    await using bed = createTestbed()
+    const { manager } = await cluster(bed)
+    await manager.root.rotate()
+    await bed.advance(10 * MINUTE_MS)
+    expect(manager.root.status().phase).toBe('finishing')
+    await bed.advance(24 * HOUR_MS)
+    expect([manager.root.status().phase, manager.nodes.list().length]).toEqual(['idle', 2])
+  })
+
   it('the grace period of a task that is removed', async () => {
     await using bed = createTestbed()
     const { manager, node } = await cluster(bed)

@@ -17,6 +17,7 @@ import type { AnyDecider } from '../storage/own-state/any-decider.ts'
 import { waitForDirectory } from '../system/volumes/wait-for-directory.ts'
 import { foundInMemory, type ManagerMemory } from './memory-manager.ts'
 import type { createMemoryNetwork } from './memory-network.ts'
+import { createRotationPace } from './rotation-pace.ts'
 import type { createSourceCallTracker } from './source-calls.ts'
 import { type createTestClock, keepProcessAlive } from './test-clock.ts'
 
@@ -25,12 +26,20 @@ interface TestbedParts {
   readonly clock: ReturnType<typeof createTestClock>
   readonly network: ReturnType<typeof createMemoryNetwork>
   readonly sourceCalls: ReturnType<typeof createSourceCallTracker>
+  /** For each open manager, the function that lets its root rotation catch up with the clock. */
+  readonly rotations: Set<() => Promise<void>>
   /** Reserves a name, and returns the function that releases it. */
   readonly take: (name: string) => () => void
 }
 
 /** Returns an `openManager` whose managers keep their state in memory, by the name of their directory. */
-export function createManagerOpener({ clock, network, sourceCalls, take }: TestbedParts): typeof openManager {
+export function createManagerOpener({
+  clock,
+  network,
+  sourceCalls,
+  rotations,
+  take,
+}: TestbedParts): typeof openManager {
   const managers = new Map<string, ManagerMemory>()
 
   /**
@@ -74,7 +83,13 @@ export function createManagerOpener({ clock, network, sourceCalls, take }: Testb
     const ended = new Promise<Error | null>((resolve) => {
       tellEnd = resolve
     })
+    const { pauseRotation, catchUp } = createRotationPace(clock.now)
+    const rotate = async (): Promise<void> => {
+      if (serving !== null) await catchUp(serving.store)
+    }
+    rotations.add(rotate)
     const end = async (): Promise<void> => {
+      rotations.delete(rotate)
       stopped.abort()
       signal.removeEventListener('abort', stop)
       try {
@@ -104,6 +119,7 @@ export function createManagerOpener({ clock, network, sourceCalls, take }: Testb
         settings: { ...settings, sources: sourceCalls.watch(sources) },
         clock,
         events,
+        pauseRotation,
         openListener: network.listenerFor(advertise, settings.url),
         ...(trustPublic === undefined ? {} : { metadata: createMetadataPort(trustPublic) }),
         fail: (error) => {

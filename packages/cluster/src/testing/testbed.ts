@@ -41,8 +41,8 @@ export interface Testbed extends AsyncDisposable {
   /** Waits on this clock. Pass it to a program that sleeps between its jobs. */
   readonly sleep: (ms: number, options?: { readonly signal?: AbortSignal }) => Promise<void>
   /**
-   * Moves the clock forward. On the way, each `sleep` ends at its time, certificates are renewed, and the waits of
-   * managers and nodes end in order.
+   * Moves the clock forward. On the way, each `sleep` ends at its time, certificates are renewed, root rotations go
+   * on, and the waits of managers and nodes end in order.
    */
   readonly advance: (ms: number) => Promise<void>
   /**
@@ -113,7 +113,12 @@ export function createTestbed(): Testbed {
   const network = createMemoryNetwork()
   const sourceCalls = createSourceCallTracker()
   const take = createNameLock()
-  const startManager = createManagerOpener({ clock, network, sourceCalls, take })
+  const rotations = new Set<() => Promise<void>>()
+  const startManager = createManagerOpener({ clock, network, sourceCalls, rotations, take })
+  const settle = async (): Promise<void> => {
+    await sourceCalls.settled()
+    for (const catchUp of rotations) await catchUp()
+  }
   const nodes = new Map<string, { readonly memory: NodeMemory; readonly connections: NodeConnections }>()
   /** The connections of each node, by node id. */
   const connectionsOf = new Map<string, NodeConnections>()
@@ -211,11 +216,11 @@ export function createTestbed(): Testbed {
     advance: async (ms) => {
       checkArgument('advance', 'ms', ms, 'a number')
       if (ms < 0 || ms === Infinity) throw new RangeError(`time goes forward, by 0 milliseconds or more, got ${ms}`)
-      await sourceCalls.settled()
+      await settle()
       await clock.advance(ms, {
         next: (now) => Math.min(...[...renewals.values()].filter((at) => at > now)),
         done: async (from, to) => {
-          await sourceCalls.settled()
+          await settle()
           const isRenewing = (): boolean => [...renewals.values()].some((at) => at > from && at <= to)
           for (let waitedMs = 0; isRenewing() && waitedMs < RENEWAL_TIMEOUT_MS; waitedMs += 1) await pause(1)
         },

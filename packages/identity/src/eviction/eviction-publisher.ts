@@ -35,6 +35,11 @@ export interface EvictionPublisherOptions {
   readonly lifeMs?: number
   /** At most half of the life; {@link EVICTION_BEAT_MS} unless given, or half of a shorter life. */
   readonly beatMs?: number
+  /**
+   * Returns for how long the book may have missed evictions, as when a shared log is unreachable. The life of a list is
+   * shorter by that time. The default is 0.
+   */
+  readonly lagMs?: () => number
 }
 
 /** Gives every peer the lists that it lacks. Each is signed once, however many peers it goes to. */
@@ -79,7 +84,7 @@ interface Made extends SignedPieces {
  */
 export function createEvictionPublisher(options: EvictionPublisherOptions): EvictionPublisher {
   const { clusterId, readBook, signAs, clock, random, digest, lifeMs = EVICTION_LIST_LIFETIME_MS } = options
-  const { beatMs = Math.min(EVICTION_BEAT_MS, lifeMs / 2) } = options
+  const { beatMs = Math.min(EVICTION_BEAT_MS, lifeMs / 2), lagMs = () => 0 } = options
   if (!Number.isSafeInteger(lifeMs / SECOND_MS) || lifeMs <= 0 || lifeMs > MAX_EVICTION_LIST_LIFETIME_MS)
     throw new RangeError(`lifeMs must be whole seconds up to ${MAX_EVICTION_LIST_LIFETIME_MS} ms`)
   if (!(beatMs > 0 && beatMs <= lifeMs / 2))
@@ -93,6 +98,7 @@ export function createEvictionPublisher(options: EvictionPublisherOptions): Evic
   let deltas: readonly Made[] = []
   let whole: Made | null = null
   let beat: Made | null = null
+  let shortenedByMs = 0
 
   const forget = (): void => {
     deltas = []
@@ -102,7 +108,7 @@ export function createEvictionPublisher(options: EvictionPublisherOptions): Evic
   const make = (by: ListSigner, base: number, entries: Iterable<Uint8Array>): Made => {
     const { sequence } = book
     const issuedAt = Math.floor(clock.now() / SECOND_MS) * SECOND_MS
-    const list = { clusterId, sequence, base, issuedAt, validUntil: issuedAt + lifeMs }
+    const list = { clusterId, sequence, base, issuedAt, validUntil: issuedAt + lifeMs - shortenedByMs }
     const pieces = signEvictionPieces(list, entries, by, digest)
     // A key that is elsewhere may be out of reach now; the next follower finds nothing kept and tries again.
     pieces.catch(forget)
@@ -115,7 +121,10 @@ export function createEvictionPublisher(options: EvictionPublisherOptions): Evic
 
   const catchUp = (): ListSigner => {
     const by = signAs()
-    if (by !== signer) forget()
+    const lag = Math.min(Math.ceil(lagMs() / SECOND_MS) * SECOND_MS, lifeMs)
+    // A list with a shortened life is not reused after the lag has ended, because it may have expired.
+    if (by !== signer || lag < shortenedByMs) forget()
+    shortenedByMs = lag
     signer = by
     const before = book
     book = readBook()

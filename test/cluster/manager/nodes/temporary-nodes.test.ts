@@ -43,6 +43,28 @@ describe('a token', () => {
     expect(manager.nodes.list({ role: 'worker' }).filter((one) => 'removeAfterMs' in one)).toHaveLength(1)
   })
 
+  it('expires when a root rotation has ended it, but not after an aborted rotation', async () => {
+    await using bed = createTestbed()
+    const { manager, open } = await fleet(bed)
+    const states = (): readonly string[] => manager.tokens.list().map(({ state }) => state)
+    const connect = bed.disconnect(await open('away'))
+    await manager.root.rotate({ tokenOverlapMs: 0 })
+    await bed.advance(1000)
+    await manager.root.abort()
+    connect()
+    await bed.advance(HOUR_MS)
+    expect([manager.root.status().phase, ...states()]).toEqual(['idle', 'live'])
+
+    await manager.root.rotate({ tokenOverlapMs: 2 * HOUR_MS })
+    await bed.advance(HOUR_MS)
+    await open('in the overlap')
+    const { token } = await manager.tokens.create({ role: 'worker', lifetimeMs: Infinity })
+    expect(states()).toEqual(['live', 'live'])
+    await bed.advance(2 * HOUR_MS)
+    expect(states()).toEqual(['expired', 'live'])
+    await open('afterwards', token)
+  })
+
   it('is refused for temporary managers or a time out of range, and its nodes cannot be promoted', async () => {
     await using bed = createTestbed()
     const { manager, open } = await fleet(bed)
@@ -110,6 +132,25 @@ describe('a temporary node', () => {
     begun.dispatchEvent(new Event('end'))
     await closing
     await bed.advance(AWAY_MS + MINUTE_MS)
+    expect(workersOf(manager)).toEqual([])
+  })
+
+  it('that is the only worker behind a URL stays for a day of being cut off, or until another node joins', async () => {
+    await using bed = createTestbed()
+    const manager = await bed.openManager({ directory: 'manager', url: 'https://app.example/leastwise' })
+    const terms = { role: 'worker', uses: Infinity, lifetimeMs: Infinity, removeAfterMs: AWAY_MS } as const
+    const { token } = await manager.tokens.create(terms)
+    const open = async (directory: string) => await bed.openNode({ directory, managers: [manager.address], token })
+    const first = await open('first')
+    bed.disconnect(first)
+    await bed.advance(5 * HOUR_MS)
+    expect(workersOf(manager)).toEqual([first.id])
+    const second = await open('second')
+    await bed.advance(AWAY_MS + MINUTE_MS)
+    expect(workersOf(manager)).toEqual([second.id])
+    bed.disconnect(second)
+    await bed.advance(DAY_MS + HOUR_MS)
+    await bed.advance(2 * HOUR_MS)
     expect(workersOf(manager)).toEqual([])
   })
 

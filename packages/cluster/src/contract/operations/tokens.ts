@@ -26,7 +26,7 @@ export interface NewToken {
    *
    * - No manager runs, or the log is unreachable. A restart of all managers loses up to an hour of each count.
    * - The last workers were all lost within 30 seconds without `close`, and none has returned or joined. That holds for
-   *   a day at most.
+   *   a day at most. A single worker is enough if the manager has a `url`, because its proxy may be down.
    * - The node's manager has fallen silent, also for a day at most.
    *
    * After an outage every node has 10 minutes to return, or its own time if that is shorter. A node whose certificate

@@ -11,6 +11,7 @@ import { errorCodeOf } from '../../errors.ts'
 import { PROOF_LIFETIME_MS } from '../../node-to-node/proofs/replay-guard.ts'
 import { createRequestVerifier, type OwnedRequestVerifier } from '../../node-to-node/proofs/request-verifier.ts'
 import type { ChangingTrust } from '../../node-to-node/service-connections.ts'
+import type { LogLag } from '../nodes/eviction/log-lag.ts'
 import type { PeerIdentifier } from '../nodes/identify.ts'
 import type { PeerAuthorization } from '../nodes/peer-authorization.ts'
 import { watchMembers } from '../nodes/watch-members.ts'
@@ -23,6 +24,7 @@ export interface ManagerProofsOptions {
   readonly store: ClusterStore
   readonly identifying: PeerIdentifier
   readonly standing: PeerAuthorization
+  readonly logLag: Pick<LogLag, 'check'>
   readonly roots: ChangingTrust<readonly Certificate[]>
   readonly clock: Clock
   readonly announce: Announce
@@ -56,7 +58,7 @@ async function recordSupersededCertificates(
  * the request is in transit.
  */
 export function createManagerProofs(options: ManagerProofsOptions): OwnedRequestVerifier {
-  const { origins, store, identifying, standing, roots, clock, announce } = options
+  const { origins, store, identifying, standing, logLag, roots, clock, announce } = options
   const startedAt = Promise.resolve(clock.now())
   const isRevokedIssuer = createRevokedIssuerCheck(store.state, clock.now)
   const supersededAt = new Map<string, number>()
@@ -78,6 +80,7 @@ export function createManagerProofs(options: ManagerProofsOptions): OwnedRequest
     },
     identify: identifying.verifyChain,
     judge: ({ peer, chain }, madeAt) => {
+      logLag.check()
       try {
         standing.authorize(peer)
       } catch (error) {

@@ -15,7 +15,7 @@ export interface ManagerTls extends Pick<OwnedServiceTls, 'end' | 'recheck' | 't
 }
 
 export function createManagerTls(first: ManagerIdentity, options: ManagerProofsOptions): ManagerTls {
-  const { identifying, standing, store, roots, announce } = options
+  const { identifying, standing, logLag, store, roots, announce } = options
   const door: CreateConnectionVerifier = () => {
     const verified = createConnectionTrustCheck(roots)
     // A node may renew while this handshake is in progress.
@@ -28,6 +28,7 @@ export function createManagerTls(first: ManagerIdentity, options: ManagerProofsO
         return peer
       },
       judge: (socket, peer) => {
+        logLag.check()
         const isSuperseded = standing.judgeOpen(peer) === 'superseded'
         const { verdict } = verified((trusted) => identifying.verify(socket, trusted))
         return isSuperseded ? 'drain' : verdict

@@ -9,9 +9,10 @@ import { createOwnIdentity } from '../ca/issuing/own-identity.ts'
 import { findPinnedKey } from '../ca/issuing/pinned-key.ts'
 import { renewOwnCertificate } from '../ca/issuing/renew-own.ts'
 import { shouldDrainFormerRoots } from '../ca/root/exposed-root.ts'
-import { createRotationDriver } from '../ca/root/rotation-driver.ts'
+import { createRotationDriver, type RotationDriverOptions } from '../ca/root/rotation-driver.ts'
 import { hasSpiffeId, toTlsIdentity } from '../keys/identity-views.ts'
 import type { ManagerIdentity } from '../keys/manager-keys.ts'
+import { createLogLag } from '../nodes/eviction/log-lag.ts'
 import { createEvictionPusher } from '../nodes/eviction/pushing.ts'
 import { createPeerIdentifier } from '../nodes/identify.ts'
 import { recordCertificateUse } from '../nodes/note-use.ts'
@@ -27,7 +28,7 @@ import type { ManagerSettings } from './manager-settings.ts'
 import type { LocalManagerParts } from './open-parts.ts'
 
 /** Options of {@link listenForNodes}. */
-export interface ListenOptions extends Pick<SwarmManager, 'metadata'> {
+export interface ListenOptions extends Pick<SwarmManager, 'metadata'>, Pick<RotationDriverOptions, 'pauseRotation'> {
   readonly settings: ManagerSettings
   /** Opens the listener for nodes. The default listens on the network. */
   readonly openListener?: OpenNodeListener
@@ -50,7 +51,9 @@ export async function listenForNodes(parts: LocalManagerParts, { settings, signa
   const trustedRoots = createTrustedRoots(store)
   const identifying = createPeerIdentifier({ state: store.state, clusterId, trustedRoots, now })
   const standing = createPeerAuthorization(clusterId, () => store.state().membership, identifying.issuerCounts)
+  const logLag = createLogLag({ ...parts, recheck: () => recheck() })
   const identify = (socket: TLSSocket): PeerIdentity | null => {
+    logLag.check()
     const peer = identifying.identify(socket)
     // The certificate of a rejected peer is not evidence that the named node has connected.
     if (peer !== null && standing.arrived(peer)) {
@@ -81,7 +84,7 @@ export async function listenForNodes(parts: LocalManagerParts, { settings, signa
   }
   const sessions = createSessionRegistry({ random: systemRandom })
   const logs = createLogBroker({ clock, random: systemRandom })
-  const pushing = createEvictionPusher({ clusterId, store, identity: keys.identity, clock })
+  const pushing = createEvictionPusher({ clusterId, store, identity: keys.identity, clock, lagMs: logLag.ms })
   const renewal = createTrigger()
   // The certificate that was issued when the cluster was founded has no SPIFFE ID, so the manager needs a new one.
   if (store.state().spiffe !== null && !hasSpiffeId(keys.identity())) renewal.request()
@@ -116,11 +119,13 @@ export async function listenForNodes(parts: LocalManagerParts, { settings, signa
     ...parts,
     identity,
     load: issuing.load,
+    pauseRotation: ports.pauseRotation,
     recheck: () => recheck(),
   })
   const services = createManagerTls(keys.identity(), {
     identifying,
     standing,
+    logLag,
     announce,
     store,
     clock,
@@ -145,7 +150,10 @@ export async function listenForNodes(parts: LocalManagerParts, { settings, signa
     ),
     identify,
     limits: pickConnectionLimits(settings),
-    authorize: standing.authorizeConnection,
+    authorize: (peer) => {
+      logLag.check()
+      standing.authorizeConnection(peer)
+    },
     onRefused: ({ address: from, nodeId: of, error }) => {
       const whose = of === undefined ? {} : { nodeId: of }
       announce({ event: 'connection-refused', from, ...whose, code: errorCodeOf(error) ?? 'INTERNAL' })
@@ -163,6 +171,7 @@ export async function listenForNodes(parts: LocalManagerParts, { settings, signa
     standing,
     recheck,
     pushing,
+    logLag,
     identity,
     renewal,
     rotation,

@@ -41,6 +41,8 @@ export interface RotationDriverOptions
   readonly load: () => IssuingLoad
   readonly identity: Pick<OwnIdentity, 'renew' | 'trust'>
   readonly engine: Pick<LogEngine, 'isPrivate' | 'kind'>
+  /** Waits between two steps, and never rejects. A testbed ends the wait early. */
+  readonly pauseRotation?: ((ms: number, signal: AbortSignal) => Promise<void>) | undefined
 }
 
 export interface RotationDriver {
@@ -67,7 +69,26 @@ export const listRotationMembers = (
 const isReachable = (nodeId: string, self: string, presence: Pick<PresenceTracker, 'get'>): boolean =>
   nodeId === self || presence.get(nodeId) === 'ready'
 
+/** Waits in real time, without keeping the process alive. */
+export const pauseBetweenSteps = async (ms: number, signal: AbortSignal): Promise<void> => {
+  await sleep(ms, undefined, { signal, ref: false }).catch(() => undefined)
+}
+
+/**
+ * Returns the commands that finish a rotation. Each current join token names the old root, and stops working at the end
+ * of the overlap. So it gets that time as its expiry.
+ */
+function finishCommands(state: ClusterState, members: RotationMembers, now: number): readonly ClusterCommand[] {
+  const { rotation, roots } = requireFoundedAuthority(state)
+  const finish: ClusterCommand = { part: 'authority', command: { type: 'finish-rotation', members, now } }
+  // The root stays after an abort, and when only an imported intermediate is replaced.
+  const next = rotation?.target?.root ?? roots[0]
+  if (rotation === null || next.certificate === roots[0].certificate) return [finish]
+  return [finish, { part: 'tokens', command: { type: 'retire', now, endsAt: now + rotation.policy.tokenOverlapMs } }]
+}
+
 export function createRotationDriver(options: RotationDriverOptions): RotationDriver {
+  const { pauseRotation = pauseBetweenSteps } = options
   const { nodeId: self, store, keys, presence, load, identity, engine, rootSigner, recheck, now, announce } = options
   const { saw, presented } = watchPresentedRoots(options)
   const roster = createRotationRoster({ isReachable: (nodeId) => isReachable(nodeId, self, presence) })
@@ -143,10 +164,7 @@ export function createRotationDriver(options: RotationDriverOptions): RotationDr
     if (due.length > 0) recheck()
     await askNext()
     if (countBehind(requireFoundedAuthority(store.state()), members(store.state()), now()) > 0) return
-    await order((state) => [
-      { part: 'authority', command: { type: 'finish-rotation', members: members(state), now: now() } },
-      ...stillExposed(state),
-    ])
+    await order((state) => [...finishCommands(state, members(state), now()), ...stillExposed(state)])
     announce({ event: 'root-rotation', phase: requireFoundedAuthority(store.state()).rotation?.phase ?? 'idle' })
   }
 
@@ -191,7 +209,7 @@ export function createRotationDriver(options: RotationDriverOptions): RotationDr
           // new state.
           announce({ event: 'root-rotation-delayed', code: errorCodeOf(error) ?? 'INTERNAL' })
         }
-        await sleep(POLL_INTERVAL_MS, undefined, { signal, ref: false }).catch(() => undefined)
+        await pauseRotation(POLL_INTERVAL_MS, signal)
       }
     },
   }

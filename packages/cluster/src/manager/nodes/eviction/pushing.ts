@@ -28,16 +28,19 @@ export function createEvictionPusher({
   store,
   identity,
   clock,
+  lagMs,
 }: {
   readonly clusterId: ClusterId
   readonly store: ClusterStore
   readonly identity: () => ManagerIdentity
   readonly clock: Clock
+  readonly lagMs: () => number
 }): EvictionPusher {
   let by: { readonly chain: string; readonly signer: ListSigner } | null = null
   const publisher = createEvictionPublisher({
     clusterId,
     clock,
+    lagMs,
     random: systemRandom,
     digest: systemDigest,
     readBook: () => store.state().evictions,

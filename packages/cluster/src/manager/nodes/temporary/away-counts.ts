@@ -81,6 +81,7 @@ export function createAbsenceCounters(
   presence: Pick<PresenceTracker, 'get' | 'isReporting' | 'managerOf' | 'seen'>,
   first: ClusterState,
   startedAt: number,
+  hasUrl: boolean,
 ): AbsenceCounters {
   const workers = new Map<string, NodeRecord>()
   const counts = new Map<string, AbsenceCounter>()
@@ -132,7 +133,7 @@ export function createAbsenceCounters(
       presence.get(nodeId) !== 'ready' && presence.seen(nodeId).heardAt === counts.get(nodeId)?.heardAt,
     count: (state, passedMs, now) => {
       const { absences, recoveries } = state
-      const isSuspected = isOutageSuspected({ workers, absences, presence, start, joinedAt })
+      const isSuspected = isOutageSuspected({ workers, absences, presence, start, joinedAt, hasUrl })
       const isHeld = isSuspected && doubtedMs < MAX_OUTAGE_DELAY_MS
       doubtedMs = isSuspected ? doubtedMs + passedMs : 0
       undisturbedMs = isHeld ? 0 : undisturbedMs + passedMs

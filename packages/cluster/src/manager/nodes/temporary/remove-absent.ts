@@ -22,6 +22,8 @@ const ABSENCES_PER_ENTRY = 2000
 
 export interface RemoveAbsentOptions extends Pick<ManagerParts, 'announce' | 'presence' | 'store'> {
   readonly clock: SteadyClock
+  /** Whether the manager has the option `url`. */
+  readonly hasUrl?: boolean
 }
 
 function* inBatches<Item>(items: readonly Item[], size: number): Generator<readonly Item[], void, void> {
@@ -56,8 +58,8 @@ async function commitFindings(
  * time is a sum of timer pauses, so changing the clock does not affect it.
  */
 export async function removeAbsentNodes(options: RemoveAbsentOptions, signal: AbortSignal): Promise<void> {
-  const { store, presence, clock, announce } = options
-  const counts = createAbsenceCounters(presence, store.state(), clock.now())
+  const { store, presence, clock, announce, hasUrl = false } = options
+  const counts = createAbsenceCounters(presence, store.state(), clock.now(), hasUrl)
   const follow = (): number => counts.follow(store.state(), clock.now())
   let isFailing = false
   const look = async (): Promise<void> => {

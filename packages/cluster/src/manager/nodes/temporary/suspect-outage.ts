@@ -14,14 +14,18 @@ export interface WorkerConnectivity {
   readonly start: { readonly at: number; readonly has: (nodeId: string) => boolean }
   /** When a node last joined, which shows that a manager could be reached. */
   readonly joinedAt: number
+  /** Whether the nodes reach the manager at a URL, which usually belongs to a proxy. */
+  readonly hasUrl: boolean
 }
 
 /**
  * Whether the managers seem to be cut off from their nodes, for example because a proxy is down. That is the case if no
  * worker is connected, the last workers disconnected together, and no node has joined since. Nodes that announced their
- * stop, or that were absent before, do not count. A single disconnected node is no sign of an outage.
+ * stop, or that were absent before, do not count. A single disconnected node is a sign of an outage only behind a URL,
+ * where a stopped proxy and a killed node look the same.
  */
-export function isOutageSuspected({ workers, absences, presence, start, joinedAt }: WorkerConnectivity): boolean {
+export function isOutageSuspected(connectivity: WorkerConnectivity): boolean {
+  const { workers, absences, presence, start, joinedAt, hasUrl } = connectivity
   for (const nodeId of workers.keys()) if (presence.get(nodeId) === 'ready') return false
   const lostAt = (nodeId: string): number =>
     Math.max(presence.seen(nodeId).heardAt ?? -Infinity, start.has(nodeId) ? start.at : -Infinity)
@@ -31,5 +35,5 @@ export function isOutageSuspected({ workers, absences, presence, start, joinedAt
   const lost = [...workers.values()].filter(
     ({ nodeId }) => lostAt(nodeId) >= last - LOST_TOGETHER_WINDOW_MS && absenceOf(absences, nodeId) === null,
   )
-  return lost.length > 1 && lost.some(({ removeAfterMs }) => removeAfterMs !== undefined)
+  return (hasUrl || lost.length > 1) && lost.some(({ removeAfterMs }) => removeAfterMs !== undefined)
 }

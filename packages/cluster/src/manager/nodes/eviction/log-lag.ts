@@ -1,0 +1,61 @@
+import { EVICTION_LIST_LIFETIME_MS, IdentityError } from '@leastwise/identity'
+import { type SteadyClock, sleepAndMeasure } from '../../../system/steady-clock.ts'
+import type { LogEngine } from '../../ports/engine.ts'
+import type { ClusterStore } from '../../state/store.ts'
+
+/** The interval at which a manager reads a shared log to its end. */
+export const LOG_READ_INTERVAL_MS = 15_000
+/** A manager trusts its evictions for as long as a node trusts a list of them. */
+// Limit (Members): time for which a manager that cannot read etcd or PostgreSQL accepts nodes | 1 day | `EVICTIONS_STALE`
+const MAX_LAG_MS = EVICTION_LIST_LIFETIME_MS
+
+/** Measures how long this manager has been unable to read its log. Other managers may have evicted nodes meanwhile. */
+export interface LogLag {
+  /** Returns 0 while the log can be read. */
+  readonly ms: () => number
+  /** @throws IdentityError `EVICTIONS_STALE` if the log has been unreachable for too long. */
+  readonly check: () => void
+  /** Reads the log at intervals until the signal aborts. */
+  readonly run: (signal: AbortSignal) => Promise<void>
+}
+
+interface LogLagOptions {
+  readonly engine: Pick<LogEngine, 'kind'>
+  readonly store: Pick<ClusterStore, 'upToDate'>
+  readonly clock: SteadyClock
+  /** Authorizes all open connections again. */
+  readonly recheck: () => unknown
+}
+
+/** The lag is a sum of timer pauses, so changing the clock does not affect it. */
+export function createLogLag({ engine, store, clock, recheck }: LogLagOptions): LogLag {
+  let lagMs = 0
+  return {
+    ms: () => lagMs,
+    check: () => {
+      if (lagMs < MAX_LAG_MS) return
+      throw new IdentityError(
+        'EVICTIONS_STALE',
+        'this manager has not read its log for a day, and may have missed evictions; see that it reaches etcd or PostgreSQL',
+      )
+    },
+    run: async (signal) => {
+      // A log in a data directory has no other writer.
+      if (engine.kind === 'file') return
+      for (;;) {
+        const read = { hasSucceeded: false }
+        // The read is not awaited, because a database that never answers must count, too.
+        store.upToDate().then(
+          () => {
+            read.hasSucceeded = true
+            lagMs = 0
+          },
+          () => undefined,
+        )
+        const passedMs = await sleepAndMeasure(clock, LOG_READ_INTERVAL_MS, signal)
+        if (!read.hasSucceeded) lagMs += passedMs
+        if (lagMs >= MAX_LAG_MS) recheck()
+      }
+    },
+  }
+}
