@@ -75,7 +75,10 @@ export interface NewTask {
   readonly handler?: string
   /** The input for the node's task handler. It can be any JSON value. */
   readonly spec?: unknown
-  /** The container image that the task runs. */
+  /**
+   * The container image that the task runs, on a node with the option `containers`. A `command` then replaces the
+   * command of the image, and a variable cannot hold a secret.
+   */
   readonly image?: string
   /** A command that the node runs without a task handler. */
   readonly command?: readonly string[]
