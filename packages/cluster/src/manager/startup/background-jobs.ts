@@ -11,6 +11,7 @@ import type { SecretEraser } from '../ports/eraser.ts'
 import { keepRotatingNetworkKeys } from '../secrets/change-keys.ts'
 import type { ExternalSources } from '../secrets/sources/external-sources.ts'
 import type { ServiceKeeper } from '../services/service-keeper.ts'
+import { keepTaskKeys } from '../tasks/identities/change-task-keys.ts'
 import { repeatGenerationAnnouncement } from './announce-again.ts'
 import type { ListenerParts } from './listen-for-nodes.ts'
 import type { ManagerSettings } from './manager-settings.ts'
@@ -68,6 +69,7 @@ export function runBackgroundJobs(
     parts.eraser.run(signal),
     parts.conditions.run(signal),
     keepRotatingNetworkKeys({ store, now, sleep, announce, isAsked: settings.networkKeys === true }, signal),
+    keepTaskKeys({ store, engine, now, sleep, announce }, signal),
     repeatGenerationAnnouncement(store, { type: 'announce', nodeId, address }, signal),
     revokeAtExternalCa({ store, rootSigner, sleep, announce }, signal),
     parts.outside.follow(),
