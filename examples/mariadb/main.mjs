@@ -1,4 +1,4 @@
-// A MariaDB server, and a service that gets another password while its 50 connections work. The account has both passwords meanwhile.
+// A MariaDB server as a service, and a client that gets another password while its 50 connections work. The account has both passwords meanwhile.
 import { randomBytes } from 'node:crypto'
 import { chmod, mkdir, readFile, rm } from 'node:fs/promises'
 import { join, resolve } from 'node:path'
@@ -17,7 +17,7 @@ const manager = await openManager({ directory: join(directory, 'manager'), liste
 const { token } = await manager.tokens.create({ role: 'worker' })
 const node = await openNode({ directory: join(directory, 'node'), managers: [manager.address], token, share: [place] })
 
-// The service. Its pool stays, and each new connection has the password that is valid then.
+// The client. Its pool stays, and each new connection has the password that is valid then.
 let isOver = false
 node.run(async (task) => {
   const pool = mysql.createPool({ socketPath, user: 'shop', connectionLimit: 50 })
@@ -45,8 +45,9 @@ node.run(async (task) => {
 
 const password = newPassword()
 await manager.secrets.create({ name: 'password', value: password })
-const server = await manager.tasks.create({
-  nodeId: node.id,
+await manager.services.apply({
+  name: 'mariadb',
+  nodeId: node.id, // its data is on this node
   command: ['sh', '-c', await readFile(new URL('server.sh', import.meta.url), 'utf8')],
   secrets: { 'mysql-root-password': 'password' },
   env: { DATA: join(place, 'data'), MYSQL_ROOT_PASSWORD_FILE: '/run/secrets/mysql-root-password' },
@@ -57,9 +58,9 @@ const connect = async () => {
     try {
       return await mysql.createConnection({ socketPath, user: 'root', password })
     } catch (error) {
-      const { state, message } = manager.tasks.list().find(({ id }) => id === server.id)
-      if (!['ENOENT', 'ECONNREFUSED'].includes(error.code) || state === 'failed')
-        throw new Error(message, { cause: error })
+      const { reason } = manager.services.inspect('mariadb')
+      if (!['ENOENT', 'ECONNREFUSED'].includes(error.code) || reason?.includes('failing'))
+        throw new Error(reason, { cause: error })
       await pause(100)
     }
   }
@@ -70,23 +71,23 @@ const [first, second] = [newPassword(), newPassword()]
 
 await admin.query(`CREATE ${account}`, [first])
 await manager.secrets.create({ name: 'shop-password', value: first })
-const service = await manager.tasks.create({ nodeId: node.id, spec: {}, secrets: { 'shop-password': 'shop-password' } })
+const client = await manager.tasks.create({ nodeId: node.id, spec: {}, secrets: { 'shop-password': 'shop-password' } })
 await pause(1000)
 
-// The change: the account gets a second password, the service takes it up, and the first one goes.
+// The change: the account gets a second password, the client takes it up, and the first one goes.
 await admin.query(`ALTER ${account} OR mysql_native_password USING PASSWORD(?)`, [first, second])
 await manager.secrets.update('shop-password', second)
-const hasTaken = ({ taskId, version, state }) => taskId === service.id && version === 2 && state === 'taken'
+const hasTaken = ({ taskId, version, state }) => taskId === client.id && version === 2 && state === 'taken'
 while (!manager.secrets.receipts().some(hasTaken)) await pause(50)
 await admin.query(`ALTER ${account}`, [second])
 await pause(1000)
 isOver = true
 
-const { state, message } = await manager.tasks.ended(service.id)
+const { state, message } = await manager.tasks.ended(client.id)
 console.log(`${state}: ${message}`)
 
 await admin.end()
-await manager.tasks.remove(server.id)
+await manager.services.remove('mariadb')
 await node.close()
 await manager.close()
 await rm(place, { recursive: true })

@@ -1,6 +1,6 @@
-# Starts an empty MariaDB. As with its official image, the password of `root` comes from the file that a variable names.
+# Starts MariaDB, and creates its data at the first start. As with its official image, the password of `root` comes from the file that a variable names.
 set -eu
-mariadb-install-db --no-defaults --datadir="$DATA" --auth-root-authentication-method=normal --skip-test-db >/dev/null
+[ -d "$DATA/mysql" ] || mariadb-install-db --no-defaults --datadir="$DATA" --auth-root-authentication-method=normal --skip-test-db >/dev/null
 {
   echo 'FLUSH PRIVILEGES;'
   printf "ALTER USER root@localhost IDENTIFIED BY '%s';\n" "$(sed "s/['\\\\]/\\\\&/g" "$MYSQL_ROOT_PASSWORD_FILE")"

@@ -1,4 +1,4 @@
-// A PostgreSQL server, and a service that gets another login while its 50 connections work. Two roles take turns.
+// A PostgreSQL server as a service, and a client that gets another login while its 50 connections work. Two roles take turns.
 import { randomBytes } from 'node:crypto'
 import { chmod, mkdir, readFile, rm } from 'node:fs/promises'
 import { join, resolve } from 'node:path'
@@ -16,7 +16,7 @@ const manager = await openManager({ directory: join(directory, 'manager'), liste
 const { token } = await manager.tokens.create({ role: 'worker' })
 const node = await openNode({ directory: join(directory, 'node'), managers: [manager.address], token, share: [host] })
 
-// The service. Its pool stays, and each new connection has the login that is valid then.
+// The client. Its pool stays, and each new connection has the login that is valid then.
 let isOver = false
 node.run(async (task) => {
   let login = JSON.parse(task.secret('login'))
@@ -46,8 +46,9 @@ node.run(async (task) => {
 
 const password = newPassword()
 await manager.secrets.create({ name: 'password', value: password })
-const server = await manager.tasks.create({
-  nodeId: node.id,
+await manager.services.apply({
+  name: 'postgresql',
+  nodeId: node.id, // its data is on this node
   command: ['sh', '-c', await readFile(new URL('server.sh', import.meta.url), 'utf8')],
   secrets: { 'postgres-password': 'password' },
   env: { PGDATA: join(host, 'data'), POSTGRES_PASSWORD_FILE: '/run/secrets/postgres-password' },
@@ -60,9 +61,9 @@ const connect = async () => {
       await client.connect()
       return client
     } catch (error) {
-      const { state, message } = manager.tasks.list().find(({ id }) => id === server.id)
-      if (!['ENOENT', 'ECONNREFUSED', '57P03'].includes(error.code) || state === 'failed')
-        throw new Error(message, { cause: error })
+      const { reason } = manager.services.inspect('postgresql')
+      if (!['ENOENT', 'ECONNREFUSED', '57P03'].includes(error.code) || reason?.includes('failing'))
+        throw new Error(reason, { cause: error })
       await pause(100)
     }
   }
@@ -76,21 +77,21 @@ const give = async (user) => {
 await admin.query('CREATE ROLE shop_a; CREATE ROLE shop_b')
 
 await manager.secrets.create({ name: 'login', value: await give('shop_a') })
-const service = await manager.tasks.create({ nodeId: node.id, spec: {}, secrets: { login: 'login' } })
+const shop = await manager.tasks.create({ nodeId: node.id, spec: {}, secrets: { login: 'login' } })
 await pause(1000)
 
-// The change: the other role gets a password, the service gets the role, and the former role goes when nobody uses it.
+// The change: the other role gets a password, the client gets the role, and the former role goes when nobody uses it.
 await manager.secrets.update('login', await give('shop_b'))
 const inUse = "SELECT count(*)::int AS count FROM pg_stat_activity WHERE usename = 'shop_a'"
 while ((await admin.query(inUse)).rows[0].count > 0) await pause(50)
 await admin.query('ALTER ROLE shop_a NOLOGIN PASSWORD NULL')
 await pause(1000)
 isOver = true
-const { state, message } = await manager.tasks.ended(service.id)
+const { state, message } = await manager.tasks.ended(shop.id)
 console.log(`${state}: ${message}`)
 
 await admin.end()
-await manager.tasks.remove(server.id)
+await manager.services.remove('postgresql')
 await node.close()
 await manager.close()
 await rm(host, { recursive: true })

@@ -1,5 +1,15 @@
 import { spawnSync } from 'node:child_process'
-import { chmodSync, cpSync, existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync } from 'node:fs'
+import {
+  chmodSync,
+  cpSync,
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readFileSync,
+  rmSync,
+  statSync,
+  symlinkSync,
+} from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
 import { type Manager, type Node, openManager, openNode } from '@leastwise/cluster'
@@ -9,7 +19,7 @@ import { describePeer, needs, program } from './support/needs.ts'
 
 const PASSWORD = `it's a "pass\\word"`
 
-describePeer('a database as a task', needs('initdb', 'psql', 'mariadbd', 'mariadb'), () => {
+describePeer('a database as a service', needs('initdb', 'psql', 'mariadbd', 'mariadb'), () => {
   let directory: string
   let manager: Manager<Record<string, never>>
   let node: Node
@@ -50,28 +60,38 @@ describePeer('a database as a task', needs('initdb', 'psql', 'mariadbd', 'mariad
           },
         ),
     },
-  ])('$name has the password of its secret, and goes with the task', async ({ name, file, variable, data, ask }) => {
-    const place = join(directory, 'data', name)
-    mkdirSync(place)
-    chmodSync(place, 0o1777)
-    const command = ['sh', '-c', readFileSync(`examples/${name}/server.sh`, 'utf8')]
-    const env = { [data]: join(place, 'data'), [`${variable}_FILE`]: `/run/secrets/${file}` }
-    const task = { nodeId: node.id, command, secrets: { [file]: 'password' }, env }
-    await expect(manager.tasks.create({ ...task, env: { ...env, [variable]: 'other' } })).rejects.toThrow(
-      `${variable} is set, and ${variable}_FILE as well`,
-    )
-    const { id } = await manager.tasks.create(task)
-    await until(`${name} answers`, () => ask(place, PASSWORD).stdout.trim() === '42')
-    expect(ask(place, 'other').status).not.toBe(0)
-    await manager.tasks.remove(id)
-    await until(`${name} is gone`, () => ask(place, PASSWORD).status !== 0)
-    await until(
-      'its secrets are gone',
-      () => !existsSync(`/dev/shm/leastwise-${process.getuid?.() ?? 0}-${node.id}/${id}`),
-    )
-  })
+  ])(
+    '$name has the password of its secret, keeps its data over a restart, and goes with the service',
+    async ({ name, file, variable, data, ask }) => {
+      const place = join(directory, 'data', name)
+      mkdirSync(place)
+      chmodSync(place, 0o1777)
+      const command = ['sh', '-c', readFileSync(`examples/${name}/server.sh`, 'utf8')]
+      const env = { [data]: join(place, 'data'), [`${variable}_FILE`]: `/run/secrets/${file}` }
+      const service = { name, command, secrets: { [file]: 'password' }, env, monitorMs: 0 }
+      await expect(manager.services.apply({ ...service, env: { ...env, [variable]: 'other' } })).rejects.toThrow(
+        `${variable} is set, and ${variable}_FILE as well`,
+      )
+      await manager.services.apply(service)
+      await until(`${name} answers`, () => ask(place, PASSWORD).stdout.trim() === '42')
+      expect(ask(place, 'other').status).not.toBe(0)
+      const { birthtimeMs } = statSync(join(place, 'data'))
+      await manager.services.restart(name)
+      const { tasks, endedTasks } = await manager.services.settled(name)
+      const { id } = tasks[0]!
+      await until(`${name} answers again`, () => ask(place, PASSWORD).stdout.trim() === '42')
+      expect([endedTasks.length, manager.tasks.inspect(id).state]).toEqual([1, 'running'])
+      expect(statSync(join(place, 'data')).birthtimeMs).toBe(birthtimeMs)
+      await manager.services.remove(name)
+      await until(`${name} is gone`, () => ask(place, PASSWORD).status !== 0)
+      await until(
+        'its secrets are gone',
+        () => !existsSync(`/dev/shm/leastwise-${process.getuid?.() ?? 0}-${node.id}/${id}`),
+      )
+    },
+  )
 
-  it.each(['postgresql', 'mariadb'])('%s gets another password while a service works with 50 connections', (name) => {
+  it.each(['postgresql', 'mariadb'])('%s gets another password while a client works with 50 connections', (name) => {
     // The example as its reader has it: in a project with the packages that it names.
     const project = join(directory, `project-${name}`)
     const modules = join(project, 'node_modules')
