@@ -335,10 +335,10 @@ export function severalManagersContract(
         await Promise.all([first, second].map(async ({ services }) => await services.settled('shop')))
       }
       const { tasks } = await second.services.settled('shop')
-      await first.close()
-      await second.tasks.remove(tasks[0]!.id)
+      await second.close()
+      await first.tasks.remove(tasks[0]!.id)
       await until('the copy that replaces the removed one', () => started.length >= 9)
-      const after = await second.services.settled('shop')
+      const after = await first.services.settled('shop')
       expect(after.tasks.slice(1).map(({ id }) => id)).toEqual(tasks.slice(1).map(({ id }) => id))
       expect(started).toEqual([1, 1, 1, 1, 2, 2, 2, 2, 2])
     })
