@@ -55,6 +55,8 @@ const SAME_ON_EACH_VERSION = [
   'test/cluster/manager/operations/lists.test.ts',
   'test/cluster/manager/secrets/grants.test.ts',
   'test/cluster/manager/secrets/secrets-from-sources.test.ts',
+  'test/cluster/manager/services/moving-copies.test.ts',
+  'test/cluster/manager/services/service-secrets.test.ts',
   'test/cluster/manager/state/cluster-state.laws.test.ts',
   'test/cluster/manager/state/stored-size.test.ts',
   'test/cluster/manager/state/stored-size.laws.test.ts',

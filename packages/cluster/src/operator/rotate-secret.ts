@@ -17,7 +17,7 @@ import { ClusterError } from '../errors.ts'
 // - does not get the value | repair its node, or remove the task
 // - is [held back](../operations/status.md), for example because the value does not fit its template | remove the cause
 //   or the task, or go back
-// - has the other value in a [variable](tasks.md#variables) | replace it by a new task
+// - has the other value in a [variable](tasks.md#variables) | replace it by a new task, or restart its service
 // - has the value and does not say that it uses it, as a program without signal and `watch` | make sure that it does
 
 /** The calls that a rotation makes to a manager, in this process or another. */
@@ -84,7 +84,8 @@ function describeBlockingTask(
       : [`do not get the ${wanted} value`, 'Start the nodes again, or remove them']
   if (refused !== undefined)
     return [`are held back from the ${wanted} value (${refused})`, 'Remove the cause, or the tasks']
-  if (inVariable === true) return [`have the ${other} value in a variable`, 'Replace them by new tasks']
+  if (inVariable === true)
+    return [`have the ${other} value in a variable`, 'Replace them by new tasks, or restart their service']
   if (hasIt) return [`have the ${wanted} value and do not say that they use it`, 'Make sure that they do, or end them']
   return [`do not get the ${wanted} value`, 'See to their nodes, or remove the tasks']
 }

@@ -6,6 +6,7 @@ import { chooseTaskUser, createTaskUsers } from '../../../../packages/cluster/sr
 import { tempDir } from '../../../support/temp-dir.ts'
 import { until } from '../../../support/until.ts'
 import { isRoot, Sandbox } from '../../support/cluster-processes.ts'
+import { operate } from '../../support/operator-command.ts'
 import { openSignedWork, wireTask } from '../../support/signed-work-support.ts'
 
 const STORED_USER = 2_000_312_345
@@ -62,7 +63,7 @@ describe('the user of a service', () => {
       // Without mount namespaces, a worker ends a task by ending all processes of its user.
       const through = ['setpriv', '--bounding-set', '-sys_admin', '--inh-caps', '-sys_admin']
       const worker = await sandbox.worker(manager, 'worker', { through })
-      const command = ['sh', '-c', `id -u >${place}/$LEASTWISE_TASK_ID; exec sleep 1000`]
+      const command = ['sh', '-c', `id -u >${place}/$LEASTWISE_TASK_ID; echo begun; exec sleep 1000`]
       const userOf = async ({ id }: TaskAnswer): Promise<string> =>
         await until(
           'the user of a task',
@@ -84,6 +85,13 @@ describe('the user of a service', () => {
         await userOf(await manager.call<TaskAnswer>('task/run', { service: 'shop', command, secrets: [] })),
       ).not.toBe(user)
       expect(worker.process.events.filter(({ event }) => event === 'task-ended')).toHaveLength(1)
+
+      const logs = async (): Promise<string> =>
+        (await operate(['service', 'logs', 'shop', '--data', manager.data])).stdout
+      await until(
+        'the output of both copies',
+        async () => (await logs()) === second.map(({ id }) => `${id.slice(0, 8)} | begun\n`).join(''),
+      )
 
       await worker.process.kill('SIGTERM')
       await sandbox.worker(manager, 'worker', { through, token: null })

@@ -4,6 +4,7 @@ import {
   createService,
   inspectService,
   listServices,
+  readServiceOutput,
   removeService,
   restartService,
   updateService,
@@ -16,6 +17,9 @@ import { buildRequest, defineCommand } from './define-command.ts'
 
 const WORK_USAGE =
   '[--replicas N] [--zone ZONE|--node NODE] [--secret source=NAME[,target=FILE] ...] [OPTION ...] [--image NAME|--handler NAME] [-- COMMAND [ARG ...]]'
+
+/** Commands accept this prefix of a task's id. */
+const TASK_ID_PREFIX_CHARS = 8
 
 const showName = ({ name }: { readonly name: string }): string => name
 
@@ -45,6 +49,13 @@ export const serviceCommands: readonly OperatorCommand[] = [
     name: 'service inspect',
     summary: 'show everything about a service, with its tasks',
     show: formatServiceDetails,
+  }),
+  defineCommand(readServiceOutput, {
+    name: 'service logs',
+    summary: 'print what the present and the last tasks of a service have printed; task logs --follow follows one',
+    pem: ['text'],
+    show: ({ taskId, text }) => `${taskId.slice(0, TASK_ID_PREFIX_CHARS)} | ${text.replace(/\n?$/, '\n')}`,
+    to: ({ stream }) => stream,
   }),
   defineCommand(awaitService, {
     name: 'service wait',

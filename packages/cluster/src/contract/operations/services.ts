@@ -1,5 +1,6 @@
 import type { RemovalAnswer } from '../answers/common.ts'
 import type { ServiceAnswer, ServiceDetails } from '../answers/services.ts'
+import type { TaskLine } from '../answers/tasks.ts'
 import { type Abortable, type OperationCaller, type Place, type Reading, readFirstPart } from '../caller.ts'
 import type { NewTask } from '../new-task.ts'
 import {
@@ -21,6 +22,7 @@ import { TASK_WORK_FIELDS, type TaskWorkRequest } from './tasks.ts'
  *
  * A worker that is root runs all programs of a service as one user, which it remembers by the service's name in its
  * data directory. So a copy can use the files of earlier copies. Other services and single tasks never get that user.
+ * With content trust, sign the work with `service`. Otherwise work that is signed under another name gets another user.
  */
 export interface NewService extends Omit<NewTask, 'key' | 'service' | 'timeoutMs'> {
   /** 1 to 40 characters of a-z, 0-9 and hyphen, a letter first. A secret can be restricted to this name. */
@@ -136,6 +138,13 @@ export const awaitService: StreamOperation<ServiceNameInput, ServiceDetails> = {
   path: 'service/wait',
   form: 'stream',
   method: 'services.settled',
+  fields: { name: nameField },
+}
+
+export const readServiceOutput: StreamOperation<ServiceNameInput, TaskLine & { readonly taskId: string }> = {
+  path: 'service/logs',
+  form: 'stream',
+  method: { reason: '`services.inspect` and `tasks.output` do the same' },
   fields: { name: nameField },
 }
 

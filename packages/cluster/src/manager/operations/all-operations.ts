@@ -13,6 +13,7 @@ import { rootOperations } from './root-operations.ts'
 import { rotationOperations } from './rotation-operations.ts'
 import { secretOperations } from './secret-operations.ts'
 import { serviceOperations } from './services/service-operations.ts'
+import { serviceOutputOperations } from './services/service-output.ts'
 import { settingsOperations } from './settings-operations.ts'
 import { taskOperations } from './task-operations.ts'
 import { taskKeyOperations } from './tasks/task-key-operations.ts'
@@ -36,6 +37,7 @@ const HANDLER_FACTORIES: readonly ((context: OperationContext, signal: AbortSign
     rotationOperations,
     secretOperations,
     serviceOperations,
+    serviceOutputOperations,
     settingsOperations,
     taskKeyOperations,
     taskOperations,

@@ -33,8 +33,6 @@ import { answerListRequest, timeSortKey } from './lists.ts'
 import type { OperationContext } from './operation-context.ts'
 import { toListedTask, toTaskAnswer, toTaskWithNodeState } from './tasks/task-answer.ts'
 
-export { toTaskAnswer }
-
 /** Returns a function that picks a task's node: the named node, a node of a zone, or any ready node. */
 function createNodeChooser({ nodeId, zone }: TaskRequest, task: ParsedTask, presence: OperationContext['presence']) {
   if (nodeId !== undefined && zone !== undefined)

@@ -70,7 +70,7 @@ export async function parseTask(request: Omit<TaskRequest, 'key' | 'nodeId' | 'z
  */
 export function taskCreationCommands(
   state: ClusterState,
-  { references, ...task }: ParsedTask & Pick<TaskRecord, 'id' | 'key' | 'nodeId'> & { readonly now: number },
+  { references, ...task }: ParsedTask & Pick<TaskRecord, 'id' | 'key' | 'nodeId' | 'slot'> & { readonly now: number },
   own?: FetchedTaskSecrets,
 ): readonly ClusterCommand[] {
   const { id: taskId, nodeId, service, now } = task

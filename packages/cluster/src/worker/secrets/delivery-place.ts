@@ -3,7 +3,7 @@ import type { IsolationCapabilities, TmpfsMount } from '@leastwise/secrets/node'
 
 // Table (levels of isolation):
 // - `namespace` | root, or user namespaces; util-linux | every other task
-// - `uid` | root; util-linux | every other task: each has a user of its own
+// - `uid` | root; util-linux | every other task: each task or service has a user of its own
 // - `directory` | nothing | other users of the machine, but not other tasks of the worker. A task can also read the
 //   files of the worker's user, and end the worker
 
