@@ -10,10 +10,10 @@ import {
   updateService,
 } from '../../contract/operations/services.ts'
 import { ClusterError } from '../../errors.ts'
+import { buildRequest, defineCommand } from '../commands/define-command.ts'
 import type { OperatorCommand } from '../flags/command.ts'
 import { readGivenWork, readTaskWork } from '../flags/work-flags.ts'
-import { formatServiceDetails, formatServices, formatWaitingNotice } from '../output/service-table.ts'
-import { buildRequest, defineCommand } from './define-command.ts'
+import { formatServiceDetails, formatServices, formatWaitingNotice } from './service-table.ts'
 
 const WORK_USAGE =
   '[--replicas N] [--zone ZONE|--node NODE] [--secret source=NAME[,target=FILE] ...] [OPTION ...] [--image NAME|--handler NAME] [-- COMMAND [ARG ...]]'

@@ -1,9 +1,9 @@
 import type { ServiceAnswer, ServiceDetails } from '../../contract/answers/services.ts'
 import { formatDuration } from '../../system/duration.ts'
 import type { OutputStyle } from '../flags/command.ts'
-import { formatFieldList, truncateEnd } from './table.ts'
-import { formatCommandOrSpec, formatIdentity } from './task-in-words.ts'
-import { formatTasks } from './task-table.ts'
+import { formatFieldList, truncateEnd } from '../output/table.ts'
+import { formatCommandOrSpec, formatIdentity } from '../output/task-in-words.ts'
+import { formatTasks } from '../output/task-table.ts'
 
 const formatCopies = ({ running, replicas }: ServiceAnswer): string => `${running}/${replicas}`
 
