@@ -123,7 +123,7 @@ export const clusterCommands: readonly OperatorCommand[] = [
         throw new ClusterError('USAGE', 'autolock takes on, rotate or off')
       if (mode === 'off') return buildRequest(stopAutolock, {})
       if (mode === 'rotate' && given.options['postgres'] === true) {
-        const { rotateReplicaKey } = await import('./rotate-replica-key.ts')
+        const { rotateReplicaKey } = await import('../rotate-replica-key.ts')
         return { parts: (target) => rotateReplicaKey(given, target) }
       }
       // The command creates the key, not the manager. If the manager crashed before it answered, the key to its data
