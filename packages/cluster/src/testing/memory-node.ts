@@ -139,6 +139,8 @@ export async function openNodeMemory(
     },
     leave: async (end) => {
       if (end === 'evicted') Object.assign(memory, createEmptyNodeMemory())
+      // Temporary nodes rarely open again, and thousands of copies of the eviction list would fill the memory.
+      else if (credentials.temporary === true) memory.evictions = null
       await place.mount.remove()
     },
   }
