@@ -7,9 +7,9 @@ export interface HttpConnection {
   readonly close: () => void
 }
 
-export const postOf = (path: string, body: string): Buffer =>
+export const postOf = (path: string, body: string, headers = ''): Buffer =>
   Buffer.from(
-    `POST ${path} HTTP/1.1\r\nhost: 127.0.0.1\r\ncontent-type: application/json\r\ncontent-length: ${Buffer.byteLength(body)}\r\n\r\n${body}`,
+    `POST ${path} HTTP/1.1\r\nhost: 127.0.0.1\r\n${headers}content-type: application/json\r\ncontent-length: ${Buffer.byteLength(body)}\r\n\r\n${body}`,
   )
 
 const HEAD_END = '\r\n\r\n'

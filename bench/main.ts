@@ -9,6 +9,7 @@ const AREAS: Readonly<Record<string, () => Promise<Area>>> = {
   authorize: async () => (await import('./identity-authorize.ts')).authorize,
   batch: async () => (await import('./identity-batch.ts')).batch,
   cfssl: async () => (await import('./identity-cfssl.ts')).cfssl,
+  svid: async () => (await import('./identity-tasks.ts')).svid,
   swap: async () => (await import('./identity-swap.ts')).swap,
   import: async () => (await import('./identity-import.ts')).importing,
   eviction: async () => (await import('./identity-eviction.ts')).eviction,
@@ -32,7 +33,7 @@ const AREAS: Readonly<Record<string, () => Promise<Area>>> = {
 
 /** Areas that belong together. */
 const GROUPS: Readonly<Record<string, readonly string[]>> = {
-  identity: ['issue', 'request', 'authorize', 'batch', 'cfssl', 'swap', 'import', 'eviction', 'renewals'],
+  identity: ['issue', 'request', 'authorize', 'batch', 'cfssl', 'svid', 'swap', 'import', 'eviction', 'renewals'],
   raftlog: ['seal', 'append', 'replay'],
   scale: ['scale', 'storm'],
   all: Object.keys(AREAS),
@@ -40,7 +41,7 @@ const GROUPS: Readonly<Record<string, readonly string[]>> = {
 
 const USAGE = `usage: npm run bench -- AREA [--json] [--quick] [--check]
 
-  AREA     one or more of ${Object.keys(AREAS).join(', ')}; identity for the first nine, raftlog for the next three, or all
+  AREA     one or more of ${Object.keys(AREAS).join(', ')}; identity for the first ten, raftlog for the next three, or all
   --json   one JSON object a line
   --quick  short rounds: a look, not a measurement
   --check  fail when a goal is missed`
