@@ -22,6 +22,9 @@ export interface TestDatabase {
 
 export interface TestPostgres {
   readonly createDatabase: () => Promise<TestDatabase>
+  readonly port: number
+  /** Writes files into the data directory, and reloads the configuration. */
+  readonly configure: (files: Readonly<Record<string, string>>) => Promise<void>
   readonly close: () => Promise<void>
 }
 
@@ -79,6 +82,17 @@ export async function startPostgres(): Promise<TestPostgres> {
         query: async (text) => await query(url, text),
         dump: async () => (await run(bin('pg_dump'), [url], { env: {}, maxBuffer: 2 ** 28 })).stdout,
       }
+    },
+    port,
+    configure: async (files) => {
+      for (const [name, text] of Object.entries(files)) {
+        writeFileSync(join(directory, 'data', name), text, { mode: 0o600 })
+        if (account !== null) chownSync(join(directory, 'data', name), account.uid, account.gid)
+      }
+      const loadTime = async () => JSON.stringify(await query(admin, 'SELECT pg_conf_load_time()::text'))
+      const before = await loadTime()
+      await query(admin, 'SELECT pg_reload_conf()')
+      await until('the new configuration', async () => (await loadTime()) !== before)
     },
     close: async () => {
       for (const server of [pooler, postgres]) {

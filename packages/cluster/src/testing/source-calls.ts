@@ -9,6 +9,8 @@ import type { SecretSource } from '../sources/secret-source.ts'
 export interface SourceCallTracker {
   /** Wraps the sources, so that their calls are tracked. */
   readonly watch: (sources: SourcesByName) => SourcesByName
+  /** Tracks another call that takes real time, such as the request for the identity of a task. */
+  readonly track: <Result>(key: string, call: () => Result) => Promise<Awaited<Result>>
   /** Resolves when each call has ended or has exceeded its waiting time. */
   readonly settled: () => Promise<void>
 }
@@ -24,22 +26,24 @@ export function createSourceCallTracker(): SourceCallTracker {
   const open = new Set<{ readonly key: string; readonly giveUpAt: number }>()
   const slow = new Set<string>()
 
+  const track = async <Result>(key: string, run: () => Result): Promise<Awaited<Result>> => {
+    const call = { key, giveUpAt: performance.now() + (slow.has(key) ? SHORT_WAIT_MS : MAX_WAIT_MS) }
+    open.add(call)
+    try {
+      return await run()
+    } finally {
+      if (open.delete(call)) slow.delete(key)
+    }
+  }
+
   const watchOne = (name: string, source: SecretSource): SecretSource => {
     const invoke = (member: string, given: readonly unknown[]): unknown =>
       Reflect.apply(Reflect.get(source, member) as () => unknown, source, given)
     const has = (member: string): boolean => typeof Reflect.get(source, member) === 'function'
     const counted =
       (member: string) =>
-      async (...given: readonly unknown[]): Promise<unknown> => {
-        const key = JSON.stringify([name, member, given.slice(0, -1)])
-        const call = { key, giveUpAt: performance.now() + (slow.has(key) ? SHORT_WAIT_MS : MAX_WAIT_MS) }
-        open.add(call)
-        try {
-          return await invoke(member, given)
-        } finally {
-          if (open.delete(call)) slow.delete(key)
-        }
-      }
+      async (...given: readonly unknown[]): Promise<unknown> =>
+        await track(JSON.stringify([name, member, given.slice(0, -1)]), () => invoke(member, given))
     return {
       ...Object.fromEntries(TRACKED_SOURCE_METHODS.filter(has).map((member) => [member, counted(member)])),
       ...(has('groupOf') ? { groupOf: (path: string) => invoke('groupOf', [path]) } : {}),
@@ -51,6 +55,7 @@ export function createSourceCallTracker(): SourceCallTracker {
       const watched = new Map(Object.entries(sources).map(([name, source]) => [source, watchOne(name, source)]))
       return Object.fromEntries(Object.entries(sources).map(([name, source]) => [name, watched.get(source) ?? source]))
     },
+    track,
     settled: async () => {
       while (open.size > 0) {
         await pause(1)

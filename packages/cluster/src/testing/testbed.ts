@@ -9,7 +9,7 @@ import { waitForDirectory } from '../system/volumes/wait-for-directory.ts'
 import { type NodeOptions, validateNodeOptions } from '../worker/node-options.ts'
 import { createMemoryNetwork, type NodeConnections } from './memory-network.ts'
 import { createEmptyNodeMemory, type NodeMemory, openNodeMemory } from './memory-node.ts'
-import { createSourceCallTracker } from './source-calls.ts'
+import { createSourceCallTracker, type SourceCallTracker } from './source-calls.ts'
 import { createTestClock, keepProcessAlive } from './test-clock.ts'
 import { createManagerOpener } from './testbed-managers.ts'
 
@@ -72,6 +72,16 @@ function createNameLock(): (name: string) => () => void {
     }
   }
 }
+
+/** Lets `advance` wait for the renewal of a task's JWT or certificate. */
+const withTrackedIdentities =
+  (openLink: NodeConnections['openLink'], { track }: SourceCallTracker): NodeConnections['openLink'] =>
+  (address, trust) => {
+    const link = openLink(address, trust)
+    const issue = link.taskIdentities?.issue
+    if (issue === undefined) return link
+    return { ...link, taskIdentities: { issue: async (...given) => await track('identity', () => issue(...given)) } }
+  }
 
 /** Closes all managers or nodes, including those that are still opening. */
 async function closeAll(openings: Iterable<Promise<{ readonly close: () => Promise<void> }>>): Promise<void> {
@@ -158,7 +168,7 @@ export function createTestbed(): Testbed {
       },
       {
         clock,
-        openLink: connections.openLink,
+        openLink: withTrackedIdentities(connections.openLink, sourceCalls),
         kill: over.signal,
         openHome: async (settings, beginTrust) => {
           const leave = await waitForDirectory(settings, () => take(`the node in ${path}`))

@@ -87,6 +87,26 @@ describe('a worker of an earlier release', () => {
     expect(name(1, { image: 'mariadb', timeoutMs: 1000 })).toThrowCode('NO_NODE_READY')
   })
 
+  it('gets no task with an identity, and neither does a stock engine', async () => {
+    const state = (await storeWithWorkers(1)).state()
+    const identity = { certificate: 'svid.pem' }
+    for (const [abilities, work] of [
+      [OLDER_WORKER, { identity }],
+      [STOCK_ENGINE, { identity, image: 'mariadb' }],
+    ] as const) {
+      const presence = createPresenceTracker()
+      presence.set(idOf(1), 'ready')
+      presence.described(idOf(1), abilities)
+      const needs = taskNeedsOf(state, { ...work, references: [] })
+      expect(() => chooseNode(state, needs, presence)).toThrowCode('NO_NODE_READY')
+      expect(() => {
+        checkNamedNode(state, presence, idOf(1), work)
+      }).toThrow('identity')
+      const withholding = withholdUnknownFields({ store: await storeWithWorkers(), now: () => NOW }, abilities)
+      expect(withholding?.applies(work as never)).toBe(true)
+    }
+  })
+
   it.each(NEW_WORK)('gets neither the task %j that has waited for it, nor its secret', async (work) => {
     const store = await storeWithWorkers(1)
     const create = async (id: string, request: Parameters<typeof parseTask>[0]) => {
@@ -109,7 +129,11 @@ it('drains and the new fields of a task are refused beside a manager of release 
   const older = { type: 'manager-announced', nodeId: idOf(9), address: '10.0.0.2:4242', reads: 2 } as const
   const state = evolveCluster((await storeWithWorkers(1)).state(), { part: 'managers', event: older })
   const run = { type: 'run', id: 't1', nodeId: idOf(1), command: [], secrets: [], now: NOW } as const
-  for (const work of [...NEW_WORK, { spec: '1', key: { name: 'k', digest: 'd' } }])
+  for (const work of [
+    ...NEW_WORK,
+    { spec: '1', key: { name: 'k', digest: 'd' } },
+    { spec: '1', identity: { certificate: 'a' } },
+  ])
     expect(() => decideCluster(state, [{ part: 'tasks', command: { ...run, ...work } }])).toThrowCode('MANAGER_TOO_OLD')
   const drain = { part: 'drains', command: { type: 'drain', nodeId: idOf(1) } } as const
   expect(() => decideCluster(state, [drain])).toThrowCode('MANAGER_TOO_OLD')

@@ -81,6 +81,24 @@ describe.skipIf(tmpfsMissing() !== null)('a task with an image', () => {
     expect(engine.requests.at(-1)).toMatch(/^DELETE .*\?force=1&v=1/)
   })
 
+  it('finds its JWT beside its secrets, and gets the next one after five minutes', async () => {
+    const { run, worker, clock } = await startWorker()
+    const issued: string[] = []
+    worker.onSession?.(
+      () => Promise.resolve(null),
+      () => {
+        const credential = `head.${Buffer.from('{"aud":"vault"}').toString('base64url')}.${issued.length}`
+        issued.push(credential)
+        return Promise.resolve({ credential, keyId: 'k' })
+      },
+    )
+    const labels = { 'leastwise.identity': JSON.stringify({ identity: { jwt: { 'a.jwt': 'vault' } }, keyId: 'k' }) }
+    const file = join((await run(imageTask('t', { labels }))).secrets, 'a.jwt')
+    expect([readFileSync(file, 'utf8')]).toEqual(issued)
+    await clock.advance(300_000)
+    await until('the next JWT', () => readFileSync(file, 'utf8') === issued[1])
+  })
+
   it('keeps the mode that the task gives a secret file', async () => {
     const { run } = await startWorker()
     const secrets = [{ secretId: 's1', secretName: 'db', target: 'db', uid: '', gid: '', mode: 0o600 }]

@@ -5,6 +5,7 @@ import { describe, expect, it } from 'vitest'
 import {
   ENV_LABEL,
   HANDLER_LABEL,
+  IDENTITY_LABEL,
   SIGNAL_LABEL,
   SPEC_LABEL,
   TEMPLATES_LABEL,
@@ -225,4 +226,31 @@ describe('the line in a refusal', () => {
     expect(run('sh', unprintable)).toHaveLength(unprintable.length)
     expect(unprintable.map(quoteForShell).join(' ')).toMatch(/^[ -~]+$/)
   })
+})
+
+it('signed work gets only the audiences and the certificate that were signed or permitted', async () => {
+  const { publisher, outcome } = await openSignedWork()
+  const exact = { jwt: { 'vault.jwt': 'vault' }, certificate: 'svid.pem' }
+  await publisher.sign({
+    none: { command: ['/none'] },
+    exact: { command: ['/exact'], service: 'shop', identity: exact },
+    permitted: { command: ['/permitted'], may: { identity: ['vault'] } },
+  })
+  const ask = async (program: string, identity: object, serviceName = 'shop'): Promise<string> => {
+    const labels = { [IDENTITY_LABEL]: JSON.stringify({ identity, keyId: 'any' }) }
+    return await outcome(wireTask({ command: [program], labels }, { serviceName }))
+  }
+  expect([await ask('/exact', exact), await ask('/permitted', { jwt: { any: 'vault' } })]).toEqual([
+    'admitted',
+    'admitted',
+  ])
+  expect(await ask('/none', exact)).toContain('--jwt vault.jwt=vault --certificate svid.pem')
+  expect(await ask('/exact', exact, 'bank')).toContain('FIELD_DIFFERS')
+  expect(await ask('/exact', { ...exact, jwt: { 'vault.jwt': 'cloud' } })).toContain('FIELD_DIFFERS')
+  for (const more of [
+    { jwt: { a: 'cloud' } },
+    { certificate: 'svid.pem' },
+    { jwt: { a: 'vault' }, lifetimeMs: 86_400_000 },
+  ])
+    expect(await ask('/permitted', more)).toContain('NOT_PERMITTED')
 })

@@ -102,6 +102,6 @@ export function checkNamedNode(state: ClusterState, presence: NodeFacts, nodeId:
   if (canRun(abilities, work)) return
   if (abilities.kind === 'engine') throw noNodeError(`${ENGINE_LIMITS}; change the task, or choose another node`)
   if (abilities.kind === 'older')
-    throw noNodeError(`the node ${nodeId} runs a release without handlers, images and time limits; update it`)
+    throw noNodeError(`the node ${nodeId} runs a release without handlers, images, time limits and identity; update it`)
   throw noNodeError(`the node ${nodeId} cannot run ${describeWork(work)}`)
 }
