@@ -113,7 +113,7 @@ module.exports = {
         path: '^packages/[^/]+/',
         pathNot: [
           '^packages/$2/',
-          '^packages/[^/]+/(src|dist)/((node|node/connect|x509|operator|testing|etcd|postgres)/)?index\\.(ts|js|d\\.ts)$',
+          '^packages/[^/]+/(src|dist)/((node|node/connect|node/images|x509|operator|testing|etcd|postgres)/)?index\\.(ts|js|d\\.ts)$',
         ],
       },
     },

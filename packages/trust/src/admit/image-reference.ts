@@ -63,7 +63,9 @@ export function canonicalHost(text: string): string | null {
  *
  * @example
  * ```ts
- * parseImage('nginx') // { name: 'docker.io/library/nginx', tag: 'latest', sha256: null }
+ * import { parseImage } from 'leastwise/trust'
+ *
+ * assert.deepEqual(parseImage('nginx'), { name: 'docker.io/library/nginx', tag: 'latest', sha256: null })
  * ```
  *
  * @returns `null` if the text is not a valid reference.

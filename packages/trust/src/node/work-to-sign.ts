@@ -20,7 +20,10 @@ import { type ImageSearch, resolveImage } from './images/resolve-image.ts'
  * A worker of release 0.2 refuses work that is signed with more than `command`, `files` and `may`.
  *
  * @example
- * ```ts no-run needs a publisher
+ * ```ts no-run needs a registry
+ * import { openPublisher } from 'leastwise/trust/node'
+ *
+ * const publisher = await openPublisher({ directory: 'trust' })
  * await publisher.sign({
  *   shop: { command: ['/opt/shop'], secrets: { db: 'db-password' }, templates: { 'shop.env': 'PASSWORD={{ db }}' } },
  *   bill: { handler: 'bill', secrets: { key: 'stripe-key' } },

@@ -23,6 +23,8 @@ import { validateOptions } from '../../system/options.ts'
  *
  * @example
  * ```ts no-run needs a Docker engine
+ * import { openNode } from 'leastwise'
+ *
  * const containers = { socket: '/run/docker.sock', ports: ['mysql=127.0.0.1:3306:3306'] }
  * const node = await openNode({ directory: 'node', managers: ['10.0.0.1:4242'], containers })
  * ```

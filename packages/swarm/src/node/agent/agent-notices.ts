@@ -6,7 +6,7 @@ import type { ManagerList } from '../../session-update.ts'
 import type { SessionNotice } from '../../wire/session-message.ts'
 import { errorCodeOf, eventCodeOf } from '../../wire/status.ts'
 import { createRetryingSaver } from './retrying-saver.ts'
-import type { AgentSessionOptions } from './session-options.ts'
+import type { AgentSessionOptions } from './session/session-options.ts'
 
 /** Options of {@link createNoticeHandler}. */
 export interface NoticeHandlerOptions extends Pick<AgentSessionOptions, 'clock' | 'emit' | 'random' | 'trustBundle'> {

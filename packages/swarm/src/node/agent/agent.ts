@@ -12,7 +12,7 @@ import { type PreparedSession, runConsecutiveSessions } from '../../agent/succes
 import { buildTlsReport } from '../../agent/tls-report.ts'
 import { errorCodeOf, eventCodeOf } from '../../wire/status.ts'
 import { offerDeparture } from './agent-departure.ts'
-import { watchEvictionListExpiry } from './agent-evictions.ts'
+import { watchEvictionListExpiry } from './session/agent-evictions.ts'
 import {
   type AgentIdentity,
   type AgentRenewal,
@@ -22,7 +22,7 @@ import {
 } from './agent-identity.ts'
 import { openSessionLinks } from './agent-links.ts'
 import { createNoticeHandler, type NoticeHandler } from './agent-notices.ts'
-import { runSession } from './agent-session.ts'
+import { runSession } from './session/agent-session.ts'
 import type { ManagerLink } from './manager-link.ts'
 import { RECOVERY_POLL_MS } from './recover.ts'
 import type { RunAgentOptions } from './run-agent-options.ts'

@@ -41,7 +41,7 @@ async function resolve(registry: ImageRegistry, { tag, sha256 }: ImageReference)
  * An image for several platforms needs a signature of its index.
  *
  * @example
- * ```ts
+ * ```js no-run needs a registry
  * const credentials = [{ host: 'registry.example', username: 'ci', password }]
  * const signatures = await imageSignatures(trust.repository(), 'registry.example/shop/app:1', { credentials })
  * ```

@@ -1,11 +1,11 @@
-import { linkSignals, listenForAbort } from '../../abortable.ts'
-import { nextSessionBackoff, randomFraction } from '../../agent/backoff.ts'
-import type { AskForSecrets } from '../../secret-report.ts'
-import { isRefusedReport, isUnimplemented } from '../../wire/answer.ts'
-import { encodeSecretReport } from '../../wire/secret-report.ts'
-import { eventCodeOf } from '../../wire/status.ts'
+import { linkSignals, listenForAbort } from '../../../abortable.ts'
+import { nextSessionBackoff, randomFraction } from '../../../agent/backoff.ts'
+import type { AskForSecrets } from '../../../secret-report.ts'
+import { isRefusedReport, isUnimplemented } from '../../../wire/answer.ts'
+import { encodeSecretReport } from '../../../wire/secret-report.ts'
+import { eventCodeOf } from '../../../wire/status.ts'
 import { createTaskIdentityRequester } from './agent-task-identities.ts'
-import { runUnaryCall } from './manager-link.ts'
+import { runUnaryCall } from '../manager-link.ts'
 import type { AgentSessionOptions } from './session-options.ts'
 
 /** Options of {@link sendSecretReports}. */

@@ -1,7 +1,7 @@
-import { linkSignals } from '../../abortable.ts'
-import type { AskForTaskIdentity } from '../../task-identity.ts'
-import { isUnimplemented } from '../../wire/answer.ts'
-import { runUnaryCall } from './manager-link.ts'
+import { linkSignals } from '../../../abortable.ts'
+import type { AskForTaskIdentity } from '../../../task-identity.ts'
+import { isUnimplemented } from '../../../wire/answer.ts'
+import { runUnaryCall } from '../manager-link.ts'
 import type { AgentSessionOptions } from './session-options.ts'
 
 const UNSUPPORTED = { refusal: 'MANAGER_TOO_OLD' } as const

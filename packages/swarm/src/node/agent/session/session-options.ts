@@ -1,9 +1,9 @@
 import type { ClockSkew, HeldEvictions } from '@leastwise/identity'
-import type { AgentEvent, Worker } from '../../agent/events.ts'
-import type { NodeDescription } from '../../node-description.ts'
-import type { Clock, RandomSource } from '../../ports.ts'
-import type { SessionNotice } from '../../wire/session-message.ts'
-import type { ManagerLink } from './manager-link.ts'
+import type { AgentEvent, Worker } from '../../../agent/events.ts'
+import type { NodeDescription } from '../../../node-description.ts'
+import type { Clock, RandomSource } from '../../../ports.ts'
+import type { SessionNotice } from '../../../wire/session-message.ts'
+import type { ManagerLink } from '../manager-link.ts'
 
 /** The options of one session. */
 export interface AgentSessionOptions {

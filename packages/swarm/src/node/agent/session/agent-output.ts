@@ -1,11 +1,11 @@
 import { create } from '@bufbuild/protobuf'
-import { iterateUntilAborted, type LinkedSignal, linkSignals, listenForAbort } from '../../abortable.ts'
-import { nextSessionBackoff, randomFraction } from '../../agent/backoff.ts'
-import { type PublishLogsMessage, PublishLogsMessageSchema } from '../../gen/docker/swarmkit/v1/log_broker_pb.ts'
-import type { LogSubscription, TaskOutput } from '../../task-output.ts'
-import { isUnimplemented } from '../../wire/answer.ts'
-import { decodeSubscription, encodeOutput } from '../../wire/task-output.ts'
-import { runStreamingCall } from './manager-link.ts'
+import { iterateUntilAborted, type LinkedSignal, linkSignals, listenForAbort } from '../../../abortable.ts'
+import { nextSessionBackoff, randomFraction } from '../../../agent/backoff.ts'
+import { type PublishLogsMessage, PublishLogsMessageSchema } from '../../../gen/docker/swarmkit/v1/log_broker_pb.ts'
+import type { LogSubscription, TaskOutput } from '../../../task-output.ts'
+import { isUnimplemented } from '../../../wire/answer.ts'
+import { decodeSubscription, encodeOutput } from '../../../wire/task-output.ts'
+import { runStreamingCall } from '../manager-link.ts'
 import type { AgentSessionOptions } from './session-options.ts'
 
 /** Options of {@link publishOutput}. */

@@ -1,11 +1,11 @@
 import { createTrigger, type HeldEvictions, parseTrustBundle } from '@leastwise/identity'
-import { listenForAbort } from '../../abortable.ts'
-import { nextSessionBackoff, randomFraction } from '../../agent/backoff.ts'
-import { raceJobs } from '../../agent/first-of.ts'
-import { SwarmError } from '../../errors.ts'
-import { isUnimplemented } from '../../wire/answer.ts'
-import { eventCodeOf } from '../../wire/status.ts'
-import { runStreamingCall } from './manager-link.ts'
+import { listenForAbort } from '../../../abortable.ts'
+import { nextSessionBackoff, randomFraction } from '../../../agent/backoff.ts'
+import { raceJobs } from '../../../agent/first-of.ts'
+import { SwarmError } from '../../../errors.ts'
+import { isUnimplemented } from '../../../wire/answer.ts'
+import { eventCodeOf } from '../../../wire/status.ts'
+import { runStreamingCall } from '../manager-link.ts'
 import type { AgentSessionOptions } from './session-options.ts'
 
 /** Options of {@link followEvictions}. */
