@@ -34,9 +34,12 @@ export const CLUSTER_ERROR_CODES = [
   'CONTAINER_REFUSED',
   // The data directory belongs to another user. Cause: The command runs as root and the manager does not, or the other way round. Remedy: Run the command as that user, or choose another directory.
   'DATA_DIRECTORY_FOREIGN',
-  // The data directory is behind a link that leads nowhere, or `leastwise-orchestrator` misses its parent. Cause: A typing error, or a volume is not mounted. Remedy: Create it first.
+  // The data directory has a broken symbolic link in its path, or its parent does not exist and the command is
+  // `leastwise-orchestrator`. Cause: A typing error, or a volume is not mounted. Remedy: Create it first.
   'DATA_DIRECTORY_MISSING',
-  // All users can write to a data directory that is not empty. With `multiProcess`, its group can write to it. With `leastwise-orchestrator`, other users can enter it. Cause: The directory was created manually. Remedy: Check its files and run `chmod 700` on it, or use a new subdirectory.
+  // All users can write to a data directory that is not empty. With `multiProcess`, write access for its group is also
+  // refused. With `leastwise-orchestrator`, any access for other users is refused. Cause: The directory was created
+  // manually. Remedy: Check its files and run `chmod 700` on it, or use a new subdirectory.
   'DATA_DIRECTORY_OPEN',
   // The data directory cannot be written, or is a file. Cause: Permissions are missing. Remedy: Give this user access, or choose another directory.
   'DATA_DIRECTORY_UNWRITABLE',
@@ -88,7 +91,8 @@ export const CLUSTER_ERROR_CODES = [
   'NODE_CLOSED',
   // A manager cannot remove itself. Cause: `node rm` was run with its own id. Remedy: Run it on another manager, or stop this one.
   'NODE_IS_THIS_MANAGER',
-  // The node of the task was offline for longer than the caller waits. Cause: Its machine, its process or the network is down. Remedy: Remove the task, which may still run there, then create it again.
+  // The node of the task was offline for longer than the caller's time limit. Cause: Its machine, its process or the
+  // network is down. Remedy: Remove the task, which may still run there, then create it again.
   'NODE_LOST',
   // No worker can take the task. Cause: The zone has no workers, or they are offline, drained or full, or lack the task's function. Remedy: Look at the list of nodes, or let a worker join.
   'NO_NODE_READY',
@@ -130,7 +134,8 @@ export const CLUSTER_ERROR_CODES = [
   // The node cannot verify the time of a proof. Cause: The node has not reached a manager since its start. Remedy: Make
   // sure that a manager is running.
   'PROOF_TIME_UNKNOWN',
-  // The proof does not fit the header line of a proxy. Cause: The path of the URL is very long. Remedy: Move data to the query or the body.
+  // The proof is longer than proxies allow for a header line. Cause: The path of the URL is very long. Remedy: Move
+  // data to the query or the body.
   'PROOF_TOO_LARGE',
   // No manager of the cluster has written this file of receipts. Cause: It was changed or truncated, or the cluster has replaced its root. Remedy: Export it again with `secret receipts --json`, or name the old root with `--root`.
   'RECEIPTS_ALTERED',
@@ -197,8 +202,8 @@ export const CLUSTER_ERROR_CODES = [
   'TOO_MANY_INTERMEDIATES',
   // The cluster has 64 managers. Cause: Old managers were never removed. Remedy: Remove one.
   'TOO_MANY_MANAGERS',
-  // A client has too many waits open. Cause: The client connects by address, and waits for many tasks one by one.
-  // Remedy: Read `task-ended` from `events()`.
+  // A client has too many waiting calls at once. Cause: The client connects by address, and waits for many tasks one by
+  // one. Remedy: Read `task-ended` from `events()`.
   'TOO_MANY_WAITS',
   // The cluster has a SPIFFE trust domain that differs from the given one. Cause: A typing error. The name is set once.
   // Remedy: Leave the option out, or give that name.

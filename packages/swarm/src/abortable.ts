@@ -68,7 +68,7 @@ export async function* iterateUntilAborted<T>(
   let ended = false
   try {
     for (;;) {
-      // After the abort, another read from the source might never resolve.
+      // The signal is checked first. After an abort, another read from the source might never resolve.
       signal.throwIfAborted()
       // Each read waits for the abort separately. One abort promise for the whole stream would keep every value in
       // memory.

@@ -98,8 +98,8 @@ export const localAddressKey: ContextKey<string | null> = createContextKey<strin
 })
 
 /**
- * The context key for a function that resets a call whose caller has stopped reading. An error message would wait
- * behind the unread answer forever, and both would stay in memory.
+ * The context key for a function that resets a call whose caller has stopped reading. An error message cannot end such
+ * a call: it would be queued behind the unread answer forever, and both would stay in memory.
  */
 export const resetCallKey: ContextKey<() => void> = createContextKey<() => void>(() => undefined, {
   description: 'ends a call whose caller does not read the answer',

@@ -83,8 +83,8 @@ const hasLogErrorCode = (error: unknown, code: RaftLogErrorCode): boolean =>
   error instanceof RaftLogError && error.code === code
 
 /**
- * Throws `NOT_LOCKED` if an unlock key was given for a journal that is not locked. The log itself would report a wrong
- * key.
+ * Throws `NOT_LOCKED` if an unlock key was given for a journal that is not locked. Without this check, the log would
+ * report that the key is wrong.
  */
 async function refuseKeyForUnlockedLog(options: LogOptions): Promise<void> {
   const log = await openLog({ ...options, wrapper: clearWrapper }).catch(() => null)
@@ -206,7 +206,8 @@ export async function openJournal<State, Event>(options: JournalOptions<State, E
         return forReaders(store.state()).value as State
       },
       append: (event) => {
-        // This throws synchronously, because `evolve` cannot await a rejection, which would then end the process.
+        // This check throws synchronously. `evolve` cannot await a promise, so a rejection would be unhandled and would
+        // end the process.
         own.checkNotEvolving('journal.append')
         return append(event)
       },

@@ -39,7 +39,7 @@ export interface Manager<States extends Readonly<Record<string, AnyDecider>> = R
    * to `next` or to the server's other listeners, and answers 404 if there are none.
    */
   readonly oidc: ManagerCalls['oidc'] & { readonly handler: OidcHandler }
-  /** Events for operators: the recent ones, and then each new one until the manager is closed. */
+  /** Yields events for operators: first the recent events, and then each new event until the manager is closed. */
   readonly events: EventStream<ManagerAnnouncement>['read']
   /**
    * Returns the state of one of your deciders (state machines), as far as this manager has read the log. Treat the

@@ -58,11 +58,11 @@ export interface Node extends AsyncDisposable {
     <Spec = unknown>(name: string, handler: TaskHandler<Spec>): void
   }
   /**
-   * Yields the keys that all nodes share: the current ones, and the new ones at each change, until the node is closed.
-   * The managers need the option `networkKeys`.
+   * Yields the keys that all nodes share: first the current keys, and then the new keys after each change, until the
+   * node is closed. The managers need the option `networkKeys`.
    */
   readonly networkKeys: (options?: { readonly signal?: AbortSignal }) => AsyncGenerator<NetworkKeys, void, void>
-  /** Events for operators: the recent ones, and then each new one until the node is closed. */
+  /** Yields events for operators: first the recent events, and then each new event until the node is closed. */
   readonly events: EventStream<NodeAnnouncement>['read']
   /**
    * Resolves when the program has closed the node, or with `evicted` when the node was removed or has left. Rejects if
@@ -153,7 +153,7 @@ export async function openNodeWithPorts(
     .then(
       (end) => (end === 'evicted' ? 'evicted' : 'closed'),
       (error: unknown) => {
-        // `leave` reports its own failure.
+        // If the node is leaving, `leave` rejects with the error, so `closed` does not.
         if (!leaves) throw error
         return 'closed' as const
       },

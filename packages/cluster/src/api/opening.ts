@@ -9,8 +9,8 @@ import type { Journal, JournalOptions } from './journal.ts'
 import type { Manager } from './open-manager.ts'
 import type { Node } from './open-node.ts'
 
-// Each function loads its code on demand. A program that uses only one of them, or only types, saves the start time and
-// the memory of the others.
+// Each function loads its code on demand. So a program spends no start time or memory on the functions that it does not
+// call.
 
 /**
  * Opens the manager in a directory, and founds its cluster the first time. While it is open,
@@ -121,10 +121,10 @@ export async function restoreManager(options: RestoreOptions): Promise<Restored>
 }
 
 /**
- * Verifies what `secrets.signedReceipts` gave. It needs no manager.
+ * Verifies the receipts that `secrets.signedReceipts` returned. The check needs no manager.
  *
- * @param options - `trustBundle` is PEM of the cluster's root. `after` is the `hash` of an earlier check, which this
- * history has to contain.
+ * @param options - `trustBundle` is PEM of the cluster's root. `after` is the `hash` from an earlier check. The hash
+ * chain of the receipts must contain that hash.
  * @throws ClusterError `RECEIPTS_ALTERED`
  */
 export async function verifyReceipts(

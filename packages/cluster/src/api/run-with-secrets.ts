@@ -45,8 +45,8 @@ const abortError = ({ reason }: AbortSignal): Error =>
 /**
  * Runs a program that finds its secrets as files in the directory `$LEASTWISE_SECRETS_DIR`, under the names in
  * `secrets`. The files are in memory only, and only the user of this process can read them. They are removed when the
- * program ends. If this process is killed, the next one removes them. The program inherits this process's user,
- * terminal and output.
+ * program ends. If this process is killed, the next process removes the files. The program inherits this process's
+ * user, terminal and output.
  *
  * @throws SecretsError `NOT_TMPFS` if this machine has no directory that is in memory only.
  *

@@ -65,7 +65,7 @@ function openHostState(
     rules,
     name: `the state ${name}`,
     onNotKept: () => {
-      // The event is announced later, because a listener may commit.
+      // The event is announced in a microtask, because an event listener may call `commit`.
       if (!hasWarned)
         queueMicrotask(() => {
           events.announce({ event: 'background-failed', code: 'STATE_NOT_KEPT' })
@@ -93,8 +93,8 @@ function openHostState(
   const copyTop = createShallowCopier()
   let isInUse = false
   /**
-   * A large state is not copied for each commit. So each caller reads it before the events of the next commit are
-   * applied.
+   * Commits change a large state in place instead of copying it. So the next commit's events are applied only after the
+   * previous caller has had a turn of the event loop to read its result.
    */
   const resultAt = async (after: StateHistory): Promise<unknown> =>
     await inTurn(async () => {
@@ -109,8 +109,8 @@ function openHostState(
     }).then(({ value }) => value)
 
   /**
-   * Applies the events of other managers as they arrive, so that a snapshot made here holds the state instead of the
-   * events.
+   * Applies the events of other managers as they arrive. A snapshot by this manager can then store the resulting state
+   * instead of the events.
    */
   const follow = async (): Promise<void> => {
     for await (const { host } of store.watch({ signal: closed })) {
@@ -134,7 +134,8 @@ function openHostState(
       let after = historyOfState(store.state().host, name)
       await store.commit(({ host }) => {
         const before = historyOfState(host, name)
-        // A shared log calls this function again whenever another manager has written an entry.
+        // A shared log calls this function again if another manager has written an entry first. `decide` runs again
+        // only if this state has changed.
         if (last?.before !== before) last = { before, outcome: deciding(() => decideOn(host, command())) }
         const { outcome } = last
         if ('refusal' in outcome) throw outcome.refusal
@@ -162,7 +163,7 @@ export function createStateCalls(deciders: DecidersByName, parts: StateDependenc
   }
   const commit = async (name: string, given: unknown): Promise<unknown> => {
     const [state, command] = [stateOf(name), captureCommand(given)]
-    // A commit from inside `decide` runs after the commit that is being decided.
+    // If `decide` calls `commit`, the new commit waits until the current command is decided.
     if (isDeciding) await Promise.resolve()
     parts.closed.throwIfAborted()
     return await state.commit(command, deciding)
@@ -170,7 +171,8 @@ export function createStateCalls(deciders: DecidersByName, parts: StateDependenc
   return {
     state: (name) => stateOf(name).state(),
     commit: (name, command) => {
-      // This throws synchronously, because `evolve` cannot await a rejection, which would then end the process.
+      // This check throws synchronously. `evolve` cannot await a promise, so a rejection would be unhandled and would
+      // end the process.
       for (const { own } of states.values()) own.checkNotEvolving('commit')
       return commit(name, command)
     },

@@ -166,8 +166,8 @@ async function runOperatorCommand(
     const unsure = 'list' in call || 'parts' in call ? null : (command.showUnsure?.(call, code, hasBegun) ?? null)
     if (unsure !== null) streams.stderr.write(`${unsure}\n`)
   }
-  // If a signal stops the command, it first prints data that would otherwise be lost, such as a new unlock key that the
-  // manager may have stored.
+  // If a signal stops the command, the command first prints data that would otherwise be lost. An example is a new
+  // unlock key that the manager may already have stored.
   using _stopped = onStopSignal(() => {
     sayUnsure(null)
   })

@@ -8,25 +8,26 @@ const LOCK_TIMEOUT_MS = 30_000
 const LOCK_POLL_MS = 50
 
 /**
- * Waits until no other command changes an operator's directory. If two commands published at once, one change would be
- * lost.
+ * Waits until no other command is changing an operator's directory. If two commands published at once, one change would
+ * be lost.
  *
  * @returns a function that releases the directory.
  * @throws ClusterError `ALREADY_RUNNING` if the other command does not end.
  */
 export async function lockOperatorDirectory(directory: string): Promise<() => void> {
   const keys = join(directory, 'keys')
-  // `held.path` is a short path to the open directory. So it fits the length limit of a socket, however long the real
-  // path is.
+  // `held.path` is a short alias for the open directory. The socket's path then stays within the length limit, however
+  // long the real path is.
   const held = await systemFiles.hold?.(keys)
   const path = join(held?.path ?? keys, 'turn.sock')
   for (let waited = 0; waited < LOCK_TIMEOUT_MS; waited += LOCK_POLL_MS) {
-    // The command continues without the lock: a missing directory is refused later, and some file systems have no
-    // sockets.
+    // If the socket cannot be created, the command continues without the lock. Some file systems have no sockets, and a
+    // missing directory is refused later.
     const leave = await acquireSocketLock(path).catch(() => () => undefined)
     if (leave !== null)
       return () => {
-        // This reference keeps `held` alive, since the path is valid only as long as `held` is.
+        // This reference prevents the garbage collection of `held`. The socket's path is valid only while `held`
+        // exists.
         if (held !== undefined) leave()
       }
     await pause(LOCK_POLL_MS)

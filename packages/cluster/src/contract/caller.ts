@@ -19,12 +19,12 @@ export type Place = 'here' | 'remote'
 export type Reading<Where extends Place, Value> = { readonly here: Value; readonly remote: Promise<Value> }[Where]
 
 /**
- * The input of a method: its own arguments, and then the program's options. The options can hold every field that the
- * arguments do not.
+ * The parameters of a method: its positional arguments, followed by an options object. The options can hold every field
+ * that is not a positional argument.
  */
 export type MethodInput<Input, Name extends keyof Input> = [args: Pick<Input, Name>, options?: Omit<Input, Name>]
 
-/** Carries operations to a manager. Each function validates its input first. */
+/** Sends operations to a manager. Each function validates its input first. */
 export interface OperationCaller<Where extends Place> {
   readonly call: <Input, Answer, Name extends keyof Input = never>(
     operation: CallOperation<Input, Answer> | ReadOperation<Input, Answer>,
@@ -74,7 +74,7 @@ export function validateMethodInput<Input>(
     if (unlimited === true && isLifted(name)) wanted[name] = 'a number'
     else if (!(name in args)) wanted[name] = optional === true ? `${KINDS[kind].wanted}?` : KINDS[kind].wanted
     else checkArgument(method, name, Reflect.get(args, name), KINDS[kind].wanted)
-  // A method without options is called with one element. A program that forgets its options passes undefined.
+  // For a method without options, `rest` is empty. If a program omits required options, `rest` holds `undefined`.
   const options = validateOptions(method, (rest.length === 0 ? {} : rest[0]) as object, wanted)
   if (operation.refusesUndefined === true) refuseUndefinedOptions(method, options)
   const input: Record<string, unknown> = {}

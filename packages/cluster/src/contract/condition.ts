@@ -59,7 +59,7 @@ export const CONDITION_KINDS: readonly Condition['kind'][] = [
 ]
 
 /**
- * Returns the fields that identify a condition. Two conditions with equal fields are the same condition, even if their
+ * Returns the fields that identify a condition. Two conditions are the same if these fields are equal, even if their
  * causes differ.
  */
 export function conditionSubject({

@@ -7,15 +7,15 @@ import type { Condition } from './condition.ts'
  */
 type SharedAnnouncement =
   /**
-   * The join token is not used, because the data directory has an identity of the cluster `clusterId`. The token names
-   * another root, or the manager is not trusted.
+   * The join token is not used, because the data directory already has an identity in the cluster `clusterId`. Either
+   * the token belongs to a different root certificate, or the manager is not trusted.
    */
   | { readonly event: 'token-unused'; readonly clusterId: string }
   /** Events are missing here, because the reader was too slow or an event was too large. `count` says how many. */
   | { readonly event: 'missed'; readonly count: number }
   /**
-   * A connection between services or the proof of a request was refused here, or a connection was cut because its peer
-   * lost its rights. `nodeId`, `role` and `zone` are set if the peer was authenticated.
+   * This node or manager refused a connection between services or the proof of a request, or closed a connection
+   * because the peer lost its rights. `nodeId`, `role` and `zone` are set if the peer was authenticated.
    */
   | {
       readonly event: 'peer-refused'
@@ -62,7 +62,8 @@ export type ManagerAnnouncement =
   /**
    * A task has ended. `state` is `complete`, `failed`, `rejected` or `shutdown` as its node reported, `orphaned` if its
    * node was removed, or `remove` if the task was removed before its end. Each running manager announces it once. A
-   * manager that was cut off from etcd may find only that a task is gone, and then says `remove`.
+   * manager that could not reach etcd may have missed the task's end. If the task no longer exists, that manager
+   * reports `remove`.
    */
   | {
       readonly event: 'task-ended'
@@ -190,8 +191,8 @@ export type NodeAnnouncement =
       readonly notAfter: number
     }
   /**
-   * With the option `multiProcess`: this process now holds the session and runs the tasks, or follows the process that
-   * does.
+   * With the option `multiProcess`, the role of this process has changed. The `holder` keeps the session and runs the
+   * tasks. Every other process of the node is a `follower`.
    */
   | { readonly event: 'process-role'; readonly role: 'follower' | 'holder' }
   /** The node could not join through this manager, and tries again. */
@@ -288,7 +289,8 @@ export type NodeAnnouncement =
   /** Secret files of a running task had been deleted. The node has restored them. */
   | { readonly event: 'files-put-back'; readonly taskId: string }
   /**
-   * Deleted secret files of a running task could not be restored yet, or its program cannot see them and is stopped.
+   * Deleted secret files of a running task could not be restored yet. Or the task's program cannot see the restored
+   * files, and is stopped.
    */
   | { readonly event: 'files-missing'; readonly taskId?: string; readonly code: string; readonly message: string }
   /** Secrets could not be removed from memory. The removal is tried again. */
@@ -321,7 +323,7 @@ type At<Announcement> = Announcement & { readonly at: number }
 
 export type PeerRefusedEvent = Extract<SharedAnnouncement, { readonly event: 'peer-refused' }>
 
-/** Replaces the events that a slow reader has missed. */
+/** The event that a slow reader gets in place of the events that it has missed. */
 export type Missed = At<Extract<SharedAnnouncement, { readonly event: 'missed' }>>
 
 /** An event of a manager. `event` names the kind. */

@@ -4,8 +4,8 @@ export type Grantee =
   | { readonly nodeId: string; readonly zone?: never }
 
 /**
- * The prefix of a reader id, which identifies one run of a node that reads secrets. No id of a task or a secret has
- * this prefix.
+ * The prefix of a reader id. A node that reads secrets without a task has a new reader id each time it starts. No id of
+ * a task or a secret has this prefix.
  */
 export const READER_ID_PREFIX = 'leastwise-reader-'
 
@@ -19,8 +19,8 @@ export const READER_LABEL = 'leastwise.reader'
 export const valueIdForReader = (readerId: string, secretId: string): string => `${readerId}.${secretId}`
 
 /**
- * The most secrets that one node may read without a task. It limits the size of the log entry that ends all these
- * reads.
+ * The maximum number of secrets that one node may read without a task. This limits the size of the log entry that ends
+ * all of the node's reads.
  */
 // Limit (Secrets and tasks): secrets that one node reads without a task | $ | `NODE_FULL`
 export const MAX_READ_SECRETS = 500

@@ -12,8 +12,9 @@ export interface JoinWaitOptions {
 }
 
 /**
- * Joins as `joinCluster` does, and starts further rounds of attempts while no manager can be reached and time is left.
- * All rounds use one key, so a lost answer does not use up the token twice.
+ * Joins as `joinCluster` does. While no manager can be reached, it tries all addresses again until `waitForManagerMs`
+ * has passed. All attempts use the same key, so a retry after a lost answer does not count as a second use of the
+ * token.
  */
 export async function joinWithRetries(
   options: JoinOptions,

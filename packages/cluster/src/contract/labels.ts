@@ -29,7 +29,7 @@ export const ENV_LABEL = 'leastwise.env'
 export const SIGNAL_LABEL = 'leastwise.signal'
 
 /**
- * A special secret id for a `wiped` report. It means every version of every secret. Managers before release 0.3 ignore
- * it.
+ * A special secret id with which a node reports that it has wiped every version of every secret. Managers before
+ * release 0.3 ignore it.
  */
 export const ALL_SECRETS_ID = 'all'

@@ -9,7 +9,10 @@ export interface OperationField {
    * earlier releases send it.
    */
   readonly wire?: string
-  /** The value that a method and `leastwise` send if none is given. A request without the field has no default. */
+  /**
+   * The value that a method or `leastwise` sends if the caller gives none. The manager does not apply this value to a
+   * request that lacks the field.
+   */
   readonly preset?: unknown
   /**
    * If set, a method accepts `Infinity`, and a flag accepts `unlimited`. The request then omits the field, which means
@@ -47,7 +50,8 @@ export interface AnyOperation {
   readonly path: string
   /**
    * - `call` gives one answer, after the manager has caught up with the log.
-   * - `read` does the same for a request. The method of a manager in the same process answers at once.
+   * - `read` works like `call` for a request from another process. In the manager's own process, the method returns
+   *   synchronously.
    * - `list` is a `read` whose answer can come in pages.
    * - `stream` gives an answer in parts.
    */
@@ -108,7 +112,8 @@ export interface ListOperation<Filter, Item> extends OperationDefinition<ListInp
 export type NoFields = object
 
 /**
- * The input in the form that a handler receives. A secret's value is a copy in bytes, which the handler's caller wipes.
+ * The input in the form that a handler receives. A secret's value is copied into bytes, and the handler's caller wipes
+ * that copy.
  */
 export type HandlerInput<Input> = {
   readonly [Name in keyof Input]: unknown extends Input[Name]

@@ -94,7 +94,8 @@ export interface RotateSecret<Value extends string | Uint8Array = string> {
   /** The new value. The default is a random string of 25 letters and digits. */
   readonly value?: Value
   /**
-   * Selects how to finish a rotation that has stopped. `continue` keeps the rotation's direction, even after `back`.
+   * Selects how to finish a rotation that has stopped. `continue` keeps the current direction, so after `back` it
+   * continues to undo the rotation.
    */
   readonly unfinished?: 'back' | 'continue'
   readonly signal?: AbortSignal

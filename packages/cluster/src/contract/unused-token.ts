@@ -27,7 +27,7 @@ export interface UnusedTokenOptions extends LinkOptions {
 
 /** The start waits this long for the managers. The check then continues in the background. */
 const START_WAIT_MS = 2000
-/** The pause between attempts while no manager answers. It doubles from this value up to the next constant. */
+/** The first pause between attempts while no manager answers. The pause doubles up to `MAX_PAUSE_MS`. */
 const FIRST_PAUSE_MS = 1000
 const MAX_PAUSE_MS = 60_000
 
@@ -78,13 +78,15 @@ async function identifyClusterAt(
   const before = await isOwn()
   if (before !== false) return before === null ? null : 'own'
   const bundle = await fetchTrustBundle({ address, token, clock, signal, openLink }).catch(() => null)
-  // Any server can send the trust bundle. Only a manager of the token's cluster has a certificate that chains to it.
+  // Any server can send the trust bundle. Only a manager of the token's cluster has a certificate that chains to that
+  // bundle.
   if (
     bundle === null ||
     (await isVerifiedManager(address, { kind: 'bundle', trustBundle: bundle.pem }, given)) !== true
   )
     return null
-  // A manager of this cluster may have replaced an expired certificate meanwhile.
+  // The first check is repeated, because it may have failed on an expired certificate that a manager of this cluster
+  // has since replaced.
   return (await isOwn()) === false ? 'token' : null
 }
 
@@ -105,11 +107,12 @@ async function checkTokenWithManagers(token: string, given: UnusedTokenOptions):
 }
 
 /**
- * Reports a join token whose root certificate differs from the root in the data directory. The token may be from before
- * or after a root rotation. So the start is refused only if a manager is verified to belong to another cluster.
+ * Emits `token-unused` if the join token's root certificate differs from the root in the data directory. A root
+ * rotation can also cause that difference. So the start is refused only if a manager is verified to belong to another
+ * cluster.
  *
- * @returns A function that reports the token if it was not reported yet. That is needed because two clusters on one CA
- * have the same root.
+ * @returns A function that emits the event if it was not emitted yet. Comparing roots is not enough, because two
+ * clusters under one CA have the same root.
  */
 export async function checkUnusedToken(given: UnusedTokenOptions): Promise<() => void> {
   const { clusterId, announce, clock, signal } = given

@@ -65,7 +65,7 @@ function parseBody(bytes: Uint8Array): ReadonlyMap<string, unknown> {
     const value: unknown = JSON.parse(new TextDecoder('utf-8', { fatal: true }).decode(bytes))
     if (hasExpectedType(value, 'an object')) return new Map(Object.entries(value as object))
   } catch {
-    // The error below covers this case. It does not repeat the request's content.
+    // The generic error below is thrown instead, because it does not quote the request's content.
   }
   throw new ClusterError('USAGE', 'the request is not a JSON object')
 }

@@ -54,8 +54,8 @@ export function createEventStream<Told extends Announcement>(
     else kinds.set(kind, left)
   }
   /**
-   * Many events of one kind, such as refusals of a peer that keeps retrying, replace only older events of the same
-   * kind.
+   * A burst of events of one kind replaces only older events of the same kind. An example is the refusals of a peer
+   * that keeps retrying.
    */
   const makeRoom = (kind: string): void => {
     const isSame = ({ event }: (typeof kept)[number]): boolean => event.event === kind

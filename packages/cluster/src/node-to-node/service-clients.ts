@@ -99,8 +99,8 @@ const createNodeIdCheck =
   }
 
 /**
- * Returns a function that gives a TLS for each check. All of them are views of one TLS, which holds no reference to
- * them. So a node that is no longer called takes no memory.
+ * Returns a function that creates a `HotTls` view for each peer check. All views use one shared `HotTls`, which holds
+ * no reference to them. So the view for a node that is no longer called can be garbage-collected.
  */
 function createSharedTlsViews(guardedBy: (check: PeerCheck) => HotTls): (check: PeerCheck) => HotTls {
   const checks = new WeakMap<object, PeerCheck>()
@@ -186,7 +186,7 @@ export function createServiceClients(
           else done(reason, null)
         },
       })
-    // `undici` passes these options only to its own connector.
+    // These options are passed on explicitly, because `undici` gives them only to its built-in connector.
     const { allowH2, autoSelectFamily, autoSelectFamilyAttemptTimeout, connectTimeout, socketPath } = options
     const connect = { autoSelectFamily, autoSelectFamilyAttemptTimeout, timeout: connectTimeout, path: socketPath }
     return hotDispatcher(hot, open, {
@@ -197,7 +197,7 @@ export function createServiceClients(
   }
 
   const nodeCallerOf = (call: string, { nodeId = '', zone, role }: AnyCallee): SharedClientParts => {
-    // An id that is `undefined` must not turn the call into one for any node of the zone.
+    // A missing id is refused. Otherwise an `undefined` id would allow any node of the zone to answer.
     if (nodeId === '') throw new TypeError(`${call}: nodeId is missing or empty; give the id of a node`)
     const name = `${parseNodeId(nodeId)} ${role ?? ''} ${zone === undefined ? '' : parseZone(zone)}`
     nodeCallers ??= new LRUCache({ max: MAX_CACHED_NODE_AGENTS })

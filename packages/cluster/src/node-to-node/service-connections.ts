@@ -79,8 +79,8 @@ export interface ServiceConnections {
 }
 
 /**
- * How long an evicted node waits before it cuts its connections. Its peers learn of the eviction at about the same time
- * and should cut first, since they announce no event for a connection that is already closed.
+ * How long an evicted node waits before it closes its connections. Its peers learn of the eviction at about the same
+ * time. They should close the connections first, because a peer emits no event for a connection that is already closed.
  */
 const EVICTION_CLOSE_DELAY_MS = 2000
 
@@ -186,8 +186,9 @@ export interface ChangingTrust<Trust> {
 }
 
 /**
- * Verifies one connection against the current trust. If that fails after a planned root rotation, the connection is
- * verified against the last trust that it passed or started with. The verdict is then `drain`.
+ * Verifies one connection against the current trusted roots. After a planned root rotation, a connection that fails
+ * gets a second check. That check uses the roots with which the connection last passed, or with which it started. If it
+ * passes, the verdict is `drain`.
  */
 export function createConnectionTrustCheck<Trust>({ present, formerRootsDrain }: ChangingTrust<Trust>) {
   let known = present()

@@ -42,8 +42,8 @@ export function createGrpcService(
       const server: Server = createServer(tls.serverOptions(['h2']), (socket) => {
         if (socket.destroyed) return
         remember(socket)
-        // The socket already has TLS. Each connection gets its own injector, because an injector cannot drain a single
-        // connection.
+        // The credentials are "insecure" because the socket already has TLS. Each connection gets its own injector,
+        // because an injector can only drain all its connections together.
         const injector = service.createConnectionInjector(grpc.ServerCredentials.createInsecure() as never)
         const finish = (): void => {
           if (finishers.delete(finish)) injector.destroy()
@@ -54,7 +54,8 @@ export function createGrpcService(
       })
       const hot = tls.serve(server, options)
       const close = server.close.bind(server)
-      // gRPC clients keep their connections open, and `close` would wait for them.
+      // `close` also drains the connections. gRPC clients keep their connections open, so `close` would otherwise wait
+      // for them.
       server.close = (closed) => {
         for (const finish of finishers) finish()
         return close(closed)

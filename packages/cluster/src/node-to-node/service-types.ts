@@ -73,9 +73,9 @@ export type Connection = Pick<IncomingMessage, 'socket'> | TLSSocket
  *
  * - **HTTP/1.1** drains with `Connection: close` in the next response. Do not set that header yourself.
  * - **HTTP/2 and gRPC** drain with a GOAWAY frame. A client of `node:http2` opens a new session when `session.closed`
- *   is true. A request that crosses the frame is refused with `NGHTTP2_REFUSED_STREAM` before the server acts on it.
- *   The server picks a quiet moment, so this is rare. Send such a request again; gRPC does so by itself. `undici`
- *   with `allowH2` fails its open requests at every GOAWAY frame.
+ *   is true. A request that the client sends before the frame arrives is refused with `NGHTTP2_REFUSED_STREAM` before
+ *   the server acts on it. The server sends the frame during a pause in the traffic, so this is rare. Send such a
+ *   request again; gRPC does so by itself. `undici` with `allowH2` fails its open requests at every GOAWAY frame.
  * - **Endless streams,** such as WebSockets or plain `node:tls`, stay open until a certificate on them expires.
  *   Their client has to connect again then.
  */

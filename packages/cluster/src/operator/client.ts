@@ -33,7 +33,7 @@ export interface ListCall {
   readonly filters: readonly string[]
 }
 
-/** Large enough for all evictions that a cluster remembers. */
+/** The size limit of an answer. It is large enough for all evictions that a cluster stores. */
 // Limit (Connections to a manager): answer to an operator | $; a list has no limit | `INPUT_TOO_LARGE`
 const MAX_ANSWER_BYTES = 256 * 1024 * 1024
 
@@ -79,8 +79,8 @@ async function resolveManagerRoute(target: string | RemoteManager): Promise<Mana
       failure: (error) => toNotRunningError(error, target),
     }
   checkArgument('callManager', 'target', target, 'an object')
-  // Without an address Node would connect to the web server on this machine.
-  // A `URL` has a host and a port too, and must not be dialed directly.
+  // The address is validated, because without one Node would connect to the web server on this machine. A `URL` object
+  // also has `host` and `port`, but must be parsed as a URL and not be used as a TCP address.
   const given: unknown = target.address instanceof URL ? target.address.href : target.address
   const address = typeof given === 'string' && isUrl(given) ? parseAddress(given) : target.address
   checkArgument('callManager', 'address', address, 'an address { host, port }')
@@ -126,7 +126,10 @@ interface PendingResponse {
   readonly failure: ManagerRoute['failure']
 }
 
-/** The request reports an error of its socket. After the response, a write that was still under way can fail, too. */
+/**
+ * Ignores the errors of a socket. The request itself reports them, but an unfinished write can still fail after the
+ * response has arrived.
+ */
 const ignoreError = (): void => undefined
 
 /** Sends `call`, and resolves when the response begins. It waits while the manager's socket takes no more connections. */
@@ -248,7 +251,7 @@ export async function* streamFromManager<Part>(
     signal?.throwIfAborted()
     throw errorCodeOf(error) === 'ECONNRESET' ? new ClusterError('MANAGER_NOT_RUNNING', 'the manager has ended') : error
   }
-  // A refusal does not end with a line break.
+  // An error answer has no final line break, so it is still in `rest`.
   if (rest !== '') yield readAnswer({ status, text: rest }) as Part
 }
 

@@ -1,7 +1,7 @@
 import { checkArgument } from '../system/options.ts'
 import type { ConnectOptions, ManagerClient } from './manager-client.ts'
 
-// Each function loads its code on demand, so `callManager` alone stays light.
+// Each function loads its code on demand, so a program that uses only `callManager` starts quickly.
 
 /**
  * Connects to a manager in another process, and gives the same calls that `openManager` gives.

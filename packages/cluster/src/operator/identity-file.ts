@@ -13,7 +13,10 @@ import { formatPrivateKey, parsePrivateKeyFile } from '../system/private-key.ts'
 import { decodeText } from '../system/typed-text.ts'
 import { readEvictions } from './known-evictions.ts'
 
-/** Key, certificate and two roots have less than 8 KiB; each eviction takes 16 bytes more. */
+/**
+ * The size limit of an identity file. A key, a certificate and two roots take less than 8 KiB. Each eviction adds 16
+ * bytes.
+ */
 const MAX_FILE_BYTES = 32 * 1024 * 1024
 
 const invalidIdentityError = (problem: string, options?: ErrorOptions): ClusterError =>
@@ -53,7 +56,7 @@ function parseIdentityCertificates(text: string): readonly Certificate[] {
 }
 
 /**
- * Reads a file with an operator's key and, behind it, what `operator issue` printed for it.
+ * Reads an identity file. It holds an operator's key, followed by the output of `operator issue` for that key.
  *
  * @throws ClusterError `OPERATOR_IDENTITY_UNFIT`
  */

@@ -16,7 +16,7 @@ const ORGANIZATION_OID = '2.5.4.10'
 
 /** Formats the evictions of a cluster as a block for an operator's identity file. */
 export function formatEvictions(book: EvictionBook, clusterId: ClusterId): string {
-  // The block only lists peers to distrust, and no reader checks its expiry.
+  // `validUntil` is 0, because the block only lists peers to distrust, and no code checks its expiry.
   const bytes = encodeEvictionView({ ...viewOf(book), validUntil: 0 }, clusterId, systemDigest)
   const lines =
     Buffer.from(bytes)
@@ -33,7 +33,8 @@ export function formatEvictions(book: EvictionBook, clusterId: ClusterId): strin
  */
 export function readEvictions(text: string, { subject }: Certificate): EvictionView | null {
   const [, block] = EVICTIONS_BLOCK_PATTERN.exec(text) ?? []
-  // A truncated block must not pass as a file of an earlier release. The managers in it would be trusted again.
+  // A truncated block must not be treated as a missing block, as in a file of an earlier release. The evicted managers
+  // would then be trusted again.
   if (block === undefined && !text.includes('LEASTWISE EVICTIONS')) return null
   try {
     const cluster = subject.attributes.find(({ type }) => type === ORGANIZATION_OID)?.value ?? ''

@@ -16,8 +16,9 @@ import { createTaskMethod, withSecretReferences } from './create-task.ts'
 import { createRotateMethod } from './rotate-method.ts'
 
 /**
- * The calls of a program to a manager. A call that only reads gives its result at once if the manager runs in this
- * process, and shows what this manager has read of the log. A client gets a promise, of the newest state.
+ * The methods with which a program calls a manager. For a manager in this process, a read-only method returns
+ * synchronously, with the state that this manager has read from the log so far. For a client, it returns a promise of
+ * the newest state.
  */
 export interface ManagerMethods<Where extends Place = 'here'> extends HealthMethods<Where>, KeyMethods {
   readonly secrets: SecretMethods<Where>

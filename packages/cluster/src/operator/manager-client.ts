@@ -25,7 +25,7 @@ export interface ConnectOptions {
   readonly identity?: OperatorTlsIdentity | string
   /**
    * Accepts only managers that these operators have signed: `{ root, ...systemTrust({ file, source }) }`. It needs an
-   * identity file. Once it was given, that file works only with it.
+   * identity file. Once an identity file has been used with this option, the file always requires it.
    */
   readonly trust?: NodeTrust
   /**
@@ -33,19 +33,20 @@ export interface ConnectOptions {
    * take a `signal` have no limit.
    */
   readonly timeoutMs?: number
-  /** Stops the connecting, and later closes the client. */
+  /** Aborts the connection attempt, or closes the client if it is connected. */
   readonly signal?: AbortSignal
 }
 
 /**
  * A manager in another process. Each call opens its own connection, so the client outlasts a restart of the manager. A
- * refusal by the manager is a `RefusedError`, with the same `code` as in the manager's process. By address, a client can
- * have 48 waits and streams open, such as `tasks.ended`; a further one rejects with `TOO_MANY_WAITS`.
+ * refusal by the manager is a `RefusedError`, with the same `code` as in the manager's process. A client that connects
+ * by address can have 48 streams and waiting calls, such as `tasks.ended`, open at once. A further call rejects with
+ * `TOO_MANY_WAITS`.
  */
 export interface ManagerClient extends ManagerMethods<'remote'>, AsyncDisposable {
   /** Yields the recent events, and then each new one. It throws `MANAGER_NOT_RUNNING` when the manager stops. */
   readonly events: (options?: Abortable) => AsyncGenerator<ManagerEvent, void, void>
-  /** Unlocks a manager that the command has started, and that waits for its key. */
+  /** Unlocks a manager that was started from the command line and is waiting for its unlock key. */
   readonly unlock: (options: { readonly unlockKey: string }) => Promise<StatusAnswer>
   /** Ends the calls that are under way. The manager may still do what they asked for. */
   readonly close: () => Promise<void>
@@ -74,7 +75,7 @@ async function resolveTargetManager(
   return { address: where, identity: await openIdentity(identity, trust === undefined ? null : () => trust, signal) }
 }
 
-/** Loaded and called by the function of the same name in `connect.ts`, which says more. */
+/** `connectManager` in `connect.ts` loads and calls this function, and has the full documentation. */
 export async function connectManager(options: ConnectOptions): Promise<ManagerClient> {
   const { signal, timeoutMs = 120_000 } = validateOptions('connectManager', options, {
     address: 'anything?',

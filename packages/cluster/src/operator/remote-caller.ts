@@ -33,7 +33,7 @@ function createConcurrencyLimit(limit: number): <Result>(job: () => Promise<Resu
 }
 
 /**
- * Carries operations to a manager in another process. Each call has a connection to itself.
+ * Sends operations to a manager in another process. Each call opens its own connection.
  *
  * @param target - The data directory of a manager on this machine, or a manager elsewhere.
  * @param closed - Aborting it rejects pending and new calls.

@@ -50,7 +50,7 @@ const UNREACHABLE_ERROR_CODES: ReadonlySet<string> = new Set([
 export function toRemoteError(error: unknown, { address }: RemoteManager): unknown {
   const code = errorCodeOf(error)
   if (code === null || code === 'MANAGER_UNSIGNED' || error instanceof ClusterError) return error
-  // The errors of a tunnel name their cause.
+  // Errors of the WebSocket tunnel are returned unchanged, because they already name their cause.
   if (code.startsWith('UPGRADE_') || code === 'ADDRESS_MALFORMED') return error
   if (code === 'MANAGER_UNREACHABLE') return new ClusterError('MANAGER_NOT_RUNNING', asError(error).message)
   const where = formatAddress(address)

@@ -27,8 +27,8 @@ export interface RotationCalls {
   /** Yields the rotation's progress at once and after each change, until the signal fires; null while there is none. */
   readonly follow: (signal: AbortSignal) => AsyncIterable<SecretRotation | null>
   /**
-   * Gives tasks a new value beside the one that they use. It replaces the version that was offered before. Returns the
-   * new version.
+   * Gives tasks a new value in addition to the value that they use. The new value replaces any version that was offered
+   * before. Returns the new version.
    */
   readonly offer: (value: string | Uint8Array, replaced: number | null) => Promise<number>
   /** Switches the tasks to the version that was offered. */
@@ -59,8 +59,8 @@ export const createRotationCalls = (
 
 export interface RotateOptions {
   /**
-   * Gives the new value, and the function that makes it valid at its source beside the former one. Called once, and
-   * only by a rotation that has to offer a value. If it rejects, nothing has changed.
+   * Returns the new value, and a function that makes it valid at the source in addition to the former value. It is
+   * called once, and only if the rotation has to offer a value. If it rejects, nothing has changed.
    */
   readonly prepare: () => Promise<{ readonly value: string | Uint8Array; readonly change: () => Promise<void> }>
   /** For a rotation that has stopped: continue in its direction, or go back to the former value. */
@@ -113,11 +113,14 @@ function rotationStoppedError({ waitsFor, isBack }: SecretRotation): ClusterErro
 }
 
 interface WaitForAllTasksOptions extends Pick<RotateOptions, 'clock' | 'signal'>, Omit<RotationStage, 'former'> {
-  /** Counts a task that has the value as one that uses it. */
+  /** If true, a task that has received the value is assumed to use it, even without a confirmation. */
   readonly trusting?: boolean
 }
 
-/** Waits until a step has reached all tasks, and yields its progress. The result lists the tasks that were trusted. */
+/**
+ * Waits until a step has reached all tasks, and yields its progress. With `trusting`, the result lists the tasks that
+ * have not confirmed that they use the value.
+ */
 async function* waitForAllTasks(
   calls: RotationCalls,
   { step, version, isBack, clock, signal, trusting = false }: WaitForAllTasksOptions,
@@ -135,7 +138,7 @@ async function* waitForAllTasks(
           'ROTATION_STOPPED',
           'another call has changed the secret meanwhile; look at its versions',
         )
-      // Managers of release 0.2 do not say the direction.
+      // `isBack` is set here, because managers of release 0.2 do not report the direction of a rotation.
       const now = { ...heard, isBack, waitsFor: heard.waitsFor.filter((task) => !(trusting && task.hasIt)) }
       if (now.waitsFor.length === 0) return heard
       if (last === null || now.waitsFor.length < last.waitsFor.length) {
@@ -174,9 +177,10 @@ async function* offerAndSwitchValue(
 }
 
 /**
- * Replaces a value while tasks use it: all tasks get the new one beside the old one, the source accepts it, all tasks
- * take it up, and the old one is erased. Wherever that stops, both values stay valid. The manager's log holds the step
- * and the direction, so each call can be repeated.
+ * Replaces a secret's value while tasks use it. First all tasks get the new value in addition to the old one. Then the
+ * source accepts the new value, and all tasks start to use it. Finally the old value is erased. If the rotation stops
+ * at any step, both values stay valid. The manager's log holds the step and the direction, so each call can be
+ * repeated.
  *
  * @throws ClusterError `ROTATION_STOPPED`, `ROTATION_UNFINISHED`, `NOT_FOUND`, or what `prepare` and `change` throw.
  */
@@ -207,7 +211,8 @@ export async function* rotateSecret(
   let version: number
   if (before?.step !== 'switched') version = yield* offerAndSwitchValue(calls, options, before?.version ?? null)
   else version = isBack === before.isBack ? before.version : await calls.backTo(before.former)
-  // Some programs never report. An operator who continues was told which ones, and has checked them.
+  // Some programs never confirm that they use a value. The stopped rotation has listed them, so an operator who
+  // continues is assumed to have checked them.
   const trusting = unfinished === 'continue' && before?.step === 'switched'
   const { former, waitsFor } = yield* waitForAllTasks(calls, {
     step: 'switched',

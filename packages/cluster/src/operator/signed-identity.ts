@@ -6,7 +6,7 @@ import { type OperatorTlsIdentity, readIdentityFile } from './identity-file.ts'
 
 /**
  * Reads an operator's identity. With `trust`, the identity accepts only managers that the operators have signed. A
- * directory beside the file records that, and holds the verified metadata.
+ * directory next to the file records that `trust` was used, and holds the verified metadata.
  *
  * @param signal - Ends the refreshes of the metadata.
  * @throws ClusterError `USAGE` if `trust` was given before, and is not now.

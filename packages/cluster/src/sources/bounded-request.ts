@@ -51,7 +51,8 @@ export function createBoundedRequest(serverRoots: string | undefined): BoundedRe
       let isAnswered = false
       asked.on('error', (error) => {
         if (signal.aborted) reject(signal.reason as Error)
-        // The server has just closed an idle connection. Each retry uses up one such connection, so the retries end.
+        // The server has just closed this idle connection, so the request is sent again. Each retry removes one such
+        // connection from the pool, so the number of retries is limited.
         else if (asked.reusedSocket && !isAnswered && errorCodeOf(error) === 'ECONNRESET') resolve(send(url, options))
         else reject(error)
       })

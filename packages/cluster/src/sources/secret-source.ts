@@ -91,7 +91,7 @@ export interface LeasingSource extends SourceOffers {
  * - If several restricted secrets read one path, one of them must allow the task.
  * - Another secret that reads the same path has its own restrictions.
  * - A task that named the path before the restriction existed keeps its value and gets no new one.
- * - One Vault under two host names counts as two, and a hard link counts as another file.
+ * - One Vault under two host names counts as two sources, and a hard link counts as another file.
  *
  * The codes of a failed read:
  *
@@ -104,11 +104,12 @@ export interface LeasingSource extends SourceOffers {
  *
  * The fields of one path in Vault are read at one instant, and so are the files of one directory, also while Kubernetes
  * swaps its `..data` link. Their changes are committed in one step, so a task never has a new certificate with an old
- * key. This also holds at the start of a task that has one of them by name and the other by `SOURCE:PATH`. If the
- * manager cannot make the two agree, it refuses that task.
+ * key. This also holds at the start of a task that refers to one value by a secret's name and to the other by
+ * `SOURCE:PATH`. If the manager cannot get matching values, it refuses that task.
  *
- * With several managers, each reads the sources and renews its own token, and a change is committed once. A manager
- * whose own copy of a volume is late does not bring back the former value for two minutes. A manager that cannot read a
- * source reports its secrets as stale, also while another manager still follows them.
+ * With several managers, each reads the sources and renews its own token, and a change is committed once. If a
+ * manager's own copy of a volume is out of date, the manager does not write the former value back for two minutes. A
+ * manager that cannot read a source reports its secrets as stale, even while another manager can still read that
+ * source.
  */
 export type SecretSource = LeasingSource | ReadingSource

@@ -153,7 +153,7 @@ export function vaultSource(options: VaultSourceOptions): ReadingSource {
   }
 
   const server = LOOPBACK_HOST_PATTERN.test(address.hostname) ? `localhost:${address.port}` : address.host
-  // Vault reads a namespace as the start of the path.
+  // Vault treats a namespace as a prefix of the path.
   const base = [server, ...`${namespace ?? ''}/${mount}`.split('/').filter((part) => part !== '')].join('/')
   return {
     ...createGroupedSource(secretPathOf, readGroup),

@@ -105,8 +105,9 @@ export async function openLogStore<State, Command, Event>(
     bytesSince += entry.data.length
   }
 
-  // Commands are decided on `ahead`, which includes changes that are not durable yet. So commands that arrive together
-  // share one write. A failed write stops the log permanently, and the changes in `ahead` are lost with it.
+  // Commands are decided on `ahead`, which includes changes that are not durable yet. So a command does not wait for
+  // the previous write, and concurrent commands are written together. A failed write stops the log permanently, and the
+  // changes in `ahead` are lost with it.
   let ahead = durable
   let lastWrite: Promise<unknown> = Promise.resolve()
   let broken: Error | null = null
@@ -156,7 +157,8 @@ export async function openLogStore<State, Command, Event>(
 
   return {
     state: () => durable,
-    // This store is the only writer, and it publishes each change before it acknowledges it.
+    // The state is always up to date. This store is the only writer, and it publishes each change before it
+    // acknowledges it.
     upToDate: async () => {
       await Promise.resolve()
     },
@@ -192,8 +194,8 @@ export async function openLogStore<State, Command, Event>(
           })
           bytesSince += entry.length
           publish(reached, last, events)
-          // The snapshot is not awaited. A log that changes its data key waits for the writes, and accepts no snapshot
-          // meanwhile.
+          // The snapshot is not awaited, because that could deadlock. While the log changes its data key, it waits for
+          // pending writes and accepts no snapshot.
           keepSnapshot().catch(fail)
         })()
       }

@@ -123,7 +123,7 @@ function checkExistingDirectory(path: string, program: DirectoryOwnerKind): void
     throw new ClusterError('DATA_DIRECTORY_UNWRITABLE', `${path} is not a directory; choose another place`)
   const user = process.getuid?.()
   const isStrict = hasStrictFileRules()
-  // A volume belongs to root, and its group lets this user write.
+  // A mounted volume is accepted although root owns it, if this user can write to it through its group.
   const isVolume = !isStrict && stat.uid === 0 && isWritable(path)
   if (user !== undefined && stat.uid !== user && !isVolume) {
     throw new ClusterError(

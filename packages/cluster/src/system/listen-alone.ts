@@ -48,8 +48,9 @@ function readFileIdentity(path: string): string | null {
 /**
  * Gives the listening socket `own` the name `path`, unless a running process has that name or is about to take it.
  *
- * The socket of a dead process is removed under a second lock. Otherwise, of several processes that find it dead, a
- * slow one would remove the socket of a fast one. The second lock is claimed in the same way, since its holder may die.
+ * The socket of a dead process is removed under a second lock. Several processes may find the dead socket at once.
+ * Without that lock, one of them could remove the new socket that another has just created. The second lock is claimed
+ * in the same way, since its holder may die.
  */
 async function claimSocketName(own: string, path: string): Promise<boolean> {
   if (linkSocketToFinalName(own, path)) return true
@@ -112,7 +113,8 @@ export async function acquireSocketLock(
   if (!(await listenExclusively(server, path))) return null
   server.unref()
   return () => {
-    // The name is removed first. Once the socket stops answering, another process may take the name.
+    // The socket file is removed before the socket is closed. Once the socket stops answering, another process may
+    // create its own socket at this path.
     rmSync(path, { force: true })
     server.close()
   }

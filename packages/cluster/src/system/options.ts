@@ -11,7 +11,8 @@ const isObject = (value: unknown): value is object =>
 function isRecordOf(value: unknown, isMember: ValueCheck): boolean {
   if (!isObject(value)) return false
   const prototype: unknown = Object.getPrototypeOf(value)
-  // Tests may run in a realm of their own, with another `Object`.
+  // The prototype is not compared with `Object.prototype`, because tests may run in another realm, which has its own
+  // `Object`.
   return (prototype === null || Object.getPrototypeOf(prototype) === null) && Object.values(value).every(isMember)
 }
 

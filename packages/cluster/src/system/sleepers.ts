@@ -23,8 +23,8 @@ export async function sleepUntilWoken(
 }
 
 /**
- * Returns a function that calls all callbacks in `sleepers`, at most once per tick. A thousand commands that share a
- * write thus cause one call.
+ * Returns a function that calls all callbacks in `sleepers` in the next tick. If that function is called many times in
+ * one tick, each callback still runs only once.
  */
 export function createWaker(sleepers: ReadonlySet<() => void>): () => void {
   let isDue = false
@@ -50,7 +50,7 @@ export function createWatch<State>(
       yield seen
       const hasChanged = (): boolean => {
         const before = seen
-        // A waiting watcher must not keep an old state in memory.
+        // `seen` is updated here, so that a waiting watcher does not keep an old state in memory.
         seen = state()
         return before !== seen
       }

@@ -34,9 +34,9 @@ const LONG_WAIT_MS = 20_000
 /** One call of `advance` ends at most this many long waits at their exact time. */
 const MAX_EXACT_STOPS = 100
 /**
- * One step of the clock may skip this fraction of the time that was advanced so far. The clock cannot stop at each
- * wait, because a year has six million heartbeats. The waits within a step end in order, but all heartbeats come first.
- * Otherwise the manager would report them as missing.
+ * The maximum size of one clock step, as a fraction of the time that was advanced so far. The clock cannot stop at each
+ * wait, because a year has six million heartbeats. The waits within a step end in order, except that all heartbeats
+ * come first. Otherwise the manager would report the heartbeats as missing.
  */
 const MAX_STEP_FRACTION = 1 / 4
 

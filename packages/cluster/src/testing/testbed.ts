@@ -161,7 +161,7 @@ export function createTestbed(): Testbed {
         signal: AbortSignal.any([signal, over.signal]),
         onEvent: (event) => {
           if (event.event === 'renewal-scheduled') renewals.set(path, event.when)
-          // The node has no manager, and retries by itself.
+          // `advance` does not wait for a failed renewal. The node cannot reach a manager, and retries by itself.
           if (event.event === 'renewal-failed') renewals.delete(path)
           options.onEvent?.(event)
         },
@@ -200,7 +200,7 @@ export function createTestbed(): Testbed {
     const leave = async (): Promise<void> => {
       await keepProcessAlive(node.leave())
     }
-    // A test may open thousands of nodes, one after the other.
+    // Closed nodes are dropped from the set, because a test may open thousands of nodes, one after the other.
     const forget = (): void => {
       openings.nodes.delete(opening)
     }

@@ -96,7 +96,7 @@ async function openPolicyFromManagers(
   await managers.credentials()
   const source = createManagerSource(managers, signal)
   const policy = await openPolicy({ ...trust, source }, mark, signal, source.turn)
-  // One manager may withhold metadata that the others serve.
+  // Each of the other managers is tried, because one manager may withhold metadata that the others serve.
   for (const _ of managers.managers().slice(1)) if (policy.repository() === null) await policy.refresh()
   if (mark.isSet() || policy.repository() !== null) return policy
   throw new SwarmError(
@@ -119,7 +119,7 @@ async function openPolicy(
   }
   const parts = { ...given, memory: { load: given.memory.load, save } }
   const known = mark.isSet() || (await parts.memory.load()) !== null ? await openTrust(parts) : null
-  // A node that has verified nothing yet may have been given the wrong root.
+  // If nothing was verified yet, the stored root is replaced by the given one. The earlier root may have been wrong.
   const isNew = known === null || (!mark.isSet() && known.repository() === null)
   const withoutMemory = { ...parts, memory: { load: async () => await Promise.resolve(null), save } }
   const trust = isNew ? await createTrust(root, withoutMemory) : known
@@ -166,7 +166,7 @@ async function openPolicy(
         over.abort()
       })
     }
-    // All callers share one wait for a slow source.
+    // Concurrent callers wait for the same refresh, with one common time limit.
     await limitedWait
     // The listeners are called even without an answer, since the last verified metadata may have expired.
     for (const look of followers) look()

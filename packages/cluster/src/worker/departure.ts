@@ -37,7 +37,8 @@ export function createDepartureAnnouncer(first: NodeCredentials, now: () => numb
     },
     showsRemoval: (event) => {
       if (event.type === 'renewed') ({ notAfter } = event.credentials)
-      // The managers forget a temporary node soon after its last certificate has expired.
+      // For a temporary node with an expired certificate, `NODE_UNKNOWN` also means removal. The managers delete the
+      // record of such a node soon after its last certificate has expired.
       const isForgotten = event.type === 'renewal-failed' && event.code === 'NODE_UNKNOWN'
       return event.type === 'evicted' || (isForgotten && isTemporary && now() > notAfter)
     },

@@ -38,8 +38,9 @@ export function createManagerTime(clock: Clock, life: AbortSignal): ManagerTime 
     sleep: clock.sleep,
     settled,
     measure: (skew) => {
-      // A clock that agrees with the measurement is more exact than the measurement. Otherwise each bound is chosen so
-      // that no proof is accepted twice: the earliest for the present, and the latest for the start.
+      // If the measured range includes zero skew, the local clock is used, because it is more exact than the
+      // measurement. Otherwise the current time uses the lower bound of the skew, and the start time uses the upper
+      // bound. With these bounds, no proof is accepted twice.
       const { leastMs, mostMs } = skew === null || certainSkewMs(skew) === 0 ? { leastMs: 0, mostMs: 0 } : skew
       offsetMs = leastMs
       startedAt ??= Math.floor(clock.now() + mostMs - (performance.now() - createdAt))

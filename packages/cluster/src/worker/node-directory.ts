@@ -46,7 +46,10 @@ function loadKnownManagers(path: string, given: readonly [string, ...string[]]):
   return given
 }
 
-/** The directory was checked when it was prepared, and may be a volume that its group can write. */
+/**
+ * Group write access is allowed here. The directory was checked when it was prepared, and may be a volume that its
+ * group can write.
+ */
 const openNodeKeyFile = async (path: string): Promise<KeyFile> => await openKeyFile(path, { allowGroupWrite: true })
 
 interface StoredIdentity {

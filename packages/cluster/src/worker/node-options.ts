@@ -8,10 +8,11 @@ import type { dangerouslyWriteSecretsToDisk } from './secrets/disk-mount.ts'
 /**
  * Options of {@link openNode}.
  *
- * A node or manager that has joined needs no `token`, and also starts with the token that it has used. If the token
- * names another root than the data directory, the event `token-unused` reports that. This is harmless after a root
- * rotation. If the manager at the given address is verified to belong to the token's cluster and not to the node's, the
- * process ends with `TOKEN_OF_ANOTHER_CLUSTER`. The directory keeps its identity; use an empty one to join.
+ * After a node or manager has joined, it needs no `token`. You can still pass the token with which it joined. If the
+ * token belongs to a different root certificate than the identity in the data directory, the event `token-unused` is
+ * emitted. This is harmless after a root rotation. If the manager at the given address is verified to belong to the
+ * token's cluster and not to the node's, the process ends with `TOKEN_OF_ANOTHER_CLUSTER`. The directory keeps its
+ * identity; use an empty one to join.
  */
 export interface NodeOptions {
   /**
@@ -38,13 +39,13 @@ export interface NodeOptions {
   readonly token?: string
   /**
    * Lets several processes of one user and machine open this directory, such as the workers of `node:cluster` or pm2.
-   * Give each the same options, and call `run` in each. One holds the session, renews the certificate and runs the
-   * tasks. The others follow it, and one takes over when it ends; its tasks end with it. The event `process-role` says
-   * which is which.
+   * Give each the same options, and call `run` in each. One process, the holder, keeps the session, renews the
+   * certificate and runs the tasks. The other processes get the node's state from it. When the holder ends, its tasks
+   * end too, and another process takes over. The event `process-role` reports the role of each process.
    *
-   * - `http.peerOf` takes a proof once in each process, as with replicas.
-   * - A value of `secrets.get` counts as taken up for the whole node. Use `secrets.watch` if a rotation has to wait for
-   *   each process.
+   * - `http.peerOf` detects a replayed proof only within one process, as with replicas.
+   * - When one process reads a value with `secrets.get`, the whole node counts as using that value. Use `secrets.watch`
+   *   if a rotation has to wait for each process.
    * - `leave`, the option `trust`, testbeds, Windows and a directory that other users can write are refused.
    *
    * @example

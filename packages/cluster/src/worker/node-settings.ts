@@ -29,7 +29,7 @@ export interface JoinedNode {
   readonly secrets: NodeSecrets
 }
 
-/** Hears each change that the other processes of a node have to follow. */
+/** Is notified of each change that must be sent to the other processes of the node. */
 export interface NodeObserver {
   /** Another process has connected to the socket in the node's directory. */
   readonly onConnection: (caller: Socket) => void
@@ -46,8 +46,8 @@ export interface NodeSettings extends LinkOptions, Omit<NodeOptions, 'managers' 
   /** Returns more addresses of managers. It is called before each new attempt to connect. */
   readonly findManagers?: () => readonly string[]
   /**
-   * Returns the join token, which is required if the node has no identity yet. Otherwise the call passes `optional`,
-   * and the token is only compared with the identity.
+   * Returns the join token. The token is required if the node has no identity yet. Otherwise the function is called
+   * with `optional`, and the token is only compared with the identity.
    */
   readonly token: (need?: 'optional') => string
   /** A directory in memory for secrets; null lets the node choose one. */

@@ -1,7 +1,10 @@
 import { type ClockSkew, measureSkew } from '@leastwise/identity'
 import type { Clock } from '../ports.ts'
 
-/** A slower answer gives an inexact reading of the manager's clock, so the next heartbeat asks again. */
+/**
+ * The longest round trip that gives an exact reading of the manager's clock. After a slower answer, the next heartbeat
+ * asks for the time again.
+ */
 const MAX_EXACT_ROUND_TRIP_MS = 100
 /** If a pause differs this much from its planned duration, the clock was changed or the machine was suspended. */
 const CLOCK_JUMP_THRESHOLD_MS = 1000
@@ -9,7 +12,7 @@ const CLOCK_JUMP_THRESHOLD_MS = 1000
 const HEARTBEATS_PER_READING = 60
 
 /**
- * Reads the manager's clock through some heartbeats of a session. For the other heartbeats, the manager can reuse its
+ * Asks for the manager's time in some heartbeats of a session. For the other heartbeats, the manager can reuse its
  * cached answer.
  */
 export interface ClockReadings {

@@ -21,7 +21,10 @@ export interface NodeCredentials {
   /** The start of the validity of the node's certificate, in epoch milliseconds. */
   readonly notBefore: number
   readonly notAfter: number
-  /** Present if the cluster removes the node after a time away. The manager says so with each certificate. */
+  /**
+   * Present if the cluster removes the node after it has been disconnected for some time. The manager sends this flag
+   * with each certificate.
+   */
   readonly temporary?: true
 }
 

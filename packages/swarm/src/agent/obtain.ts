@@ -55,7 +55,8 @@ export async function obtainCertificate(
     if (answer !== null && equalBytes(answer.csr, csr)) {
       if (answer.state === 'failed')
         throw new SwarmError('CERTIFICATE_FAILED', 'the manager could not issue the certificate; look at its output')
-      // In the state `rotate`, the node still needs this certificate to request the next one.
+      // The state `rotate` asks for another renewal. The node still accepts this certificate, because it needs it to
+      // request the next one.
       if ((answer.state === 'issued' || answer.state === 'rotate') && answer.certificate.length > 0)
         return { ...answer, nodeId }
     } else if (answer?.state === 'issued') {

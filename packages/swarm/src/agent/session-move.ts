@@ -12,7 +12,8 @@ import { buildTlsReport, isSameReport } from './tls-report.ts'
 //   The manager cuts the connection of a former certificate 30 s after the node has used the next one.
 
 /**
- * After a renewal, a session stays on its old connection for one to two times this long. Managers allow half a minute.
+ * After a renewal, a session keeps its old connection for between once and twice this time. Managers allow half a
+ * minute.
  */
 const SESSION_MOVE_DELAY_MS = 7000
 

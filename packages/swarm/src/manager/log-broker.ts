@@ -7,7 +7,9 @@ import { malformedFieldError } from '../wire/fields.ts'
 import { errorCodeOf } from '../wire/status.ts'
 import type { Waiting } from './port.ts'
 
-/** The limit on concurrent readers of one node. Each reader uses one of the calls that the node may have open. */
+/**
+ * The limit on concurrent readers of one node's task output. Each reader counts against the node's limit of open calls.
+ */
 // Limit (Secrets and tasks): readers of the output of one node's tasks | $ | `OUTPUT_UNREACHABLE`
 export const MAX_LOG_READERS = 32
 

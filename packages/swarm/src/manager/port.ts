@@ -106,7 +106,7 @@ export interface CertificateStatus {
   readonly certificate: Uint8Array | null
   /** The reason for the state `failed`, otherwise `null`. It must contain nothing sensitive. */
   readonly error: string | null
-  /** True if the cluster removes the node after a time away. */
+  /** True if the cluster removes the node after it has been disconnected for some time. */
   readonly temporary?: boolean
 }
 
@@ -211,7 +211,7 @@ export interface SwarmManager {
   readonly secretReports?: SecretReportsPort
   /**
    * Answers a node that asks for secrets without a task: an error code for each name, or `''` if the value follows in
-   * its assignments. It is served only beside `secretReports`. Stock Docker engines do not use it.
+   * its assignments. It is used only if `secretReports` is also set. Stock Docker engines do not use it.
    */
   readonly secretRequests?: (
     session: NodeSession,
@@ -224,9 +224,9 @@ export interface SwarmManager {
    */
   readonly taskIdentities?: (session: NodeSession, request: TaskIdentityRequest) => Promise<TaskIdentityAnswer>
   /**
-   * Called when two running processes with one node's identity connect in turns, for example after a disk was cloned.
-   * Give neither of them anything new until an operator has decided. It is called again for each heartbeat of their
-   * session.
+   * Called when two running processes with one node's identity connect alternately, for example after a disk was
+   * cloned. Give neither of them anything new until an operator has decided. It is called again for each heartbeat of
+   * their session.
    */
   readonly rival?: (nodeId: string) => Promise<void>
   /**

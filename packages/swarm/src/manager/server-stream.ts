@@ -11,7 +11,10 @@ export interface StreamContent<Value, Message> {
   readonly encode: (value: Value) => Iterable<Message>
 }
 
-/** Starts a stream. It is called when the first message is requested, and its reference is released after that. */
+/**
+ * Starts a stream. It is called when the first message is requested. After that, the stream holds no reference to this
+ * function.
+ */
 type BeginStream<Value, Message> = (
   stream: Pick<ServerStream<unknown, unknown>, 'options' | 'replace' | 'signal'>,
 ) => StreamContent<Value, Message> | Promise<StreamContent<Value, Message>>

@@ -39,9 +39,9 @@ export interface Session {
   /** The time of the last heartbeat. */
   readonly heardAt?: () => number
   /**
-   * Whether a second process uses the node's identity. The result is `certain` after two processes have connected in
-   * turns. It is `possible` for {@link RIVAL_WAIT_MS} if this session replaced an active session that the connecting
-   * process did not know.
+   * Whether a second process uses the node's identity. The result is `certain` after two processes have connected
+   * alternately. It is `possible` for {@link RIVAL_WAIT_MS} if this session replaced an active session that the
+   * connecting process did not know.
    */
   readonly rival?: (now: number) => 'certain' | 'possible' | null
 }

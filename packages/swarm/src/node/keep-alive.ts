@@ -11,9 +11,10 @@ const KEEP_ALIVE_MS = 30_000
  * Enables TCP keep-alive, which closes a connection whose peer has disappeared: after a power loss, or because a
  * firewall dropped the connection.
  *
- * A manager sends nothing on some connections. Without keep-alive it would keep those of dead nodes forever, up to its
- * limit. A node whose heartbeats use a newer connection than its streams would receive no more work. HTTP/2 pings are
- * not used, because gRPC servers may disconnect a client that pings often.
+ * A manager sends nothing on some connections. Without keep-alive, it would keep the connections of dead nodes forever,
+ * up to its connection limit. Also, a node may send heartbeats on a newer connection than its streams. It would then
+ * not notice that the streams' connection is dead, and would receive no more work. HTTP/2 pings are not used, because
+ * gRPC servers may disconnect a client that pings often.
  */
 export function enableKeepAlive<Connection extends Socket>(connection: Connection): Connection {
   return keepAlive(connection, KEEP_ALIVE_MS)

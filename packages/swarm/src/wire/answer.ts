@@ -5,8 +5,8 @@ import { CODE_TRAILER, errorCodeOf } from './status.ts'
 
 // The error message of Docker's manager for a wrong token. Docker has no machine-readable code for that case.
 const DOCKER_TOKEN_TEXT = 'A valid join token is necessary'
-// The error message of Docker's manager for a removed node, which has no code either. Without a check for it, the node
-// would keep its data and retry forever.
+// The error message of Docker's manager for a removed node. Docker has no code for that case either. If the node did
+// not recognize this message, it would keep its data and retry forever.
 const DOCKER_REMOVED_TEXT = ' was removed from swarm'
 
 const NODE_REMOVED_MESSAGE = 'this node was removed from the cluster; let it join again with a new token'

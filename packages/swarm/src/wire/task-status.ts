@@ -21,8 +21,8 @@ const isInt32 = (value: number): boolean => value === (value | 0)
 /** Encodes the status of one task. An exit code or process id that does not fit into 32 bits is left out. */
 export function encodeTaskStatus(update: TaskStatusUpdate): UpdateTaskStatusRequest_TaskStatusUpdate {
   const { taskId, state, at, message, error } = update
-  // A report that cannot be encoded would end every session of the node. If a process id is sent, the manager reads a
-  // missing exit code as 0.
+  // Numbers that do not fit are omitted, because a report that cannot be encoded would end every session of the node.
+  // If the exit code is omitted, so is the process id. Otherwise the manager would read the missing exit code as 0.
   const isCodeLost = update.exitCode !== null && !isInt32(update.exitCode)
   const exitCode = isCodeLost ? null : update.exitCode
   const pid = isCodeLost || !isInt32(update.pid) ? 0 : update.pid
@@ -80,8 +80,8 @@ function decodeTaskStatus(update: UpdateTaskStatusRequest_TaskStatusUpdate): Tas
 }
 
 /**
- * Reads a node's task statuses. An unreadable status is skipped. After a refusal, a stock Docker engine would end its
- * session and send the status again.
+ * Reads a node's task statuses. An unreadable status is skipped instead of refused. After a refusal, a stock Docker
+ * engine would end its session and send the status again.
  *
  * @throws {@link SwarmError} `REQUEST_MALFORMED` when there are too many.
  */

@@ -126,8 +126,8 @@ export const clusterCommands: readonly OperatorCommand[] = [
         const { rotateReplicaKey } = await import('../rotate-replica-key.ts')
         return { parts: (target) => rotateReplicaKey(given, target) }
       }
-      // The command creates the key, not the manager. If the manager crashed before it answered, the key to its data
-      // would otherwise be lost.
+      // The command creates the key, not the manager. Otherwise the key would be lost if the manager crashed after
+      // storing it and before answering.
       const [{ createUnlockKey, formatUnlockKey }, { systemRandom }] = await Promise.all([
         import('@leastwise/tokens'),
         import('@leastwise/tokens/node'),

@@ -100,7 +100,7 @@ export const taskCommands: readonly OperatorCommand[] = [
       hasBegun && code !== 'NOT_FOUND'
         ? 'The task goes on without this command: task ls shows how it ends, and task rm stops it.'
         : null,
-    // With `--wait`, only the last part of the answer can report success.
+    // With `--wait`, the answer comes in parts. The exit code is 1 until a part reports that the task has ended.
     exitCode: (answer) => ('id' in answer ? 0 : 'task' in answer && answer.hasEnded ? (answer.task.exitCode ?? 1) : 1),
   }),
   defineCommand(listTasks, {

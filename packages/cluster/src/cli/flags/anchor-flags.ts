@@ -25,7 +25,7 @@ export function readAnchorFlags(given: ParsedArguments): Anchoring | null {
   const path = readStringOption(given, 'anchor')
   const accepted = readAcceptedEpoch(given)
   if (path === undefined) {
-    // With etcd, the accepted epoch is part of the etcd settings.
+    // With etcd, `--accept-rolled-back-log` needs no `--anchor`, because the flag is read with the etcd settings.
     if (accepted === null || readStringOption(given, 'engine') === 'etcd') return null
     throw new ClusterError('USAGE', '--accept-rolled-back-log goes with --anchor FILE')
   }

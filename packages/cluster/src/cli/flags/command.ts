@@ -70,8 +70,8 @@ export interface OperatorCommand {
   /** The exit code after this answer, or this part of it. The default is 0. */
   readonly exitCode?: (answer: never) => number
   /**
-   * A message for a call that failed with `code` but may still have taken effect; null if there is none. `hasBegun` is
-   * true if a part of the answer had arrived.
+   * Returns a message for a call that failed with `code` but may still have taken effect; null if there is no message.
+   * `hasBegun` is true if a part of the answer had arrived.
    */
   readonly showUnsure?: (call: OperatorCall, code: string | null, hasBegun: boolean) => string | null
 }

@@ -10,7 +10,8 @@ const MAX_TOKEN_FILE_BYTES = 64 * 1024
 /**
  * Returns the join token from `--token`, or from the file that `--token-file` names.
  *
- * @param need - `optional` reads only an ordinary file: a pipe or a terminal could block a node that needs no token.
+ * @param need - With `optional`, only a regular file is read. Reading a pipe or a terminal could block a node that
+ * needs no token.
  */
 export function readJoinToken(given: ParsedArguments, need?: 'optional'): string {
   const token = readStringOption(given, 'token')

@@ -22,7 +22,7 @@ function formatTimeField(name: string, value: unknown): readonly [string, unknow
  */
 export const shouldPrintEvent = (announcement: Announcement, profile: CommandProfile): boolean =>
   !profile.isForScripts ||
-  // The `task-ended` event of a worker has no `nodeId`. It is printed, as in the first release.
+  // A worker's `task-ended` event has no `nodeId`. That event is printed, as in the first release.
   !(announcement.event === 'node-removed' || (announcement.event === 'task-ended' && 'nodeId' in announcement))
 
 /** Formats an event as one human-readable line. `leastwise-orchestrator` prints numbers without formatting. */
@@ -42,7 +42,7 @@ export function formatEventLine(
  */
 const LINE_BATCH_WINDOW_MS = 20
 
-/** Writes a line at once, and those that follow soon after it together. */
+/** Writes the first line at once. Lines that follow soon after it are combined into one write. */
 function createLineWriter(write: (text: string) => void): (line: string) => void {
   let waiting: string | null = null
   const flush = (): void => {

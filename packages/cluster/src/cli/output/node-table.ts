@@ -25,8 +25,8 @@ const formatNodesForScripts = (nodes: readonly NodeAnswer[], style: OutputStyle)
   )
 
 /**
- * Formats the answer of `node ls`. For `leastwise` a line has at most 100 columns. Where names are long, the
- * certificate is left out first, and then the names are cut.
+ * Formats the answer of `node ls`. For `leastwise`, a line has at most 100 characters. If names are too long, the
+ * certificate column is left out first, and then the names are truncated.
  */
 export function formatNodes(nodes: readonly NodeAnswer[], style: OutputStyle): string {
   if (style.isForScripts) return formatNodesForScripts(nodes, style)

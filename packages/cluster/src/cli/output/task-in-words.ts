@@ -49,7 +49,7 @@ export function describeWaitForNode({ nodeState, state, message }: TaskWithNodeS
 /** Explains why a task is in its current state. */
 export function describeTaskState(task: TaskWithNodeState): string {
   const { state, exitCode, message } = task
-  // Workers and Docker engines send the state as the message if they have no other message.
+  // Workers and Docker engines send the name of the state as the message if they have no other message.
   const said = message === '' || message === state ? TASK_STATE_TEXTS[state] : message
   const meaning = exitCode === null ? null : describeExitCode(exitCode)
   return describeWaitForNode(task) ?? (meaning === null ? said : `${said} (${meaning})`)

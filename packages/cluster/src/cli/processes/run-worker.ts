@@ -36,8 +36,8 @@ export async function runWorker(given: ParsedArguments, profile: CommandProfile)
   const halt = (): void => {
     stop.abort(new ClusterError('INTERNAL', 'stopping'))
   }
-  // The handlers stay for repeated signals. A supervisor may signal both the process group and each process, and the
-  // delivered secrets must be wiped before the worker exits.
+  // The handlers stay installed after the first signal, because a supervisor may signal both the process group and each
+  // process. A second signal must not end the worker before it has wiped the delivered secrets.
   process.on('SIGTERM', halt)
   process.on('SIGINT', halt)
   const leaves = (): boolean => given.options['leave-on-stop'] === true && stop.signal.aborted

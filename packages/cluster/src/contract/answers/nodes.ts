@@ -22,10 +22,10 @@ export interface NodeAnswer {
   /** The host name that the node reports; null until this manager has received it. */
   readonly host: string | null
   /**
-   * The time of the last contact with the node; null while the node is connected, and if this manager never saw it
-   * connected. This time and `host` survive a restart of the manager. After a crash, the time can be a minute too early
-   * for a node that was connected, and the changes of the last second can be lost. With over 1,000 nodes, one second is
-   * lost for each 1,000 nodes.
+   * The time of the last contact with the node. It is null while the node is connected, and if this manager never saw
+   * it connected. This time and `host` survive a restart of the manager. After a crash of the manager, the time can be
+   * a minute too early for a node that was connected. A crash can also lose the changes of the last second, or of one
+   * second per 1,000 nodes in a larger cluster.
    */
   readonly heardAt: number | null
 }

@@ -52,12 +52,13 @@ export interface BlastRadiusAnswer {
  *
  * - a file or a template, in a command: when the program has got its signal.
  * - a variable: never.
- * - `task.secrets.watch`, of the secret or a template: when each such loop asks for the next value.
- * - `task.secret`: when the function has read each file with that secret again that it had read before.
- * - `task.spawn`: when a program was started with it, and each older one has ended or has got the signal.
+ * - `task.secrets.watch`, of the secret or a template: when each loop that watches it asks for the next value.
+ * - `task.secret`: when the function has reread each file with that secret that it had read before.
+ * - `task.spawn`: when a program was started with the version, and each older program has ended or has received the
+ *   signal.
  *
- * If a task reads the secret in several ways, each way must have the version. If a function watches a secret, the watch
- * counts in place of the function's earlier reads, and in place of programs without a signal.
+ * If a task reads the secret in several ways, each way must have the version. If a function watches a secret, its
+ * earlier reads and its programs without a signal are ignored.
  *
  * After a rollback, the former version is `retired`, and a newer version has its value.
  */

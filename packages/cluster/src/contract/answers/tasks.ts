@@ -8,15 +8,15 @@ import type { NodeAnswer } from './nodes.ts'
  * The outcome of each failure:
  *
  * - **The connection is lost, or the manager restarts:** The task runs on, and is reported later.
- * - **The worker is stopped before the task has begun:** The task is run by the worker that is started next.
+ * - **The worker is stopped before the task has begun:** The task runs when the worker is started again.
  * - **The worker is stopped while it runs:** The task is stopped, and `failed`: `… when its worker was stopped`.
- * - **It ends while no manager is there, and the worker restarts:** The task is reported later, with its result.
+ * - **It ends while no manager is reachable, and the worker restarts:** The task is reported later, with its result.
  * - **It is removed while its worker is suspended or cut off:** The task does not begin: a worker confirms its session
  *   first. A task that has begun is stopped when the worker is back.
  * - **Its node is removed after it has ended:** The task stays in the list, without its output.
  * - **Its node is removed before that:** The task is `orphaned`: its end is unknown. `tasks.ended` and
  *   `task run --wait` fail with `NOT_FOUND`.
- * - **The manager that waits for it cannot reach etcd:** The task is waited for, also beyond `lostAfterMs`.
+ * - **The manager that waits for it cannot reach etcd:** The wait continues, even beyond `lostAfterMs`.
  * - **The worker or its machine dies while it runs, or the worker's disk is restored:** The task is `failed`:
  *   `unknown end`. It is not repeated: look at what it did, and run a new one.
  * - **The manager is restored from a backup from before the task ran:** The task is reported again, and not run.

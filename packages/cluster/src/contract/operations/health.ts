@@ -40,7 +40,7 @@ export const followEvents: StreamOperation<{ readonly follow?: boolean }, Manage
   },
 }
 
-/** The calls that report how a manager and its cluster are. */
+/** The methods that report the health of a manager and its cluster. */
 export interface HealthMethods<Where extends Place = 'here'> {
   /**
    * Reports the state of this manager, and what needs an operator. It also answers while the log is unreachable.

@@ -69,8 +69,8 @@ export interface KeyMethods {
     readonly off: () => Promise<void>
   }
   /**
-   * Keeps the manager's key at each renewal, and gives its SHA-256 for the `managers` of a signed policy. `autolock.on`
-   * replaces the key.
+   * Pins the manager's key, so that renewals keep it. Returns the key's SHA-256, for the field `managers` of a signed
+   * policy. `autolock.on` replaces the key even if it is pinned.
    */
   readonly pinKey: () => Promise<string>
   /**

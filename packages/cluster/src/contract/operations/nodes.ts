@@ -19,7 +19,10 @@ import {
   type ReadOperation,
 } from '../operation.ts'
 
-/** Selects nodes. A node has to match each property, and one value of a list. */
+/**
+ * Selects nodes. A node must match every given property. If a property is a list, the node must match one of its
+ * values.
+ */
 export interface NodeFilter {
   /** The beginning of the id. */
   readonly id?: string | readonly string[]
@@ -94,7 +97,7 @@ export const findBlastRadius: CallOperation<NodeIdInput & { readonly change?: bo
   },
 }
 
-/** The calls for nodes. Each takes the id of a node, or a beginning of it that only one node has. */
+/** The methods for nodes. Each takes a node's id, or a unique prefix of the id. */
 export interface NodeMethods<Where extends Place = 'here'> {
   /**
    * Lists the members of the cluster.
@@ -139,17 +142,32 @@ export interface NodeMethods<Where extends Place = 'here'> {
   readonly evict: (id: string) => Promise<void>
   /** Lists the removed nodes and the refused certificates. */
   readonly evictions: () => Reading<Where, EvictionsAnswer>
-  /** Lists what to change if the node was stolen. With `change`, the node is removed and tokens are revoked at once. */
+  /**
+   * Lists the credentials to replace if the node was stolen. With `change`, the call also removes the node and revokes
+   * the listed tokens at once.
+   */
   readonly blastRadius: (id: string, options?: { readonly change?: boolean }) => Promise<readonly RadiusStep[]>
-  /** Gives a node the role `manager`. Its old certificates are refused. It serves nodes only once you start a manager. */
+  /**
+   * Gives a node the role `manager`. Its old certificates are refused. The call changes only the role: the node serves
+   * other nodes only after you start a manager.
+   */
   readonly promote: (id: string) => Promise<RoleAnswer>
   /** Gives a manager the role `worker`. It loses access to the log at once. */
   readonly demote: (id: string) => Promise<RoleAnswer>
-  /** Asks a node to renew its certificate with a new key. The call does not wait for another node to do that. */
+  /**
+   * Asks a node to renew its certificate with a new key. Unless the node is this manager, the call does not wait for
+   * the renewal.
+   */
   readonly renew: (id: string) => Promise<{ readonly id: string } & UnpinningAnswer>
-  /** Lists the nodes that wait for approval: they came back too late, or two machines use their identity. */
+  /**
+   * Lists the nodes that wait for approval. Either their certificate expired too long ago, or two machines use their
+   * identity.
+   */
   readonly waiting: () => Reading<Where, readonly WaitingNodeAnswer[]>
-  /** Gives a waiting node its identity again. An expired node has a day to fetch it. */
+  /**
+   * Restores the identity of a node that waits for approval. A node with an expired certificate then has one day to
+   * fetch a new one.
+   */
   readonly approve: (id: string) => Promise<ApprovedAnswer>
 }
 

@@ -5,7 +5,7 @@ import { type CallOperation, defineListOperation, type ListOperation, type NoFie
 
 /** The request for an operator's identity. */
 export interface NewOperator {
-  /** A name that exists gets a further certificate. */
+  /** The operator's name. If an operator with this name exists, that operator gets an additional certificate. */
   readonly name: string
   /** PEM of the certificate request that `createIdentityFile` or `leastwise operator request` has made. */
   readonly csr: string
@@ -37,7 +37,7 @@ export const removeOperator: CallOperation<{ readonly operator: string }, Remova
   fields: { operator: { kind: 'name', argument: 'OPERATOR' } },
 }
 
-/** Joins what an operator appends to the identity file. */
+/** Concatenates the PEM blocks that an operator appends to the identity file. */
 export const formatIssuedIdentity = ({ certificate, trustBundle, evictions = '' }: OperatorIdentityAnswer): string =>
   certificate + trustBundle + evictions
 

@@ -5,7 +5,10 @@ import type { CallOperation, NoFields, ReadOperation, StreamOperation } from '..
 
 /** Options of a root rotation. */
 export interface RootRotation {
-  /** The key of the old root is known to others. Its connections are cut when it leaves, and not drained. */
+  /**
+   * Set this if others know the key of the old root. When the old root stops being trusted, its connections are then
+   * closed at once instead of drained.
+   */
   readonly exposed?: boolean
   /** Removes the nodes that have not renewed after this time. Without it, the rotation waits for them. */
   readonly evictAfterMs?: number
@@ -94,9 +97,12 @@ export interface RootMethods<Where extends Place = 'here'> {
    * @throws ClusterError `ROTATION_STOPPED` if the rotation is aborted.
    */
   readonly rotated: (options?: Abortable) => Promise<RootAnswer>
-  /** Reports how far the rotation is, and what holds it up. */
+  /** Reports the progress of the rotation, and what blocks it. */
   readonly status: () => Reading<Where, RootAnswer>
-  /** Returns to the old root. Nodes that have renewed do it again. */
+  /**
+   * Aborts the rotation and returns to the old root. Nodes that have already renewed their certificates renew them
+   * again.
+   */
   readonly abort: () => Promise<RootAnswer>
 }
 

@@ -31,7 +31,10 @@ export interface NewSecret {
   readonly zone?: string | readonly string[]
   /** Tasks of other services never get it. */
   readonly service?: string | readonly string[]
-  /** Replaces the secret with this name, which no task may use. Its `zone` and `service` stay unless you give others. */
+  /**
+   * Replaces an existing secret with this name. No task may be using that secret. Its `zone` and `service` are kept
+   * unless you give new ones.
+   */
   readonly replace?: boolean
 }
 
@@ -39,11 +42,14 @@ export interface NewSecret {
 export interface SecretUpdate {
   /** After this time, no new task gets the value. */
   readonly expiresInMs?: number
-  /** How many former values stay for `rollback` from now on. Two unless it was ever given. */
+  /** How many former values are kept for `rollback`, from this update on. If it was never set, two are kept. */
   readonly keep?: number
 }
 
-/** Selects secrets. A secret has to match each property, and one value of a list. */
+/**
+ * Selects secrets. A secret must match every given property. If a property is a list, the secret must match one of its
+ * values.
+ */
 export interface SecretFilter {
   /** The beginning of the id. */
   readonly id?: string | readonly string[]
@@ -58,11 +64,14 @@ export interface SecretFilter {
 /** A secret with the tasks that have each version. */
 export interface SecretDetails extends SecretAnswer {
   readonly versions: readonly VersionHolders[]
-  /** Lists what is stale. A manager before release 0.3 leaves it out. */
+  /** The current problems of the secret, such as a stale value. Managers before release 0.3 omit this field. */
   readonly conditions?: readonly Condition[]
 }
 
-/** The limits of imported secrets. A secret that exists has to have the ones that you give. */
+/**
+ * The zone and service restrictions of imported secrets. An existing secret must already have the restrictions that you
+ * give.
+ */
 export type SecretImport = Pick<NewSecret, 'service' | 'zone'>
 
 /** The names of the imported variables, in the order of the file. */
@@ -326,18 +335,18 @@ export interface SecretMethods<Where extends Place = 'here'> {
    */
   readonly revoke: (secret: string, from?: Grantee) => Promise<SecretAnswer & { readonly nothingRevoked?: true }>
   /**
-   * Gives tasks the former value again, or that of the version `to`, as a new version.
+   * Restores the previous value, or the value of the version `to`. Tasks get it as a new version.
    *
    * @throws SecretsError `SECRET_VERSION_UNKNOWN` if that value was erased, as it is after a rotation.
    */
   readonly rollback: (secret: string, options?: { readonly to?: number }) => Promise<SecretAnswer>
-  /** Erases the value of a former version for good. */
+  /** Permanently erases the value of a former version. */
   readonly retire: (secret: string, version: number) => Promise<SecretAnswer>
   /**
-   * Changes the value in all tasks and at its source, such as a database. First all tasks get the new value beside the
-   * old one, as `NAME.next`. Then `change` makes it valid at the source, and all tasks take it up. At last the old
-   * value is erased. If this stops, both values stay valid, and another call continues or goes back. The answer always
-   * has `rotation`, which says whether tasks have the new value or the former one.
+   * Changes the value in all tasks and at its source, such as a database. First all tasks get the new value in addition
+   * to the old one, as `NAME.next`. Then `change` makes the new value valid at the source, and all tasks start to use
+   * it. Finally the old value is erased. If the rotation stops, both values stay valid, and another call continues or
+   * undoes it. The answer always has `rotation`, which says whether tasks have the new value or the former one.
    *
    * @throws ClusterError `ROTATION_STOPPED` if a task does not take up the value, `ROTATION_UNFINISHED` if an earlier
    * rotation has stopped.
@@ -357,9 +366,12 @@ export interface SecretMethods<Where extends Place = 'here'> {
   /** Lists the versions, the newest first, without their values. */
   readonly versions: (secret: string) => Reading<Where, readonly SecretVersion[]>
   readonly list: (filter?: SecretFilter) => Reading<Where, readonly SecretAnswer[]>
-  /** Describes one secret, and for each version the tasks that get it, have it, and have taken it up. */
+  /** Describes one secret. For each version, it lists the tasks that should have it, that have it, and that use it. */
   readonly inspect: (secret: string) => Reading<Where, SecretDetails>
-  /** Lists which task was granted, got, took up and wiped which version, the oldest first. */
+  /**
+   * Lists the receipts, the oldest first. A receipt records that a task was granted a version, received it, started to
+   * use it, or wiped it.
+   */
   readonly receipts: () => Reading<Where, readonly Receipt[]>
   /** Gives the receipts as the content of a signed file, which `verifyReceipts` checks. */
   readonly signedReceipts: () => Promise<string>

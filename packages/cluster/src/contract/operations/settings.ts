@@ -4,7 +4,7 @@ import type { CallOperation, NoFields, ReadOperation } from '../operation.ts'
 
 /** New settings of the cluster. A setting that is left out stays as it is. */
 export interface SettingsUpdate {
-  /** The lifetime of new certificates. Nodes with a longer one renew. */
+  /** The lifetime of new certificates. Nodes whose certificate lasts longer are asked to renew it. */
   readonly nodeCertificateLifetimeMs?: number
   /** How long after its certificate has expired a node may come back without approval. At most 7 days; 0 for never. */
   readonly recoveryGraceMs?: number

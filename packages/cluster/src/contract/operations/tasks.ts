@@ -27,7 +27,10 @@ export interface TaskRequest extends Omit<NewTask, 'secrets' | 'templates'> {
   readonly templates?: Readonly<Record<string, TemplateSource>>
 }
 
-/** Selects tasks. A task has to match each property, and one value of a list. */
+/**
+ * Selects tasks. A task must match every given property. If a property is a list, the task must match one of its
+ * values.
+ */
 export interface TaskFilter {
   /** The beginning of the id. */
   readonly id?: string | readonly string[]
@@ -202,18 +205,19 @@ export interface TaskMethods<Where extends Place = 'here'> {
   /** Describes one task, with its times and the state of its node. */
   readonly inspect: (id: string) => Reading<Where, TaskDetails>
   /**
-   * Resolves when the task has ended, also if it has failed. While its node is away, the manager cannot know that. With
-   * `lostAfterMs` the call stops waiting when the node was away for so long.
+   * Resolves when the task has ended, even if it has failed. While the task's node is disconnected, the manager cannot
+   * know whether the task has ended. With `lostAfterMs`, the call stops waiting after the node has been disconnected
+   * for that long.
    *
-   * @throws ClusterError `NODE_LOST` then. The task may still run there: remove it before you start another one for the
-   * same work.
+   * @throws ClusterError `NODE_LOST` after `lostAfterMs`. The task may still run on that node: remove it before you
+   * start another one for the same work.
    * @throws ClusterError `NOT_FOUND` if the task is removed before its end, or its node is. In the second case `list`
    * shows it as `orphaned`.
    */
   readonly ended: (id: string, options?: { readonly lostAfterMs?: number } & Abortable) => Promise<TaskAnswer>
   /**
    * Yields the task's output, line by line; with `follow` until the task ends. Its secrets are masked. The node keeps
-   * the last MiB, until an hour after the end.
+   * the last MiB of output, until an hour after the task has ended.
    *
    * @throws SwarmError `OUTPUT_FORGOTTEN` when it is not kept any more, `OUTPUT_UNREACHABLE` when the node does not
    * answer.

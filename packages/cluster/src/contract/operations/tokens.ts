@@ -37,7 +37,7 @@ export interface NewToken {
 
 /** Options of a token that replaces the older tokens of its role. */
 export interface TokenRotation extends NewToken {
-  /** How long the older tokens still work. They expire at once unless given. */
+  /** How long the older tokens stay valid. By default they expire at once. */
   readonly overlapMs?: number
 }
 

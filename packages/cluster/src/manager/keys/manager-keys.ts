@@ -67,7 +67,10 @@ export interface ManagerKeys {
   readonly checkOpens: (wrapper: KeyWrapper) => Promise<void>
   /** Replaces the identity. The change is durable when the call resolves. */
   readonly saveIdentity: (identity: ManagerIdentity) => Promise<void>
-  /** Runs `change`, in which the log re-wraps its keys. The write that saves those keys also saves `identity`. */
+  /**
+   * Runs `change`, in which the log encrypts its data keys with a new key wrapper. The write that saves those keys also
+   * saves `identity`.
+   */
   readonly withIdentity: <T>(identity: ManagerIdentity, change: () => Promise<T>) => Promise<T>
 }
 

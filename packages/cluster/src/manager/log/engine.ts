@@ -25,7 +25,7 @@ export function createFileEngine(log: SealedLog, keys: ManagerKeys): LogEngine {
           if (signal.aborted) return
           const code = errorCodeOf(error) ?? 'INTERNAL'
           announce({ event: 'background-failed', code })
-          // No more writes are possible. The next start continues the change.
+          // The log accepts no more writes. The change of the data key continues at the next start.
           if (code === 'LOG_FAILED' || code === 'LOG_CLOSED') return
         }
       await systemClock.sleep(KEY_CHANGE_RETRY_MS, { signal })
@@ -54,12 +54,12 @@ export function createFileEngine(log: SealedLog, keys: ManagerKeys): LogEngine {
       await log.rewrap(clearWrapper)
     },
     expel: async () => {
-      // The only manager cannot be removed, and no other manager had the key.
+      // There is nothing to do. The only manager cannot be removed, and no other manager had the log's key.
       await Promise.resolve()
     },
     erase: async ({ snapshot }) => {
-      // The log's files also hold data that must stay. So the data key is rotated, which rewrites the whole state and
-      // replaces all files. One rotation serves all callers that arrive before it begins.
+      // The log's files cannot simply be deleted, because they also hold live data. Rotating the data key rewrites the
+      // whole state and replaces all files. All calls that arrive before a rotation begins share that rotation.
       next ??= take(async () => {
         next = null
         await log.rotateDek({ snapshot })

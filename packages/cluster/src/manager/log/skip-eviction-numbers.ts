@@ -5,8 +5,8 @@ import type { ClusterCommand } from '../state/cluster-state.ts'
 import { openStore } from '../state/store.ts'
 
 /**
- * The first command after a restore or an accepted rollback. Nodes may hold eviction lists that the log has lost. They
- * would ignore a new list that reuses such a number.
+ * The first command after a restore or an accepted rollback. It skips ahead in the numbering of eviction lists. Nodes
+ * may hold lists that the log has lost, and would ignore a new list that reuses the number of such a list.
  */
 export const SKIP_EVICTION_NUMBERS: ClusterCommand = { part: 'evictions', command: { type: 'restored' } }
 

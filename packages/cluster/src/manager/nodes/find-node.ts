@@ -40,7 +40,7 @@ export function findNode(state: ClusterState, given: string, wanted: FindNodeOpt
     if (node !== null && (role === undefined || node.role === role)) found.push(node)
   }
   look(given)
-  // The difference from an empty membership lists every node. Unlike `listNodes`, this does not sort.
+  // Comparing with an empty membership lists every node. This is cheaper than `listNodes`, which also sorts.
   if (found.length === 0 && given.length >= MIN_PREFIX_CHARS)
     for (const id of changedNodes(life.initial, membership)) if (id.startsWith(given)) look(id)
   const [node, ...others] = found

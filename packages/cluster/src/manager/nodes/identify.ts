@@ -25,8 +25,9 @@ export interface PeerIdentifier {
    * Authenticates the peer. Returns null for a peer without a certificate.
    *
    * A node whose issuer was revoked is admitted for a renewal, if it presents exactly the certificate that the log has
-   * for it. An attacker with the issuer's key can sign another certificate for the node, but not that one. A node that
-   * presents one of its earlier certificates is admitted as anonymous, so that it can fetch its new certificate.
+   * for it. An attacker with the issuer's key can forge a certificate for the node, but it would differ from the one in
+   * the log. A node that presents one of its earlier certificates is admitted as anonymous, so that it can fetch its
+   * new certificate.
    *
    * @throws IdentityError for any other problem.
    */
@@ -132,7 +133,8 @@ export function createPeerIdentifier({ state, clusterId, trustedRoots, now }: Pe
       try {
         verify(socket, trustedRoots())
       } catch (error) {
-        // Other errors are ignored. Those checks apply only at the time when the peer connects.
+        // Only a revoked issuer closes an open connection. The other checks of `verify` apply only when the peer
+        // connects.
         if (isRevoked(error)) throw error
       }
     },

@@ -37,8 +37,8 @@ export interface PeerAuthorization {
    */
   readonly judgeOpen: (peer: PeerIdentity) => 'current' | 'superseded'
   /**
-   * Starts the grace period for connections that use a superseded certificate, and that `authorizeConnection` has left
-   * open since the last call. Returns a function that ends the period.
+   * Starts the grace period for connections that use a superseded certificate. It covers the connections that
+   * `authorizeConnection` has left open since the last call of `beginGrace`. Returns a function that ends the period.
    */
   readonly beginGrace: () => () => void
 }

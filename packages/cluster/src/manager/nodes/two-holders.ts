@@ -3,8 +3,8 @@ import type { ClusterCommand, ClusterState } from '../state/cluster-state.ts'
 
 /**
  * Whether two machines were seen with a node's identity, and no operator has decided yet. The node then waits for
- * approval, like a node that returns too late. The difference is that a late node asks after its certificate has
- * expired.
+ * approval, like a node that returns too late. The time of the request distinguishes the two cases: a late node asks
+ * after its certificate has expired.
  */
 export function hasDuplicatedIdentity({ membership, recoveries }: ClusterState, nodeId: string): boolean {
   const claim = recoveryClaimOf(recoveries, nodeId)

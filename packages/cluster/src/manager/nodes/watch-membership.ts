@@ -25,7 +25,7 @@ export interface MembershipWatchOptions
 /** How long a node may take to move its streams to its new certificate. New calls are authorized at once. */
 export const SUPERSEDED_GRACE_MS = 30_000
 
-/** All renewals within this many milliseconds share one check of all connections. */
+/** The connections are checked once for all renewals that occur within this many milliseconds. */
 const RECHECK_BATCH_MS = 1000
 
 type LostRight = 'standing' | 'superseded'

@@ -79,8 +79,8 @@ export function caOperations(context: OperationContext): readonly OperationHandl
         )
       const authority = requireFoundedAuthority(store.state())
       const { roots } = parseTrustBundle(trustBundleOf(authority))
-      // Each target of a rotation has a higher number, and has two bundles: first with two roots, and then with one. So
-      // different bundles never share a sequence number.
+      // `aims` increases with each new target root. Each target has two bundles: one with both roots during the
+      // rotation, and one with a single root after it. So different bundles never share a sequence number.
       const sequence = 2 * authority.aims + (authority.rotation?.target ? 0 : 1) + taskKeys.sequence
       const ofTasks = listTaskKeySets(taskKeys.ring).map(({ caCertificate }) => parseCertificate(caCertificate))
       const bundle = formatSpiffeBundle(

@@ -21,11 +21,11 @@ export const toStatusAnswer = ({
 })
 
 export const healthOperations = (context: OperationContext): readonly OperationHandler[] => [
-  // Other managers are not asked, since they may be the cause of a problem.
+  // The status does not wait for the shared log, since the log or another manager may be the cause of a problem.
   withoutLogCatchUp(
     defineHandler(readStatus, async ({ cluster = false }) => {
       const overview = cluster ? { version: VERSION, cluster: await currentOverview(context) } : {}
-      // `state` stays `ready`: scripts read it to learn whether this manager takes calls.
+      // Conditions do not change `state`, because scripts read `ready` to learn whether this manager accepts calls.
       const conditions = context.conditions.list()
       const degraded = conditions.length > 0
       // Without a problem, the short answer has only the fields of the first release.
@@ -35,7 +35,7 @@ export const healthOperations = (context: OperationContext): readonly OperationH
   defineHandler(readOverview, async () => await currentOverview(context)),
   {
     ...defineHandler(readMetrics, () => ({ text: formatMetrics(context) })),
-    // Metrics must answer without the log, to report that it is unreachable.
+    // Metrics must be available even while the log is unreachable, so that they can report that outage.
     catchUp: async () => {
       if (await context.conditions.checkLog()) await context.store.upToDate()
     },

@@ -4,7 +4,7 @@ import { ClusterError } from '../../errors.ts'
 
 /** The size of a page in characters. A page exceeds it by at most one item. */
 const PAGE_CHARS = 4 * 1024 * 1024
-/** The digits of the latest timestamp that JavaScript supports. */
+/** The number of digits in the latest timestamp that JavaScript supports. */
 const TIMESTAMP_DIGITS = 16
 
 /** A filter with a fixed set of values. */

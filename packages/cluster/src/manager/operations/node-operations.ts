@@ -44,7 +44,7 @@ export async function removeNodeAndDisconnect(
     ...exposedRootCommands(state, id, engine, now()),
     ...evictionCommands(state, id, 'removed by the operator', now()),
   ])
-  // The membership watcher may have closed the connections already.
+  // `recheck` may count too few connections, because the membership watcher may have closed them already.
   const cutSessions = Math.max(open, recheck())
   await engine.expel(id, { snapshot: store.snapshot })
   return { id, cutSessions }

@@ -39,7 +39,7 @@ export function secretAccessOperations(context: OperationContext): readonly Oper
       if (!change) return { id: nodeId, steps }
       const after: RadiusStep[] = []
       for (const step of steps) {
-        // These two steps are done automatically, because they need no decision by an operator.
+        // Removing the node and revoking tokens are done automatically, because they need no decision by an operator.
         if (step.kind === 'identity') await removeNodeAndDisconnect(context, step.id)
         if (step.kind === 'token') await commitTokenRevocation(context, step.id)
         // The removal of a manager that could read the key of the root starts a rotation.

@@ -30,7 +30,7 @@ export function roleOperations({
       ...roleChangeCommands(state, { nodeId, role, self, now: now() }),
       ...(role === 'worker' ? exposedRootCommands(state, nodeId, engine, now()) : []),
     ])
-    // The membership watcher may have closed the connections already.
+    // `recheck` may count too few connections, because the membership watcher may have closed them already.
     const cutSessions = Math.max(open, recheck())
     // A demoted manager also loses its key to the log.
     if (role === 'worker') await engine.expel(nodeId, { snapshot: store.snapshot })
@@ -49,7 +49,10 @@ interface RoleChange {
   readonly now: number
 }
 
-/** This runs on the newest state. So if two managers demote each other at once, one stays a manager. */
+/**
+ * Returns the commands for a role change. The checks use the newest state. So if two managers demote each other at
+ * once, one of them stays a manager.
+ */
 function roleChangeCommands(state: ClusterState, { nodeId, role, self, now }: RoleChange): readonly ClusterCommand[] {
   const node = findNode(state, nodeId)
   const managers = listNodes(state.membership).filter((each) => each.role === 'manager')

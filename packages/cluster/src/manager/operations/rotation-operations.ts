@@ -14,8 +14,8 @@ import type { OperationContext } from './operation-context.ts'
 type CatalogueCommand = Extract<ClusterCommand, { readonly part: 'secrets' }>['command']
 
 /**
- * The pause between two checks of a rotation, for each task of the secret. Every report of a task triggers a check that
- * scans all these tasks. The pause is ten times as long as that scan takes.
+ * The pause between two checks of a rotation is this time multiplied by the number of the secret's tasks. Every report
+ * of a task triggers a check that scans all these tasks. The pause is ten times as long as that scan takes.
  */
 const PAUSE_PER_TASK_MS = 0.05
 

@@ -91,7 +91,8 @@ export function secretOperations(context: OperationContext): readonly OperationH
         ...(keep === undefined ? {} : { keep }),
         ...(expiresInMs === undefined ? {} : { expiresAt: now() + expiresInMs }),
       }))
-      // Other updates also drop an old value, but do not wait until it is erased from the log.
+      // Only an update with `keep` waits for the erasure. Other updates also drop an old value, but do not wait until
+      // it is erased from the log.
       if (keep !== undefined) await eraser.eraseSoon()
       return secret
     }),

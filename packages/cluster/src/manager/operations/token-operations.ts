@@ -40,8 +40,8 @@ export function tokenOperations(context: OperationContext): readonly OperationHa
     const request = { role, ttlMs: lifetimeMs ?? null, maxUses: uses ?? null, overlapMs, ...limit, ...temporary }
     const { order, answer } = prepareJoinToken(bundle, request, now())
     const { managers } = await store.commit(() =>
-      // The evictions of temporary nodes expire by a trusted time in the log. This call by an operator sets its first
-      // value; see `forgetEnded`.
+      // The evictions of temporary nodes expire according to a trusted time in the log. Creating this token records the
+      // first such time. See `removeExpiredEntries`.
       removeAfterMs === undefined
         ? [order]
         : [order, { part: 'absences', command: { type: 'note-time', past: now() } }],

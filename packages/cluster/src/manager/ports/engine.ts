@@ -68,7 +68,8 @@ export interface LogEngine {
   /** Revokes the access of a removed manager to the log. */
   readonly expel: (nodeId: string, options: { readonly snapshot: SnapshotSource }) => Promise<void>
   /**
-   * Removes values that the state has dropped from all data written earlier. The call can be repeated after a failure.
+   * Erases the values that were removed from the state. They are erased from all data that was written earlier. The
+   * call can be repeated after a failure.
    */
   readonly erase: (options: { readonly snapshot: SnapshotSource }) => Promise<void>
   /** Whether only the current managers can read future log entries. */

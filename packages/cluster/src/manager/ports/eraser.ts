@@ -16,6 +16,9 @@ export interface SecretEraser {
   readonly flush: () => Promise<void>
   /** Erases the values that `eraseSoon` has postponed, before the manager stops. A failure is reported as an event. */
   readonly close: () => Promise<void>
-  /** Erases the values that no caller waits for, including those from before this start, until the signal fires. */
+  /**
+   * Erases removed values in the background, until the signal fires. It handles the values whose erasure no caller
+   * awaits, including values that were removed before this start.
+   */
   readonly run: (signal: AbortSignal) => Promise<void>
 }

@@ -74,7 +74,8 @@ export function revokeCommands(
 ): readonly ClusterCommand[] {
   const { to, node = null } = findGrantee(state, named, wanted) ?? {}
   const zone = node === null ? undefined : findGrantForNode(state.grants, secretId, node)?.to.zone
-  // The node still has the secret through its zone. A successful answer would wrongly suggest that it has lost access.
+  // Refuses the call if the node would still have the secret through its zone. A successful answer would wrongly
+  // suggest that the node has lost access.
   if (to !== undefined && zone !== undefined)
     throw new ClusterError(
       'USAGE',

@@ -13,8 +13,8 @@ import type { ManagerParts } from '../ports/parts.ts'
 /** Values that are removed within this time share one erasure, unless a caller waits for the erasure. */
 export const ERASE_AFTER_MS = 30_000
 /**
- * Consecutive erasures may take this long in total. After that, they may use only the fraction `ERASURE_TIME_FRACTION`
- * of the time.
+ * The time budget for a burst of erasures. When the budget is used up, erasures may take only the fraction
+ * `ERASURE_TIME_FRACTION` of the manager's running time.
  */
 const ERASURE_BUDGET_MS = 2_000
 const ERASURE_TIME_FRACTION = 0.1
@@ -48,7 +48,7 @@ export function createEraser({
   const eraseAll = async (): Promise<void> => {
     const [{ lastDrop }, began] = [store.state(), now()]
     await engine.erase({ snapshot: store.snapshot })
-    // If several callers share one erasure, its duration is charged to the budget only once.
+    // If several callers wait for the same erasure, its duration is subtracted from the time budget only once.
     const spentMs = Math.max(0, now() - Math.max(began, budget.at))
     budget = { ms: leftMs() - Math.min(spentMs, MAX_COUNTED_ERASURE_MS), at: now() }
     noteErased(lastDrop)
@@ -77,8 +77,8 @@ export function createEraser({
       else isOwed = true
     },
     close: async () => {
-      // Only a log on this disk is erased at the stop. A shared log may be unreachable now, and the other managers
-      // erase it.
+      // Only a local log is erased when the manager stops. A shared log may be unreachable now, and the other managers
+      // will erase it.
       if (isOwed && engine.kind === 'file') await flush()
     },
     run: async (signal) => {

@@ -50,8 +50,8 @@ const endReaderCommands = (
   ])
 
 /**
- * Ends the reads that a node's previous process had started. Then no value goes to a process that has not asked for it,
- * and no rotation waits for the previous process. Returns null if there are no such reads.
+ * Returns a function that ends the reads of secrets which the node's previous process had started; null if there are
+ * none. The new process then gets only values that it has asked for, and no rotation waits for the previous process.
  *
  * @param readerId - The id of the present process; undefined if it cannot read secrets without a task.
  */
@@ -74,7 +74,7 @@ function findSecretIdByName({ secrets }: ClusterState, name: string): string | n
   try {
     return secretByName(secrets, name)?.id ?? null
   } catch {
-    // No secret has an invalid name.
+    // The lookup throws for an invalid name. No secret can have such a name.
     return null
   }
 }
@@ -122,7 +122,7 @@ export async function answerSecretRequest(
   const { readerId, names } = request
   if (!readerId.startsWith(READER_ID_PREFIX) || readerId.length > 2 * READER_ID_PREFIX.length + 16)
     return names.map(() => 'SECRET_NOT_GRANTED')
-  // Another manager may have acknowledged the grant.
+  // The log is read first, because the grant may just have been made through another manager.
   await store.upToDate()
   if (names.length === 0) {
     const own = (reader: NodeReader): boolean => reader.readerId === readerId && isReaderOpen(reader)

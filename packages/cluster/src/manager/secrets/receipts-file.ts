@@ -45,7 +45,8 @@ const receiptsAlteredError = (what: string): ClusterError =>
   new ClusterError('RECEIPTS_ALTERED', `${what}; this is not the file that a manager has written`)
 
 /**
- * Parses a line that is exactly as a manager wrote it. Any other spelling of the same data means that it was edited.
+ * Parses a line of a receipts file. The line must be exactly as a manager writes it. Any other JSON formatting of the
+ * same data means that the file was edited.
  */
 function parseReceiptLine(text: string, number: number): Readonly<Record<string, unknown>> {
   try {
@@ -53,7 +54,7 @@ function parseReceiptLine(text: string, number: number): Readonly<Record<string,
     const isAsWritten = JSON.stringify(value) === text || toTerminalSafeJson(value) === text
     if (typeof value === 'object' && value !== null && isAsWritten) return value as Readonly<Record<string, unknown>>
   } catch {
-    // The error below covers this case.
+    // The error below is thrown instead.
   }
   throw receiptsAlteredError(`line ${number} is damaged or was written anew`)
 }

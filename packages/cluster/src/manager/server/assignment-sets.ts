@@ -57,7 +57,10 @@ const secretIdsOf = (tasks: readonly TaskRecord[]): readonly string[] =>
     ...new Set(secrets.map(({ secretId, version }) => (version === undefined ? secretId : `${secretId}.${id}`))),
   ])
 
-/** The ids under which the second valid value of a secret is sent during a rotation. */
+/**
+ * Returns the ids for a secret's additional value. During a rotation, the next or previous value is sent along with the
+ * current one.
+ */
 const rotationValueIds = (id: string): readonly string[] => [`${id}.next`, `${id}.previous`]
 
 /** Tracks the secrets that a node has: the version of each, and the number of the node's tasks that need it. */

@@ -3,7 +3,10 @@ import type { ServerLimits } from '@leastwise/swarm/node'
 /** How many connections a manager accepts. An omitted limit has the default of `ServerLimits`. */
 export type ConnectionLimits = Partial<Pick<ServerLimits, 'maxConnections' | 'maxConnectionsPerAddress'>>
 
-/** All callers at a URL share the address of a proxy, so one address gets the limit of all addresses together. */
+/**
+ * The default limit on unauthenticated connections per address, for a manager with a `url`. All callers then have the
+ * proxy's address, so this limit equals the limit for all addresses together.
+ */
 // Limit (Connections to a manager): callers that are not known yet, from one address to a manager with a `url` | $, or `maxConnectionsPerAddress` | `CONNECTIONS_TOO_MANY`: one of them is disconnected
 const MAX_UNKNOWN_BEHIND_PROXY = 2048
 

@@ -18,7 +18,8 @@ export function createManagerTls(first: ManagerIdentity, options: ManagerProofsO
   const { identifying, standing, logLag, store, roots, announce } = options
   const door: CreateConnectionVerifier = () => {
     const verified = createConnectionTrustCheck(roots)
-    // A node may renew while this handshake is in progress.
+    // Keeps the membership from the start of the handshake, because the node may renew its certificate during the
+    // handshake.
     let atBegin: Membership | null = store.state().membership
     return {
       identify: (socket) => {

@@ -71,8 +71,8 @@ export function createOperatorPort(
   }
 
   /**
-   * Nodes and removed operators also pass the TLS handshake. They get a smaller size limit than the large headers that
-   * operators may send.
+   * Applies a smaller header size limit to callers that are not operators. Operators may send large headers, but nodes
+   * and removed operators also pass the TLS handshake.
    */
   const limitStranger = (socket: Socket): void => {
     let size = 0

@@ -35,7 +35,8 @@ export function createMetadataPort(directory: string): MetadataPort {
     read: async function* (name) {
       const file = METADATA_FILE_NAME_PATTERN.test(name) ? await openFileOrNull(join(directory, name)) : null
       if (file === null) return
-      // Under Jest and Yarn's Plug'n'Play, `using` cannot close a file handle.
+      // This code uses `try` and `finally`, because `using` cannot close a file handle under Jest and Yarn's
+      // Plug'n'Play.
       try {
         if (!(await file.stat()).isFile()) return
         for (;;) {

@@ -35,7 +35,8 @@ export class SentReaderValues {
           : validValuesOf(secrets, secretId).map((one) => ({ ...one, id: valueIdForReader(reader.readerId, one.id) }))
       const before = this.#sent.get(secretId)
       const after = new Map(values.map(({ id, valueVersion }) => [id, valueVersion]))
-      // A large set is sent in parts. The previous value goes first, so that the node has it without a gap.
+      // The order is reversed, because a large assignment set is sent in parts. The previous value goes first, so that
+      // the node still has it when the new value arrives.
       fresh.push(...values.filter(({ id, valueVersion }) => before?.get(id) !== valueVersion).reverse())
       idle.push(...[...(before?.keys() ?? [])].filter((id) => !after.has(id)))
       if (after.size === 0) this.#sent.delete(secretId)

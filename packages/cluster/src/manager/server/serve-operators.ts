@@ -72,8 +72,8 @@ export function createOperatorEndpoint(
         })
         try {
           for await (const part of answer(until)) {
-            // When a root rotation ends, the root of the operator's certificate is no longer trusted. That must not
-            // fail this call.
+            // The call that waits for a root rotation skips the check of the certificate chain. When the rotation ends,
+            // the root of the operator's certificate is no longer trusted, but the call must still succeed.
             if (path === awaitRootRotation.path) judge(operator, store.state())
             else operatorBehind(socket)
             yield part

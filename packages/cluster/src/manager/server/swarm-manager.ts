@@ -126,8 +126,8 @@ export function createSwarmManager(options: SwarmManagerOptions): SwarmManager {
     if (!isKnown && hasDuplicatedIdentity(state, nodeId)) announce({ event: 'identity-duplicated', nodeId })
   }
   /**
-   * Waits until no other manager reports the node. A node that has moved soon disappears from its previous manager. If
-   * it does not, a second machine uses its identity.
+   * Waits until no other manager reports the node as connected. After a node has moved, its previous manager soon stops
+   * reporting it. If the reports continue, a second machine uses the node's identity.
    */
   const aloneHere = async (nodeId: string, options: Waiting): Promise<void> => {
     for (let waitedMs = 0; presence.managerOf(nodeId) !== null; waitedMs += POLL_INTERVAL_MS) {
@@ -136,7 +136,7 @@ export function createSwarmManager(options: SwarmManagerOptions): SwarmManager {
     }
   }
   const hear = (nodeId: string, seen: NodePresence, heardAt?: number): void => {
-    // The session of an evicted node is closed a moment later.
+    // An evicted node's session stays open for a moment. Its connection state must not be recorded again.
     if (nodeOf(store.state().membership, nodeId) === null) {
       presence.forget(nodeId)
       return
@@ -175,7 +175,8 @@ export function createSwarmManager(options: SwarmManagerOptions): SwarmManager {
     },
 
     taskStatus: async ({ nodeId }, updates) => {
-      // A node confirms its assignments by an empty report. Another manager may have removed one of its tasks.
+      // A node sends an empty report to confirm that its assignments are current. So the log is read first: another
+      // manager may have removed one of the node's tasks.
       if (updates.length === 0) await store.upToDate()
       // Complete tasks are ignored here. Their message is the result of a function, and could be any string.
       const isStopping = updates.some(

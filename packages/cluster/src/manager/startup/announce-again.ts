@@ -7,9 +7,9 @@ const affectedFollowers = (before: ClusterState, after: ClusterState): readonly 
   before.managers === after.managers ? [] : null
 
 /**
- * Announces again which event generation (log format version) this manager reads, whenever another manager announces
- * its generation for the first time. That manager may have read the list from a snapshot of release 0.1, which omits
- * the generations.
+ * Announces again which event generation (log format version) this manager can read. This happens whenever another
+ * manager announces its own generation for the first time. That manager may have loaded the list of managers from a
+ * snapshot of release 0.1, which omits the generations.
  *
  * @throws the reason of `signal`.
  */

@@ -63,7 +63,8 @@ export async function listenForNodes(parts: LocalManagerParts, { settings, signa
     return peer
   }
 
-  // The address is known only after listening has begun, and nodes must never get an empty list.
+  // The list of manager addresses that nodes get must never be empty. So a provisional address is used until the
+  // listener has its real port.
   let address = addressAt(where?.port ?? 0)
   const manager = createSwarmManager({
     store,

@@ -20,7 +20,9 @@ export interface ManagerOptions<States extends Readonly<Record<string, AnyDecide
   readonly directory?: string
   /** How long to wait while another manager holds the directory, as in an overlapping deploy. The default is 0. */
   readonly waitForDirectoryMs?: number
-  /** How long the first join with `managers` waits at least for a manager that is not up yet. */
+  /**
+   * How long the first join with `managers` keeps retrying while no manager is running. The last attempt may end later.
+   */
   readonly waitForManagerMs?: number
   /**
    * The `HOST:PORT` on which the manager listens for nodes. With port 0 the system chooses a port. It is optional if
@@ -163,7 +165,8 @@ export function validateManagerOptions(options: AnyManagerOptions): AnyManagerOp
   const { ownCa, log, root, sources, url, listen, advertise } = known
   if (ownCa !== undefined)
     validateOptions('ownCa of openManager', ownCa, { certificates: 'a string', privateKey: 'a string or bytes' })
-  // With any other value the root key or the log would silently stay in this directory.
+  // An invalid value is refused. Otherwise it would be ignored, and the root key or the log would silently stay in this
+  // directory.
   if (root !== undefined)
     checkHasMember('openManager', 'as root what fileRoot, hsmRoot or externalRoot returns', root, 'kind')
   if (log !== undefined && !isReplica && !('anchor' in log))

@@ -54,8 +54,8 @@ interface ParsedManagerSettings {
   /** Receives the tokens of `tokensFor`, which are not stored. */
   readonly onToken: (token: NewTokenAnswer) => void
   /**
-   * Called when the state exists. Returns the unlock key, or null to open without one. With `wait` the manager stays
-   * locked until an operator unlocks it.
+   * Called once the manager's stored state exists. Returns the unlock key, or null to open without one. With `wait` the
+   * manager stays locked until an operator unlocks it.
    */
   readonly unlockKey: (isLocked: boolean) => Uint8Array | 'wait' | null
   /** The command name that messages use in their instructions. */

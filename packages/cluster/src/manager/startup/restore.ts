@@ -85,12 +85,16 @@ function validateRestoreOptions(options: RestoreOptions): RestoreOptions {
   return options
 }
 
-/** Keeps a second restore out, which would delete this one's files. Returns null if another process has the lock. */
+/**
+ * Locks the directory against a second restore, which would delete the files of this restore. Returns null if another
+ * process has the lock.
+ */
 async function lockDirectory(dataDirectory: string): Promise<(() => void) | null> {
   try {
     return await acquireSocketLock(operatorSocketPath(dataDirectory))
   } catch (error) {
-    // A restore into such a path works without the lock. The operator moves the directory before its first start.
+    // If the path is too long for the lock's socket, the restore runs without the lock. The operator must move the
+    // directory before the first start.
     if (errorCodeOf(error) === 'SOCKET_PATH_TOO_LONG') return () => undefined
     throw error
   }
@@ -182,7 +186,7 @@ async function restoreDirectory(
   }
 }
 
-/** Loaded and called by the function of the same name in `opening.ts`, which says more. */
+/** `restoreManager` in `opening.ts` loads and calls this function, and has the full documentation. */
 export async function restoreManager(options: RestoreOptions): Promise<Restored> {
   const { file = '', directory = '', log, signal = new AbortController().signal } = validateRestoreOptions(options)
   if (!isReplicaLog(log)) return await restoreDirectory(file, directory, log, { ...options, signal })

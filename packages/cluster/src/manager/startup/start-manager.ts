@@ -92,7 +92,8 @@ async function openManagerDirectory(
     throw giveUp(error)
   })
   const close = (): void => {
-    // The name is removed first. Once the socket stops answering, a waiting manager may take the name.
+    // The socket file is removed before the socket is closed. Once the socket stops answering, a waiting manager may
+    // create its own socket at this path.
     rmSync(socket, { force: true })
     operator.close()
     operator.closeAllConnections()
@@ -185,7 +186,7 @@ async function startOnce(settings: ManagerSettings): Promise<RunningManager> {
       tellEnd(failure)
     }
   }
-  // `end` runs only once. At a second call the socket may belong to another manager.
+  // `end` runs only once. By the time of a second call, the socket may belong to another manager.
   const close = async (): Promise<void> => {
     begun ??= end()
     await begun
@@ -216,6 +217,7 @@ async function startOnce(settings: ManagerSettings): Promise<RunningManager> {
 export async function startManager(settings: ManagerSettings): Promise<RunningManager> {
   const { directory } = settings
   const located = directory === undefined ? settings : { ...settings, directory: resolveDataDirectory(directory) }
-  // The whole start is repeated, because a manager that stops releases its socket before its log.
+  // Each retry repeats the whole start. A stopping manager releases its socket before its log, so the log may still be
+  // locked when the socket is free.
   return await waitForDirectory(settings, async () => await startOnce(located))
 }

@@ -19,7 +19,8 @@ function nodeRemovedEvents({ before, after, events }: ClusterChange): readonly M
 
 function taskEndedEvents({ before, after, events }: ClusterChange): readonly ManagerAnnouncement[] {
   if (before.tasks === after.tasks) return []
-  // If the task history is short, one log entry can both end a task and remove it from the history.
+  // If the task history limit is small, one log entry can both end a task and remove it. The task's last report is then
+  // found only in the events.
   const reports = new Map<string, TaskEndState>()
   for (const each of events ?? [])
     if (each.part === 'tasks' && each.event.type === 'task-reported') reports.set(each.event.id, each.event)

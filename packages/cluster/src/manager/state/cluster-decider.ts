@@ -70,8 +70,8 @@ function removeReadersOfSecret(state: ClusterState, secretId: string): readonly 
 function decideSingleCommand(state: ClusterState, input: ClusterCommand): readonly ClusterEvent[] {
   // Release 0.1 cannot read receipts. They are skipped, so that no command is refused because of them.
   if (input.part === 'receipts' && findOlderManager(state, RECEIPTS_GENERATION) !== null) return []
-  // A manager of an older release may join later. Absences are then tracked only in memory, and nodes can still be
-  // removed.
+  // A manager of an older release may join later, and cannot read absences. They are then tracked only in memory, and
+  // absent nodes can still be removed.
   if (input.part === 'absences' && findOlderManager(state, TEMPORARY_NODES_GENERATION) !== null) return []
   if (input.part === 'membership') return decideMembership(state, input.command, input.now ?? 0)
   if (input.part === 'operators') return decideOperators(state, input.command)
@@ -117,7 +117,8 @@ function applyEvent(state: ClusterState, change: ClusterEvent): ClusterState {
       : []
   const receipts = afterTaskEvent(state.receipts, change.event, taskIdsOfNode)
   if (change.event.type !== 'node-forgotten') return receipts === state.receipts ? after : { ...after, receipts }
-  // One event stands for all tasks of a node. An entry that named each task could be too large for the log.
+  // One event releases the grants of all tasks of a node. An entry that listed each task could be too large for the
+  // log.
   const release = { type: 'release-node', nodeId: change.event.nodeId } as const
   return {
     ...after,

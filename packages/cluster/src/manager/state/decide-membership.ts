@@ -63,8 +63,8 @@ function decideEvictions(
       'EVICTIONS_FULL',
       'the list of evictions has no room for certificates that were merely renewed; the node goes on with the one that it has',
     )
-  // A full list must not block an eviction: managers check the membership anyway. If not all entries fit, the entry for
-  // the node matters more than those for its serial numbers.
+  // A full eviction list must not block an eviction, because managers also check the membership. If not all entries
+  // fit, only the entry for the node is added, without those for its serial numbers.
   for (const some of [evictions, evictions.filter(({ kind }) => kind === 'node')])
     try {
       return evictionBook.decide(book, { type: 'add', evictions: some })

@@ -6,8 +6,8 @@ import type { ClusterCommand, ClusterState } from './cluster-state.ts'
 import { indexEntriesOf, type NodeReader } from './parts/grant-book.ts'
 
 /**
- * Receipts are recorded for at most this many starts. Otherwise a node that restarts in a loop would displace all other
- * receipts.
+ * For one version of a secret, receipts are recorded for at most this many starts of a node. Otherwise a node that
+ * restarts in a loop would displace all other receipts.
  */
 // Limit (Secrets and tasks): starts of a node with receipts for the same version of a granted secret | $ | later starts get none
 const MAX_STARTS_WITH_RECEIPTS = 10

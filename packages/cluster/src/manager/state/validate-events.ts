@@ -14,8 +14,8 @@ function isEventAllowed({ authority }: ClusterState, change: ClusterEvent): bool
   const { event } = change
   if (event.type === 'authority-founded') return authority.phase === 'unfounded'
   if (event.type === 'lifetime-set' || authority.phase === 'unfounded') return true
-  // An imported intermediate is also signed by the root, and its key is in the log. A reader of the log could use that
-  // key to forge a new root.
+  // A cluster with an imported intermediate accepts no rotation. The root has signed that intermediate, and its key is
+  // in the log. So a reader of the log could use that key to forge a new root.
   if (event.type === 'rotation-started' && (authority.roots[0].intermediates ?? []).length > 0) return false
   return isRootVouchedFor(authority, event, systemVerifier)
 }

@@ -65,7 +65,8 @@ function mayHaveIssued({ membership }: ClusterState, nodeId: string): boolean {
 
 /**
  * Asks the nodes whose certificates come from a manager's intermediates to renew, in batches. Call it before
- * {@link withdrawIntermediates}. The single log entry of that call then stays small, however many nodes there are.
+ * {@link withdrawIntermediates}. That function writes a single log entry, which then stays small, however many nodes
+ * there are.
  */
 export async function requestRenewalsOfIssuedNodes(
   store: ClusterStore,
@@ -85,8 +86,8 @@ export async function requestRenewalsOfIssuedNodes(
 }
 
 /**
- * Returns the commands that revoke a former manager's intermediates by serial number, and that tell the nodes below
- * them to renew. Commit them before the membership forgets the manager.
+ * Returns the commands that revoke a former manager's intermediates by serial number. The commands also ask the nodes
+ * with certificates from those intermediates to renew. Commit them before the manager is removed from the membership.
  *
  * @param kept - Serial number of the one intermediate that the manager keeps. Without it the manager no longer issues.
  */

@@ -68,7 +68,7 @@ export async function* followOutputUntilTaskEnds(
   try {
     quietSince = performance.now()
     for await (const output of logs.read({ nodeId, taskId: id }, { follow: true, since, signal: until })) {
-      // The time that the reader needs for a line does not count as time without output.
+      // The time that the caller spends on a line does not count as time without output.
       quietSince = Number.POSITIVE_INFINITY
       unreadSince = output.at + TIMESTAMP_RESOLUTION_MS
       yield output

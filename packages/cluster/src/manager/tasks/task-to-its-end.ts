@@ -81,7 +81,7 @@ export async function* followTaskUntilEnd(
       isRead = true
     } catch (error) {
       signal.throwIfAborted()
-      // A restarted worker has lost the output, and reports how the task has ended.
+      // A restarted worker has lost the task's output, but still reports how the task has ended.
       if (errorCodeOf(error) === 'OUTPUT_FORGOTTEN' || hasTaskEnded(await now())) {
         yield gap()
         isRead = true

@@ -49,7 +49,8 @@ export async function fetchThroughProxy(
   try {
     const message = await new Promise<IncomingMessage>((resolve, reject) => {
       sent.on('timeout', () => sent.destroy(new Error('the server sent nothing for five minutes')))
-      // The agent would pass the proxy's own unencrypted answer on, as if the server had sent it.
+      // Rejects if the proxy refuses the tunnel. The agent would otherwise return the proxy's own unencrypted answer as
+      // if the server had sent it.
       sent.once('proxyConnect', ({ statusCode }: { readonly statusCode: number }) => {
         const remedy = [401, 407].includes(statusCode) ? '; give the right user and password in its URL' : ''
         if (statusCode !== 200) reject(new Error(`the proxy answered CONNECT with HTTP ${statusCode}${remedy}`))

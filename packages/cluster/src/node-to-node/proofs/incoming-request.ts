@@ -36,7 +36,10 @@ function hasBody(request: NodeRequest): boolean {
   return 'stream' in request && !request.stream.endAfterHeaders
 }
 
-/** Whether the last byte has arrived. The public properties of a stream say that only after the event `end`. */
+/**
+ * Whether the last byte has arrived. This reads a private field, because the public properties of a stream show the end
+ * only after the event `end`.
+ */
 const hasStreamEnded = (stream: Readable): boolean =>
   (Reflect.get(stream, '_readableState') as { readonly ended: boolean }).ended
 
@@ -70,9 +73,10 @@ async function peekStreamBody(request: NodeRequest, maxBytes: number): Promise<U
       } else if (hasStreamEnded(request)) {
         stop()
         const body = Buffer.concat(chunks)
-        // The stream would emit `end` in the next tick. It does not if it has data again by then.
+        // The body is put back now, before the stream emits `end` in the next tick. A stream that has data again does
+        // not emit `end`.
         request.unshift(body)
-        // The stream notices only in the next tick that it has no listener.
+        // Resolves in the next tick, because only then does the stream notice that its listener was removed.
         process.nextTick(resolve, body)
       }
     }
@@ -93,7 +97,7 @@ async function peekFetchBody(request: Request, maxBytes: number): Promise<Uint8A
     chunks.push(value)
     size += value.length
   }
-  // The promise resolves only when the original body is cancelled, too.
+  // The cancellation is not awaited. Its promise resolves only when the original body is also cancelled.
   reader.cancel().catch(() => undefined)
   throw bodyTooLargeError(maxBytes)
 }
@@ -118,7 +122,7 @@ export function toIncomingRequest(request: AnyRequest): IncomingRequest {
     if (Reflect.get(request, 'upgrade') === true) request.socket.on('error', () => undefined)
     return fromNodeRequest(request)
   }
-  // Frameworks have their own classes for `Request`.
+  // `instanceof` is not used, because frameworks have their own classes for `Request`.
   if (typeof Reflect.get(Object(request), 'clone') !== 'function')
     throw new TypeError('http.peerOf: give a request of node:http, node:http2 or fetch; with Fastify, give request.raw')
   const { pathname, search } = new URL(request.url)

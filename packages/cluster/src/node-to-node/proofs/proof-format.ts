@@ -47,7 +47,7 @@ export const hashContent = (content: Uint8Array | string): string =>
 
 const importJose = async () => await import('jose')
 let joseImport: ReturnType<typeof importJose> | null = null
-/** Keeps the promise, since each `import()` resolves the name again. */
+/** The promise is cached, because each `import()` would resolve the module name again. */
 const loadJose = async () => await (joseImport ??= importJose())
 
 const malformedProofError = (problem: string): ClusterError =>

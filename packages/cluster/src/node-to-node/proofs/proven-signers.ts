@@ -64,7 +64,7 @@ export function createVerifiedSigners(rules: SignerRules, clock: Clock): Verifie
     const chain = parseChain(header)
     const peer = rules.identify(chain, roots)
     const now = clock.now()
-    // A root or a cross-signed root that has expired was not on the verified path.
+    // Expired certificates are ignored. An expired root or cross-signed root was not part of the verified path.
     const valid = [...chain, ...roots].filter(({ notBefore, notAfter }) => notBefore <= now && now <= notAfter)
     const from = Math.max(peer.notBefore, ...valid.map(({ notBefore }) => notBefore))
     const to = Math.min(peer.notAfter, ...valid.map(({ notAfter }) => notAfter))
@@ -90,7 +90,7 @@ export function createVerifiedSigners(rules: SignerRules, clock: Clock): Verifie
       }
     }
     const abortAtExpiry = async (): Promise<void> => {
-      // The sleep rejects once the signal has aborted.
+      // The loop ends when the signal aborts, because the sleep then rejects.
       for (;;) {
         recheck()
         await clock.sleep(Math.max(signer.peer.notAfter - clock.now(), 0) + 1, { signal })
@@ -108,7 +108,8 @@ export function createVerifiedSigners(rules: SignerRules, clock: Clock): Verifie
       const known = cache.get(header)
       const signer = known !== undefined && isCurrent(known, roots) ? known : await identify(header, roots)
       const claims = await verifySignature(proof, signer.key)
-      // Certificates are public, so a chain is cached only after a signature with its key was verified.
+      // A chain is cached only after the proof's signature was verified. Certificates are public, so anyone can send a
+      // valid chain.
       if (signer !== known) cache.set(header, signer)
       return { signer, claims }
     },

@@ -38,14 +38,15 @@ export function createProvingClient({ identity, now }: ProvingClientOptions): Pi
     fetch: async (input, init = {}) => {
       if (init.redirect === 'follow')
         throw new TypeError('http.fetch follows no redirect; check its location, and call http.fetch again')
-      // A request encodes each kind of body, and sets the content type for it.
+      // `Request` is used because it encodes every kind of body and sets the matching content type.
       const request = new Request(input, init)
       const { url, headers } = request
       const method = request.method.toUpperCase()
       const body = request.body === null ? null : new Uint8Array(await request.arrayBuffer())
       headers.set(PROOF_HEADER, await prove('http.fetch', { method, url, body: body ?? '' }))
       const redirect = request.redirect === 'error' ? 'error' : 'manual'
-      // The signal of a `Request` stops following the caller's signal when the request is garbage-collected.
+      // The caller's signal is used directly. `request.signal` would stop following it when `request` is
+      // garbage-collected.
       const signal = init.signal ?? (input instanceof Request ? input.signal : null)
       const sent = { method, headers, body, redirect, signal } as const
       const proxy = 'dispatcher' in init ? null : await forwardProxyFor(url, signal ?? new AbortController().signal)

@@ -45,9 +45,9 @@ export interface ReplayGuard {
 }
 
 /**
- * Creates a guard against replayed proofs. When a node's ids are dropped, its proofs up to the time of those ids are
- * refused from then on. So no proof is accepted twice, and a new proof is always accepted. A node that sends many
- * proofs affects only its own delayed proofs.
+ * Creates a guard against replayed proofs. When the guard drops some of a node's proof ids, it remembers the time of
+ * the newest dropped proof. From then on it refuses that node's proofs up to that time. So no proof is accepted twice,
+ * and a new proof is always accepted. If a node sends too many proofs, only its own delayed proofs are refused.
  */
 export function createReplayGuard({ share, leastShare, total }: ReplayLimits = DEFAULT_REPLAY_LIMITS): ReplayGuard {
   const nodes = new Map<string, UsedProofs>()

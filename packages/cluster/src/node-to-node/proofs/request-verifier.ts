@@ -124,8 +124,8 @@ export function createRequestVerifier(options: RequestVerifierOptions): OwnedReq
       judge(signer, madeAt)
     }
     replays.take({ nodeId: signer.peer.nodeId, id: claims.jti, madeAt }, clock.now())
-    // A proof is never accepted before its own timestamp. So every accepted proof is older than the next start of this
-    // verifier.
+    // Waits until the proof's timestamp has passed. Every accepted proof is then older than the next start of this
+    // verifier, so it cannot be replayed after a restart.
     while (clock.now() < madeAt) {
       checkProofTime(madeAt, clock.now(), startedAt)
       await clock.sleep(madeAt - clock.now(), { signal: over.signal })

@@ -4,7 +4,10 @@ import { type EncodedState, tryEncodeState } from './state-text.ts'
 
 /** A state up to this size is copied or compared at each use. That takes a few hundredths of a millisecond. */
 export const SMALL_STATE_BYTES = 4096
-/** A larger state is copied only while a budget of bytes lasts. This is the initial and the maximum budget. */
+/**
+ * The initial and maximum budget for copying a larger state, in bytes. The state is copied only while this budget
+ * lasts.
+ */
 const MAX_COPY_BUDGET_BYTES = 1024 * 1024
 const COPY_BUDGET_PER_USE_BYTES = 64
 

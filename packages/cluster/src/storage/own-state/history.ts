@@ -24,9 +24,9 @@ export const versionField = (version: number): { readonly version?: number } =>
   version === FIRST_VERSION ? {} : { version }
 
 /**
- * One of the application's states at one position of the log: a checkpoint, and the events after it. It holds only
- * strings, so the application's code cannot change it. It needs no decider, so a manager without the decider loses no
- * data.
+ * One of the application's states at one position of the log. It consists of a checkpoint and the events after it. It
+ * holds only strings, so the application's code cannot change it. It can be built without the decider, so a manager
+ * that lacks the decider loses no data.
  */
 export class StateHistory {
   static readonly EMPTY: StateHistory = new StateHistory(null, '', FIRST_VERSION)
@@ -65,8 +65,8 @@ export class StateHistory {
   }
 
   /**
-   * Returns the history after one more record. The same event gives the same object, so a state that was computed
-   * before the write stays valid after it.
+   * Returns the history with one more record appended. Appending the same event again returns the same object. So a
+   * state that was computed before the event was written can be reused afterwards.
    */
   after(record: HostStateRecord): StateHistory {
     const { version = FIRST_VERSION } = record
@@ -79,7 +79,7 @@ export class StateHistory {
     const known = this.#next?.deref()
     if (known?.event === text && known.version === version) return known
     const next = new StateHistory(this, text, version)
-    // All logs of a process begin with the same empty history.
+    // The empty history does not cache its successor, because all logs of a process share that object.
     if (this !== StateHistory.EMPTY) this.#next = new WeakRef(next)
     return next
   }

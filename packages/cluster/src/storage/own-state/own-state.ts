@@ -13,7 +13,7 @@ import { type EncodedState, encodeState } from './state-text.ts'
 // Limit (The log): all states of a host in a manager, or the state of a journal | $ | `STATE_TOO_LARGE`
 export const MAX_STATE_BYTES: number = 256 * 1024 * 1024
 
-/** A checkpoint is due when `evolve` has run this many times as long as the last checkpoint took. */
+/** A checkpoint is due when the time spent in `evolve` is this multiple of the duration of the last checkpoint. */
 const EVOLVE_TO_CHECKPOINT_TIME_RATIO = 32
 
 /** The estimated encoding speed. It is used until the first checkpoint has been measured. */
@@ -50,8 +50,8 @@ function toStoredEvent(call: string, event: unknown): unknown {
  * Computes one of the application's states from its {@link StateHistory}, for a manager or a journal.
  *
  * Only `evolve` sees the main replica (the live copy of the state). New events are tested on that replica, and
- * checkpoints are made from it. All other application code gets a {@link BorrowedReplica}. A checkpoint keeps every
- * detail, so its timing affects only the cost, never a result.
+ * checkpoints are made from it. All other application code gets a {@link BorrowedReplica}. A checkpoint reproduces the
+ * state exactly. So the time at which it is made affects performance, but never a result.
  */
 export class HostState {
   readonly #origin: ReplicaContext
@@ -169,7 +169,7 @@ export class HostState {
     this.#evolvedMs += performance.now() - began
   }
 
-  /** Whether events after this history have been tried already. */
+  /** Whether the main replica has already applied events that come after this history. */
   #isPast(history: StateHistory): boolean {
     const { at } = this.#replica
     return at !== null && at.length > history.length
@@ -225,11 +225,12 @@ export class HostState {
       const state = encodeState(value)
       size = state.bytes
       flaw = state.flaw ?? (size > room ? `more than ${room} bytes cannot be kept; remove data from it` : null)
-      // A manager with an older decider may still be running, and cannot read this checkpoint.
+      // A checkpoint is stored only if this version of the decider wrote the last event. Otherwise a manager with the
+      // older decider may still be running, and could not read the checkpoint.
       if (flaw === null && history.version === this.#origin.rules.current.version) history.fold(state)
       else this.#remember(history, state)
-      // `evolve` may have returned an object that the application also keeps, such as a constant. The next event must
-      // not change that object.
+      // A small state is discarded here, and rebuilt from its encoded form. `evolve` may have returned an object that
+      // the application also uses, such as a constant. The next event must not change that object.
       if (size <= SMALL_STATE_BYTES) replica.forget()
     } catch (error) {
       flaw = asError(error).message

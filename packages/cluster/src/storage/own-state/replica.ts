@@ -17,8 +17,8 @@ export interface ReplicaContext {
 const REPLAY_AGAIN = Symbol('again')
 
 /**
- * One live copy of an application's state. `evolve` may change it in place, so it can only move to a later history or
- * be rebuilt.
+ * One in-memory copy of an application's state. `evolve` may mutate the copy, so applied events cannot be undone. To
+ * get an earlier state, the copy is rebuilt.
  */
 export class StateReplica {
   readonly #origin: ReplicaContext
@@ -28,7 +28,7 @@ export class StateReplica {
     this.#origin = origin
   }
 
-  /** The history that the current value belongs to; null if this replica holds no value. */
+  /** The events that the current value includes, as a history; null if this replica holds no value. */
   get at(): StateHistory | null {
     return this.#held?.at ?? null
   }
@@ -129,7 +129,8 @@ export class StateReplica {
         value = rule.evolve(value, decodeState(step.event))
       } catch (error) {
         if (recover === null) throw error
-        // `evolve` may have changed a part of the state, and `recover` gets the state before the event.
+        // The replay starts again, because `recover` needs the state before the event. The failed `evolve` may have
+        // changed a part of that state.
         failed.set(step, error)
         return REPLAY_AGAIN
       }

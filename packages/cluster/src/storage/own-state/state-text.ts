@@ -4,7 +4,8 @@ import { plainClassOf } from '@leastwise/base'
  * Encodes an application's value as a string from which an exact copy can be made.
  *
  * The encoding of `plain-data.ts` loses details: an object in two places, undefined fields, -0, `Buffer`, a null
- * prototype. A state that lost them in a snapshot would then behave differently from a replayed one.
+ * prototype. Without these details, a state from a snapshot would behave differently from a state that was computed
+ * from its events.
  */
 
 /** An encoded value, with its size. */

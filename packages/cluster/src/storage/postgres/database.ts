@@ -54,7 +54,7 @@ async function openPools(connectionString: string): Promise<ConnectionPools> {
 const databaseUnreachableError = (what: string): EtcdLogError =>
   new EtcdLogError('ETCD_UNREACHABLE', `${what}; check the address of the primary database, and try again`)
 
-/** The SQLSTATEs of a missing function, table, row type of a table, and row of the counter. */
+/** The SQLSTATEs that show a missing schema: a missing function, table or table row type, or a missing counter row. */
 const MISSING_SCHEMA_SQLSTATES = ['42883', '42P01', '42704', 'P0002']
 /**
  * The SQLSTATEs of a serialization failure and a deadlock, which roll the call back. Concurrent writes cause the first

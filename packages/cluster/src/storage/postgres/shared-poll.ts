@@ -41,7 +41,7 @@ export function createSharedPoll(database: PostgresDatabase, closed: AbortSignal
     for (const [at, watch] of asked.entries()) {
       const rows = answer.watches[at] ?? []
       if (watch.from <= BigInt(answer.compacted)) watch.reject(compactedError('PostgreSQL no longer has this revision'))
-      // The reader then reads the newest state, and so notices the rollback.
+      // The database was rolled back. This error makes the reader load the newest state, where it detects the rollback.
       else if (watch.from > next) watch.reject(compactedError('PostgreSQL is at an earlier revision than before'))
       else {
         const covered = watch.from + BigInt(REVISIONS_PER_POLL)

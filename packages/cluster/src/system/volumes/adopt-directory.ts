@@ -80,7 +80,8 @@ function checkOwner(path: string, user: number): void {
  */
 export function adoptDirectory(path: string, program: DirectoryOwnerKind, user: number): void {
   const isOwn = (name: string): boolean => OWN_FILE_NAME_PATTERNS[program].test(name)
-  // The names are read before the mode, because another process may tighten and then fill the directory meanwhile.
+  // The names are read before the mode. Another process may restrict the permissions and then add files between the two
+  // reads. In the opposite order, the directory would seem both open and not empty.
   const names = listRelevantNames(path)
   const { uid, mode } = statSync(path)
   if ((mode & OTHERS_WRITE_BIT) !== 0 && (names.length > 0 || uid !== user))
@@ -100,7 +101,7 @@ export function adoptDirectory(path: string, program: DirectoryOwnerKind, user: 
   checkOwners()
   for (const name of listRelevantNames(path).filter(isOwn)) {
     const entry = join(path, name)
-    // The files of tasks have the modes that their tasks asked for.
+    // The permissions below `tasks` are not changed, because each task has chosen the modes of its files.
     if (name === 'tasks') tightenPermissions(entry)
     else tightenPermissionsRecursively(entry)
   }

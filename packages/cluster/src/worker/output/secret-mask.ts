@@ -13,8 +13,8 @@ export interface SecretMask {
 const MASK_REPLACEMENT = Buffer.from('***')
 const EMPTY_BUFFER = Buffer.alloc(0)
 /**
- * A longer secret is masked wherever its first bytes of this length occur, and for as long as the following bytes
- * match. So at most this many bytes of output are held back.
+ * For a longer secret, only a prefix of this length is searched for. The mask then continues for as long as the
+ * following bytes match the secret. So at most this many bytes of output are held back.
  */
 const MAX_PREFIX_BYTES = 4096
 /** Whitespace around a secret is ignored, because programs often drop or change its line ending. */
@@ -131,7 +131,8 @@ export function maskMessage(secrets: readonly Secret[], message: string): string
   if (message === '') return message
   const mask = createSecretMask(secrets)
   const shown = mask.next(Buffer.from(message.slice(0, MAX_READ_CHARS)))
-  // Truncating the message may have split a secret.
+  // If the message was truncated, the bytes that the mask holds back are dropped. They may be the first part of a
+  // secret.
   const bytes = Buffer.concat([shown, message.length > MAX_READ_CHARS ? EMPTY_BUFFER : mask.end()])
   return truncateTaskMessage(bytes.toString('utf8', 0, 4 * MAX_MESSAGE_CHARS))
 }

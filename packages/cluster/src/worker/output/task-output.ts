@@ -97,7 +97,7 @@ export function createTaskPrinter(
       isOver = true
       for (const [stream, flush] of streams) {
         flush()
-        // The stream closes only after it was read to its end.
+        // The remaining data is discarded, because a stream closes only after it was read to its end.
         stream.resume()
       }
       streams.clear()

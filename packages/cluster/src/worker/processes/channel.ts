@@ -5,9 +5,12 @@ import { MAX_EVICTION_VIEW_BYTES } from '@leastwise/identity'
 // A frame has the length of its JSON and the length of its bytes, four bytes each, then the JSON, then the bytes. Keys
 // and secrets stay out of the JSON, because a string cannot be wiped.
 const HEAD_BYTES = 8
-/** The largest message has a list of evictions. */
+/** The size limit of a frame. The largest message is the one with a list of evictions. */
 const MAX_FRAME_BYTES = MAX_EVICTION_VIEW_BYTES + 1024 * 1024
-/** A process that has stopped reading is disconnected. It gets the current state when it connects again. */
+/**
+ * A process is disconnected when this many bytes wait for it, because it has stopped reading. It gets the current state
+ * when it connects again.
+ */
 const MAX_UNSENT_BYTES = 2 * MAX_FRAME_BYTES
 
 function encode(message: object): Buffer {
@@ -43,7 +46,10 @@ function decode(frame: Buffer): unknown {
   })
 }
 
-/** Returns a function that takes the chunks of a stream, and passes on each complete frame. Both are wiped after use. */
+/**
+ * Returns a function that takes the chunks of a stream, and passes on each complete frame. Chunks and frames are wiped
+ * after use.
+ */
 function createFrameReader(onFrame: (frame: Buffer) => void): (chunk: Buffer) => void {
   let frame = Buffer.alloc(HEAD_BYTES)
   let filled = 0

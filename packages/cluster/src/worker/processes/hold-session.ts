@@ -10,10 +10,13 @@ import { type FollowerMessage, type HolderMessage, PROTOCOL, type Update } from 
 import type { NodeMirror } from './node-mirror.ts'
 import { createSecretServer, type SecretServer } from './shared-secrets.ts'
 
-/** The events that each process announces. The others are about the session and the tasks. */
+/**
+ * The events that every process of the node announces. All other events concern the session and the tasks, which only
+ * the holder has.
+ */
 const SHARED_EVENTS: ReadonlySet<NodeAnnouncement['event']> = new Set(['evicted', 'renewed', 'trust-bundle'])
 
-/** Sends the state of the node to the holder's own mirror and to each follower. */
+/** Sends the state of the node to the `NodeMirror` of this process, and to each of the node's other processes. */
 function createPublisher(mirror: NodeMirror) {
   /** The first entry is the identity, which a mirror needs before the rest. */
   const latest = new Map<Update['type'], Update>()
@@ -57,7 +60,8 @@ function createPublisher(mirror: NodeMirror) {
       publish(update)
     },
     close: (): void => {
-      // A follower that reads gets the last messages. One that does not read finds the next holder later.
+      // `destroySoon` still sends the last messages to a follower that is reading. A follower that is not reading
+      // connects to the next holder later.
       for (const socket of sockets) socket.destroySoon()
     },
   }

@@ -2,7 +2,10 @@ import type { ClockSkew } from '@leastwise/identity'
 import type { NetworkKey, NodeCredentials } from '@leastwise/swarm'
 import type { NodeAnnouncement } from '../../contract/events.ts'
 
-/** Processes with different numbers do not follow each other. A new kind of message needs no new number. */
+/**
+ * The version of the protocol between a node's processes. Processes with different versions cannot share a node. Adding
+ * a kind of message does not need a new version.
+ */
 export const PROTOCOL = 1
 
 /** A change of the node's state. A new follower gets the last one of each type. */

@@ -16,8 +16,9 @@ import type { HolderMessage } from './messages.ts'
 import { createSecretClient, type SecretClient } from './shared-secrets.ts'
 
 /**
- * The node as the program of one process sees it. The holder's messages keep it current, also in the holder's own
- * process. It outlives each holder, so the program's servers and agents keep working through a takeover.
+ * One process's copy of the node's state. The holder (the process with the session) updates the copy through messages,
+ * also in its own process. The copy remains when the holder changes, so the program's servers and HTTP agents keep
+ * working.
  */
 export interface NodeMirror extends Pick<SecretClient, 'connect'> {
   readonly take: (message: HolderMessage) => void

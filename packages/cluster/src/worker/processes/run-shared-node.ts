@@ -16,7 +16,10 @@ import { type FollowerMessage, type HolderMessage, PROTOCOL } from './messages.t
 import { createNodeMirror, type NodeMirror } from './node-mirror.ts'
 
 const RETRY_MS = 50
-/** A holder that ends just then also closes a connection without an answer. So one refusal proves nothing. */
+/**
+ * This many refusals are needed to conclude that a process does not share its node. One is not enough, because a holder
+ * that is just ending also closes a connection without an answer.
+ */
 const LEAST_REFUSALS = 5
 /** How long `openNode` waits for the holder's first answer if `waitForDirectoryMs` is 0. A holder may be busy. */
 // Limit (Members): wait of `openNode` with `multiProcess` for the process with the session | $, or `waitForDirectoryMs` | `ALREADY_RUNNING`
@@ -82,13 +85,16 @@ async function follow(
   return outcome
 }
 
-/** Holds the session or follows its holder, in turns, until the signal fires or the node is removed. */
+/**
+ * Holds the node's session, or follows the process that holds it. The role can change repeatedly, until the signal
+ * fires or the node is removed.
+ */
 async function takeTurns(settings: NodeSettings, mirror: NodeMirror): Promise<'evicted' | 'stopped'> {
   const { announce, clock = systemClock, waitForDirectoryMs = 0 } = settings
   // The program may change its working directory before this process takes over.
   const directory = resolve(resolveDataDirectory(settings.directory))
   prepareDataDirectory(directory, 'node')
-  // A follower believes the process behind the socket, so no other user may be able to replace the socket.
+  // A follower trusts the process that listens on the socket. So no other user must be able to replace the socket.
   if ((statSync(directory).mode & WRITABLE_BY_OTHERS) !== 0)
     throw new ClusterError(
       'DATA_DIRECTORY_OPEN',

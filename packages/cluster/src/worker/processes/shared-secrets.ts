@@ -66,10 +66,13 @@ export function createSecretServer(secrets: NodeSecrets, send: (answer: SecretAn
   }
 }
 
-/** `node.secrets` of a process. It asks the holder of the session, and asks the next holder again. */
+/**
+ * The `node.secrets` of one process. It sends each request to the process that holds the session. If that process ends,
+ * the request is sent again to the next holder.
+ */
 export interface SecretClient {
   readonly secrets: NodeSecrets
-  /** Sets the way to the current holder; null while there is none. */
+  /** Sets the function that sends requests to the current holder; null while there is no holder. */
   readonly connect: (send: ((request: SecretRequest) => void) | null) => void
   readonly take: (answer: SecretAnswer) => void
 }
@@ -130,7 +133,7 @@ export function createSecretClient(closed: AbortSignal, clock: Clock): SecretCli
       for (;;) {
         const value = await ask({ type: 'next', id, name }, signal)
         if (value === null) return
-        // A new holder begins with the current value, which the loop has had already.
+        // A new holder first sends the current value. That value is skipped if this loop has already yielded it.
         const isRepeated = seen.last?.equals(value) === true
         seen.last?.fill(0)
         seen.last = value

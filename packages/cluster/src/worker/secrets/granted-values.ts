@@ -110,7 +110,8 @@ export function createGrantedValues({ readerId, reporter, announce }: GrantedVal
 
   const report = (secret: GrantedSecret): void => {
     const { id, name, values, uptake, watchers } = secret
-    // The manager accepts a report only if its version is higher than all earlier ones.
+    // The versions are sorted, because the manager accepts a report only if its version is higher than all earlier
+    // ones.
     const versions = new Map([...versionsOfSecret(secret)].sort(([, a], [, b]) => a - b))
     if (values.size > 0) reporter.held(id, versions)
     reporter.wiped(id, versions)

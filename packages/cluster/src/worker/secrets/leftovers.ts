@@ -58,9 +58,10 @@ async function wipeRootOfDeadWorker(root: string): Promise<boolean> {
   const releaseSocket = await acquireSocketLock(root + SOCKET_SUFFIX)
   if (releaseSocket === null) return false
   try {
-    // A worker that has just ended has removed the directory, and opening the mount would create it again.
+    // The worker may just have removed its directory while ending. Opening the mount would create the directory again.
     if (lstatSync(root, there) === undefined) return false
-    // The mount opens only a directory that this user owns, and never a link.
+    // This user takes ownership first, because `openTmpfsMount` opens only a directory that this user owns, and never a
+    // link.
     if (owner !== effectiveUid) lchownSync(root, effectiveUid, -1)
     await openTmpfsMount(root).remove()
     return true

@@ -17,8 +17,8 @@ import { baseSecretId } from './task-contents.ts'
 
 /**
  * The secrets that `secrets.grant` has given to a node or its zone. The manager sends a value only after the program
- * has asked for it. From then on the node keeps the current value in memory, until the grant or the node ends. No task
- * of the node gets it.
+ * has asked for it. From then on the node keeps the current value in memory, until the grant is revoked or the node
+ * ends. The grant does not give the value to the node's tasks.
  *
  * Each result is a copy that belongs to you. Overwrite it with `fill(0)` when you are done.
  *
@@ -27,8 +27,8 @@ import { baseSecretId } from './task-contents.ts'
 export interface NodeSecrets {
   /**
    * Returns the current value. The first call for a name asks the manager, and waits up to 30 seconds for a manager.
-   * Later calls answer from memory, even while the manager is unreachable. An update or a revocation arrives a moment
-   * after its call has resolved.
+   * Later calls answer from memory, even while the manager is unreachable. An update or a revocation reaches the node a
+   * moment after the manager's call has resolved.
    *
    * The manager is told that the node uses the value that was read. So a rotation waits until you call this again,
    * unless you watch the secret.

@@ -59,7 +59,7 @@ export function createFileRemover(
     if (onWiped !== undefined) listeners.set(taskId, onWiped)
     const isTried = due.has(taskId)
     await attempt(taskId)
-    // Only the pause can reject. That happens when the node stops, and the node then removes all files at once.
+    // `retry` rejects only if the node stops during its pause. The node then removes all files at once.
     if (!isTried) retry(taskId).catch(() => undefined)
   }
   return {

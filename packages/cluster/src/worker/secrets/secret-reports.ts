@@ -18,7 +18,7 @@ export interface SecretReporter {
   readonly taken: (taskId: string, versions: VersionsBySecretId) => void
   /**
    * Records the versions in the program's environment variables. Those variables never change, so the task never uses a
-   * later version of them.
+   * later version of these secrets.
    */
   readonly fixed: (taskId: string, versions: VersionsBySecretId) => void
   /** Reports that all versions of the task are wiped, except those in `left`. */
@@ -66,8 +66,8 @@ export function createSecretReporter(
       addReports(taskId, versions, 'held')
     },
     taken: (taskId, versions) => {
-      // A program that was notified of a rotation's `.next` or `.previous` value does not use that value yet. The
-      // rotation waits until it does.
+      // A rotation's `.next` or `.previous` value is not reported as in use. A program that was notified of that value
+      // does not use it yet, and the rotation waits until it does.
       const fixed = inVariables.get(taskId)
       const isUsed = ([id, version]: readonly [string, number]): boolean =>
         baseSecretId(id) === id && (fixed?.get(id) ?? version) === version
@@ -92,7 +92,8 @@ export function createSecretReporter(
     },
     notNotified: (taskId, versions, reason) => {
       for (const [id, version] of versions) {
-        // A signal cannot change a variable, and the manager knows which secrets are in variables.
+        // Secrets in environment variables are skipped. A signal cannot change a variable, and the manager already
+        // knows which secrets are in variables.
         const isAwaited = baseSecretId(id) === id && inVariables.get(taskId)?.has(id) !== true
         if (isAwaited && known.get(taskId)?.get(`${id} ${version}`)?.state === 'held')
           refused(taskId, id, version, reason)

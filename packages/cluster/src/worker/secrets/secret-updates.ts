@@ -124,7 +124,10 @@ export function createSecretUpdater(options: UpdaterOptions): SecretUpdater {
       })
     formers.add(wiping)
   }
-  /** A program may reach its files by its working directory, or by a real path that it remembers. */
+  /**
+   * Redirects the former paths to the new files, and then notifies the programs. A program may still use a former path:
+   * its working directory, or a resolved path that it has stored.
+   */
   const redirectAndTell = async (wipeFormer: WipeFormerFiles, versions: VersionsBySecretId): Promise<void> => {
     const isRedirected = await wipeFormer({ keepOpenFiles: true }).then(
       () => true,

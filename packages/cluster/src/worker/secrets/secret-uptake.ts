@@ -7,8 +7,8 @@ import type { TaskSecrets, VersionsBySecretId } from './task-secrets.ts'
  * Tracks each reader of a task's secrets, and reports when the task has "taken up" a version, which means that the task
  * uses it.
  *
- * A version is taken up when every reader of that secret has it. If a function watches a secret, the watch counts in
- * place of the function's earlier reads, and in place of programs that get no signal.
+ * A version is taken up when every reader of that secret has it. If a function watches a secret, its earlier reads and
+ * its programs without a signal are ignored.
  */
 export interface SecretUseTracker {
   /** Records that the function has read the current content of a file. */
@@ -48,8 +48,8 @@ export function createSecretUseTracker({ secrets, signal, taken }: SecretUseTrac
   const watches = new Set<TrackedReader>()
   const programs = new Set<TrackedProgram>()
   /**
-   * The versions that the most recently started program got. They never delay a report, since that program may have
-   * ended.
+   * The versions that the most recently started program got. `isTaken` uses them only if a secret has no other reader,
+   * because that program may have ended.
    */
   let lastStarted: VersionsBySecretId = new Map()
 
@@ -96,7 +96,8 @@ export function createSecretUseTracker({ secrets, signal, taken }: SecretUseTrac
         },
         end: () => {
           watches.delete(own)
-          // The function's loop may have failed on the last value that it got.
+          // An ended watch counts as a read of the last version that it has processed. The function's loop may have
+          // failed on a later value.
           reads.set(name, { value: null, versions: own.versions })
           report()
         },
@@ -108,7 +109,8 @@ export function createSecretUseTracker({ secrets, signal, taken }: SecretUseTrac
       lastStarted = versions
       report()
       void exited.then(() => {
-        // The program may have exited in response to its signal, before the next check.
+        // Checks the notification one last time. The program may have exited in response to its signal, before the next
+        // regular check.
         if (own.latest?.proceed() === null) {
           own.versions = own.latest.versions
           report()
@@ -125,7 +127,8 @@ export function createSecretUseTracker({ secrets, signal, taken }: SecretUseTrac
       return reasons[0] ?? null
     },
     renewed: () => {
-      // A later version may have the same value as an earlier one.
+      // If a new version has the same value as the one that the function has read, the function already has that
+      // version.
       for (const [name, read] of reads)
         if (secrets.has(name) && secrets.valueOf(name) === read.value) read.versions = secrets.versions(name)
       report()

@@ -176,7 +176,7 @@ export async function openTaskSecrets(options: TaskSecretsOptions): Promise<Task
     const isSame =
       next.files.size === now.files.size &&
       [...next.files].every(([name, { value }]) => now.files.get(name)?.value === value)
-    // A later version may have the same value as an earlier one.
+    // The version numbers are compared too, because a later version may have the same value as an earlier one.
     const isKnown = isSame && isDeepStrictEqual(toVersionMap(values), toVersionMap(now.values))
     let spare = next as DeliveredSecrets
     try {

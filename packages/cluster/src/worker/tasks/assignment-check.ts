@@ -16,7 +16,7 @@ const RETRY_PAUSE_MS = 1_000
 export interface AssignmentCheck {
   /** Records a new set of assignments, and returns its number. */
   readonly received: (confirm: ConfirmAssignments) => number
-  /** Resolves when the manager has just confirmed this set or a later one. One request serves many tasks. */
+  /** Resolves when the manager has just confirmed this set or a later one. One confirmation can cover many tasks. */
   readonly confirmed: (setNumber: number, signal: AbortSignal) => Promise<void>
 }
 
@@ -44,7 +44,8 @@ export function createAssignmentCheck(clock: Clock): AssignmentCheck {
       return newest.number
     },
     confirmed: async (setNumber, signal) => {
-      // The time limit grows with each late answer, so that a slow manager delays a task but does not block it forever.
+      // If a confirmation has expired by the time it arrives, its validity period is doubled. So a slow manager delays
+      // a task, but does not block it forever.
       for (
         let validMs = CONFIRMATION_VALID_MS;
         last.number < setNumber || Math.abs(clock.now() - last.askedAt) > validMs;

@@ -97,6 +97,7 @@ export function createExecutor(options: TaskRunOptions): TaskExecutor {
       return
     }
     // If the manager knows of a start that this node has not recorded, the node's disk was restored from an older copy.
+    // The task is not run again, and its end is unknown.
     const past = history.endOf(task.id) ?? (NOT_STARTED_STATES.has(task.state) ? null : UNKNOWN_TASK_END)
     if (past === null && action === 'run') {
       if (!withoutHandler.keep({ task, setNumber })) waiting.set(task.id, { task, setNumber })

@@ -107,7 +107,8 @@ export async function launchTask(
   const restoreFiles: RestoreFiles = async () => {
     const isStopped = tracked?.stopProgramsWithoutFiles() === true
     hasLostFiles ||= isStopped
-    // The files are restored because a function may start more programs, which need them.
+    // The files are restored even if programs were stopped, because the task's function may start more programs that
+    // need them.
     await secrets.place()
     return !isStopped
   }

@@ -73,9 +73,9 @@ export interface TaskResult {
  * The signal fires when the task is stopped. The function keeps its secrets for the grace period. It returns a result
  * if its work is done, and otherwise throws or returns nothing.
  *
- * The result of a function that never reads its signal also counts. A function whose program was stopped has failed.
- * The `secrets.watch` loops end with the signal. The function can still spawn programs to clean up, and is abandoned
- * after the grace period.
+ * If a function never reads its signal, its result is accepted even after a stop. If one of the function's programs was
+ * stopped, the task has failed. The `secrets.watch` loops end with the signal. The function can still spawn programs to
+ * clean up, and is abandoned after the grace period.
  */
 export type TaskHandler<Spec = unknown> = (
   task: HandledTask<Spec>,

@@ -191,7 +191,8 @@ export function createTaskRuns(options: TaskRunOptions, parts: WorkerParts): Tas
       reporter.wipedAll(taskId)
     })
   }
-  // Some interrupted tasks may have been removed since, so no assignment would trigger this wipe.
+  // The files of interrupted tasks are wiped here. Some of these tasks may have been removed since, so no assignment
+  // would trigger their wipe.
   for (const taskId of history.interrupted ?? []) wipeEarlierRun(taskId)
 
   const launch = createLauncher(options, parts, { files, fileWatch, post })

@@ -69,8 +69,8 @@ export function createAgentIdentity(options: RunAgentOptions): AgentIdentity {
       await options.saveCredentials(next)
       const before = credentials
       credentials = next
-      // A manager learns a node's issuer and trust bundle only from a registration. Docker's root rotation waits for
-      // it.
+      // The node must register again, because a manager learns a node's issuer and trust bundle only from a
+      // registration. Docker's root rotation waits for that registration.
       if (description.tls === null && !isSameReport(buildTlsReport(before), buildTlsReport(next)))
         trustChanged.request()
       return next
@@ -109,7 +109,7 @@ interface RenewalParts {
 export interface AgentRenewal {
   readonly renewForever: (signal: AbortSignal) => Promise<void>
   readonly askForRenewal: () => void
-  /** True when an earlier request may have been granted. */
+  /** True if a manager may already have granted an earlier certificate request. */
   readonly wasAsked: () => boolean
   /** Fires after each renewal. The session listens to it, because it must move to the new certificate. */
   readonly certified: Trigger

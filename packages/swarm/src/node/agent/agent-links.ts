@@ -37,7 +37,8 @@ const isCallerRefusedError = (error: unknown): boolean =>
 
 /**
  * Repeats refused calls on a newer connection, if their failure would end the session. A manager stops accepting a
- * certificate when the node connects with the next one, and a call may be in flight at that time.
+ * certificate when the node connects with its next certificate. A call on the old connection may still be in progress
+ * at that time.
  *
  * @param newer - Returns the newer connection, or null if the node has no newer certificate.
  */
@@ -116,7 +117,8 @@ export function openSessionLinks(options: SessionLinksOptions): SessionLinks {
   }
   const switchLink = async (next: ManagerLink, chain: string): Promise<void> => {
     opening = next
-    // The manager may delay the handshake for longer than the timeout of a call.
+    // The connection is opened before it gets calls, because the manager may delay the handshake for longer than the
+    // timeout of a call.
     const isOpen = await Promise.resolve(next.open?.()).then(
       () => true,
       () => false,
@@ -144,7 +146,8 @@ export function openSessionLinks(options: SessionLinksOptions): SessionLinks {
     const notAfter = streams.managerNotAfter?.() ?? Infinity
     const leftMs = notAfter - clock.now()
     if (leftMs > 2 * MOVE_BEFORE_EXPIRY_MS) return
-    // A recent connection is kept for half of its lifetime, because the manager may present the same certificate again.
+    // The connection is kept for at least half of the time from its start to the certificate's expiry. Moving at once
+    // could repeat endlessly, because the manager may present the same certificate again.
     noticeMs ??= Math.min(MOVE_BEFORE_EXPIRY_MS + randomUpTo(MOVE_BEFORE_EXPIRY_MS, random), (notAfter - beganAt) / 2)
     if (leftMs <= noticeMs && noticeMs > CALL_TIMEOUT_MS) onExpiring()
   }

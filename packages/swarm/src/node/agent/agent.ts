@@ -12,7 +12,6 @@ import { type PreparedSession, runConsecutiveSessions } from '../../agent/succes
 import { buildTlsReport } from '../../agent/tls-report.ts'
 import { errorCodeOf, eventCodeOf } from '../../wire/status.ts'
 import { offerDeparture } from './agent-departure.ts'
-import { watchEvictionListExpiry } from './session/agent-evictions.ts'
 import {
   type AgentIdentity,
   type AgentRenewal,
@@ -22,10 +21,11 @@ import {
 } from './agent-identity.ts'
 import { openSessionLinks } from './agent-links.ts'
 import { createNoticeHandler, type NoticeHandler } from './agent-notices.ts'
-import { runSession } from './session/agent-session.ts'
 import type { ManagerLink } from './manager-link.ts'
 import { RECOVERY_POLL_MS } from './recover.ts'
 import type { RunAgentOptions } from './run-agent-options.ts'
+import { watchEvictionListExpiry } from './session/agent-evictions.ts'
+import { runSession } from './session/agent-session.ts'
 
 /**
  * Connects for the next session while the former one continues. A manager ends the former session when the next one
@@ -130,8 +130,8 @@ function createSessions(options: RunAgentOptions, { pool, identity, renewal, not
           ? RECOVERY_POLL_MS * (1 - randomFraction(random) / 2)
           : Math.max(backoffMs * randomFraction(random), limitMs)
         emit({ type: 'disconnected', code: eventCodeOf(error), address, retryInMs })
-        // The manager no longer accepts the current certificate. So the next certificate was issued, and can be
-        // fetched.
+        // The manager no longer accepts the current certificate. That means that an earlier renewal request was
+        // granted, so the node fetches the new certificate.
         if (errorCodeOf(error) === 'CALLER_ANONYMOUS' && renewal.wasAsked()) renewal.askForRenewal()
         await learnBridges(error, address, signal)
         pool.observe(address, good ? 'good' : 'bad')

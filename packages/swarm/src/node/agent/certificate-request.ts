@@ -37,9 +37,9 @@ export interface CertifyOptions {
   /** Sends the request and returns the node id. Default: `NodeCA/IssueNodeCertificate`. */
   readonly issue?: IssuingManager['issue']
   /**
-   * Set if an earlier attempt with the same request may have been granted. It is called when a manager refuses the
-   * request because the certificate was already issued. It returns the id of the node whose certificate is then
-   * fetched.
+   * Set this if an earlier attempt with the same request may have been granted. The function is called when a manager
+   * refuses the request because the certificate was already issued. It returns the node id, with which that certificate
+   * is then fetched.
    */
   readonly fetchInstead?: () => string
   /**

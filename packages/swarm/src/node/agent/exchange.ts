@@ -51,8 +51,8 @@ export function beginClientCall(session: ClientSession, exchange: ClientCall): (
   let deadline: NodeJS.Timeout | undefined
   let isOver = false
   /**
-   * Creates an error only if it is reported. Each error has a `Headers` object, and creating one makes Node load its
-   * whole `fetch` implementation.
+   * `errorOf` creates the error lazily, only if it is reported. Each error has a `Headers` object, and creating one
+   * makes Node load its whole `fetch` implementation.
    */
   const end = (errorOf: (() => Error) | null): void => {
     if (isOver) return

@@ -56,7 +56,10 @@ const RETRIED_CODES: ReadonlySet<string> = new Set(['MANAGER_UNREACHABLE', 'REGI
 
 const formatTime = (at: number): string => new Date(at).toISOString()
 
-/** Describes the validity period of the root, because a failed handshake does not reveal the manager's certificate. */
+/**
+ * Describes the validity period of the root, for an error message. The manager's own certificate cannot be described,
+ * because a failed handshake does not reveal it.
+ */
 const describeRootValidity = ({ roots: [root] }: TrustBundle): string =>
   root === undefined
     ? ''

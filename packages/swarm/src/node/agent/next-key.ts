@@ -23,8 +23,8 @@ export interface NextKey {
   /** Returns the key for the request. A new key is saved before it is returned. */
   readonly take: () => Promise<PendingKey>
   /**
-   * Keeps the key until the next {@link take}. The previous certificate no longer works, so the node cannot request a
-   * certificate for another key.
+   * Prevents the key from being discarded until the next {@link take}. The previous certificate no longer works, so the
+   * node cannot request a certificate for another key.
    */
   readonly hold: () => void
   /** Records a failed attempt. If the failure is final for this request, the next attempt uses a new key. */

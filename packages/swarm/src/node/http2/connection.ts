@@ -34,8 +34,8 @@ export interface ServedConnectionOptions {
 }
 
 /**
- * The limit on control replies that wait to be sent. Their number is limited, because each reply uses far more memory
- * than its few bytes.
+ * The limit on unsent replies to pings, settings and refused calls. It limits their number and not their size, because
+ * each reply uses far more memory than its few bytes.
  */
 // Limit (Connections to a manager): replies to pings, settings and refused calls that wait to be sent | $ | the connection is closed
 const MAX_UNSENT_REPLIES = 1024
@@ -92,7 +92,7 @@ export class ServedConnection implements StreamConnection {
     socket.on('drain', () => {
       this.#sender.sendWaiting()
     })
-    // A TLS socket stays open after some errors.
+    // The connection is destroyed explicitly, because a TLS socket stays open after some errors.
     socket.on('error', () => {
       this.destroy()
     })

@@ -4,7 +4,10 @@
  */
 export const HEADER_KIND = { wrong: -1, plain: 0, method: 1, scheme: 2, path: 4, authority: 8 } as const
 
-/** A validated header name. One byte can refer to a long name in the table, so each name is validated only once. */
+/**
+ * A validated header name. Each name is validated only once, because a peer can repeat a long name from the HPACK table
+ * with a single byte.
+ */
 export interface FieldName {
   readonly name: string
   /** The {@link HEADER_KIND} of a field with this name and a valid value. */

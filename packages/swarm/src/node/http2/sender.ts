@@ -76,7 +76,7 @@ export class FrameSender {
   #takePiece(stream: ServedStream, frames: Frame[]): void {
     while (stream.piece !== null) {
       const { piece } = stream
-      // A window can be negative, because a peer may shrink it below what it has already received.
+      // A window can be negative, because a peer may reduce the window size after data was already sent.
       const size = Math.max(0, Math.min(piece.length, MAX_FRAME_BYTES, stream.window, this.#window))
       if (size === 0 && piece.length > 0) return
       frames.push({ type: FRAME_TYPE.data, flags: 0, content: size === piece.length ? piece : piece.subarray(0, size) })

@@ -63,7 +63,7 @@ export class ServedStream implements CallStream {
   shrinkWindow(room: number): void {
     this.#admitted -= this.#room - room
     this.#room = room
-    // The bytes that were already read may be enough for a window update with the smaller size.
+    // With the smaller window, the bytes that were already read may now be enough to send a WINDOW_UPDATE.
     this.#admit(0)
   }
 

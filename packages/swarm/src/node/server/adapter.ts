@@ -84,7 +84,7 @@ export function createCallHandler({ routes, maxCallMs }: CallHandlerOptions): Ca
   const methods = new Map(
     router.handlers.map((handler): [string, MethodRoute] => {
       const { requestPath } = handler
-      // The host name that the caller sends is not needed, and may be invalid.
+      // A fixed host name is used. The one that the caller sends is not needed, and may be invalid.
       return [requestPath, { handler, directly: direct.get(requestPath) ?? null, url: `https://manager${requestPath}` }]
     }),
   )

@@ -4,9 +4,9 @@ import type { TLSSocket } from 'node:tls'
 /**
  * Serves HTTP/2 to clients that negotiate no protocol (ALPN).
  *
- * A stock Docker engine offers `h2` only until its first renewal. Its new TLS settings offer no protocol. A server that
- * requires ALPN would permanently lose each such node at its next reconnect. Clients that offer another protocol are
- * still refused.
+ * A stock Docker engine offers `h2` only until its first certificate renewal. After that, it offers no protocol. A
+ * server that requires ALPN would permanently lose each such node at its next reconnect. Clients that offer another
+ * protocol are still refused.
  */
 export function acceptWithoutAlpn(server: Http2SecureServer): void {
   server.on('unknownProtocol', (socket: TLSSocket) => {

@@ -6,8 +6,8 @@ export type CallQueues = (queueName: string, begin: () => void) => () => void
 
 /**
  * Starts one call of each queue in each turn of the event loop. A peer that sends many calls thus delays only itself. A
- * call starts in a later turn than the one in which its request arrived, so it can safely reset streams. That would be
- * unsafe while the peer's input is being processed.
+ * call never starts in the turn in which its request arrived. That lets the call reset streams, which is unsafe while
+ * the peer's input is being processed.
  */
 export function createCallQueues(): CallQueues {
   /** The call of each queue that starts in the next turn. `others` holds the calls behind it. */

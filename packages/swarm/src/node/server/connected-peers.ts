@@ -136,8 +136,8 @@ export function createConnectedPeers(options: SwarmServerOptions, limits: Server
         // The peer may have been disconnected while the call waited.
         if (served.get(connection) === connected && !call.isOver) handle(call, headers, connected)
       })
-      // A call that was reset frees its quota at once. So it must also leave the queue, whose length would otherwise
-      // have no limit.
+      // A call that was reset is removed from the queue. It frees its quota at once, so the queue could otherwise grow
+      // without limit.
       call.onChange = () => {
         if (call.isOver) leaveQueue()
       }

@@ -68,10 +68,10 @@ function addSlotToGroup(shares: SlotGroups, name: string, slot: ConnectionSlot):
 /**
  * Divides the connections of a server among its peers, so that no peer can use up the connections of the others.
  *
- * Unknown peers are counted by address. At a limit, one of their connections is closed to admit a new one. It comes
- * from the same address or, if the server is full, from the address with the most connections. The connection of median
- * age is chosen. Older connections can thus finish when thousands of nodes reconnect at once. Newer connections have
- * time for a handshake, so silent connections cannot block them.
+ * Unknown peers are counted by address. At a limit, one of their connections is closed to admit a new one. The closed
+ * connection belongs to the same address or, if the server is full, to the address with the most connections. Among
+ * that address's connections, the one of median age is closed. Older connections can thus finish when thousands of
+ * nodes reconnect at once. Newer connections have time for a handshake, so silent connections cannot block them.
  *
  * Each known peer has its own limit, even if many peers share one address. At that limit its oldest connection is
  * closed.

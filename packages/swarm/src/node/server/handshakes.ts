@@ -19,7 +19,8 @@ export function limitHandshakeTime(server: Server, timeoutMs: number): void {
   const stops = new Map<string, () => void>()
   server.on('connection', (socket: Socket) => {
     const end = connectionKey(socket)
-    // Connections on a Unix socket have no ports that tell them apart. Node's own timeout closes those connections.
+    // Connections on a Unix socket have no ports, so they all have the same key. The earlier connection's timer is
+    // cancelled, and Node's own timeout closes that connection.
     stops.get(end)?.()
     if (socket.destroyed) return
     const late = setTimeout(() => socket.destroy(), timeoutMs)
@@ -49,7 +50,8 @@ export type HandshakeQueue = (socket: Socket, begin: () => void) => void
 /**
  * Starts one handshake in each turn of the event loop, after the input of all other connections. When thousands of
  * nodes reconnect at once, a manager thus finishes some handshakes before it starts others. If all ran at once, each
- * would take longer than its node waits. A queued connection costs neither a certificate nor a signature.
+ * would take longer than its node waits. While a connection is queued, the server does no work on certificates or
+ * signatures for it.
  *
  * The newest connection goes first, because it has the most time left. Under overload, the oldest would time out during
  * the handshake. A connection that has closed, or has sent nothing yet, uses no turn.

@@ -99,7 +99,7 @@ export function createSwarmServer(options: SwarmServerOptions): SwarmServer {
       session.setTimeout(member !== null ? 0 : limits.anonymousIdleMs)
     })
     session.on('stream', (stream: ServerHttp2Stream, headers: IncomingHttpHeaders) => {
-      // A reset also closes the stream, and is handled there.
+      // The error is ignored. A reset also closes the stream, and the handler for that event cleans up.
       stream.on('error', () => undefined)
       peers.receive(session, connected, toCallStream(stream), headers)
     })

@@ -28,7 +28,8 @@ function declineUpgrade(server: Server, request: IncomingMessage, socket: Duplex
   const headers = rawHeaders.flatMap((name, at) =>
     at % 2 === 1 || /^(?:proxy-)?connection\s*$/i.test(name) ? [] : [`${name}: ${rawHeaders[at + 1] ?? ''}`],
   )
-  // Node may have dropped headers over its limit, so no further request is read from this connection.
+  // `Connection: close` ensures that no further request is read from this connection. Node may have dropped headers
+  // that exceeded its limit.
   const lines = [`${method} ${url} HTTP/${httpVersion}`, 'Connection: close', ...headers, '', '']
   socket.unshift(Buffer.concat([Buffer.from(lines.join('\r\n'), 'latin1'), head]))
   server.emit('encrypted' in socket ? 'secureConnection' : 'connection', socket)

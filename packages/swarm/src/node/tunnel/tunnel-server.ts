@@ -59,7 +59,8 @@ export async function createTunnelServer(options: {
     path,
     matches: (request) => {
       const [asked] = (request.url ?? '').split('?', 1)
-      // The root path is shared with the application's home page.
+      // At the root path, only requests with a Leastwise subprotocol match, because the application's home page has the
+      // same path.
       return (
         (asked === path || asked === `${path}/`) && (path !== '' || readSubprotocol(request).startsWith('leastwise.'))
       )
@@ -89,7 +90,7 @@ export async function createTunnelServer(options: {
   return {
     serve: (service, server) => {
       services.set(subprotocolOf(service), server.prependListener('secureConnection', copyTunnelAddresses))
-      // An HTTPS server enforces its request timeouts only after this event.
+      // The event is emitted manually, because an HTTPS server enforces its request timeouts only after `listening`.
       if (!server.listening) server.emit('listening')
     },
     attach: (server) => {

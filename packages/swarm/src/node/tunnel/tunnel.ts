@@ -46,8 +46,8 @@ export class Tunnel extends Duplex {
   #isPonging = false
 
   constructor() {
-    // The TLS socket destroys the tunnel. If the tunnel closed itself at the end of its input, TLS would discard data
-    // that is still unread.
+    // `autoDestroy` is off, because the TLS socket destroys the tunnel. If the tunnel closed itself at the end of its
+    // input, TLS would discard data that is still unread.
     super({ allowHalfOpen: false, autoDestroy: false })
     // An error before TLS has taken the stream must not end the process.
     this.on('error', () => undefined)
@@ -103,7 +103,8 @@ export class Tunnel extends Duplex {
       let at = 0
       for (; chunk.length - at > MAX_MESSAGE_BYTES; at += MAX_MESSAGE_BYTES)
         socket.send(chunk.subarray(at, at + MAX_MESSAGE_BYTES))
-      // A failed write is followed by the end of the input. An error here would discard input that was not read yet.
+      // A write error is ignored, because the input ends after it anyway. Reporting the error would discard input that
+      // was not read yet.
       socket.send(chunk.subarray(at), () => {
         done()
       })

@@ -7,16 +7,16 @@ import { requireFoundedAuthority } from '../../state/founded-cluster.ts'
 import type { IssuerRecord, SignedStatement } from '../../state/parts/issuer-list.ts'
 
 /**
- * The label in a signed request for an intermediate. Without a signature, any writer of the log could write a request
- * in the name of another manager. That intermediate would stay valid after the real requester is evicted. So a request
- * is signed with the manager's node key, which only a root has certified.
+ * The label in a signed request for an intermediate. Without a signature, any writer of the log could request an
+ * intermediate in the name of another manager. That intermediate would stay valid after the writer is evicted. So a
+ * request is signed with the manager's node key. Only a root can certify that key.
  */
 
 const ISSUER_REQUEST_LABEL = 'leastwise-orchestrator intermediate request v1'
 
 /**
- * How long a request is valid. An old request must not be answered, since an attacker may have obtained its key. The
- * clocks of managers must differ by less than this time.
+ * How long a request is valid. An old request must not be answered, since an attacker may have obtained the request's
+ * private key by then. The clocks of managers must differ by less than this time.
  */
 export const REQUEST_LIFETIME_MS = 3_600_000
 

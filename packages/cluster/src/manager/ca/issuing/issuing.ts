@@ -76,8 +76,8 @@ export function createIssuing(options: IssuingOptions): CertificateIssuing {
     // Only the root signs the certificates of managers.
     const authority = own !== null && role === 'worker' ? await own.authority(issuer) : await openOnce(issuer)
     const at = now()
-    // A certificate never expires after its issuers, regardless of the configured lifetime and the age of the root. An
-    // expired cross-signed root is of no use, so it is ignored.
+    // A certificate never expires after its issuers, regardless of the configured lifetime and the age of the root. A
+    // cross-signed root that has already expired does not limit the lifetime.
     const above = [issuer.certificate, ...authority.intermediates.filter(({ notAfter }) => notAfter > at)]
     const endsAt = Math.min(...above.map(({ notAfter }) => notAfter))
     const longestMs = node.removeAfterMs === undefined ? Infinity : TEMPORARY_CERTIFICATE_LIFETIME_MS
@@ -90,8 +90,8 @@ export function createIssuing(options: IssuingOptions): CertificateIssuing {
       ...(zone === undefined ? {} : { zone }),
     }
     const { spiffe } = state
-    // An intermediate that was issued before the cluster had a trust domain cannot issue SPIFFE IDs. The next
-    // intermediate can, and has been requested already.
+    // An intermediate that was issued before the cluster had a trust domain cannot issue SPIFFE IDs. The manager has
+    // already requested a new intermediate that can issue them.
     const named = spiffe !== null && authority.intermediates.every((issuer) => allowsSpiffeIdsOf(spiffe, issuer))
     const certificate = await authority.issue(
       request?.pem === csr ? request : parseCsr(csr),

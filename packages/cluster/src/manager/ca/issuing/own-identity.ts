@@ -19,8 +19,8 @@ export interface OwnIdentityOptions extends Pick<ManagerParts, 'nodeId' | 'now' 
 }
 
 /**
- * The limit on renewal attempts. An attacker with the former key can also renew until the former certificate is
- * revoked, and may be faster than this manager.
+ * The limit on renewal attempts. Until the former certificate is revoked, an attacker with the former key can also
+ * renew it. If the attacker is faster, this manager must try again.
  */
 const MAX_RENEWAL_ATTEMPTS = 3
 
@@ -37,7 +37,7 @@ export function createOwnIdentity({ nodeId, store, keys, next, adopt, now }: Own
     replaced = new AbortController()
   })
 
-  /** @returns whether the certificate in use is the only accepted one. */
+  /** @returns whether the cluster now accepts only this manager's current certificate. */
   const endOthers = async (exposed: boolean): Promise<boolean> => {
     const [leaf] = parseCertificateChain(keys.identity().certificateChain ?? '')
     if (leaf === undefined) return false

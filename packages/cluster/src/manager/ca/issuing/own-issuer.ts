@@ -40,7 +40,10 @@ export interface OwnIssuerOptions
 const POLL_INTERVAL_MS = 250
 /** The pause after a failed write to the log or the key file. */
 const RETRY_PAUSE_MS = 2_000
-/** A pending request is repeated after this time. That is long before it expires, because clocks may differ. */
+/**
+ * A pending request is sent again after this time. This is long before the request expires, because the clocks of
+ * managers may differ.
+ */
 const REPEAT_REQUEST_MS = REQUEST_LIFETIME_MS / 2
 
 const intermediateMissingError = (): ClusterError =>
@@ -49,7 +52,10 @@ const intermediateMissingError = (): ClusterError =>
     'this manager has no intermediate to issue from yet; a manager that has the key of the root signs one for it',
   )
 
-/** Returns the renewal time: half of the lifetime. The other half gives a manager with the root key time to answer. */
+/**
+ * Returns the renewal time, which is halfway through the lifetime. A manager with the root key then has the second half
+ * in which to sign the next intermediate.
+ */
 const renewalTimeOf = ({ notBefore, notAfter }: Certificate): number => (notBefore + notAfter) / 2
 
 export function createOwnIssuer(options: OwnIssuerOptions): OwnIssuer {
@@ -162,7 +168,7 @@ export function createOwnIssuer(options: OwnIssuerOptions): OwnIssuer {
     },
     expose: async () => {
       await inTurn(async () => {
-        // A pending key was stored in the same file and is exposed too, so it is dropped.
+        // The key of a pending request was stored in the same file, so it is also exposed and is discarded.
         await keep({ current: kept.current, pending: null, exposed: kept.exposed ?? inUse() })
       })
     },

@@ -82,7 +82,7 @@ export async function signForManagers(
     })
     const { csr } = pending
     await store.commit((latest) =>
-      // The previous root must not sign a new intermediate.
+      // If a new root has begun to issue meanwhile, the intermediate from the previous root is not recorded.
       issuingPartsOf(requireFoundedAuthority(latest), now()).issuerId === parts.issuerId
         ? [{ part: 'issuers', command: { type: 'record', managerId, csr, certificate, serial, notAfter } }]
         : [],

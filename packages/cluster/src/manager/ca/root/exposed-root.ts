@@ -11,8 +11,8 @@ const logHasRootKey = ({ roots: [inForce], rotation }: FoundedAuthority): boolea
   (rotation?.target?.root ?? inForce).privateKey !== null
 
 /**
- * Whether old connections may finish their requests. Returns false while a root with an exposed key is being replaced,
- * or waits for that.
+ * Whether old connections may finish their requests. Returns false while the replacement of a root with an exposed key
+ * is planned or in progress.
  */
 export const mayDrainConnections = ({ rotation }: FoundedAuthority): boolean =>
   rotation === null ||

@@ -35,8 +35,8 @@ export function watchPresentedRoots({
     fresh.add(socket)
     socket.once('close', () => {
       open.delete(socket)
-      // Closed sockets are removed here, because `fresh` may not be read for days while a rotation waits for old join
-      // tokens to expire.
+      // Closed sockets are removed here so that `fresh` cannot grow without limit. While a rotation waits for old join
+      // tokens to expire, nothing may read `fresh` for days.
       fresh.delete(socket)
     })
     if (requireFoundedAuthority(store.state()).rotation === null) fresh.clear()
@@ -67,7 +67,8 @@ export function watchPresentedRoots({
     try {
       return [...seen, observePresented(own, { ...trust, verifier: systemVerifier })]
     } catch (error) {
-      // The current root has expired or is not valid yet. The next certificate will be below the new root.
+      // The current root has expired or is not valid yet, so this manager's own chain is left out. The new root will
+      // issue its next certificate.
       if (!(error instanceof IdentityError)) throw error
       return seen
     }

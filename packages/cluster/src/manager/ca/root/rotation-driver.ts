@@ -112,7 +112,7 @@ export function createRotationDriver(options: RotationDriverOptions): RotationDr
   const replaceExposed = async ({ isExposed, ...policy }: RotationPolicy, signal: AbortSignal): Promise<void> => {
     if (isExposed !== true || now() < retryAt || !engine.isPrivate(store.state().membership)) return
     retryAt = now() + RETRY_PAUSE_MS
-    // Every manager tries. The first to succeed starts the rotation for all.
+    // Every manager tries to start the rotation. After the first one succeeds, this check stops the others.
     const isWanted = ({ rotation }: FoundedAuthority): boolean => rotation?.policy.isExposed === true
     await startRotation(null, policy, { store, rootSigner, now, signal, isWanted })
     retryAt = 0

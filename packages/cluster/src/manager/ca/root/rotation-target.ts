@@ -53,7 +53,8 @@ export async function prepareRotationTarget(brought: OwnCa | null, options: Targ
     throw rootKeyOutsideError(
       'the key of the root is with an external ca; name the new root with --ca-cert and --ca-key',
     )
-  // No root of this cluster has had this name. The name distinguishes chains of the old and the new root.
+  // The counter makes the name unique among this cluster's roots. The name distinguishes the certificate chains of the
+  // old and the new root.
   const commonName = `swarm-ca-${authority.aims + 2}`
   const { root, signer, discard } =
     brought === null ? await makeRoot(rootSigner, { now, commonName }) : await importTargetRoot(brought, options)

@@ -36,7 +36,8 @@ export async function startRotation(
     await store.commit((state) => {
       start.isUsed = isWanted(requireFoundedAuthority(state))
       if (!start.isUsed) return []
-      // If this rotation replaces a rotation for an exposed root key, the old connections must still be closed at once.
+      // This rotation may replace one that was planned because the root key was exposed. In that case, the old
+      // connections must still be closed at once.
       const drains = policy.drains === true && mayDrainConnections(requireFoundedAuthority(state))
       return [
         { part: 'authority', command: { type: 'plan-rotation', policy: { ...policy, drains }, now: at } },

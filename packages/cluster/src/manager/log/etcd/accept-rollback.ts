@@ -3,8 +3,8 @@ import { SKIP_EVICTION_NUMBERS } from '../skip-eviction-numbers.ts'
 import { openSharedStore, type SharedStoreOptions } from './shared-store.ts'
 
 /**
- * Prepares a shared log whose rollback the operator has accepted. Call it before the acceptance is saved, so that the
- * next start repeats it after a crash.
+ * Prepares a shared log after the operator has accepted its rollback. Call this function before saving the acceptance.
+ * After a crash, the next start then runs it again.
  */
 export async function acceptRollbackOf(
   log: SharedLog,
@@ -13,7 +13,7 @@ export async function acceptRollbackOf(
   const done = new AbortController()
   const signal = AbortSignal.any([options.signal, done.signal])
   try {
-    // A failure of the reader also rejects the opening or the commit.
+    // `fail` can do nothing, because a failure of the log's reader also rejects `openSharedStore` or `commit`.
     const store = await openSharedStore(log, { ...options, signal, fail: () => undefined })
     await store.commit(() => [SKIP_EVICTION_NUMBERS])
   } finally {

@@ -25,8 +25,8 @@ export interface AdmissionRequest {
 }
 
 /**
- * The answer to an admission request. It names the current position in the chain of data keys, and only a manager can
- * sign it.
+ * The answer to an admission request. It identifies the log's current data key by generation and fingerprint. Only a
+ * manager can sign the answer.
  */
 export interface AdmissionAnswer {
   readonly clusterId: string

@@ -51,7 +51,7 @@ export interface AskForAdmissionOptions {
  * Asks the cluster's managers to admit this one to the log, and waits until one of them answers. A manager that is
  * admitted already gets the same answer.
  *
- * @returns the current position in the chain of data keys, which is needed to open the log.
+ * @returns the generation and fingerprint of the current data key, which are needed to open the log.
  * @throws {@link ClusterError} `ADMISSION_REFUSED` when no manager answered in time.
  */
 export async function askForAdmission(options: AskForAdmissionOptions): Promise<KeyPin> {

@@ -2,14 +2,12 @@ import type { SnapshotSource } from '@leastwise/raftlog'
 import type { SharedLog } from '@leastwise/raftlog-etcd'
 import { errorCodeOf } from '../../../errors.ts'
 
-/**
- * The limit on attempts. If several managers upload snapshots at the same time, only one snapshot of each round stays.
- */
+/** The limit on attempts. If several managers upload snapshots at the same time, only one upload succeeds. */
 const MAX_SNAPSHOT_ROUNDS = 16
 
 /**
  * Replaces all current entries of a shared log by a snapshot, and asks etcd to compact their history. The data key is
- * not rotated, since each new key makes the list of members permanently longer.
+ * not rotated, since each new key permanently enlarges the log's membership record.
  */
 export async function replaceEntriesWithSnapshot(
   log: SharedLog,

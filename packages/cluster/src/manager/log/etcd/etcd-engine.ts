@@ -63,15 +63,15 @@ export function createEtcdEngine(member: EtcdMember, own: OwnMembership): LogEng
     membership = next
   }
   /**
-   * The generation of the data key at the last success of `settle`, which removes this manager's old keys from the log
-   * and saves the result. It is null after a start. A new generation means that a member was removed. That member may
-   * have added another member with this manager's node id, so `settle` must run again.
+   * The generation of the data key when `settle` last succeeded; null after a start. `settle` removes this manager's
+   * old keys from the log and saves the result. A new generation means that a member was removed. Before its removal,
+   * that member may have added another member with this manager's node id. So `settle` must run again.
    */
   let settledUnder: number | null = null
   let waiting: Promise<void> | null = null
   /**
-   * Saves the newest data key's fingerprint and the log's position, so that a later start refuses an older log. Callers
-   * that arrive while a save is queued share that save.
+   * Saves the newest data key's fingerprint and the log's position, so that a later start refuses an older log. If a
+   * save is already queued, the call waits for that save.
    */
   const remember = async (): Promise<void> => {
     waiting ??= inTurn(async () => {
@@ -125,8 +125,8 @@ export function createEtcdEngine(member: EtcdMember, own: OwnMembership): LogEng
       return store
     },
     lock: async (wrapper, { identity, snapshot }) => {
-      // The old box key, which decrypts the log's data key, was exposed on the disk. So a new box key is added.
-      // Removing the old one changes the data key.
+      // The old box key decrypts the log's data key, and was exposed on the disk. So a new box key is added. Removing
+      // the old box key later also changes the data key.
       await inTurn(async () => {
         const key = createMemberKey(systemRandom)
         const number = membership.number + 1
@@ -161,7 +161,7 @@ export function createEtcdEngine(member: EtcdMember, own: OwnMembership): LogEng
       await remember()
     },
     erase: async ({ snapshot }) => {
-      // One snapshot serves all callers that come before it begins.
+      // All calls that arrive before a snapshot begins share that snapshot.
       nextErasure ??= erasures(async () => {
         nextErasure = null
         await replaceEntriesWithSnapshot(log, snapshot, closing.signal)

@@ -19,7 +19,7 @@ export const LEADERSHIP_TTL_MS = 4000
  */
 const LEADER_SIGNING_DELAY_MS = 1000
 const RETRY_PAUSE_MS = 500
-/** A large state gets snapshots less often, so that they add at most this many bytes per entry. */
+/** Limits how often a large state gets a snapshot. On average, snapshots add at most this many bytes per log entry. */
 const SNAPSHOT_BYTES_PER_ENTRY = 1024
 
 const TRANSIENT_ERROR_CODES: ReadonlySet<string> = new Set([
@@ -128,7 +128,7 @@ function isManager(members: Membership, memberId: string): boolean {
   return node?.role === 'manager' && isMemberOf(memberId, node.nodeId)
 }
 
-/** Whether every member of the log is a current manager, and no former member has had the data key. */
+/** Whether every member of the log is a current manager, and no former member knows the current data key. */
 export const isReadableOnlyByManagers = (log: SharedLog, members: Membership): boolean =>
   !log.rotating && log.membership.members.every(({ id }) => isManager(members, id))
 
@@ -145,8 +145,8 @@ async function expelRemovedManagers(
     if (isReadableOnlyByManagers(log, membership)) continue
     await systemClock.sleep(LEADER_SIGNING_DELAY_MS, { signal })
     await log.refresh({ signal })
-    // The log's members are read before the state. Each member became a manager before it was added to the log, so the
-    // newer state includes it.
+    // The order matters: the log's members are read first, and the cluster's state second. A node becomes a manager
+    // before it is added to the log. So the state already lists every new member as a manager.
     await store.upToDate()
     const isGone = (id: string): boolean => !isManager(store.state().membership, id)
     await removeMembers(log, isGone, { snapshot: store.snapshot, signal })

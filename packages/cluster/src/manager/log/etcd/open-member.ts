@@ -72,8 +72,8 @@ export async function openLogAsMember(parts: OpenMemberOptions): Promise<LogEngi
     await open({ ...(pin === null ? {} : { pin }), ...remembered })
 
   /**
-   * Opens the log with a data key that was created while this manager was down. Either this manager created the key
-   * before a crash, or another manager confirms the key.
+   * Opens the log with a newer data key than the one that this manager has saved. This manager may have created that
+   * key just before a crash. Otherwise another manager must confirm the key.
    */
   const confirmed = async (): Promise<SharedLog> => {
     const coming = decodePin(keys.sealed(PENDING_KEY_PIN_NAME))

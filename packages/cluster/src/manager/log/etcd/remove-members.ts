@@ -12,7 +12,7 @@ export async function removeMembers(
   if (ids.length === 0) return
   await log.membership.remove(ids, options).catch(async (error: unknown) => {
     if (!(error instanceof EtcdLogError && error.code === 'MEMBER_UNKNOWN')) throw error
-    // The same error code occurs if this manager itself was removed. In that case the refresh fails too.
+    // `MEMBER_UNKNOWN` also occurs if this manager itself was removed. In that case the refresh fails too.
     await log.refresh(options.signal === undefined ? {} : { signal: options.signal })
     if (gone().length > 0) throw error
   })

@@ -78,7 +78,8 @@ export function createSharedCommit(log: SharedLog, reader: SharedLogReader): Clu
       const { decided, refused } = decideAll(batch)
       const entries = decided.filter(({ events }) => events.length > 0).map(({ entry }) => entry)
       if (entries.length === 0) {
-        // A refusal or an empty result may be based on a stale state. Only an append proves that the state is current.
+        // The commands were refused or produced no events, so nothing is appended. Only an append would prove that the
+        // state was current. So the log is read to its end, and the commands are decided again if the state was stale.
         if (!isFresh) await upToDate()
         if (reader.index() !== decidedOn) continue
       } else
@@ -90,8 +91,8 @@ export function createSharedCommit(log: SharedLog, reader: SharedLogReader): Clu
           await upToDate()
           continue
         }
-      // A command without events may repeat a command that revoked a right. So it also waits until the log position is
-      // saved.
+      // A command without events may be the retry of a command that revoked a right. So its caller also waits until the
+      // log position is saved.
       const mustWait = ({ events }: DecidedCommit): boolean => events.length === 0 || hasRevokingEvent(events)
       for (const one of decided) if (!mustWait(one)) one.waiting.resolve(one.state)
       for (const { waiting, state } of decided.filter(mustWait))

@@ -103,7 +103,8 @@ export async function receivePresence(options: SharedPresenceOptions): Promise<v
   }
   try {
     const now = await etcd.range(range, { signal })
-    // A statement with this manager's own id may come from the previous run of this manager.
+    // A statement with this manager's own id is skipped here, because it may be left over from the manager's previous
+    // run.
     for (const { key, value } of now.kvs) if (managerIn(key) !== self) await take(key, value)
     // If etcd was down for all managers, the others need a moment to write their statements again.
     if (!presence.isCurrent()) presence.currentFrom(clock.now() + PRESENCE_TTL_MS)

@@ -33,7 +33,8 @@ export interface SharedStoreOptions {
  *
  * One reader applies all entries of the log, whichever manager wrote them. A command is decided on the applied state,
  * and its events are appended at exactly the next index. If another manager was faster, nothing is appended and the
- * command is decided again. So a manager that missed a change of leader commits nothing based on its stale state.
+ * command is decided again. So a manager never commits a decision that is based on a stale state, even if it has missed
+ * a change of leader.
  */
 export async function openSharedStore(
   log: SharedLog,
@@ -106,7 +107,7 @@ export async function openSharedStore(
           state = applied.state
           if (isOpen && hasRevokingEvent(applied.events)) takenAt = index
         }
-        // The caller of the command gets the error if this fails.
+        // A failure is ignored here. The caller of the command awaits the same save, and gets the error.
         beRemembered().catch(() => undefined)
         publish(state, last.index, changes)
       }
@@ -133,7 +134,7 @@ export async function openSharedStore(
     for (const wake of [...sleepers]) wake()
     fail(error)
   })
-  // A stale state would admit nodes that other managers have evicted.
+  // The store opens only after the whole log is read. A stale state would admit nodes that other managers have evicted.
   await Promise.race([upToDate(), following])
   check()
   if (trustBundle !== undefined) checkRootIsTrusted(durable, trustBundle)

@@ -54,7 +54,8 @@ interface UnlockKeyRow extends ClusterIds, KeyPin {
 
 /**
  * Writes the row of an unlock key. The row includes the data key's fingerprint, which identifies the cluster's real
- * log. That is needed because any writer of the database could create a log for a public key.
+ * log. Without the fingerprint, any writer of the database could substitute its own log, encrypted to the member's
+ * public key.
  */
 export function putUnlockKeyRow(
   { id, rowSecret }: ReplicaKey,
@@ -65,7 +66,7 @@ export function putUnlockKeyRow(
   return { kind: 'put', key, value: encryptRow(rowSecret, key, { clusterId, nodeId, ...log.membership.pin, retired }) }
 }
 
-/** @returns null if the claim has no row for this key. */
+/** @returns null if `claim` has no row for this unlock key. */
 export function readUnlockKeyRow(claim: RowsByKey, { id, rowSecret }: ReplicaKey): UnlockKeyRow | null {
   const row = claim.get(rowKeyForUnlockKey(id))
   if (row === undefined) return null

@@ -44,8 +44,8 @@ function createKeyExchange(): ECDH {
 }
 
 /**
- * Derives the shared secret of one read. It includes the token from the encrypted request, which proves that the other
- * side is a replica.
+ * Derives the shared secret for one read of a task's output. The secret includes a token from the encrypted request.
+ * Only a replica can decrypt that request, so the token authenticates the other side.
  */
 const deriveSharedSecret = (own: ECDH, point: Uint8Array, token: Uint8Array): Uint8Array =>
   Buffer.concat([own.computeSecret(point), token])
@@ -91,7 +91,7 @@ async function answerOutputRequest(
     sent += 1
   }
 
-  // Output that arrives during a write shares the next row.
+  // Output that arrives during a write is collected and goes into the next row.
   let [outputs, bytes]: [TaskOutput[], number] = [[], 0]
   let sending = Promise.resolve()
   const failed = new AbortController()

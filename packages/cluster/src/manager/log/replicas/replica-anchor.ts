@@ -3,8 +3,8 @@ import type { KeyPin, LogHead, SharedLog } from '@leastwise/raftlog-etcd'
 import { errorCodeOf } from '../../../errors.ts'
 import { rolledBackError } from './stop-mark.ts'
 
-// An anchor keeps the head of a log on disk. For replicas, `sequence` is the number of frames, `offset` the generation
-// of the data key, and the one ring is the mark of that key's pin.
+// The anchor's format was designed for a log on disk. Replicas reuse its fields: `sequence` is the number of frames,
+// `offset` is the generation of the data key, and `rings` holds that key's fingerprint.
 
 /** The limit on attempts to advance the anchor. Each conflict means that another replica has advanced it. */
 const MAX_ADVANCE_ATTEMPTS = 16
@@ -32,7 +32,8 @@ export const toAnchorRequirements = ({
 /**
  * Reads the newest head of the log, and refuses a log that does not continue from the anchored position.
  *
- * @param anchored - It must have been read before this call. A log that was not rolled back is then never behind it.
+ * @param anchored - Read it from the anchor before this call. A log that was not rolled back is then never older than
+ * this position.
  */
 async function headAfter(
   log: SharedLog,

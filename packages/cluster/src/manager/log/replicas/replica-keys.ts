@@ -43,7 +43,7 @@ export function createReplicaKeys(log: SharedLog, nodeId: string, wrapper: () =>
 
   const saveIdentity = async ({ privateKey, certificateChain, trustBundle }: ManagerIdentity): Promise<void> => {
     const current = open()
-    // Each replica takes the trusted roots from the log by itself.
+    // If only the trust bundle has changed, nothing is written. Each replica reads the trusted roots from the log.
     if (certificateChain === current.identity.certificateChain || certificateChain === null) {
       current.identity = { ...current.identity, trustBundle }
       return
@@ -52,7 +52,8 @@ export function createReplicaKeys(log: SharedLog, nodeId: string, wrapper: () =>
     saving = certificateChain
     try {
       await current.store.commit(({ membership }) => {
-        // A replica that has lost the lock must not store its key with the certificate of another replica's key.
+        // If this replica has lost the lock, another replica may have renewed the certificate. This replica's key must
+        // not be stored with that certificate.
         const self = nodeOf(membership, nodeId)
         if (self?.certificate !== certificateChain || self.publicKeyHash !== publicKeyHash)
           throw new ClusterError('INTERNAL', 'another replica has renewed the certificate meanwhile')

@@ -30,7 +30,8 @@ export interface Replica {
 interface ReplicaStatement extends PresenceReport {
   readonly keyId: string
   /**
-   * The nodes that have disconnected since the previous report. So all replicas have the same times of last contact.
+   * The nodes that have disconnected since the previous report. This list gives all replicas the same times of last
+   * contact.
    */
   readonly left: readonly { readonly nodeId: string; readonly heardAt: number }[]
 }
@@ -68,7 +69,8 @@ export async function publishPresence(
       return heardAt === null ? [] : [{ nodeId, heardAt }]
     })
     before = nodes
-    // A later release needs `reads` to see that an older replica still runs.
+    // `reads` is the event format version that this replica can read. A later release uses it to detect that an older
+    // replica still runs.
     const statement = { nodes, keyId: keyId(), version: VERSION, reads: EVENT_GENERATION }
     const seal = (details: object) => encryptRow(keys.identity().privateKey, key, { ...statement, ...details })
     const abilities = shareAbilities(nodes.map(presence.abilitiesOf))
@@ -97,7 +99,8 @@ export async function receivePresence(
       for (const [key, value] of rows) {
         if (idOf(key) === replica.replicaId || heard.get(key) === value) continue
         heard.set(key, value)
-        // The sender may have a newer key than this replica. With an older key, it repeats its statement in a moment.
+        // If decryption fails, the sender may have a newer key, so the log is read and decryption is tried again. A
+        // sender with an older key repeats its statement in a moment.
         const statement =
           decryptReplicaStatement(replica, key, value) ??
           (await store.upToDate().then(() => decryptReplicaStatement(replica, key, value)))

@@ -16,8 +16,8 @@ export function readStopMark(rows: RowsByKey): number | null {
 }
 
 /**
- * Writes the stop mark. Its number is derived from the current time, so an option that accepted one rollback does not
- * accept the next.
+ * Writes the stop mark. The operator must pass the mark's number to accept the rollback. The number is derived from the
+ * current time, so the number of one rollback does not accept the next.
  */
 export async function writeStopMark(client: EtcdClient, now: number, signal: AbortSignal): Promise<void> {
   const put = {

@@ -31,14 +31,14 @@ function latestTimeProvenByLog({ absences, evictions, issuers }: ClusterState): 
 }
 
 /**
- * Removes expired evictions and expired values of secrets from the state, at the start and then every hour. This does
- * not depend on new evictions. If nothing has expired, nothing is written. If several managers check at the same time,
- * only one writes.
+ * Removes expired evictions and expired values of secrets from the state, at the start and then every hour. The cleanup
+ * runs even if no new eviction occurs. If nothing has expired, nothing is written. If several managers check at the
+ * same time, only one writes.
  *
  * A clock that is ahead must not make an eviction expire. The time used is the latest time in the log at the start,
  * plus this manager's uptime. So an expired entry may stay longer, by the time during which no manager ran.
  *
- * A cluster with temporary nodes writes that time into the log every hour, so that it advances over restarts.
+ * A cluster with temporary nodes writes this trusted time into the log every hour, so that a restart does not reset it.
  *
  * @throws the reason of `signal`.
  */
@@ -55,8 +55,8 @@ export async function removeExpiredEntries(options: ExpiryCleanupOptions, signal
         const noted = state.absences.past
         if (noted !== null) {
           log.past = Math.max(log.past, noted)
-          // Each restart loses the time since the last timestamp in the log. Without this step, those losses would add
-          // up.
+          // The trusted time falls behind at each restart, by the time since the last timestamp in the log. Adopting a
+          // plausible system time keeps those delays from adding up.
           if (now() - log.past < MAX_TRUSTED_CLOCK_LEAD_MS) log.past = now()
         }
         const at = Math.min(now(), log.past)

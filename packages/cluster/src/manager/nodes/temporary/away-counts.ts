@@ -8,8 +8,8 @@ import type { PresenceTracker } from '../../state/presence-board.ts'
 import { isOutageSuspected } from './suspect-outage.ts'
 
 /**
- * The time that a node has been disconnected is written to the log at this interval. A restart of all managers loses at
- * most this much of that time.
+ * The interval at which the length of a node's absence is written to the log. If all managers restart, the recorded
+ * absence is too short by at most this interval.
  */
 const SAVE_EVERY_MS = 3_600_000
 /**
@@ -23,7 +23,8 @@ const RECONNECT_GRACE_MS = 600_000
  */
 const RECOVERY_WAIT_MS = 3_600_000 + RECONNECT_GRACE_MS
 /**
- * A suspected network outage delays the removal of nodes by at most this time, because all nodes may really be gone.
+ * A suspected network outage delays the removal of nodes by at most this time. The limit is needed because all nodes
+ * may really have stopped.
  */
 // Limit (Members): delay of removals while all nodes seem to be cut off | $ | their time away counts again
 const MAX_OUTAGE_DELAY_MS = 86_400_000
@@ -38,7 +39,7 @@ interface AbsenceCounter {
    * session between two checks.
    */
   heardAt: number | null
-  /** The other manager that reported the node last, and how long that manager has been silent since. */
+  /** The other manager that last reported the node as connected, and how long that manager has sent no report. */
   manager: string | null
   silentMs: number
   /** False until the first check. That check cannot tell when the node disconnected, so it adds no time. */
@@ -141,7 +142,8 @@ export function createAbsenceCounters(
       for (const [nodeId, count] of counts) {
         const saved = absenceOf(absences, nodeId)?.awayMs ?? null
         if (presence.get(nodeId) === 'ready') {
-          // A node that has announced its stop stays connected for a moment.
+          // A recorded absence of 0 is kept. It belongs to a node that has announced its stop, and such a node stays
+          // connected for a moment.
           if (saved !== null && saved > 0) findings.returned.push(nodeId)
           Object.assign(count, { awayMs: 0, manager: presence.managerOf(nodeId), isCounting: false })
           continue

@@ -8,10 +8,7 @@ import { nodeRemovalCommands, recordNodeReturn } from './departure.ts'
 
 /** The pause between two checks of the temporary nodes. */
 export const CHECK_INTERVAL_MS = 5000
-/**
- * A check that is later than this shows that the process was paused, that the log was slow, or that the clock was
- * changed.
- */
+/** If a check is delayed by more than this time, the process was paused, the log was slow, or the clock was changed. */
 const MAX_CHECK_DELAY_MS = 10_000
 /**
  * The number of removals in one log entry, which must fit the entry size of etcd. These removals also share one update

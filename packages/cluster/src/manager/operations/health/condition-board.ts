@@ -46,8 +46,8 @@ const LONGEST_SLEEP_MS = 86_400_000
 const conditionKey = (condition: Condition): string => JSON.stringify(conditionSubject(condition))
 
 /**
- * Whether a condition has begun. Only the kinds named here can begin in the future. For any other kind, a future
- * timestamp comes from a manager whose clock is ahead.
+ * Whether a condition has begun. Only `zone-not-ready` and `secret-expired` can begin in the future. For any other
+ * kind, a future timestamp comes from a manager whose clock is ahead.
  */
 const hasConditionBegun = ({ kind, since }: Condition, now: number): boolean =>
   since <= now || (kind !== 'zone-not-ready' && kind !== 'secret-expired')
@@ -83,7 +83,8 @@ export function createConditionBoard(parts: ConditionBoardOptions): ConditionBoa
     nextAt = Number.POSITIVE_INFINITY
     for (const condition of found) {
       const key = conditionKey(condition)
-      // A worker that joins a zone ends the zone's condition only when it is ready.
+      // An existing condition keeps its start time. A new worker in the zone ends the condition only when the worker is
+      // ready.
       // A node does not report when its refreshes began to fail.
       const keepsStart = condition.kind === 'zone-not-ready' || condition.kind === 'trust-stale'
       const since = keepsStart ? (before.get(key)?.since ?? condition.since) : condition.since

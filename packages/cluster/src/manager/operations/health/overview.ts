@@ -17,8 +17,8 @@ import { rootStatus } from '../root-operations.ts'
  */
 const LIFETIME_FRACTION_LEFT_AT_RENEWAL = 0.2
 /**
- * A warning is given when the root expires within this many certificate lifetimes. Such a root soon shortens new
- * certificates.
+ * A warning is given when the root expires within this many node certificate lifetimes. No certificate can outlast its
+ * root, so new certificates will soon get shorter lifetimes.
  */
 const ROOT_EXPIRY_WARNING_LIFETIMES = 2
 const MAX_LISTED_ITEMS = 3
@@ -49,7 +49,8 @@ function collectWarnings(state: ClusterState, nodes: readonly NodeRecord[], now:
   const root = currentRootCertificate(state)
   const ending = nodes
     .flatMap(({ nodeId, notAfter, removeAfterMs }) =>
-      // The certificate of a temporary node always has a short lifetime, and the node is expected to disappear.
+      // Temporary nodes cause no warning. Their certificates always have a short lifetime, and the nodes are expected
+      // to disappear.
       removeAfterMs === undefined &&
       notAfter !== null &&
       notAfter < now + lifetimeMs * LIFETIME_FRACTION_LEFT_AT_RENEWAL

@@ -57,7 +57,8 @@ function secretsExposedToNode(state: ClusterState, nodeId: string): ReadonlyMap<
   }
   for (const { taskId, secretId, version, ...receipt } of listStoredReceipts(state.receipts)) {
     if (receipt.nodeId !== nodeId) continue
-    // A node that refuses a value has received it. But the refusal does not show which value the task has.
+    // A `refused` receipt shows that the node received this value. It does not show which value the task has, so the
+    // task is not added to `noted`.
     if (receipt.state !== 'refused') noted.add(`${taskId ?? '-'} ${secretId}`)
     // A value that has been replaced is useless to a thief.
     if (validOf(secretId).has(version))

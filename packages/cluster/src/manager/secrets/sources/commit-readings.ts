@@ -29,8 +29,8 @@ interface SecretValueChange {
 }
 
 /**
- * For this time, a manager does not restore a value that another manager has replaced. Each manager may have its own
- * copy of a source, and Kubernetes updates a volume up to 90 seconds late.
+ * After another manager has replaced a value, this manager does not write the old value back for this long. Its own
+ * copy of the source may be out of date: Kubernetes updates a volume up to 90 seconds late.
  */
 const MAX_SOURCE_LAG_MS = 120_000
 
@@ -72,8 +72,9 @@ function findSecretsAddedDuringRead(
 }
 
 /**
- * Returns the groups whose values must not be committed. Either another read, which may be newer, has changed one of
- * their secrets meanwhile. Or a task has got another secret of the group, which this commit would not update.
+ * Returns the groups whose values must not be committed. There are two cases. In the first, another read has changed
+ * one of the group's secrets meanwhile, and that read may be newer. In the second, a task has received another secret
+ * of the group, which this commit would not update.
  */
 function findOutdatedReadings(state: ClusterState, changes: readonly SecretValueChange[]): ReadonlySet<GroupReading> {
   const groups = new Set(changes.map(({ group }) => group))

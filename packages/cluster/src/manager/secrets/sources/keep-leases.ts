@@ -62,7 +62,8 @@ async function replaceLease({ store, now, limits }: LeaseOptions, client: Leasin
     })
   } finally {
     value[Symbol.dispose]()
-    // A commit that failed may still be in the log. An unused lease that is not revoked expires.
+    // Revokes the new lease if it was not stored. The log is read first, because a commit that reported a failure may
+    // still have been written. If the revocation fails, the unused lease expires.
     void store
       .upToDate()
       .then(async () => {
@@ -109,7 +110,8 @@ async function keepLeaseAlive(
   const renew = async (lease: HeldLease | null): Promise<boolean> => {
     if (lease === null || lease.endsAt <= now()) return false
     const longer = await client.renew(lease.id).catch((error: unknown) => {
-      // A source that refuses the renewal may still create a new lease.
+      // Only `SOURCE_FAILED` is rethrown. After any other refusal of the renewal, the source may still create a new
+      // lease.
       if (errorCodeOf(error) === 'SOURCE_FAILED') throw error
       return null
     })
@@ -127,7 +129,7 @@ async function keepLeaseAlive(
     const { lease } = secret
     if (held === null || lease?.id !== held.id || lease.endsAt > held.endsAt) held = lease
     const dueInMs = (held?.renewAt ?? -Infinity) - now()
-    // Another manager may have renewed the lease.
+    // Clears the recorded failure if no renewal is due. Another manager may have renewed the lease.
     if (dueInMs > 0 && (hasFailed || secret.failure !== null)) void staleness.record([{ id, error: null }])
     if (dueInMs > 0) hasFailed = false
     // A clock that was set back must not make the pause longer.
@@ -143,7 +145,7 @@ async function keepLeaseAlive(
     } catch (error) {
       hasFailed = true
       notBefore = now() + pauseAfterFailure(held, now())
-      // This throws if the manager stops. That must not count as a failure of the source.
+      // This call throws if the manager is stopping. The stop is then not recorded as a failure of the source.
       await rest(0)
       void staleness.record([{ id, error: asError(error) }])
     }

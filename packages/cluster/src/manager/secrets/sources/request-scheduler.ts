@@ -75,7 +75,7 @@ export function createRequestScheduler(width: number, clock: Clock, signal: Abor
   const heed = (error: Error): void => {
     const askedMs = readRetryAfterMs(error)
     if (askedMs === null) return
-    // Several "busy" answers to one burst of requests count as one.
+    // The count does not increase during a pause. So several "busy" answers to concurrent requests count as one.
     if (pauseMs() <= 0) busyCount += 1
     const ms =
       askedMs > 0

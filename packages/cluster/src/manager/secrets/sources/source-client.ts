@@ -194,7 +194,8 @@ export function createSourceClient(
     const [shortestMs, longestMs] = CREDENTIAL_RETRY_PAUSES_MS
     const send = async (until: AbortSignal) => await source.renewAccess?.({ signal: until, now: clock.now })
     for (let failures = 0; source.renewAccess !== undefined; ) {
-      // A lost credential makes the next read fail, and that error names the cause.
+      // A failed renewal is not reported here. If the credential expires, the next read fails with an error that names
+      // the cause.
       const nextMs = pace.pauseMs() > 0 ? pace.pauseMs() : await pace.atOnce({ send }).catch(() => undefined)
       const hasFailed = nextMs === undefined || Number.isNaN(nextMs)
       const waitMs = hasFailed ? Math.min(shortestMs * 2 ** failures, longestMs) : Math.max(nextMs, shortestMs)

@@ -32,8 +32,8 @@ export interface SourceRestrictions {
    */
   readonly reachFor: (state: ClusterState, from: string, receiver: ReceivingTask) => Reach
   /**
-   * Returns the error if a restriction that was added later forbids a new value for a task's own secret; otherwise
-   * null.
+   * Checks a secret that was created for one task against restrictions that were added later. Returns the error if the
+   * task may not get a new value; otherwise null.
    */
   readonly refusalOf: (state: ClusterState, secret: SourcedSecret) => Error | null
   /** Returns the other secrets that read the same location in the source. */
@@ -47,7 +47,10 @@ export interface SourceRestrictionsOptions extends Pick<ManagerParts, 'now' | 's
 
 /** A location is cached for this time, since many tasks may start at once. */
 const LOCATION_CACHE_MS = 1_000
-/** An unused location is kept for this time. That is longer than the creation of a secret waits for its source. */
+/**
+ * An unused location stays in the cache for this time. This is longer than the creation of a secret can wait for its
+ * source.
+ */
 const UNUSED_LOCATION_TTL_MS = 60_000
 
 export function createSourceRestrictions({
@@ -109,7 +112,7 @@ export function createSourceRestrictions({
     },
     locateAll: async () => {
       const froms = new Set([...index(store.state()).all.values()].map(({ from }) => from))
-      // A recent location may belong to a secret that is about to be committed.
+      // An unused location is kept for a while, because it may belong to a secret that is about to be committed.
       for (const [from, { at }] of locations)
         if (!froms.has(from) && now() - at > UNUSED_LOCATION_TTL_MS) locations.delete(from)
       await Promise.allSettled([...froms].map(locateOne))

@@ -14,7 +14,7 @@ import { belongsToEndedTask, findSourcedSecret, type SourcedSecret } from './sou
 export interface FetchedGroup {
   /** The values, in the order of the requested paths. */
   readonly values: readonly SourceValue[]
-  /** Whether the other secrets of this read are still unchanged in `state`. */
+  /** Whether the secrets that were read along with these values (`beside`) are still unchanged in `state`. */
   readonly fits: (state: ClusterState) => boolean
 }
 
@@ -44,7 +44,10 @@ export interface StoredValueReaderOptions extends CommitOptions, Pick<ManagerPar
 const COMMIT_BATCH_WINDOW_MS = 1_000
 /** A read is reused for this time, since many tasks may start at once. */
 const READ_CACHE_MS = 1_000
-/** A group is read at most this often in one round, if concurrent changes keep making the result outdated. */
+/**
+ * The maximum number of reads of a group in one polling round. A group is read again if a concurrent change has made
+ * the result outdated.
+ */
 const MAX_READS_PER_ROUND = 3
 
 const hasError = (readings: SourceReadResults): boolean =>

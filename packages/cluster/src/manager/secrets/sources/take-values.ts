@@ -79,7 +79,10 @@ export interface ValueFetcherOptions extends Pick<ManagerParts, 'now' | 'store'>
 
 /** A new secret is read together with this many of the newest secrets of its group. Reading all would cost too much. */
 const MAX_SECRETS_READ_TOGETHER = 8
-/** A task's values are read at most this often while its other secrets keep changing. */
+/**
+ * The maximum number of attempts to read a task's values. They are read again if another secret of the task has changed
+ * meanwhile.
+ */
 const MAX_ATTEMPTS = 8
 
 export function createValueFetcher({ store, now, clientOf, index, limits, stored }: ValueFetcherOptions): ValueFetcher {
@@ -99,7 +102,7 @@ export function createValueFetcher({ store, now, clientOf, index, limits, stored
 
   const revokeUnused = async (taken: readonly (Pick<SourceValue, 'lease'> & { readonly from: string })[]) => {
     if (taken.every(({ lease }) => lease === null)) return
-    // A commit that failed may still be in the log.
+    // The log is read first, because a commit that reported a failure may still have been written.
     await store.upToDate()
     const used = new Set([...index(store.state()).all.values()].map(({ from, lease }) => `${from} ${lease?.id ?? ''}`))
     await Promise.allSettled(

@@ -58,8 +58,8 @@ async function openReplicaLog(
   const head = (await anchor?.read({ signal })) ?? null
   let claim = await readClaim(client, signal)
   const mark = readStopMark(claim)
-  // With an anchor, the number to accept is the anchor's next epoch, which works only once. The database could present
-  // an old stop mark again.
+  // `number` is what the operator must pass to accept a rollback. With an anchor, it is the anchor's next epoch, which
+  // works only once. The stop mark's number is not used then, because the database could present an old mark again.
   const number = head === null ? mark : head.epoch + 1
   const isAccepted = number !== null && number === acceptRollback
   if (mark !== null && !isAccepted) throw rolledBackError(number)

@@ -133,8 +133,8 @@ function decideReport(
   const task = findTask(tasks, id)
   // A node may report only on its own tasks, and an ended task never changes its state again.
   if (task?.nodeId !== nodeId || hasTaskEnded(task)) return []
-  // An active task never returns to an earlier state, which limits how many reports a node can add. As an exception, a
-  // node can report once that its worker is stopping.
+  // An active task never returns to an earlier state. This limits how many reports a node can add to the log. As an
+  // exception, a node can report once that its worker is stopping.
   const isFirstStopReport = state === task.state && message === WORKER_STOPPING_MESSAGE && !isBeingStopped(task)
   if (
     ACTIVE_TASK_STATES.includes(state) &&

@@ -21,11 +21,11 @@ export interface NodeReader {
   readonly secretId: string
   readonly nodeId: string
   readonly zone?: string
-  /** Identifies the run of the node that asked. A restarted node has another id, and asks again. */
+  /** Identifies the node's process that asked for the secret. A restarted node has another id, and asks again. */
   readonly readerId: string
   /** The newest valid version when the node asked. */
   readonly first: number
-  /** How often the node has started to read while this was the version in `first`. */
+  /** How many times the node has started to read the secret while `first` was its newest version. */
   readonly starts: number
   /** The newest version at the time when the node stopped reading. Null while the node gets each new value. */
   readonly last: number | null
@@ -132,7 +132,10 @@ function findEntriesRemovedBy(
   return [[findGrant(book, event.secretId, event.to) ?? []].flat(), []]
 }
 
-/** Stops sending the secret to the nodes that have no grant left. One event does that for a zone of any size. */
+/**
+ * Stops sending the secret to the nodes that have no grant left. A single event covers all nodes of a zone, however
+ * many there are.
+ */
 function applyRevocation(
   book: GrantsState,
   { secretId, to, newest }: GrantEvent & { type: 'secret-revoked' },
@@ -150,8 +153,8 @@ function changesGrantsState(book: GrantsState, event: GrantEvent): boolean {
 }
 
 /**
- * The largest sizes of a grant and of a reader in a snapshot. A reader's size is bounded because its reports store no
- * reasons.
+ * The maximum sizes of a grant record and of a reader record in a snapshot. A reader record has a bounded size, because
+ * the reasons in its reports are not stored.
  */
 const GRANT_SIZE_BYTES = 256
 const READER_SIZE_BYTES = 768
@@ -180,8 +183,8 @@ export const grantsPart: StatePart<GrantsState, GrantEvent, GrantEvent> = {
   kinds: {
     'secret-granted': { effect: 'gives', generation: 3 },
     'reader-noted': { effect: 'gives', generation: 3 },
-    // These events can only follow a grant, which already requires new managers. An older manager that joins later must
-    // not block them.
+    // These events have generation 1, so that an older manager that joins later cannot block them. They can only follow
+    // a grant, which already requires generation 3.
     'secret-revoked': { effect: 'takes', generation: 1 },
     'readers-forgotten': { effect: 'gives', generation: 1 },
     'grantee-forgotten': { effect: 'takes', generation: 1 },

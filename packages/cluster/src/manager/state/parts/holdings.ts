@@ -19,8 +19,8 @@ export interface Refusal {
 }
 
 /**
- * The versions of one secret that a task holds or has refused. The version numbers only increase, which limits how many
- * reports a node can add.
+ * The versions of one secret that a task holds or has refused. Reported version numbers must increase. This limits how
+ * many reports a node can add to the log.
  */
 export interface HeldSecretState {
   /** The highest version reported so far. An earlier version cannot be added any more. */

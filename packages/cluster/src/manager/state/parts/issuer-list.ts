@@ -86,8 +86,8 @@ export const issuersPart: StatePart<IssuerList, IssuerCommand, IssuerEvent> = {
       }
       case 'record': {
         const { managerId, csr, certificate, serial, notAfter } = command
-        // A newer request is pending, this request is signed already, or the manager is gone. This certificate is never
-        // handed out.
+        // The certificate is discarded if its request is no longer pending: a newer request has replaced it, it is
+        // signed already, or the manager was removed.
         if (list.get(managerId)?.pending?.csr !== csr) return []
         return [{ type: 'intermediate-recorded', managerId, csr, certificate, serial, notAfter }]
       }

@@ -41,7 +41,10 @@ export type ManagerListEvent =
 // Limit (Members): managers | $ | `TOO_MANY_MANAGERS`
 export const MAX_MANAGERS = 64
 
-/** The first generation of events whose managers do not send URLs to nodes that cannot parse them. */
+/**
+ * The first event generation (format version) that supports manager URLs. Managers of this generation do not send a URL
+ * to a node that cannot parse it.
+ */
 const MANAGER_URL_GENERATION = 3
 
 function checkManagersSupportUrls(managers: ManagersById, announcing: string): void {

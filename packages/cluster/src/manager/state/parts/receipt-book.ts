@@ -226,7 +226,7 @@ export const receiptsPart: StatePart<ReceiptsState, ReceiptCommand, ReceiptEvent
     for (const receipt of listStoredReceipts(book)) {
       receipts.push(receipt)
       if (receipts.length < RECEIPTS_PER_EVENT && receipt.number < book.next - 1) continue
-      // Only the first of these events sets the start of the hash chain.
+      // Every event repeats `first` and `before`, but only the first event sets the start of the hash chain.
       yield { type: 'receipts-kept', first, before, receipts }
       receipts = []
     }

@@ -54,7 +54,7 @@ function sizeChange(secrets: SecretCatalogueState, event: SecretCatalogueEvent):
     case 'secret-removed':
       return -sizeOfVersions(versions, secret)
     case 'value-updated': {
-      // When the list is full, the oldest version without a value is dropped.
+      // A full list of versions does not grow, because the oldest version without a value is dropped.
       const row = versions.length < MAX_VERSIONS ? VERSION_OVERHEAD_BYTES : 0
       return row + (event.value === undefined ? sizeOf(event.from) : sizeOfValue(event.value.length))
     }

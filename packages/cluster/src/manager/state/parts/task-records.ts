@@ -72,8 +72,9 @@ export type TaskEvent =
   | { readonly type: 'task-removed'; readonly id: string }
   | { readonly type: 'task-unwanted'; readonly id: string }
   /**
-   * A node was removed, together with its grants. With `orphanedAt` its ended tasks stay, and the others become
-   * `orphaned`. Releases before 0.3 neither write nor read that field: they remove all tasks of the node.
+   * A node was removed, together with its grants. If `orphanedAt` is set, the node's ended tasks are kept, and its
+   * active tasks become `orphaned`. Releases before 0.3 neither write nor read that field: they remove all tasks of the
+   * node.
    */
   | { readonly type: 'node-forgotten'; readonly nodeId: string; readonly orphanedAt?: number }
   | { readonly type: 'ended-forgotten'; readonly ids: readonly string[] }

@@ -4,8 +4,8 @@ import type { AskForSecrets } from '../../../secret-report.ts'
 import { isRefusedReport, isUnimplemented } from '../../../wire/answer.ts'
 import { encodeSecretReport } from '../../../wire/secret-report.ts'
 import { eventCodeOf } from '../../../wire/status.ts'
-import { createTaskIdentityRequester } from './agent-task-identities.ts'
 import { runUnaryCall } from '../manager-link.ts'
+import { createTaskIdentityRequester } from './agent-task-identities.ts'
 import type { AgentSessionOptions } from './session-options.ts'
 
 /** Options of {@link sendSecretReports}. */

@@ -15,10 +15,10 @@ import { wireDurationToMs } from '../../../wire/instant.ts'
 import { decodeSessionMessage } from '../../../wire/session-message.ts'
 import { errorCodeOf, eventCodeOf } from '../../../wire/status.ts'
 import { encodeTaskStatus, splitStatusesIntoBatches } from '../../../wire/task-status.ts'
+import { CALL_TIMEOUT_MS, runStreamingCall, runUnaryCall } from '../manager-link.ts'
 import { followEvictions } from './agent-evictions.ts'
 import { publishOutput } from './agent-output.ts'
 import { sendSecretReports } from './agent-secret-reports.ts'
-import { CALL_TIMEOUT_MS, runStreamingCall, runUnaryCall } from '../manager-link.ts'
 import type { AgentSessionOptions } from './session-options.ts'
 
 /** Shortest pause between heartbeats, whatever the manager asks for, in milliseconds. */
@@ -106,7 +106,8 @@ async function sendStatuses(running: RunningSession, statuses: readonly TaskStat
       )
     } catch (error) {
       if (!isRefusedReport(error)) throw error
-      // Do not retry a refused status. It would be refused again, and would end the session of all tasks each time.
+      // A refused batch is sent again one status at a time. A single refused status is not retried: it would be refused
+      // again, and each refusal would end the session for all tasks.
       if (batch.length > 1) for (const status of batch) await sendStatuses(running, [status])
       else for (const { taskId } of batch) emit({ type: 'report-refused', taskId, code: eventCodeOf(error) })
     }
