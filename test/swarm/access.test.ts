@@ -50,8 +50,8 @@ const callersOf = async (running: RunningManager) => ({
   anonymous: await rawHttp2(running.port, { ALPNProtocols: ['h2'] }),
 })
 
-describe('access to the methods of a manager', () => {
-  it('follows the access table for every method and every caller', async () => {
+describe("access control for a manager's RPC methods", () => {
+  it('every method allows exactly the callers that the access table lists', async () => {
     const running = await startManager()
     const { worker, manager, anonymous } = await callersOf(running)
     const evictedNode = await running.member()
@@ -69,7 +69,7 @@ describe('access to the methods of a manager', () => {
     }
   })
 
-  it('is refused to a caller whose certificate has expired since it connected', async () => {
+  it('refuses a caller whose certificate expired after the connection was opened', async () => {
     let ahead = 0
     const clock = { now: () => Date.now() + ahead, sleep: systemClock.sleep }
     const running = await startManager({ clock })
@@ -80,7 +80,7 @@ describe('access to the methods of a manager', () => {
       expect(await statusOf(worker, method)).toMatchObject({ status: PERMISSION_DENIED, code: 'PEER_EXPIRED' })
   })
 
-  it('is refused with the same messages as in Docker', async () => {
+  it('refuses access with the same error messages as Docker', async () => {
     const running = await startManager()
     const { worker, manager, anonymous } = await callersOf(running)
     expect(await rawCall(anonymous, 'CA/GetUnlockKey')).toMatchObject({
@@ -109,7 +109,7 @@ describe('access to the methods of a manager', () => {
     })
   })
 
-  it('is refused to all callers for a method that is not in the table', () => {
+  it('refuses every caller for a method that is not in the access table', () => {
     const peer = { role: 'manager' } as Parameters<typeof checkAccess>[1]
     for (const method of ['docker.swarmkit.v1.Control/ListNodes', 'toString', '__proto__', ''])
       expect(() => {
@@ -117,7 +117,7 @@ describe('access to the methods of a manager', () => {
       }).toThrowCode('CALLER_ROLE')
   })
 
-  it('uses authorizeRenewal for the renewal methods only', () => {
+  it('only the renewal methods use authorizeRenewal instead of authorize', () => {
     const peer = { role: 'worker' } as Parameters<typeof checkAccess>[1]
     const stale = new IdentityError('PEER_ROLE_STALE', 'it must renew')
     const rules = {
@@ -143,7 +143,7 @@ describe('access to the methods of a manager', () => {
       }).toThrowCode('PEER_ROLE_STALE')
   })
 
-  it('lets a node ask only for its own certificate', async () => {
+  it('a node cannot request the certificate status of another node', async () => {
     const running = await startManager()
     const other = await running.member()
     const session = await rawHttp2(running.port, tlsOf(await running.member()))
@@ -163,8 +163,8 @@ describe('access to the methods of a manager', () => {
   })
 })
 
-describe('a connection', () => {
-  it('with a certificate from the root of another cluster is closed', async () => {
+describe('connections to a manager', () => {
+  it("closes a connection with a certificate from another cluster's root", async () => {
     const running = await startManager()
     const foreign = await testCluster()
     // The client trusts our root, so the refusal must come from the server.
@@ -178,7 +178,7 @@ describe('a connection', () => {
     expect(running.refused).toMatchObject([{ address: '127.0.0.1', error: { code: 'PEER_UNTRUSTED' } }])
   })
 
-  it('with an expired certificate is closed, even for anonymous methods', async () => {
+  it('closes a connection with an expired certificate, even for methods that allow anonymous callers', async () => {
     const running = await startManager()
     const hour = 3_600_000
     const node = await running.cluster.issue({ now: Date.now() - 1000, lifetimeMs: 500, backdateMs: 0 })
@@ -188,7 +188,7 @@ describe('a connection', () => {
     expect(running.refused).toMatchObject([{ error: { code: 'PEER_EXPIRED' } }])
   })
 
-  it('and its streams are closed within a second of an eviction, while other connections stay open', async () => {
+  it("closes an evicted node's connection and streams within a second, and keeps other connections open", async () => {
     const running = await startManager()
     const leaving = await running.member()
     const staying = await running.member()
@@ -206,7 +206,7 @@ describe('a connection', () => {
     expect(liveStream.stream.closed).toBe(false)
   })
 
-  it('over the limit for its address replaces another anonymous connection', async () => {
+  it('at the connection limit for an address, a new connection replaces an existing anonymous one', async () => {
     const running = await startManager({ limits: { maxConnectionsPerAddress: 2 } })
     const open = async () => await rawHttp2(running.port, { ALPNProtocols: ['h2'] })
     const [first, second] = [await open(), await open()]
@@ -218,14 +218,14 @@ describe('a connection', () => {
     expect(running.server.sessions()).toHaveLength(2)
   })
 
-  it('that makes no call is closed after the first-call timeout', async () => {
+  it('closes a connection that sends no request before the first-call timeout', async () => {
     const running = await startManager({ limits: { firstCallTimeoutMs: 50 } })
     const session = await rawHttp2(running.port, { ALPNProtocols: ['h2'] })
     await new Promise((resolve) => session.once('close', resolve))
     expect(running.server.sessions()).toEqual([])
   })
 
-  it('that sends only pings is closed after the first-call timeout', async () => {
+  it('closes a connection that sends only pings before the first-call timeout', async () => {
     const running = await startManager({ limits: { firstCallTimeoutMs: 300 } })
     const session = await rawHttp2(running.port, { ALPNProtocols: ['h2'] })
     const pings = setInterval(() => session.ping(() => undefined), 50)
@@ -234,7 +234,7 @@ describe('a connection', () => {
     expect(running.server.sessions()).toEqual([])
   })
 
-  it('without TLS is not served', async () => {
+  it('does not serve a connection without TLS', async () => {
     const running = await startManager()
     const session = connect(`http://127.0.0.1:${running.port}`)
     await new Promise((resolve) => {

@@ -17,7 +17,7 @@ import { isCollected } from '../support/garbage.ts'
 import { seededRandom } from '../support/seeded-random.ts'
 
 describe('backoff', () => {
-  it('grows as in stock Docker engines, up to 8 s', () => {
+  it('the retry delay grows up to 8 s, as in the Docker engine', () => {
     const bounds = [0, 0, 0, 0, 0, 0, 0, 0].reduce<number[]>(
       (list) => [...list, nextSessionBackoff(list.at(-1) ?? 0)],
       [],
@@ -25,11 +25,11 @@ describe('backoff', () => {
     expect(bounds).toEqual([100, 300, 700, 1500, 3100, 6300, 8000, 8000])
   })
 
-  it('of status polls stops at 30 s', () => {
+  it('the delay between status polls grows up to 30 s', () => {
     expect([1, 2, 3, 5, 6, 100].map(statusPollBackoff)).toEqual([2000, 3000, 5000, 17_000, 30_000, 30_000])
   })
 
-  it('uses random numbers in [0, 1)', () => {
+  it('the jitter uses random numbers in [0, 1)', () => {
     fc.assert(
       fc.property(fc.integer(), (seed) => {
         const unit = randomFraction(seededRandom(seed))
@@ -40,7 +40,7 @@ describe('backoff', () => {
   })
 })
 
-describe('consecutive sessions', () => {
+describe('session handover', () => {
   /** Runs sessions that start or fail to start, as `begins` says. The last one fails if no session follows it. */
   async function run(begins: readonly boolean[]) {
     const seen: string[] = []
@@ -73,27 +73,27 @@ describe('consecutive sessions', () => {
     return { seen, error }
   }
 
-  it('keep the current session until the next one has started', async () => {
+  it('keeps the current session until the next session has started', async () => {
     expect(await run([true, true])).toEqual({
       seen: ['0 opens', '0 begins', '1 opens', '0 ends', '1 begins', '1 ends'],
       error: new Error('1 is over'),
     })
   })
 
-  it('keep the current session when the next one is refused, and retry', async () => {
+  it('keeps the current session and retries if the next session is refused', async () => {
     expect((await run([true, false, true])).seen).toEqual([
       ...['0 opens', '0 begins', '1 opens', '1 was refused'],
       ...['2 opens', '0 ends', '2 begins', '2 ends'],
     ])
   })
 
-  it('throw the error of a session that has no successor', async () => {
+  it('throws the error of a failed session if there is no other session', async () => {
     expect(await run([false])).toEqual({ seen: ['0 opens'], error: new Error('0 was refused') })
   })
 })
 
 describe('the manager pool', () => {
-  it('avoids a failing manager, and returns to it when the others fail more often', () => {
+  it('avoids a failing manager, and uses it again when the other managers fail more often', () => {
     const pool = createManagerPool(['a:1', 'b:1'])
     pool.observe('a:1', 'bad')
     expect([0, 0.99].map(pool.pick)).toEqual(['b:1', 'b:1'])
@@ -113,7 +113,7 @@ describe('the manager pool', () => {
     expect(pool.pick(0)).toBe('a:1')
   })
 
-  it('reports whether a list has changed', () => {
+  it('reports whether a new list of managers differs from the current list', () => {
     const pool = createManagerPool(['a:1'])
     expect(pool.replace([{ nodeId: 'x', address: 'a:1', weight: 1 }])).toBe(false)
     expect(pool.replace([{ nodeId: 'y', address: 'b:1', weight: 1 }])).toBe(true)
@@ -131,7 +131,7 @@ describe('the manager pool', () => {
     expect(pool.pick(0)).toBe('nat:1')
   })
 
-  it('tries an added address when the others do not answer, and keeps it', () => {
+  it('tries a newly added address when the other addresses do not answer, and keeps the new address', () => {
     const pool = createManagerPool(['old:1'])
     pool.observe('old:1', 'bad')
     pool.add(['old:1', 'new:1'])
@@ -144,7 +144,7 @@ describe('the manager pool', () => {
 })
 
 describe('addresses', () => {
-  it('are unchanged after parsing and formatting', () => {
+  it('an address is unchanged after parsing and formatting', () => {
     for (const text of ['192.0.2.1:2377', 'manager-1.example:1', '[2001:db8::1]:65535', 'm:2377'])
       expect(formatManagerAddress(parseManagerAddress(text))).toBe(text)
   })
@@ -157,11 +157,11 @@ describe('addresses', () => {
     ['_manager._tcp.example:2377', '_manager._tcp.example'],
     ['[fe80::1%eth0]:2377', 'fe80::1%eth0'],
     ['[fe80::1%br-4f1c_2.10]:2377', 'fe80::1%br-4f1c_2.10'],
-  ])('accept host names that real networks use: %s', (text, host) => {
+  ])('accepts the host name in %s', (text, host) => {
     expect(parseManagerAddress(text)).toEqual({ host, port: 2377 })
   })
 
-  it('are parsed or refused with a code, for any string', () => {
+  it('any string is either parsed or refused with an error code', () => {
     fc.assert(
       fc.property(fc.oneof(fc.string(), fc.webAuthority(), fc.ipV6()), (text) => {
         let read: string | null = null
@@ -176,8 +176,8 @@ describe('addresses', () => {
   })
 })
 
-describe('waiting', () => {
-  it('for the first of several jobs aborts the others and throws its error', async () => {
+describe('async helpers', () => {
+  it("raceJobs aborts the other jobs when one job fails, and throws that job's error", async () => {
     const stopped: string[] = []
     const patient = (name: string) => async (signal: AbortSignal) => {
       await new Promise<void>((resolve) => {
@@ -194,7 +194,7 @@ describe('waiting', () => {
     expect(stopped).toEqual(['a', 'b'])
   })
 
-  it('ends on abort even when the source ignores the signal', async () => {
+  it('iterateUntilAborted and awaitUnlessAborted reject on abort, even if the source ignores the signal', async () => {
     const controller = new AbortController()
     const source: AsyncIterable<number> = {
       [Symbol.asyncIterator]: () => ({ next: async () => await new Promise(() => undefined) }),
@@ -207,7 +207,7 @@ describe('waiting', () => {
     await expect(held).rejects.toBe(reason)
   })
 
-  it('on a long stream retains no past values and no listeners', async () => {
+  it('iterateUntilAborted retains no past values and no abort listeners', async () => {
     async function* source() {
       for (;;) yield await Promise.resolve({ value: new Uint8Array(8) })
     }
@@ -221,7 +221,7 @@ describe('waiting', () => {
     await reading.return()
   })
 
-  it('on a linked signal ends when any parent aborts, and not after it is disposed', () => {
+  it('a linked signal aborts when any parent signal aborts, unless it was disposed', () => {
     const [a, b] = [new AbortController(), new AbortController()]
     const linked = linkSignals(a.signal, b.signal)
     b.abort('b')
@@ -232,7 +232,7 @@ describe('waiting', () => {
     expect(other.signal.aborted).toBe(false)
   })
 
-  it('on the event queue yields all pushed events, then the failure', async () => {
+  it('an event queue yields all pushed events, and then throws the error that closed it', async () => {
     const queue = createEventQueue<number>()
     queue.push(1)
     const seen: number[] = []

@@ -60,7 +60,7 @@ const until = async (holds: () => boolean): Promise<void> => {
 }
 
 describe('an agent', () => {
-  it('registers, describes itself and keeps its session alive', async () => {
+  it("registers with the manager, sends the node's description, and keeps the session alive", async () => {
     const { address, member, manager, sessions, cluster } = await startManager({ periodMs: 400 })
     const credentials = await member()
     const agent = probeAgent({ credentials, managers: [address] })
@@ -78,7 +78,7 @@ describe('an agent', () => {
     expect(agent.events.some(({ type }) => type === 'disconnected')).toBe(false)
   })
 
-  it('applies assignments in order, secrets before tasks, exactly as the host gave them', async () => {
+  it('applies assignments unchanged and in order, with secrets before tasks', async () => {
     const { address, member, manager } = await startManager()
     manager.work.set([COMPLETE])
     const agent = probeAgent({ credentials: await member(), managers: [address] })
@@ -88,7 +88,7 @@ describe('an agent', () => {
     expect(agent.applied).toEqual([COMPLETE, REMOVAL])
   })
 
-  it('opens a new assignment stream after a gap, and after the worker has failed', async () => {
+  it('reopens the assignment stream after a sequence gap, or after the worker fails to apply assignments', async () => {
     const { address, member, manager } = await startManager()
     manager.work.set([COMPLETE, { ...REMOVAL, appliesTo: '7' }])
     const agent = probeAgent({
@@ -147,7 +147,7 @@ describe('an agent', () => {
     expect(manager.statuses).toEqual([{ ...done, nodeId: credentials.nodeId }])
   })
 
-  it('delivers a report that is in flight during a second renewal', async () => {
+  it('a task status report that is in flight during a certificate renewal still arrives', async () => {
     const { address, member, manager, sessions } = await startManager({ periodMs: 500 })
     const credentials = await member()
     const agent = probeAgent({ credentials, managers: [address] })
@@ -177,7 +177,7 @@ describe('an agent', () => {
     expect(agent.events.filter(({ type }) => type === 'disconnected')).toEqual([])
   })
 
-  it('moves its streams to the next certificate soon after a renewal', async () => {
+  it('moves its streams to a connection with the new certificate soon after a renewal', async () => {
     const { address, member, manager, server } = await startManager()
     const credentials = await member()
     let ahead = 0
@@ -231,7 +231,7 @@ describe('an agent', () => {
     expect(agent.events.some(({ type }) => type === 'disconnected')).toBe(false)
   })
 
-  it('times out on a manager that accepts its registration and never answers', async () => {
+  it('times out if a manager accepts the registration request but never answers', async () => {
     const { member, cluster } = await startManager()
     const silent = createSecureServer({
       ...serverContextOptions(identityOf(await cluster.issue({ role: 'manager' }))),
@@ -271,7 +271,7 @@ describe('an agent', () => {
     expect(manager.presences.map(({ presence }) => presence)).toEqual(['ready', 'disconnected', 'ready'])
   })
 
-  it('rejects with the reason of its signal, and disconnects', async () => {
+  it('disconnects and rejects with the abort reason when its abort signal fires', async () => {
     const { address, member, manager } = await startManager()
     const agent = probeAgent({ credentials: await member(), managers: [address] })
     await agent.next('session')
@@ -281,8 +281,8 @@ describe('an agent', () => {
   })
 })
 
-describe('renewal', () => {
-  it('on request gets a new key and certificate while the streams stay open', async () => {
+describe('certificate renewal', () => {
+  it('a renewal that the manager requests gets a new key and certificate, and the streams stay open', async () => {
     const { address, member, manager, server } = await startManager()
     const credentials = await member()
     manager.work.set([COMPLETE])
@@ -303,7 +303,7 @@ describe('renewal', () => {
     expect(agent.events.some(({ type }) => type === 'disconnected')).toBe(false)
   })
 
-  it('starts automatically when it is due', async () => {
+  it('the agent renews automatically when the certificate is due for renewal', async () => {
     const { address, member, manager } = await startManager()
     const now = Date.now()
     // Six of seven parts of its life are over, so that every draw between 50 and 80 % lies in the past.
@@ -318,7 +318,7 @@ describe('renewal', () => {
     expect(scheduled.at).toBeGreaterThan(now + 3_600_000)
   })
 
-  it('runs once when it is requested again while it waits', async () => {
+  it('several renewal requests during the retry delay cause only one renewal', async () => {
     const hurried = hurriedClock(100)
     // It lets a node wait to which it refuses a renewal.
     const { address, member, manager } = await startManager({ periodMs: 10_000, clock: hurried })
@@ -360,7 +360,7 @@ describe('renewal', () => {
     expect(agent.events.filter(({ type }) => type === 'renewed')).toHaveLength(1)
   })
 
-  it('uses new credentials only once they are saved', async () => {
+  it('the agent uses new credentials only after it has saved them', async () => {
     const { address, member, manager, server } = await startManager()
     const credentials = await member()
     const agent = probeAgent({
@@ -378,7 +378,7 @@ describe('renewal', () => {
   })
 })
 
-describe('a new certificate that could not be saved, after the previous one was invalidated', () => {
+describe('a failed save of a new certificate, when the old certificate is no longer valid', () => {
   const scene = async () => {
     const nobodies = new Set<string>()
     const running = await startManager({ isNobody: (serial) => nobodies.has(serial) })
@@ -400,7 +400,7 @@ describe('a new certificate that could not be saved, after the previous one was 
     return { ...running, credentials, kept, fails, options }
   }
 
-  it('is fetched again with the same key', async () => {
+  it('the agent fetches the new certificate again with the same key', async () => {
     const { manager, credentials, kept, fails, options } = await scene()
     let saves = 0
     const agent = probeAgent({
@@ -419,7 +419,7 @@ describe('a new certificate that could not be saved, after the previous one was 
     expect(manager.nodes.get(credentials.nodeId)!.issuedSerials).toHaveLength(1)
   })
 
-  it('is fetched at once after a restart, with the saved key', async () => {
+  it('a restarted agent fetches the new certificate at once, with the saved key', async () => {
     const { manager, credentials, kept, fails, options } = await scene()
     const first = probeAgent({ ...options, saveCredentials: fails })
     await first.next('session')
@@ -437,7 +437,7 @@ describe('a new certificate that could not be saved, after the previous one was 
 })
 
 it.each(['CERTIFICATE_FAILED', 'CERTIFICATE_UNACCEPTABLE'] as const)(
-  'a request that failed with %s is not repeated, and the next one uses a new key',
+  'after a renewal fails with %s, the next renewal uses a new key',
   async (code) => {
     const { address, member, manager, cluster } = await startManager()
     const credentials = await member()
@@ -465,8 +465,8 @@ it.each(['CERTIFICATE_FAILED', 'CERTIFICATE_UNACCEPTABLE'] as const)(
   },
 )
 
-describe('the trust of an agent', () => {
-  it('accepts a pushed bundle that still verifies the node', async () => {
+describe('the trust bundle of an agent', () => {
+  it("accepts a new bundle from the manager if the bundle still verifies the node's certificate", async () => {
     const { address, member, manager } = await startManager()
     const credentials = await member()
     const agent = probeAgent({ credentials, managers: [address] })
@@ -509,7 +509,7 @@ describe('the trust of an agent', () => {
     expect(agent.events.some(({ type }) => type === 'disconnected')).toBe(false)
   })
 
-  it('drops an unsaved bundle that the manager has withdrawn', async () => {
+  it('stops trying to save a bundle after the manager has gone back to the previous bundle', async () => {
     const { address, member, manager } = await startManager()
     const credentials = await member()
     let tries = 0
@@ -537,7 +537,7 @@ describe('the trust of an agent', () => {
     expect(tries).toBe(before)
   })
 
-  it.each(['foreign', 'garbage'])('refuses a pushed bundle that is %s', async (kind) => {
+  it.each(['foreign', 'garbage'])('refuses a bundle from the manager that is %s', async (kind) => {
     const { address, member, manager } = await startManager()
     const agent = probeAgent({ credentials: await member(), managers: [address] })
     await agent.next('session')
@@ -547,7 +547,7 @@ describe('the trust of an agent', () => {
     expect(agent.saved).toEqual([])
   })
 
-  it('refuses a manager of another cluster, even under the same root', async () => {
+  it('refuses a manager of another cluster, even if both clusters have the same root', async () => {
     const { address, member, cluster } = await startManager()
     const credentials = await member()
     const agent = probeAgent({
@@ -559,7 +559,7 @@ describe('the trust of an agent', () => {
 })
 
 describe('eviction', () => {
-  it('closes the streams within a second and ends the agent with one event', async () => {
+  it("an eviction closes the agent's streams within a second, and ends the agent with one event", async () => {
     const { address, member, manager, server } = await startManager()
     const credentials = await member()
     const agent = probeAgent({ credentials, managers: [address] })
@@ -573,7 +573,7 @@ describe('eviction', () => {
     expect(agent.events.at(-1)).toEqual({ type: 'evicted' })
   })
 
-  it('is noticed at a renewal, too', async () => {
+  it('an agent reports its eviction only after a manager refuses it, not when no manager is reachable', async () => {
     const { address, member, manager } = await startManager()
     const credentials = await member({ now: Date.now() - 2000, lifetimeMs: 1_000_000, backdateMs: 3_600_000 })
     manager.evicted.add(credentials.nodeId)
@@ -586,7 +586,7 @@ describe('eviction', () => {
   })
 })
 
-it('a task that is sent before its secret is applied after it', async () => {
+it('an agent applies a secret before the task that uses it, even if the task is sent first', async () => {
   const { address, member, manager } = await startManager()
   manager.work.set([{ ...COMPLETE, changes: [...COMPLETE.changes].reverse() }])
   const agent = probeAgent({ credentials: await member(), managers: [address] })

@@ -40,7 +40,7 @@ const setOf = (kind: AssignmentSet['kind'], changes: readonly AssignmentChange[]
 })
 const bytesOf = (set: AssignmentSet): number => toBinary(AssignmentsMessageSchema, encodeAssignmentSet(set)).length
 
-describe('an assignment set that is sent in parts', () => {
+describe('large assignment sets', () => {
   const item = fc.oneof(
     fc.nat(500_000).map((size) => (id: string) => secret(id, size)),
     fc
@@ -49,7 +49,7 @@ describe('an assignment set that is sent in parts', () => {
   )
   const changes = fc.array(item, { maxLength: 12 }).map((items) => items.map((make, at) => make(`i${at}`)))
 
-  it('is sent as messages of little more than 1 MiB, numbered without a gap', () => {
+  it('a large set is split into consecutively numbered messages of about 1 MiB', () => {
     fc.assert(
       fc.property(fc.constantFrom('complete' as const, 'incremental' as const), changes, (kind, all) => {
         const set = setOf(kind, all)
@@ -66,7 +66,7 @@ describe('an assignment set that is sent in parts', () => {
     )
   })
 
-  it('is reassembled by the node when its last part arrives', () => {
+  it('the node reassembles a split set when the last part arrives', () => {
     const large = setOf('complete', [
       ...['a', 'b', 'c', 'd', 'e'].map((id) => secret(id, 400_000)),
       task('t', ['true']),
@@ -79,19 +79,19 @@ describe('an assignment set that is sent in parts', () => {
     expect(join(next)).toBe(next)
   })
 
-  it('is not split for a Docker engine if it is a complete set, because the engine stops unlisted tasks', () => {
+  it('a complete set is not split for a Docker engine, because the engine would stop the unlisted tasks', () => {
     const changes = Array.from({ length: 9 }, (_, at) => secret(`s${at}`, 400_000))
     expect([...splitAssignmentSet(setOf('complete', changes), false)]).toEqual([setOf('complete', changes)])
     expect([...splitAssignmentSet(setOf('incremental', changes), false)].length).toBeGreaterThan(1)
   })
 
-  it('is reported as failed only by a valid error code, whatever header the node sends', () => {
+  it('the manager ignores a failure header that is not a valid error code', () => {
     expect(readFailureCode('MOUNT_FULL')).toBe('MOUNT_FULL')
     for (const header of [null, '', 'none', 'mount full', 'MOUNT_FULL\u001b[2J', 'X'.repeat(65)])
       expect(readFailureCode(header)).toBe(null)
   })
 
-  it('reaches a node with more than 64 MiB of secrets, which then accepts the next set', async () => {
+  it('a node receives a set with more than 64 MiB of secrets, and then accepts the next set', async () => {
     const { address, member, manager } = await startManager()
     const value = new Uint8Array(511_999)
     const all = Array.from({ length: 134 }, (_, at) => secret(`s${at}`, 1)).map((change) =>
@@ -109,7 +109,7 @@ describe('an assignment set that is sent in parts', () => {
     ])
   })
 
-  it('that a node cannot apply is reported to the manager with its code', async () => {
+  it('a node that cannot apply a set reports the error code to the manager', async () => {
     const { address, member, manager } = await startManager()
     const heard: (readonly string[])[] = []
     Object.assign(manager, { assignmentsFailed: (...failure: readonly string[]) => heard.push(failure) })

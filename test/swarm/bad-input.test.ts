@@ -98,13 +98,13 @@ const refusal = (read: () => unknown): string | null => {
 const ALLOWED: readonly (string | null)[] = [null, 'protobuf', 'REQUEST_MALFORMED', 'MESSAGE_MALFORMED']
 
 describe.each(samples)('a damaged %s', (_name, _schema, bytes, read) => {
-  it('is read or refused, truncated at every byte', () => {
+  it('a message that is truncated at any byte is either decoded or refused with an expected error', () => {
     expect(refusal(() => read(bytes))).toBeNull()
     for (let length = 0; length < bytes.length; length += 1)
       expect(ALLOWED).toContain(refusal(() => read(bytes.slice(0, length))))
   })
 
-  it('is read or refused with any one bit flipped', () => {
+  it('a message with any one bit flipped is either decoded or refused with an expected error', () => {
     for (let bit = 0; bit < bytes.length * 8; bit += 1) {
       const damaged = bytes.slice()
       damaged[bit >> 3]! ^= 1 << (bit & 7)
@@ -114,7 +114,7 @@ describe.each(samples)('a damaged %s', (_name, _schema, bytes, read) => {
 })
 
 describe('a server', () => {
-  it('answers every damaged request body and keeps running', async () => {
+  it('responds to every damaged request body, and keeps running', async () => {
     const { port, member, manager, workerToken } = await startManager()
     const session = await rawHttp2(port, tlsOf(await member()))
     const request = toBinary(
@@ -148,7 +148,7 @@ describe('a server', () => {
     expect(await rawCall(session, 'CA/GetRootCACertificate')).toMatchObject({ grpcStatus: 0 })
   })
 
-  it('answers broken framing and keeps running', async () => {
+  it('responds to a request with invalid gRPC framing, and keeps running', async () => {
     const { port } = await startManager()
     const frames = [
       [],
@@ -168,7 +168,7 @@ describe('a server', () => {
     expect(await rawCall(session, 'CA/GetRootCACertificate')).toMatchObject({ grpcStatus: 0 })
   })
 
-  it('refuses oversized requests, tokens and bodies before the host sees them', async () => {
+  it('refuses oversized requests, tokens and bodies before they reach the application', async () => {
     const { port, manager } = await startManager()
     const session = await rawHttp2(port, { ALPNProtocols: ['h2'] })
     expect(await rawCall(session, 'NodeCA/IssueNodeCertificate', field(2, 'x'.repeat(65_537)))).toMatchObject({
@@ -189,7 +189,7 @@ describe('a server', () => {
     expect(manager.calls.enroll).toBe(0)
   })
 
-  it('never sends the error message of the host', async () => {
+  it("never sends the application's error message to the client", async () => {
     const { port, manager } = await startManager()
     manager.trustBundle = () => {
       throw new Error(`cannot open ${MARK}`)

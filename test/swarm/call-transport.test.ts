@@ -97,30 +97,33 @@ const outcomesWith = async (transport: Transport): Promise<readonly unknown[]> =
   return [await outcomeOf(async () => await client.heartbeat({}, { timeoutMs: 500 })), await outcomeOf(all)]
 }
 
-it.each(Object.entries(ANSWERS))('a node handles %s as Connect does', async (_what, answer) => {
-  const server = createServer()
-  server.on('stream', (stream) => {
-    stream.on('error', () => undefined).resume()
-    answer(stream)
-  })
-  server.listen(0, '127.0.0.1')
-  await once(server, 'listening')
-  const baseUrl = `http://127.0.0.1:${(server.address() as AddressInfo).port}`
-  const session = new ClientSession(baseUrl)
-  onTestFinished(() => {
-    session.abort(new Error('over'))
-    server.close()
-  })
-  const known = createGrpcTransport({
-    baseUrl,
-    sessionManager: session,
-    acceptCompression: [],
-    readMaxBytes: MAX_BYTES,
-  })
-  expect(await outcomesWith(createCallTransport(session, MAX_BYTES))).toEqual(await outcomesWith(known))
-})
+it.each(Object.entries(ANSWERS))(
+  "the node's gRPC transport handles %s in the same way as the Connect library",
+  async (_what, answer) => {
+    const server = createServer()
+    server.on('stream', (stream) => {
+      stream.on('error', () => undefined).resume()
+      answer(stream)
+    })
+    server.listen(0, '127.0.0.1')
+    await once(server, 'listening')
+    const baseUrl = `http://127.0.0.1:${(server.address() as AddressInfo).port}`
+    const session = new ClientSession(baseUrl)
+    onTestFinished(() => {
+      session.abort(new Error('over'))
+      server.close()
+    })
+    const known = createGrpcTransport({
+      baseUrl,
+      sessionManager: session,
+      acceptCompression: [],
+      readMaxBytes: MAX_BYTES,
+    })
+    expect(await outcomesWith(createCallTransport(session, MAX_BYTES))).toEqual(await outcomesWith(known))
+  },
+)
 
-it('a call whose message cannot be encoded fails alone, before anything is sent', async () => {
+it('a request that cannot be encoded fails before anything is sent, and does not affect other requests', async () => {
   const session = new ClientSession('http://127.0.0.1:1')
   const { heartbeat } = createClient(Dispatcher, createCallTransport(session, MAX_BYTES))
   await expect(heartbeat({ sessionId: Symbol('no text') as never })).rejects.toBeInstanceOf(ConnectError)

@@ -21,14 +21,14 @@ function createNode({ tellsTime = true } = {}) {
 }
 
 describe("readings of the manager's clock", () => {
-  it('are taken with the first heartbeat, and then every five minutes', () => {
+  it("a node reads the manager's clock at the first heartbeat, and then every five minutes", () => {
     const { skews, beat } = createNode()
     const asked = Array.from({ length: 130 }, () => beat()).flatMap((asks, at) => (asks ? [at] : []))
     expect(asked).toEqual([0, 61, 122])
     expect(skews[0]).toEqual({ leastMs: 299_989, mostMs: 300_011 })
   })
 
-  it('are repeated after a slow answer, and after the clock of the node was set', () => {
+  it("a node reads the manager's clock again after a slow answer, or after its own clock was changed", () => {
     const { time, skews, beat } = createNode()
     expect([beat(2000), beat(), beat()]).toEqual([true, true, false])
     time.offsetMs = 0
@@ -36,7 +36,7 @@ describe("readings of the manager's clock", () => {
     expect(skews.at(-1)).toEqual({ leastMs: -11, mostMs: 11 })
   })
 
-  it('are null with a manager that does not tell its time', () => {
+  it('the reading is null if the manager does not send its time', () => {
     const { skews, beat } = createNode({ tellsTime: false })
     expect([beat(), beat()]).toEqual([true, false])
     expect(skews).toEqual([null])

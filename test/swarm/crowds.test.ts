@@ -22,8 +22,8 @@ async function register(port: number, credentials: NodeCredentials) {
   return { session, sessionId, beat }
 }
 
-describe('nodes behind one address', () => {
-  it('all get sessions, even beyond the limit for unknown peers of one address', async () => {
+describe('many nodes behind one IP address', () => {
+  it('all nodes get sessions, even if they exceed the per-address limit for unauthenticated connections', async () => {
     const { port, member, refused } = await startManager({ limits: { maxConnectionsPerAddress: 2 } })
     const nodes = []
     for (let count = 0; count < 12; count += 1) nodes.push(await register(port, await member()))
@@ -31,7 +31,7 @@ describe('nodes behind one address', () => {
     expect(refused).toEqual([])
   })
 
-  it('are served up to the connection limit, and a refused address is reported', async () => {
+  it('the manager serves nodes up to its connection limit, and reports the address of a refused connection', async () => {
     const { port, member, refused } = await startManager({ limits: { maxConnections: 3 } })
     const nodes = []
     for (let count = 0; count < 3; count += 1) nodes.push(await register(port, await member()))
@@ -41,7 +41,7 @@ describe('nodes behind one address', () => {
   })
 })
 
-it('a node with too many connections is reported', async () => {
+it('the manager reports a node that opens too many connections', async () => {
   const { port, member, refused } = await startManager()
   const credentials = await member()
   for (let count = 0; count < 17; count += 1) await rawHttp2(port, tlsOf(credentials))
@@ -50,7 +50,7 @@ it('a node with too many connections is reported', async () => {
     .toMatchObject([{ nodeId: credentials.nodeId, error: { code: 'CONNECTIONS_TOO_MANY' } }])
 })
 
-it('a heartbeat is answered while more secrets are being sent than a connection may buffer', async () => {
+it("a heartbeat is answered even while a large transfer of secrets fills the connection's buffer", async () => {
   // To prepare so many takes a busy machine seconds.
   const { port, member, manager } = await startManager({ periodMs: 60_000 })
   const value = new Uint8Array(511_999)
@@ -73,7 +73,7 @@ it('a heartbeat is answered while more secrets are being sent than a connection 
 })
 
 describe('the rate limit for log messages', () => {
-  it('allows a name again after the pause, or after the clock was set back', () => {
+  it('allows a message with the same key again after the interval, or after the clock was set back', () => {
     let now = 0
     const isTold = createLogRateLimit(1000, () => now)
     expect([isTold('a'), isTold('a'), isTold('b')]).toEqual([true, false, true])
@@ -85,7 +85,7 @@ describe('the rate limit for log messages', () => {
     expect(isTold('a')).toBe(true)
   })
 
-  it('allows at most 1,024 names at once', () => {
+  it('allows messages for at most 1,024 different keys in one interval', () => {
     let now = 0
     const isTold = createLogRateLimit(1000, () => now)
     const names = Array.from({ length: 5000 }, (_, at) => `10.0.${at}`)

@@ -22,8 +22,8 @@ async function leave(credentials: NodeCredentials, managers: readonly [string, .
   await calls.leave({ signal: new AbortController().signal })
 }
 
-describe('a node that leaves', () => {
-  it('is identified by its certificate; a manager cannot leave, and an older manager refuses the call', async () => {
+describe('a request to leave the cluster', () => {
+  it('removes the worker that sends the request, and fails if the sender is a manager or the server is too old', async () => {
     const left: string[] = []
     const note = async (nodeId: string): Promise<void> => {
       left.push(await Promise.resolve(nodeId))

@@ -5,26 +5,29 @@ import { startManager } from '../support/swarm-server.ts'
 
 const peer = (address: string) => ({ nodeId: 'm', address, weight: 1 })
 
-describe('an address of a manager', () => {
+describe('manager addresses', () => {
   it.each(['0.0.0.0:2377', '[::]:2377', '[::0]:2377', '[::ffff:0.0.0.0]:2377', '192.0.2.1:0', 'manager:0', '', 'x'])(
-    'is recognized as not dialable: "%s"',
+    'recognizes that a node cannot connect to "%s"',
     (address) => {
       expect(isUndialable(address)).toBe(true)
     },
   )
 
-  it.each(['127.0.0.1:2377', '[::1]:2377', '[fe80::1%eth0]:2377', 'manager_1:1'])('is left as it is: %s', (address) => {
-    expect(withDialableAddresses([peer(address)], '192.0.2.9:4242')).toEqual([peer(address)])
-  })
+  it.each(['127.0.0.1:2377', '[::1]:2377', '[fe80::1%eth0]:2377', 'manager_1:1'])(
+    'leaves the usable address %s unchanged',
+    (address) => {
+      expect(withDialableAddresses([peer(address)], '192.0.2.9:4242')).toEqual([peer(address)])
+    },
+  )
 
-  it('that cannot be dialed is replaced by the address that the node used, without duplicates', () => {
+  it('replaces unusable addresses with the address that the node connected to, without duplicates', () => {
     expect(withDialableAddresses([peer('0.0.0.0:1'), peer('[::]:1'), peer('a:1')], '192.0.2.9:4242')).toEqual([
       peer('192.0.2.9:4242'),
       peer('a:1'),
     ])
   })
 
-  it('is a URL only for a node that came through a URL', () => {
+  it('only a node that connected by URL receives manager URLs', () => {
     const managers = [peer('a:1'), peer('https://b/c'), peer('d:1')] as const
     expect(withDialableAddresses(managers, 'a:1')).toEqual([peer('a:1'), peer('d:1')])
     expect(withDialableAddresses(managers, 'https://a/c')).toEqual([peer('https://a/c'), peer('https://b/c')])
@@ -32,7 +35,7 @@ describe('an address of a manager', () => {
 })
 
 it.each([['0.0.0.0:2377'], ['[::]:0']])(
-  'a node of a manager that advertises %s receives the address that it connected to',
+  'if a manager advertises %s, a node receives the address that it connected to instead',
   async (advertised) => {
     const running = await startManager({ advertised })
     const agent = probeAgent({ credentials: await running.member(), managers: [`localhost:${running.port}`] })

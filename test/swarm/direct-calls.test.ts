@@ -218,7 +218,7 @@ const CASES: Readonly<Record<string, readonly [IncomingHttpHeaders, Uint8Array]>
   ),
 }
 
-describe('the fast path answers exactly as Connect does:', () => {
+describe('the gRPC fast path compared with the Connect library', () => {
   let directly: Awaited<ReturnType<typeof serve>>
   let connects: Awaited<ReturnType<typeof serve>>
   beforeAll(async () => {
@@ -237,14 +237,14 @@ describe('the fast path answers exactly as Connect does:', () => {
     directly.close()
     connects.close()
   })
-  it.each(Object.entries(CASES))('%s', async (name, [given, body]) => {
+  it.each(Object.entries(CASES))('gives the same response as Connect for: %s', async (name, [given, body]) => {
     // A node may not register often.
     const headers = { 'x-caller': `node${Object.keys(CASES).indexOf(name)}`, ...given }
     const answer = await answerTo(directly.session, headers, body)
     expect(answer).toEqual(await answerTo(connects.session, headers, body))
     expect(answer.heard.length + answer.reset).toBeGreaterThan(0)
   })
-  it('for valid requests, which it answers without Connect', async () => {
+  it('the fast path answers valid requests without using Connect', async () => {
     const alone = await serve(withoutConnect)
     onTestFinished(alone.close)
     for (const name of ['a bundle', 'a status', 'a status for a node that may wait', 'a certificate', 'a session']) {

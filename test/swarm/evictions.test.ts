@@ -103,7 +103,7 @@ async function endOf(stream: AsyncIterable<unknown>): Promise<string | null> {
 }
 
 describe('an agent', () => {
-  it('accepts pushed eviction lists, and learns of an eviction at once', async () => {
+  it('receives eviction lists from the manager, and learns of a new eviction at once', async () => {
     const manager = await pushing()
     manager.evict(VICTIM)
     const evictions = holding(manager)
@@ -124,7 +124,7 @@ describe('an agent', () => {
     expect(agent.events.some(({ type }) => type === 'disconnected')).toBe(false)
   })
 
-  it('disconnects at once from an evicted manager, and refuses it afterwards', async () => {
+  it('disconnects at once from an evicted manager, and does not connect to that manager again', async () => {
     const manager = await pushing()
     const other = await startManager({ cluster: manager.cluster })
     const evictions = holding(manager)
@@ -159,7 +159,7 @@ describe('an agent', () => {
     expect(again.view.set).toBe(evictions.view.set)
   })
 
-  it('keeps its session with a manager that has no eviction service, and reports that once', async () => {
+  it('keeps its session if the manager has no eviction service, and reports the missing service once', async () => {
     const manager = await startManager()
     const agent = probeAgent({
       credentials: await manager.member(),
@@ -176,7 +176,7 @@ describe('an agent', () => {
     expect(agent.events.some(({ type }) => type === 'disconnected' || type === 'evictions-refused')).toBe(false)
   })
 
-  it('without the evictions option requests no lists', async () => {
+  it('requests no eviction lists unless the evictions option is set', async () => {
     const manager = await pushing()
     const agent = probeAgent({ credentials: await manager.member(), managers: [manager.address] })
     await agent.next('assignments')
@@ -191,7 +191,7 @@ describe('an agent', () => {
     ['is of another cluster', 'EVICTION_LIST_WRONG_CLUSTER'],
     ['has ended', 'EVICTION_LIST_EXPIRED'],
     ['is empty', 'EVICTION_LIST_MALFORMED'],
-  ])('refuses a list that %s, keeps its session, and accepts the next valid list', async (kind, code) => {
+  ])('refuses an eviction list that %s, keeps its session, and accepts the next valid list', async (kind, code) => {
     const manager = await pushing()
     const made = async (signer: ListSigner, clusterId = manager.cluster.clusterId, now = Date.now()) => {
       const stop = new AbortController()
@@ -240,7 +240,7 @@ describe('an agent', () => {
     expect(agent.events.some(({ type }) => type === 'disconnected')).toBe(false)
   })
 
-  it('refuses an older list, and skips no list', async () => {
+  it('refuses an eviction list that is older than its current list, and still gets every newer list', async () => {
     const manager = await pushing()
     const old = await firstOf(manager)
     manager.evict(VICTIM)
@@ -260,7 +260,7 @@ describe('an agent', () => {
     expect(again.view.sequence).toBe(2)
   })
 
-  it('reports a stale list and has all peers checked again, with or without a session', async () => {
+  it('reports an expired eviction list and rechecks all peers, even without a session', async () => {
     const manager = await pushing()
     manager.evict(VICTIM)
     const evictions = holding(manager)
@@ -287,7 +287,7 @@ describe('an agent', () => {
     expect(rechecked).toBe(1)
   })
 
-  it('reports a failed save of a list, and still refuses the evicted nodes', async () => {
+  it('reports a failed save of an eviction list, and still refuses the evicted nodes', async () => {
     const manager = await pushing()
     manager.evict(VICTIM)
     const evictions = holdEvictions({
@@ -328,7 +328,7 @@ describe('the eviction service', () => {
     expect(await endOf(evicted.evictions.follow({ known: 0n }))).toBe('PEER_EVICTED')
   })
 
-  it('allows one stream for each node, and the newest replaces the older one', async () => {
+  it('allows one stream per node, and a new stream replaces the old one', async () => {
     const manager = await pushing()
     const credentials = await manager.member()
     const link = linked(manager, { kind: 'identity', credentials })
@@ -341,13 +341,13 @@ describe('the eviction service', () => {
     expect((await second.next()).done).toBe(false)
   })
 
-  it('refuses a list number that is out of range', async () => {
+  it('refuses a request with an out-of-range sequence number', async () => {
     const manager = await pushing()
     const link = linked(manager, { kind: 'identity', credentials: await manager.member() })
     expect(await endOf(link.evictions.follow({ known: 2n ** 63n }))).toBe('REQUEST_MALFORMED')
   })
 
-  it('ends with the connection of a node that is evicted', async () => {
+  it("ends a node's stream when the node is evicted", async () => {
     const manager = await pushing()
     const credentials = await manager.member()
     const link = linked(manager, { kind: 'identity', credentials })

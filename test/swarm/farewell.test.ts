@@ -4,7 +4,7 @@ import type { AddressInfo } from 'node:net'
 import { ClientSession } from '@leastwise/base/node/connect'
 import { expect, it, onTestFinished } from 'vitest'
 
-it('a node survives a GOAWAY from its manager on an idle connection', async () => {
+it('a node does not crash when its manager sends GOAWAY on an idle connection', async () => {
   const server = createServer((_request, response) => {
     response.end()
   })

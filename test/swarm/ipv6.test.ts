@@ -6,7 +6,7 @@ import { startManager } from '../support/swarm-server.ts'
 
 // The zone is that of the loopback interface, which every Linux machine has.
 describe.each(['::1', '::1%lo'])('a manager that listens on %s', (host) => {
-  it('is joined, and serves sessions, renewals and reports', async () => {
+  it('a node can join, open a session, renew its certificate and send reports', async () => {
     const running = await startManager({ host })
     const credentials = await joinCluster({
       addresses: [running.address],

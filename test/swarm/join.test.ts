@@ -57,8 +57,8 @@ async function startRelay(
   }
 }
 
-describe('joining', () => {
-  it('turns a worker token into a worker identity', async () => {
+describe('joining a cluster', () => {
+  it('a worker token gives the node a worker identity', async () => {
     const { address, workerToken, manager, cluster } = await startManager()
     const credentials = await joinCluster({ addresses: [address], token: workerToken, ...world })
     expect(credentials).toMatchObject({ role: 'worker', clusterId: cluster.clusterId })
@@ -66,12 +66,12 @@ describe('joining', () => {
     expect(Buffer.from(credentials.trustBundle).toString()).toBe(cluster.root.pem)
   })
 
-  it('turns a manager token into a manager identity, also when no role was asked for', async () => {
+  it('a manager token gives the node a manager identity, even if the node requests no role', async () => {
     const { address, managerToken } = await startManager()
     expect((await joinCluster({ addresses: [address], token: managerToken, ...world })).role).toBe('manager')
   })
 
-  it('reports both times when the certificate of the manager is not valid by the local clock', async () => {
+  it("if the manager's certificate is not valid at the local time, the error shows the local time and the validity period", async () => {
     const cluster = await testCluster({ now: Date.now() - 3 * 86_400_000 })
     const { address, workerToken } = await startManager({ cluster })
     const refusal = await joinCluster({ addresses: [address], token: workerToken, ...world }).catch(String)
@@ -79,7 +79,7 @@ describe('joining', () => {
     expect(refusal).toContain(`valid from ${new Date(cluster.root.notBefore).toISOString()}`)
   })
 
-  it("does not retry a manager that the node's authorizer refuses, and throws that error", async () => {
+  it("fails without a retry if the node's authorizer refuses the manager", async () => {
     const { address, workerToken } = await startManager()
     let asked = 0
     const authorize = (): void => {
@@ -93,7 +93,7 @@ describe('joining', () => {
     expect(asked).toBe(1)
   })
 
-  it('gets the same node id for the same key, and a new one for a new key', async () => {
+  it('the same key gets the same node id, and a new key gets a new node id', async () => {
     const { address, workerToken } = await startManager()
     const pendingKey = await createPendingKey()
     const first = await joinCluster({ addresses: [address], token: workerToken, pendingKey, ...world })
@@ -103,7 +103,7 @@ describe('joining', () => {
     expect(other.nodeId).not.toBe(first.nodeId)
   })
 
-  it('waits for a certificate that is issued later', async () => {
+  it('waits if the manager issues the certificate with a delay', async () => {
     const { address, workerToken, manager } = await startManager()
     manager.settings.holdIssuance = true
     const joining = joinCluster({ addresses: [address], token: workerToken, ...world })
@@ -119,14 +119,14 @@ describe('joining', () => {
     )
   })
 
-  it('gives up after its attempts when no manager answers', async () => {
+  it('fails after the maximum number of attempts if no manager answers', async () => {
     const { workerToken } = await startManager()
     await expect(joinCluster({ addresses: ['127.0.0.1:1'], token: workerToken, ...world })).rejects.toThrowCode(
       'MANAGER_UNREACHABLE',
     )
   })
 
-  it('rejects with the reason of its signal', async () => {
+  it('rejects with the abort reason when the abort signal fires', async () => {
     const { workerToken, address, manager } = await startManager()
     manager.settings.holdIssuance = true
     const controller = new AbortController()
@@ -138,8 +138,8 @@ describe('joining', () => {
   })
 })
 
-describe('a join that must not succeed', () => {
-  it('fails on a wrong token without a retry, and keeps the token out of the error', async () => {
+describe('a refused join', () => {
+  it('a wrong token fails without a retry, and the error does not contain the token', async () => {
     const { address, manager } = await startManager()
     const wrong = tokenFor(manager.trustBundle())
     const failure = await joinCluster({ addresses: [address], token: wrong, ...world }).catch((error: unknown) => error)
@@ -149,7 +149,7 @@ describe('a join that must not succeed', () => {
     expect(manager.calls.enroll).toBe(1)
   })
 
-  it('refuses a FIPS token outside FIPS mode, before it connects', async () => {
+  it('refuses a FIPS token outside FIPS mode, before connecting', async () => {
     const { address, workerToken, manager } = await startManager()
     const token = workerToken.replace('SWMTKN-1-', 'SWMTKN-2-1-')
     manager.tokens.set(token, 'worker')
@@ -157,7 +157,7 @@ describe('a join that must not succeed', () => {
     expect(manager.calls.enroll).toBe(0)
   })
 
-  it('refuses the manager role to a worker token', async () => {
+  it('a node with a worker token cannot join as a manager', async () => {
     const { address, workerToken, manager } = await startManager()
     await expect(
       joinCluster({ addresses: [address], token: workerToken, role: 'manager', ...world }),
@@ -165,14 +165,14 @@ describe('a join that must not succeed', () => {
     expect(manager.calls.enroll).toBe(1)
   })
 
-  it('refuses a manager certificate where a worker one was wanted', async () => {
+  it('a node that asked for the worker role refuses a manager certificate', async () => {
     const { address, managerToken } = await startManager()
     await expect(
       joinCluster({ addresses: [address], token: managerToken, role: 'worker', ...world }),
     ).rejects.toThrowCode('CERTIFICATE_UNACCEPTABLE')
   })
 
-  it('refuses a malformed token before it connects', async () => {
+  it('refuses a malformed token before connecting', async () => {
     await expect(joinCluster({ addresses: ['127.0.0.1:1'], token: 'SWMTKN-1-x', ...world })).rejects.toThrowCode(
       'TOKEN_MALFORMED',
     )
@@ -204,7 +204,7 @@ describe('a join that must not succeed', () => {
 })
 
 describe('a man in the middle', () => {
-  it('with another CA receives only the request for the trust bundle', async () => {
+  it('an attacker with another CA receives only the request for the trust bundle', async () => {
     const own = await startManager()
     const { workerToken } = await startManager()
     const relay = await startRelay(own.cluster, own.port)
@@ -218,7 +218,7 @@ describe('a man in the middle', () => {
     expect(relay.heard()).not.toContain('CERTIFICATE REQUEST')
   })
 
-  it('that relays the right bundle is detected by its certificate', async () => {
+  it("an attacker who relays the correct trust bundle is detected by the attacker's TLS certificate", async () => {
     const { workerToken, port, manager } = await startManager()
     const relay = await startRelay(await testCluster(), port)
     await expect(joinCluster({ addresses: [relay.address], token: workerToken, ...world })).rejects.toThrowCode(
@@ -229,7 +229,7 @@ describe('a man in the middle', () => {
     expect(relay.heard()).not.toContain('CERTIFICATE REQUEST')
   })
 
-  it('cannot add its own root to the right bundle', async () => {
+  it('an attacker cannot add another root to the correct trust bundle', async () => {
     const { address, workerToken, manager } = await startManager()
     const foreign = await testCluster()
     manager.bundle.set(Buffer.concat([manager.trustBundle(), Buffer.from(foreign.root.pem)]))

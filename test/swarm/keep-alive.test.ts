@@ -18,8 +18,8 @@ function timersAt(port: number): readonly string[] {
 }
 
 // What the system does about a silent connection can be seen on Linux alone.
-describe.runIf(existsSync(CONNECTIONS))('a connection of a node', () => {
-  it('has TCP keep-alive at both ends, before and after a renewal', async () => {
+describe.runIf(existsSync(CONNECTIONS))("a node's connection to its manager", () => {
+  it('TCP keep-alive is enabled at both ends, before and after a certificate renewal', async () => {
     const { address, port, member, manager } = await startManager()
     const credentials = await member()
     const agent = probeAgent({ credentials, managers: [address] })

@@ -31,7 +31,7 @@ const CLIENT = `
 `
 
 it.each(['farewell', 'cut'] as const)(
-  'a node survives when its manager disconnects by %s during further calls',
+  'a node does not crash when its manager disconnects by %s while the node keeps sending requests',
   { timeout: 30_000 },
   async (by) => {
     const cluster = await testCluster()

@@ -58,7 +58,7 @@ const tlsOf = ({ privateKey, certificateChain, trustBundle }: NodeCredentials) =
   clientContextOptions({ privateKey, certificateChain, trustBundle: Buffer.from(trustBundle).toString() })
 
 describe('the output of a task', () => {
-  it('reaches the manager unchanged, with its stream, its time and marks for missing output', async () => {
+  it('output reaches the manager unchanged, with stream names, timestamps and markers for dropped output', async () => {
     const printed = [
       { ...line(0), missed: 'some' as const },
       { ...line(1), data: Uint8Array.from([0, 255, 10]) },
@@ -82,7 +82,7 @@ describe('the output of a task', () => {
     ])
   })
 
-  it('is produced no faster than it is read, and stops when the reader stops', async () => {
+  it('the node sends output no faster than the reader consumes it, and stops when the reader stops', async () => {
     let produced = 0
     let isOver = false
     const { logs, task } = await scene(async function* () {
@@ -106,7 +106,7 @@ describe('the output of a task', () => {
     await until('the node stops', () => isOver)
   })
 
-  it('is followed across a connection that breaks, each line once', async () => {
+  it('a reader that follows the output gets each line once, even if the connection breaks', async () => {
     const { logs, task, cut, agent } = await scene(async function* (_taskId, { since }) {
       for (let at = 0; at < 40; at += 1) {
         if (line(at).at < since) continue
@@ -124,7 +124,7 @@ describe('the output of a task', () => {
     expect(agent.events.filter(({ type }) => type === 'session')).toHaveLength(2)
   })
 
-  it('can be read by another manager through the connected one, but not by a worker', async () => {
+  it("another manager can read the output through the node's manager, but a worker cannot", async () => {
     const { logs, task, address, member } = await scene((taskId) => (taskId === 'task' ? all() : null))
     async function* all(): AsyncGenerator<readonly TaskOutput[]> {
       yield await Promise.resolve([line(0), line(1)])
@@ -141,13 +141,13 @@ describe('the output of a task', () => {
     await expect(through('worker', 'task')).rejects.toThrowCode('CALLER_ROLE')
   })
 
-  it('that the node has forgotten gives an error, unlike empty output', async () => {
+  it('reading output that the node has discarded fails, but reading empty output succeeds', async () => {
     const { logs, task } = await scene((taskId) => (taskId === 'task' ? null : silence()))
     await expect(take(logs, task)).rejects.toThrowCode('OUTPUT_FORGOTTEN')
     expect(await take(logs, { ...task, taskId: 'quiet' })).toEqual([])
   })
 
-  it('cannot be read from a node that is not connected or has too many readers', async () => {
+  it('reading fails if the node is not connected or has too many readers', async () => {
     const { logs, task } = await scene(async function* (_taskId, { signal }) {
       yield [line(0)]
       await systemClock.sleep(60_000, { signal })
@@ -165,7 +165,7 @@ describe('the output of a task', () => {
   })
 })
 
-describe('a node that publishes', () => {
+describe('PublishLogs requests', () => {
   const message = (subscriptionId: string, nodeId: string, taskId = 'task'): Uint8Array => {
     const messages = [encodeOutput(nodeId, { ...line(0), taskId })]
     return toBinary(PublishLogsMessageSchema, {
@@ -187,7 +187,7 @@ describe('a node that publishes', () => {
     return { running, node, other, session, reading, id: id.subarray(2, 2 + (id[1] ?? 0)).toString() }
   }
 
-  it('for an unknown subscription or that of another node is refused, and the reader receives nothing', async () => {
+  it("refuses output for an unknown subscription, or for another node's subscription", async () => {
     const { running, node, other, reading, id } = await listening()
     const stranger = await rawHttp2(running.port, tlsOf(other))
     for (const [subscription, from] of [
@@ -201,7 +201,7 @@ describe('a node that publishes', () => {
     await expect(Promise.race([reading, Promise.resolve('waits')])).resolves.toBe('waits')
   })
 
-  it('the output of another node or task is refused', async () => {
+  it('refuses output that names a different node or task than the subscription', async () => {
     for (const wrong of ['node', 'task']) {
       const { node, other, session, reading, id } = await listening()
       const body = wrong === 'node' ? message(id, other.nodeId) : message(id, node.nodeId, 'another')

@@ -18,14 +18,14 @@ async function reading(metadata?: MetadataPort, maxBytes = 100): Promise<Uint8Ar
 }
 
 describe('signed metadata from an untrusted manager', () => {
-  it('is joined from its parts, and is null if there is no file', async () => {
+  it('a node reassembles a metadata file from its parts, and gets null for a missing file', async () => {
     expect(await reading(partsOf(Uint8Array.of(1, 2), Uint8Array.of(), Uint8Array.of(3)))).toEqual(
       Uint8Array.of(1, 2, 3),
     )
     expect(await reading(partsOf())).toBeNull()
   })
 
-  it('is truncated one byte after the limit, even if the stream is endless', async () => {
+  it('a node stops reading one byte after maxBytes, even if the stream is endless', async () => {
     let isOver = false
     const endless: MetadataPort = {
       read: async function* () {
@@ -40,20 +40,20 @@ describe('signed metadata from an untrusted manager', () => {
     await expect.poll(() => isOver).toBe(true)
   })
 
-  it('is refused if a part is too large', async () => {
+  it('a node refuses a metadata file if one part is too large', async () => {
     await expect(reading(partsOf(new Uint8Array(1_000_000)), 2_000_000)).rejects.toMatchObject({
       code: 'MANAGER_REFUSED',
     })
   })
 
-  it('gives an error that names --trust-public if the manager has no such service', async () => {
+  it('the error mentions --trust-public if the manager serves no metadata', async () => {
     await expect(reading()).rejects.toMatchObject({
       code: 'MANAGER_REFUSED',
       message: expect.stringContaining('--trust-public') as string,
     })
   })
 
-  it('is refused to anonymous callers', async () => {
+  it('the manager refuses metadata requests from anonymous clients', async () => {
     const { address, cluster } = await startManager({ metadata: partsOf(Uint8Array.of(1)) })
     const trustBundle = new TextEncoder().encode(cluster.root.pem)
     using link = openManagerLink(address, { kind: 'bundle', trustBundle })

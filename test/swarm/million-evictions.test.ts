@@ -39,7 +39,7 @@ function fullBook(): EvictionBook {
   return evictionBook.evolve(evictionBook.initial, { type: 'evictions-added', evictions, sequence: 7 })
 }
 
-it('a million evictions, which are too much for one message, reach an agent', async () => {
+it('an agent receives a list of one million evictions, which is too large for one message', async () => {
   const cluster = await testCluster()
   const manager = await cluster.issue({ role: 'manager' })
   const book = fullBook()

@@ -25,8 +25,8 @@ function recordingClock(): { readonly clock: Clock; readonly slept: number[] } {
   }
 }
 
-describe('a Docker engine can rely on', () => {
-  it('being served without ALPN, which it stops offering after its first renewal', async () => {
+describe('compatibility with the Docker engine', () => {
+  it('serves a client without ALPN, because the engine stops offering ALPN after its first renewal', async () => {
     const { port, member } = await startManager()
     const { ALPNProtocols: _dropped, ...options } = tlsOf(await member())
     const socket = await rawTls(port, options)
@@ -38,13 +38,13 @@ describe('a Docker engine can rely on', () => {
     stream.close()
   })
 
-  it('a client that offers another protocol being refused', async () => {
+  it('refuses a client that offers only another ALPN protocol', async () => {
     const { port, server } = await startManager()
     await expect(rawTls(port, { ALPNProtocols: ['http/1.1'] })).rejects.toThrow()
     expect(server.sessions()).toEqual([])
   })
 
-  it('plain HTTP/1.1 without ALPN getting no answer of a handler', async () => {
+  it('does not respond to an HTTP/1.1 request without ALPN', async () => {
     const { port, server } = await startManager()
     const socket = tlsConnect({ host: '127.0.0.1', port, rejectUnauthorized: false })
     socket.on('error', () => undefined)
@@ -56,7 +56,7 @@ describe('a Docker engine can rely on', () => {
     expect(server.sessions()).toEqual([])
   })
 
-  it('a list of managers in every session message, and never being told to become a manager', async () => {
+  it('every session message lists the managers, and never tells the engine to become a manager', async () => {
     const { port, member, manager } = await startManager()
     for (const role of ['worker', 'manager'] as const) {
       const session = await rawHttp2(port, tlsOf(await member({ role })))
@@ -72,7 +72,7 @@ describe('a Docker engine can rely on', () => {
     }
   })
 
-  it('log subscriptions as a stream that stays open and silent', async () => {
+  it('the log subscription stream stays open and sends nothing', async () => {
     const { port, member } = await startManager()
     const session = await rawHttp2(port, tlsOf(await member()))
     const { stream, answer } = openCall(session, 'LogBroker/ListenSubscriptions', new Uint8Array())
@@ -82,7 +82,7 @@ describe('a Docker engine can rely on', () => {
     expect(await answer).toMatchObject({ messages: [] })
   })
 
-  it('HTTP 404 for methods that do not exist, which gRPC reads as unimplemented', async () => {
+  it('returns HTTP 404 for an unknown method, which gRPC treats as unimplemented', async () => {
     const { port, member } = await startManager()
     const session = await rawHttp2(port, tlsOf(await member()))
     expect(await rawCall(session, 'ResourceAllocator/AttachNetwork')).toMatchObject({
@@ -91,7 +91,7 @@ describe('a Docker engine can rely on', () => {
     })
   })
 
-  it('the refusal of a renewal being delayed', async () => {
+  it('delays the error response to a failed renewal, unless the node is evicted', async () => {
     const { clock, slept } = recordingClock()
     const { port, member, manager } = await startManager({ clock })
     const session = await rawHttp2(port, tlsOf(await member()))
@@ -109,7 +109,7 @@ describe('a Docker engine can rely on', () => {
     expect(slept.filter((ms) => ms === 4000)).toHaveLength(1)
   })
 
-  it('its CSR being echoed byte for byte, with any line endings', async () => {
+  it("returns the engine's CSR byte for byte, with any line endings", async () => {
     const { port, cluster, manager, workerToken } = await startManager()
     const csr = (await cluster.issue()).csr.pem
     const session = await rawHttp2(port, { ALPNProtocols: ['h2'] })
@@ -124,7 +124,7 @@ describe('a Docker engine can rely on', () => {
     expect(Buffer.from(status.messages[0]!).includes(Buffer.from(csr))).toBe(true)
   })
 
-  it('a status call that waits until the certificate is issued', async () => {
+  it('a certificate status request waits until the certificate is issued', async () => {
     const { port, cluster, manager, workerToken } = await startManager()
     manager.settings.holdIssuance = true
     const session = await rawHttp2(port, { ALPNProtocols: ['h2'] })

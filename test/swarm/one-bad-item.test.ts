@@ -33,7 +33,7 @@ const ended = (taskId: string, error: string): TaskStatusUpdate => ({
   ...{ taskId, state: 'failed', at: 5, message: 'failed', error, exitCode: 1, pid: 0 },
 })
 
-describe('a set of assignments', () => {
+describe('an assignment set with one invalid task', () => {
   const withPlugin = () => {
     const message = encodeAssignmentSet(setOf([taskOf('good'), taskOf('plugin'), taskOf('other')]))
     const item = message.changes[1]?.assignment?.item
@@ -42,7 +42,7 @@ describe('a set of assignments', () => {
     return message
   }
 
-  it('drops only the task that has no container', () => {
+  it('decoding drops only the task that has no container', () => {
     const { changes, unreadable } = decodeAssignmentSet(withPlugin())
     expect(
       changes.flatMap(({ action, item }) => (action === 'update' && item.kind === 'task' ? [item.task.id] : [])),
@@ -50,7 +50,7 @@ describe('a set of assignments', () => {
     expect(unreadable).toMatchObject([{ kind: 'task', id: 'plugin' }])
   })
 
-  it('turns an unreadable update into a removal', () => {
+  it('decoding treats an unreadable task update as a removal of that task', () => {
     const message = create(AssignmentsMessageSchema, { ...withPlugin(), type: 1, appliesTo: '1', resultsIn: '2' })
     expect(decodeAssignmentSet(message).changes).toContainEqual({
       action: 'remove',
@@ -59,7 +59,7 @@ describe('a set of assignments', () => {
   })
 })
 
-describe('a task', () => {
+describe('decoding a task', () => {
   const reread = (change: (wire: ReturnType<typeof encodeTask>) => void): readonly string[] | undefined => {
     const wire = encodeTask(taskOf('t'))
     change(wire)
@@ -71,7 +71,7 @@ describe('a task', () => {
     data: Uint8Array.of(data.length, ...data),
   })
 
-  it('lists its unsupported fields, so that a host can refuse it', () => {
+  it("lists the task's unsupported fields, so that the application can refuse the task", () => {
     const unsupported = reread(({ spec }) => {
       const readOnly = { no: 19, wireType: WireType.Varint, data: Uint8Array.of(1) }
       spec!.runtime.value!.$unknown = [readOnly, bytes(28, 65, 76, 76), bytes(28, 66), bytes(99, 1)]
@@ -81,7 +81,7 @@ describe('a task', () => {
     expect(unsupported).toEqual(['read_only', 'capability_drop', 'field 99', 'resources'])
   })
 
-  it('does not list the empty fields that Docker’s manager writes', () => {
+  it('does not list the empty fields that Docker’s manager writes as unsupported', () => {
     const unsupported = reread(({ spec }) => {
       spec!.runtime.value!.$unknown = [bytes(15), bytes(23), bytes(10, 1)]
       spec!.$unknown = [bytes(2, 0x0a, 0, 0x12, 0), bytes(4, 0x08, 2), bytes(5, 1)]
@@ -90,7 +90,7 @@ describe('a task', () => {
   })
 })
 
-it('a secret that is a template is refused', () => {
+it("refuses a secret that uses Docker's templating", () => {
   const value = new TextEncoder().encode('host={{.Node.Hostname}}')
   const wire = encodeSecret({ id: 's', name: 'n', labels: {}, value })
   expect(decodeSecret(wire).value).toEqual(value)
@@ -100,7 +100,7 @@ it('a secret that is a template is refused', () => {
   expect(() => decodeSecret(fromBinary(SecretSchema, toBinary(SecretSchema, wire)))).toThrowCode('MESSAGE_MALFORMED')
 })
 
-describe('a report', () => {
+describe('task status reports', () => {
   const reread = (...updates: readonly ReturnType<typeof encodeTaskStatus>[]) => {
     const request = create(UpdateTaskStatusRequestSchema, { sessionId: 's', updates: [...updates] })
     return decodeTaskStatuses(
@@ -108,7 +108,7 @@ describe('a report', () => {
     )
   }
 
-  it('may have an error of any length, which is truncated', () => {
+  it('a long error message in a report is truncated', () => {
     const [short, long, split] = reread(
       encodeTaskStatus(ended('a', 'x'.repeat(4096))),
       encodeTaskStatus(ended('b', 'x'.repeat(4097))),
@@ -119,13 +119,13 @@ describe('a report', () => {
     expect(split?.error).toBe(`${'😀'.repeat(2047)}…`)
   })
 
-  it('may have an error of any bytes', () => {
+  it('an error message in a report may contain any bytes', () => {
     const wire = encodeTaskStatus(ended('a', ''))
     wire.status!.err = Uint8Array.of(0x66, 0xe9, 0xff, 0x00, 0x67)
     expect(reread(wire)[0]?.error).toBe('f\ufffd\ufffd\0g')
   })
 
-  it('that cannot be read does not affect the other reports', () => {
+  it('an unreadable report does not affect the other reports', () => {
     const odd = encodeTaskStatus(ended('odd', ''))
     odd.status!.state = 5 as never
     expect(
@@ -133,7 +133,7 @@ describe('a report', () => {
     ).toEqual(['a', 'b'])
   })
 
-  it('is split into as many calls as its strings need', () => {
+  it('many large reports are split into requests of less than 4 MiB', () => {
     const batches = [
       ...splitStatusesIntoBatches(Array.from({ length: 2500 }, (_, at) => ended(`t${at}`, '€'.repeat(5000)))),
     ]

@@ -36,8 +36,8 @@ const several = (count: number, address?: string): Connection[] =>
   Array.from({ length: count }, () => new Connection(address))
 const openOf = (connections: readonly Connection[]): number => connections.filter(({ isOpen }) => isOpen).length
 
-describe('connections that are not authenticated yet', () => {
-  it('are limited for each address, and the connection of median age is closed', () => {
+describe('unauthenticated connections', () => {
+  it('when an address exceeds its limit, its connection of median age is closed', () => {
     const places = createConnectionSlots(LIMITS)
     const others = several(4, '10.0.0.2')
     const own = several(6)
@@ -46,7 +46,7 @@ describe('connections that are not authenticated yet', () => {
     expect(openOf(others)).toBe(4)
   })
 
-  it('are closed at the address that has the most, when the total limit is reached', () => {
+  it('at the total limit, a connection is closed at the address that has the most connections', () => {
     const places = createConnectionSlots({ ...LIMITS, maxConnectionsPerAddress: MAX_UNKNOWN_PEERS })
     const crowd = several(MAX_UNKNOWN_PEERS - 2)
     const few = several(2, '10.0.0.2')
@@ -57,7 +57,7 @@ describe('connections that are not authenticated yet', () => {
     expect(openOf(crowd.slice(0, 1000)) + openOf(crowd.slice(-1000))).toBe(2000)
   })
 
-  it('are counted by network for IPv6 addresses', () => {
+  it('IPv6 addresses in the same network share one limit', () => {
     expect(addressGroupOf('fe80::1')).toBe(addressGroupOf('fe80::ffff:2'))
     expect(addressGroupOf('2001:db8:1:2:3:4:5:6')).toBe(addressGroupOf('2001:db8:1:2::'))
     expect(addressGroupOf('2001:db8:1:2::1')).not.toBe(addressGroupOf('2001:db8:1:3::1'))
@@ -67,8 +67,8 @@ describe('connections that are not authenticated yet', () => {
   })
 })
 
-describe('nodes', () => {
-  it('are not counted by address', () => {
+describe('connections of authenticated nodes', () => {
+  it("a node's connection does not count toward the per-address limit", () => {
     const places = createConnectionSlots(LIMITS)
     const connections = several(50)
     for (const [number, connection] of connections.entries()) {
@@ -79,7 +79,7 @@ describe('nodes', () => {
     expect([...places.sockets()]).toHaveLength(50)
   })
 
-  it('lose their own oldest connection at their limit, and other nodes lose none', () => {
+  it('a node that exceeds its connection limit loses its oldest connection, and other nodes lose none', () => {
     const places = createConnectionSlots(LIMITS)
     const other = new Connection()
     places.take(other.socket)
@@ -94,7 +94,7 @@ describe('nodes', () => {
     expect(other.isOpen).toBe(true)
   })
 
-  it('keep their connections when unknown peers fill the server', () => {
+  it('nodes keep their connections when unauthenticated clients fill the server', () => {
     const places = createConnectionSlots({ ...LIMITS, maxConnections: 3 })
     const nodes = several(3)
     for (const connection of nodes.slice(0, 2)) {
@@ -109,7 +109,7 @@ describe('nodes', () => {
     expect(openOf(nodes)).toBe(3)
   })
 
-  it('free their slots when their connections close', () => {
+  it('a closed connection no longer counts toward the limits', () => {
     const places = createConnectionSlots(LIMITS)
     const connections = several(4)
     for (const { socket } of connections) places.take(socket)

@@ -55,7 +55,7 @@ const trailerOf = async (answer: Promise<unknown>): Promise<string | null> =>
   )
 
 describe('an agent whose certificate has expired', () => {
-  it('gets its identity again with its old key, without a token, and opens a session', async () => {
+  it('the agent recovers its identity with its old key and without a token, and opens a session', async () => {
     const manager = await recoveringManager()
     const credentials = await manager.member(expiredSince(DAY_MS))
     const agent = probeAgent({ credentials, managers: [manager.address], clock: hurried })
@@ -71,7 +71,7 @@ describe('an agent whose certificate has expired', () => {
     expect(await agent.next('clock-skew')).toMatchObject({ skewed: false })
   })
 
-  it('retries with the same key until an answer arrives, so a granted recovery is not lost', async () => {
+  it('the agent retries with the same new key until it gets an answer', async () => {
     const manager = await recoveringManager()
     const credentials = await manager.member(expiredSince(DAY_MS))
     manager.loseAnswers = 2
@@ -83,7 +83,7 @@ describe('an agent whose certificate has expired', () => {
     )
   })
 
-  it('and that crashed before saving the new one continues with the saved key', async () => {
+  it('an agent that crashed before saving its new certificate recovers with the saved recovery key', async () => {
     const manager = await recoveringManager()
     const credentials = await manager.member(expiredSince(DAY_MS))
     const kept: PendingKey[] = []
@@ -115,7 +115,7 @@ describe('an agent whose certificate has expired', () => {
     expect(manager.fake.calls.renew).toBe(1)
   })
 
-  it('beyond the grace period reports that it waits, and recovers after an operator approves', async () => {
+  it("after the grace period, the agent waits for an operator's approval and then recovers", async () => {
     const manager = await recoveringManager()
     const credentials = await manager.member(expiredSince(8 * DAY_MS))
     const agent = probeAgent({ credentials, managers: [manager.address], clock: hurried })
@@ -129,7 +129,7 @@ describe('an agent whose certificate has expired', () => {
     expect(listRecoveryClaims(manager.recoveries())).toEqual([])
   })
 
-  it('and that was removed meanwhile ends with the event evicted', async () => {
+  it('the agent ends with the event "evicted" if the node was removed in the meantime', async () => {
     const manager = await recoveringManager()
     const credentials = await manager.member(expiredSince(DAY_MS))
     manager.order({ type: 'evict', nodeId: testNodeId(77), reason: 'gone', now: Date.now() })
@@ -142,7 +142,7 @@ describe('an agent whose certificate has expired', () => {
   it.each([
     ['an older key than the last', 'RECOVERY_KEY_SUPERSEDED'],
     ['the key of another node', 'RECOVERY_KEY_SUPERSEDED'],
-  ] as const)('with %s is refused: %s', async (which, code) => {
+  ] as const)('a recovery with %s is refused with %s', async (which, code) => {
     const manager = await recoveringManager()
     const old = await manager.member(expiredSince(DAY_MS))
     const other = await manager.member({ ...expiredSince(DAY_MS), nodeId: testNodeId(78) })
@@ -168,7 +168,7 @@ describe('an agent whose certificate has expired', () => {
   })
 
   it.each(['a worker that plays the manager', 'another cluster', 'another cluster under the same root'] as const)(
-    'sends no request to %s',
+    'the agent sends no recovery request to %s',
     async (who) => {
       const home = await recoveringManager()
       const credentials = await home.member(expiredSince(DAY_MS))
@@ -183,7 +183,7 @@ describe('an agent whose certificate has expired', () => {
     },
   )
 
-  it('keeps retrying at a manager without recovery, and keeps its credentials', async () => {
+  it('the agent keeps its credentials and keeps retrying if the manager does not support recovery', async () => {
     const manager = await recoveringManager({ recovers: false })
     const credentials = await manager.member(expiredSince(DAY_MS))
     const agent = probeAgent({ credentials, managers: [manager.address], clock: hurried })
@@ -202,7 +202,7 @@ describe('the recovery service', () => {
     signature: new Uint8Array(64),
   })
 
-  it('refuses malformed requests before the host sees them', async () => {
+  it('refuses malformed requests before they reach the application', async () => {
     const manager = await recoveringManager()
     const client = inMemory(manager)
     const good = request(manager)
@@ -225,7 +225,7 @@ describe('the recovery service', () => {
       expect(await trailerOf(client.recover({ ...good, ...large }))).toBe('REQUEST_TOO_LARGE')
   })
 
-  it('reports the reason for a refusal by its code', async () => {
+  it('reports the reason for a refusal as an error code', async () => {
     const manager = await recoveringManager()
     await manager.member(expiredSince(DAY_MS))
     const client = inMemory(manager)
@@ -236,7 +236,7 @@ describe('the recovery service', () => {
     expect(await trailerOf(client.recover({ ...good, challenge }))).toBe('CSR_MALFORMED')
   })
 
-  it('is unimplemented when the host has no recovery port', async () => {
+  it('returns UNIMPLEMENTED if the application does not provide recovery', async () => {
     const manager = await recoveringManager({ recovers: false })
     const answer = await inMemory(manager)
       .challenge({})

@@ -6,8 +6,8 @@ import { createRegistrationRateLimit } from '../../packages/swarm/src/agent/regi
 
 const START = Date.UTC(2026, 10, 22)
 
-describe('a node that paces its registrations', () => {
-  it("is never refused by the manager's rate limit, however often it has something to report", () => {
+describe("the node's own rate limit for registrations", () => {
+  it("a node never hits the manager's rate limit, however often it wants to register", () => {
     const wishes = fc.array(fc.oneof(fc.constant(0), fc.integer({ min: 0, max: 2 * REGISTRATION_WINDOW_MS })), {
       maxLength: 60,
     })
@@ -31,7 +31,7 @@ describe('a node that paces its registrations', () => {
     )
   })
 
-  it('does not wait before the limit is reached', () => {
+  it('a node registers without a delay while it is below the rate limit', () => {
     const pace = createRegistrationRateLimit()
     for (let count = 0; count < MAX_REGISTRATIONS; count += 1) {
       expect(pace.pauseMs(START)).toBe(0)
@@ -41,7 +41,7 @@ describe('a node that paces its registrations', () => {
     expect(pace.pauseMs(START + REGISTRATION_WINDOW_MS)).toBe(0)
   })
 
-  it('waits at most one window when its clock was set back', () => {
+  it('a node waits at most one rate-limit window after its clock is set back', () => {
     const pace = createRegistrationRateLimit()
     for (let count = 0; count < MAX_REGISTRATIONS; count += 1) pace.note(START)
     expect(pace.pauseMs(START - 3_600_000)).toBe(REGISTRATION_WINDOW_MS)

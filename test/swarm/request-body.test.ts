@@ -49,26 +49,26 @@ async function read(parts: readonly Uint8Array[], { most = 100, ends = true, req
   return { pieces, held, error }
 }
 
-it('a request is assembled into one buffer of its own size, however it is split', async () => {
+it('a request body is assembled into one buffer of the exact size, however the body is split', async () => {
   const whole = message(60)
   const single = Array.from(whole, (byte) => Uint8Array.of(byte))
   for (const parts of [[whole], single, [whole.subarray(0, 3), whole.subarray(3)]])
     expect(await read(parts)).toEqual({ pieces: [new Uint8Array(whole)], held: [60], error: null })
 })
 
-it("a request over its sender's memory quota is refused by its length prefix, without waiting for the rest", async () => {
+it("a request that exceeds the sender's memory quota is refused as soon as its length prefix arrives", async () => {
   const { pieces, error } = await read([message(101).subarray(0, 9)], { ends: false })
   expect(pieces.map(({ length }) => length)).toEqual([5])
   expect(error).toMatchObject({ code: Code.InvalidArgument, rawMessage: 'request is too large' })
 })
 
-it('a second message is refused, and an incomplete first message is passed on', async () => {
+it('the reader of a unary request refuses a second message, and returns an incomplete first message as it is', async () => {
   expect((await read([message(3), message(3)])).error).toMatchObject({ code: Code.InvalidArgument })
   expect(await read([message(9).subarray(0, 8)])).toMatchObject({ pieces: [{ length: 8 }], error: null })
   expect(await read([])).toEqual({ pieces: [], held: [], error: null })
 })
 
-it('a request that ended before reading started is not waited for', async () => {
+it('reading a request that has already ended returns at once', async () => {
   const stream = new PassThrough({ autoDestroy: false })
   await once(stream.resume().end(), 'end')
   const { call, held } = callBy(stream, { hold: () => true, requestMs: 60_000 })
@@ -84,7 +84,7 @@ it('a request that does not arrive in time fails', async () => {
   expect(error).toMatchObject({ code: Code.DeadlineExceeded })
 })
 
-describe('a request of any number of messages', () => {
+describe('a streaming request', () => {
   const read = (stream: PassThrough, { most = 100, requestMs = 60_000 } = {}) => {
     let held = 0
     const hold = (bytes: number): boolean => {
@@ -100,7 +100,7 @@ describe('a request of any number of messages', () => {
     return { messages, held: () => held }
   }
 
-  it('yields each message in one buffer however it is split, and reserves memory for one at a time', async () => {
+  it('yields each message as one buffer, and reserves memory for only one message at a time', async () => {
     const all = [message(60), message(0), message(99)]
     const whole = Buffer.concat(all)
     const single = Array.from(whole, (byte) => Uint8Array.of(byte))
@@ -119,7 +119,7 @@ describe('a request of any number of messages', () => {
     }
   })
 
-  it('fails on the prefix of an oversized message, and on a message that times out', async () => {
+  it('fails if a length prefix announces an oversized message, or if a message times out', async () => {
     const large = new PassThrough()
     large.write(message(101).subarray(0, 9))
     await expect(read(large).messages.next()).rejects.toMatchObject({ code: Code.InvalidArgument })
@@ -128,7 +128,7 @@ describe('a request of any number of messages', () => {
     await expect(read(slow, { requestMs: 20 }).messages.next()).rejects.toMatchObject({ code: Code.DeadlineExceeded })
   })
 
-  it('may be idle between two messages beyond the timeout, and can be answered before its end', async () => {
+  it('the timeout does not apply between messages, and the server can respond before the request ends', async () => {
     const stream = new PassThrough()
     stream.write(message(3))
     const { messages } = read(stream, { requestMs: 20 })
@@ -142,7 +142,7 @@ describe('a request of any number of messages', () => {
   })
 })
 
-it('calls of different peers start in turns, so a peer with many calls delays only itself', async () => {
+it('requests of different peers start in round-robin order, so a peer with many requests delays only itself', async () => {
   const inTurn = createCallQueues()
   const begun: string[] = []
   const all = ['a', 'a', 'a', 'b', 'c', 'b'].map(async (line, at) => {

@@ -39,8 +39,8 @@ async function turnToDockersShape({ cluster, listener }: RunningManager): Promis
   listener.setSecureContext(secureContextOptions({ ...own, certificateChain, trustBundle: cluster.root.pem }))
 }
 
-describe('while the root rotates', () => {
-  it('a joining node sends the digest from its token, and gets the matching bundle', async () => {
+describe('root rotation', () => {
+  it('a joining node sends the digest from its token, and gets the matching trust bundle', async () => {
     const running = await startManager()
     const { manager, cluster } = running
     const other = await testCluster({ commonName: 'swarm-ca-2' })
@@ -57,7 +57,7 @@ describe('while the root rotates', () => {
     await expect(join(running, tokenFor(utf8('an unknown bundle')))).rejects.toThrowCode('CA_DIGEST_MISMATCH')
   })
 
-  it('an agent whose trust has changed registers again to report it', async () => {
+  it('an agent registers again to report that its trust bundle has changed', async () => {
     const { address, member, manager, cluster } = await startManager()
     const credentials = await member()
     const agent = probeAgent({ credentials, managers: [address] })
@@ -74,7 +74,7 @@ describe('while the root rotates', () => {
     expect(agent.events.filter(({ type }) => type === 'disconnected')).toEqual([])
   })
 
-  it('an agent reaches a manager with a Docker-style chain after it has verified the cross-signed root', async () => {
+  it('an agent connects to a manager with a Docker-style certificate chain after verifying the cross-signed root', async () => {
     const running = await startManager()
     const credentials = await running.member()
     await turnToDockersShape(running)
@@ -83,7 +83,7 @@ describe('while the root rotates', () => {
     expect(await agent.next('session')).toMatchObject({ address: running.address })
   })
 
-  it('a node joins a manager with a Docker-style chain', async () => {
+  it('a node joins a manager that has a Docker-style certificate chain', async () => {
     const running = await startManager()
     await turnToDockersShape(running)
     expect(await join(running, running.workerToken)).toMatchObject({ role: 'worker' })

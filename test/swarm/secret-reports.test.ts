@@ -26,8 +26,8 @@ function noting(fail: () => boolean = () => false) {
   return { taken, secretReports }
 }
 
-describe('the secret reports of a node', () => {
-  it('arrive complete and in order, including those that failed at first', async () => {
+describe("a node's reports about secret delivery", () => {
+  it('all reports arrive in order, including reports whose first attempt failed', async () => {
     let failures = 2
     const { taken, secretReports } = noting(() => (failures -= 1) >= 0)
     const { address, member } = await startManager({ secretReports })
@@ -43,7 +43,7 @@ describe('the secret reports of a node', () => {
     expect(agent.events.map(({ type }) => type)).not.toContain('disconnected')
   })
 
-  it('are kept for the next manager if the current one does not implement the call', async () => {
+  it('the node keeps its reports for another manager if the current manager does not support them', async () => {
     const { taken, secretReports } = noting()
     const old = await startManager()
     const queue = createSecretReportQueue()
@@ -61,14 +61,14 @@ describe('the secret reports of a node', () => {
     await expect.poll(() => taken.map(({ version }) => version), PATIENT).toEqual([1])
   })
 
-  it('drop the oldest when the queue is full', async () => {
+  it('the oldest report is dropped when the queue is full', async () => {
     const queue = createSecretReportQueue()
     for (const report of many(10_001)) queue.add([report])
     const batch = await queue.take({ signal: AbortSignal.timeout(1000) })
     expect([batch.length, batch[0]?.version]).toEqual([1000, 2])
   })
 
-  it('are refused from anonymous callers', async () => {
+  it('the manager refuses reports from anonymous clients', async () => {
     const { taken, secretReports } = noting()
     const { address, cluster } = await startManager({ secretReports })
     using link = openManagerLink(address, { kind: 'bundle', trustBundle: new TextEncoder().encode(cluster.root.pem) })
@@ -89,7 +89,7 @@ describe('decoding secret reports', () => {
     expect(decodeSecretReports(create(ReportRequestSchema, { reports: wires }))).toEqual([good])
   })
 
-  it('refuses more than 1,000 reports', () => {
+  it('refuses a request with more than 1,000 reports', () => {
     const request = create(ReportRequestSchema, { reports: many(1001).map(encodeSecretReport) })
     expect(() => decodeSecretReports(request)).toThrow(expect.objectContaining({ code: 'REQUEST_MALFORMED' }) as Error)
   })

@@ -28,14 +28,14 @@ async function isTaken(port: number, localAddress: string): Promise<boolean> {
   })
 }
 
-describe('a manager with anonymous callers', () => {
-  it('keeps no more connections than its limit, from any number of addresses', async () => {
+describe('a manager with anonymous clients', () => {
+  it('enforces the total connection limit, however many addresses the clients use', async () => {
     const { port, server } = await startManager({ limits: { maxConnections: 3, maxConnectionsPerAddress: 2 } })
     for (let host = 1; host <= 5; host += 1) expect(await isTaken(port, `127.0.0.${host}`)).toBe(true)
     await expect.poll(() => server.sessions().length).toBe(3)
   })
 
-  it('closes an anonymous connection that is idle after its first call', async () => {
+  it('closes an anonymous connection that is idle after its first request', async () => {
     const { port, server } = await startManager({ limits: { anonymousIdleMs: 100, firstCallTimeoutMs: HOUR_MS } })
     const session = await rawHttp2(port, { ALPNProtocols: ['h2'] })
     const closed = once(session, 'close')
@@ -46,7 +46,7 @@ describe('a manager with anonymous callers', () => {
 })
 
 describe('a node that joins', () => {
-  it('refuses an oversized bundle from an unverified manager, even if it matches the token', async () => {
+  it("refuses an oversized trust bundle from an unverified manager, even if the bundle matches the token's digest", async () => {
     const { address, manager } = await startManager()
     const { signal } = new AbortController()
     const fetched = async (bytes: Uint8Array): Promise<unknown> => {

@@ -38,8 +38,8 @@ const deaf: AsyncIterable<string> = {
 }
 const replaced = new SwarmError('SESSION_REPLACED', 'listen there')
 
-describe('a stream of the manager', () => {
-  it('yields the messages of each value, and needs no abort signal if the server calls return()', async () => {
+describe('ServerStream', () => {
+  it('yields every encoded message, and creates no abort signal if the server calls return()', async () => {
     const { context, seen } = call()
     const stream = new ServerStream(context, (scope) => ({
       values: letters('ab', '', 'c')(scope.options()),
@@ -54,7 +54,7 @@ describe('a stream of the manager', () => {
     expect(seen).toEqual({ cut: 0, signals: 0 })
   })
 
-  it("ends with the call's abort signal if the server does not call return()", async () => {
+  it("ends when the request's abort signal fires, if the server does not call return()", async () => {
     const { context, seen, over } = call({ returns: false })
     const stream = new ServerStream(context, () => ({ values: deaf, encode: String }))
     const waiting = stream.next()
@@ -63,7 +63,7 @@ describe('a stream of the manager', () => {
     expect(seen.signals).toBe(1)
   })
 
-  it('that is ended passes the reason to its caller, whether or not the caller is waiting', async () => {
+  it('end(reason) makes the pending or the next read reject with that reason', async () => {
     for (const isWaiting of [true, false]) {
       const { context, seen } = call()
       let over: unknown = null
@@ -81,7 +81,7 @@ describe('a stream of the manager', () => {
     }
   })
 
-  it('fails with the error that the host throws, at the start or later', async () => {
+  it('rejects with the error that the application throws while starting the stream or encoding a message', async () => {
     const failing = [
       () => {
         throw replaced
@@ -101,7 +101,7 @@ describe('a stream of the manager', () => {
     }
   })
 
-  it('is replaced by the next stream of its node, and reports when the node has none left', async () => {
+  it("a node's new stream replaces its old stream, and a callback runs when the node's last stream ends", async () => {
     const gone: string[] = []
     const kind = new OneStreamPerNode('its letters', (nodeId) => gone.push(nodeId))
     const open = (nodeId: string) =>

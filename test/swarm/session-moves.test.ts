@@ -15,7 +15,7 @@ const HOUR_MS = 3_600_000
 const periodMs = 22_000
 const count = ({ events }: AgentProbe, kind: string): number => events.filter(({ type }) => type === kind).length
 
-it('the duration of a handshake does not count toward the timeout of a replacing session', async () => {
+it('the timeout for a replacement session starts only after the TLS handshake', async () => {
   let passOn = (pass: () => void): void => {
     pass()
   }
@@ -56,7 +56,7 @@ it('the duration of a handshake does not count toward the timeout of a replacing
   expect(count(agent, 'disconnected')).toBe(0)
 })
 
-it('a call that is refused for the former certificate is repeated with the new one', async () => {
+it('a request that is refused because of the old certificate is repeated with the new certificate', async () => {
   let former = ''
   let refused = 0
   const { address, member, manager } = await startManager({
@@ -82,7 +82,7 @@ it('a call that is refused for the former certificate is repeated with the new o
   expect([count(agent, 'session'), count(agent, 'disconnected')]).toEqual([1, 0])
 })
 
-it('a session moves to a new connection before the former certificate of its manager expires', async () => {
+it("a session moves to a new connection before the manager's old certificate expires", async () => {
   const { address, member, cluster, listener, nodeId, server } = await startManager({ periodMs })
   let aheadMs = 0
   const clock = { ...hurriedClock(50), now: () => Date.now() + aheadMs }

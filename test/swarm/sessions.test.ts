@@ -16,7 +16,7 @@ const registry = () => createSessionRegistry({ random: seededRandom(3) })
 const over = new SwarmError('SESSION_UNKNOWN', 'over')
 
 describe('the session registry', () => {
-  it('lets a node register three times in eight seconds, refuses a fourth time, and allows it again later', () => {
+  it('allows a node at most three registrations in eight seconds', () => {
     const sessions = registry()
     for (let at = 0; at < 3; at += 1) sessions.register('a', 1000 + at)
     expect(() => sessions.register('a', 8999)).toThrowCode('REGISTRATION_LIMIT')
@@ -24,7 +24,7 @@ describe('the session registry', () => {
     expect(sessions.register('a', 9000).nodeId).toBe('a')
   })
 
-  it('keeps the live session when a registration is refused', () => {
+  it("keeps a node's current session when a new registration is refused", () => {
     const sessions = registry()
     const live = [sessions.register('a', 0), sessions.register('a', 0), sessions.register('a', 0)][2]!
     expect(() => sessions.register('a', 1)).toThrowCode('REGISTRATION_LIMIT')
@@ -32,7 +32,7 @@ describe('the session registry', () => {
     expect(live.signal.aborted).toBe(false)
   })
 
-  it('ends the older session of a node when a newer one registers', () => {
+  it("ends a node's old session when the node registers again", () => {
     const sessions = registry()
     const first = sessions.register('a', 0)
     const second = sessions.register('a', 1)
@@ -44,7 +44,7 @@ describe('the session registry', () => {
     expect(sessions.list()).toEqual([])
   })
 
-  it('finds a session only under its own node', () => {
+  it('refuses a session id that belongs to another node', () => {
     const sessions = registry()
     const { sessionId } = sessions.register('a', 0)
     sessions.register('b', 0)
@@ -65,7 +65,7 @@ describe('the session registry', () => {
     )
   })
 
-  it('gets no more heartbeats from 20,000 nodes than from 10,000', () => {
+  it('doubles the heartbeat period for 20,000 nodes, so that the total rate stays the same as for 10,000', () => {
     const sessions = registry()
     const [first] = Array.from({ length: 20_000 }, (_, node) => sessions.register(`${node}`, 0))
     const period = sessions.beat('0', first!.sessionId, 0)
@@ -73,7 +73,7 @@ describe('the session registry', () => {
   })
 })
 
-describe('a session on the wire', () => {
+describe('sessions over a real connection', () => {
   const start = async () => {
     const clock = manualClock()
     const running = await startManager({ clock, periodMs: 5000 })
@@ -91,7 +91,7 @@ describe('a session on the wire', () => {
     return { clock, running, credentials, session, register }
   }
 
-  it('ends with its streams when heartbeats stop, and not before', async () => {
+  it('a session and its streams end only when the heartbeats stop', async () => {
     const { clock, running, session, register } = await start()
     const { stream, answer, sessionId } = await register()
     const assignments = openCall(session, 'Dispatcher/Assignments', field(1, sessionId))
@@ -110,7 +110,7 @@ describe('a session on the wire', () => {
     })
   })
 
-  it('is replaced by a newer session of the same node', async () => {
+  it('a new session replaces the old session of the same node', async () => {
     const { session, register, running } = await start()
     const first = await register()
     const second = await register()
@@ -120,7 +120,7 @@ describe('a session on the wire', () => {
     expect(running.manager.presences.map(({ presence }) => presence)).toEqual(['ready', 'ready'])
   })
 
-  it('can be resumed by its id any number of times', async () => {
+  it('a node can resume a session by its id any number of times', async () => {
     const { session, register, running } = await start()
     const first = await register()
     const assignments = openCall(session, 'Dispatcher/Assignments', field(1, first.sessionId))
@@ -132,7 +132,7 @@ describe('a session on the wire', () => {
     expect(running.manager.presences.map(({ presence }) => presence)).not.toContain('disconnected')
   })
 
-  it('that has ended or is unknown is not resumed, and the node gets a new one', async () => {
+  it('a node that tries to resume an ended or unknown session gets a new session', async () => {
     const { register } = await start()
     const { sessionId } = await register('unknown')
     expect(sessionId).not.toBe('unknown')
@@ -140,13 +140,13 @@ describe('a session on the wire', () => {
     expect((await register(sessionId)).sessionId).not.toBe(sessionId)
   })
 
-  it('is refused when it is opened too often', async () => {
+  it('the manager refuses a node that opens sessions too often', async () => {
     const { session, register } = await start()
     for (let at = 0; at < 3; at += 1) await register()
     expect(await rawCall(session, 'Dispatcher/Session')).toMatchObject({ grpcStatus: 14, code: 'REGISTRATION_LIMIT' })
   })
 
-  it('cannot be used by another node', async () => {
+  it('a node cannot use the session of another node', async () => {
     const { running, register } = await start()
     const { sessionId } = await register()
     const other = await running.member()
@@ -160,7 +160,7 @@ describe('a session on the wire', () => {
     })
   })
 
-  it('leaves no timer behind when the node disconnects', async () => {
+  it('a session leaves no timer behind when the node disconnects', async () => {
     const { clock, register, running } = await start()
     const { stream } = await register()
     expect(clock.sleepers()).toBe(1)

@@ -23,7 +23,7 @@ function unfinished(bytes: number): Uint8Array {
 }
 
 describe('the resource quota of a peer', () => {
-  it('is small and separate for each anonymous connection', () => {
+  it('each anonymous connection has its own small quota', () => {
     const shares = createPeerQuotas(64)
     const [one, other] = [shares.enter(null), shares.enter(null)]
     expect(one.hold(16_384)).toBe(true)
@@ -36,7 +36,7 @@ describe('the resource quota of a peer', () => {
     expect(one.begin()).toBe(true)
   })
 
-  it('is shared by all connections of a node, until the last one closes', () => {
+  it('all connections of a node share one quota, until the last connection closes', () => {
     const shares = createPeerQuotas(2)
     const [one, other, neighbour] = [shares.enter('a'), shares.enter('a'), shares.enter('b')]
     expect([one.hold(MAX_REQUEST_BYTES), other.hold(MAX_REQUEST_BYTES), one.hold(1)]).toEqual([true, true, false])
@@ -62,8 +62,8 @@ function ask(session: ClientHttp2Session, body: Uint8Array): ClientHttp2Stream {
   return stream
 }
 
-describe('a server with anonymous callers', () => {
-  it('allows four open calls on a connection, and any number of consecutive calls', async () => {
+describe('a server with anonymous clients', () => {
+  it('allows four concurrent requests per connection, and any number of sequential requests', async () => {
     const { port } = await startManager()
     const session = await rawHttp2(port, STRANGER)
     const open = Array.from({ length: 4 }, () => ask(session, unfinished(100)))
@@ -97,7 +97,7 @@ describe('a server with anonymous callers', () => {
 })
 
 describe('a server with connected nodes', () => {
-  it('accepts more nodes than anonymous callers from one address', async () => {
+  it('the per-address limit for anonymous connections does not apply to nodes', async () => {
     const { port, member, server } = await startManager({ limits: { maxConnectionsPerAddress: 2 } })
     for (let node = 0; node < 5; node += 1) {
       const session = await rawHttp2(port, tlsOf(await member()))
@@ -118,7 +118,7 @@ describe('a server with connected nodes', () => {
     expect(server.sessions()).toHaveLength(MAX_CONNECTIONS_PER_NODE + 1)
   })
 
-  it('sends assignments only to the newest stream of a node, even if the older one is not read', async () => {
+  it("sends assignments only to a node's newest stream, even if the node has stopped reading the older stream", async () => {
     const { port, member, manager } = await startManager()
     const tls = tlsOf(await member())
     const session = await rawHttp2(port, tls)

@@ -4,8 +4,8 @@ import { joinCluster, type ManagerLink, openManagerLink } from '@leastwise/swarm
 import { describe, expect, it } from 'vitest'
 import { startManager } from '../support/swarm-server.ts'
 
-describe('a join whose connection goes silent after the admission', () => {
-  it('fetches its certificate over a new connection, after one request without an answer', async () => {
+describe('a join whose connection stops responding after the node is admitted', () => {
+  it('the node fetches its certificate over a new connection after one request times out', async () => {
     const { address, workerToken } = await startManager()
     let unanswered = 0
     const openLink: typeof openManagerLink = (...given) => {

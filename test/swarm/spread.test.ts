@@ -42,19 +42,19 @@ const fixed: RandomSource = { bytes: (length) => new Uint8Array(length).fill(0xc
 describe('ten thousand nodes that reconnect at the same moment', () => {
   const even = (NODES * SLOT_MS) / HEARTBEAT_PERIOD_MS
 
-  it('spread their heartbeats evenly', () => {
+  it("the nodes' heartbeats are spread evenly over time", () => {
     const spread = load((seed) => createHeartbeatPauses(seededRandom(seed)))
     expect(Math.max(...spread)).toBeLessThan(1.4 * even)
     expect(Math.min(...spread)).toBeGreaterThan(0.6 * even)
   })
 
-  it('would stay synchronized without the random first pause, despite the jitter of the manager', () => {
+  it("without the random first delay, the heartbeats would stay synchronized despite the manager's jitter", () => {
     expect(Math.max(...load(() => (periodMs) => periodMs))).toBeGreaterThan(4 * even)
   })
 })
 
 describe('an agent', () => {
-  it('sends a heartbeat at once, then after a part of the period, then once in each period', async () => {
+  it('sends the first heartbeat at once, the second after a part of the period, and then one per period', async () => {
     const sleeps: number[] = []
     const { now, sleep } = hurriedClock(5)
     const clock: Clock = {
@@ -73,7 +73,7 @@ describe('an agent', () => {
     expect(sleeps.indexOf(within(950 / 4, 1050 / 4)[0]!)).toBeLessThan(sleeps.indexOf(within(950, 1050)[0]!))
   })
 
-  it('never waits longer than the period, and shortens only the first pause of a session', () => {
+  it('never waits longer than the heartbeat period, and shortens only the first delay of a session', () => {
     const pause = createHeartbeatPauses(fixed)
     expect([pause(1000), pause(1000), pause(1200)]).toEqual([250, 1000, 1200])
     for (let seed = 0; seed < 100; seed += 1) {
@@ -82,7 +82,7 @@ describe('an agent', () => {
     }
   })
 
-  it('registers again after a random pause when the bundle changes, and keeps its session until then', async () => {
+  it('registers again after a random delay when the trust bundle changes, and keeps its session until then', async () => {
     let goOn = (): void => undefined
     const gate = new Promise<void>((resolve) => {
       goOn = resolve
@@ -117,7 +117,7 @@ describe('an agent', () => {
     expect(agent.events.filter(({ type }) => type === 'disconnected')).toEqual([])
   })
 
-  it('at the registration limit keeps its session until it may register again', async () => {
+  it('keeps its session while the rate limit delays a new registration', async () => {
     const pauses: number[] = []
     const clock: Clock = {
       now: systemClock.now,

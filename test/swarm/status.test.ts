@@ -15,7 +15,7 @@ describe('an error that a manager sends', () => {
     'TOKEN_REVOKED',
     'TOKEN_MALFORMED',
     'JOIN_TOKEN_REJECTED',
-  ])('hides the reason for a refused token: %s', (code) => {
+  ])('sends %s as JOIN_TOKEN_REJECTED, which hides why the token was refused', (code) => {
     expect(wireStatusOf(Object.assign(new Error(MARK), { code }))).toEqual({
       status: Code.InvalidArgument,
       code: 'JOIN_TOKEN_REJECTED',
@@ -24,7 +24,7 @@ describe('an error that a manager sends', () => {
   })
 
   it.each([...SWARM_ERROR_CODES, 'PEER_EVICTED', 'CSR_MALFORMED', 'ENOENT', 'NO_SUCH_CODE'])(
-    'never contains the message of the host, with %s',
+    "does not send the application's error message for the code %s",
     (code) => {
       const sent = toConnectError(Object.assign(new Error(MARK), { code }))
       expect(sent.message + sent.metadata.get(CODE_TRAILER)!).not.toContain(MARK)
@@ -39,12 +39,12 @@ describe('an error that a manager sends', () => {
     new Error(MARK),
     { code: 7 },
     Object.assign(new Error(MARK), { code: 'ENOSPC' }),
-  ])('is INTERNAL when its code is unknown', (error) => {
+  ])('sends an error with an unknown code as INTERNAL', (error) => {
     expect(wireStatusOf(error)).toMatchObject({ status: Code.Internal, code: 'INTERNAL' })
     expect(inspect(wireStatusOf(error))).not.toContain(MARK)
   })
 
-  it('is unchanged if it comes from the gRPC layer', () => {
+  it('sends an error from the gRPC layer unchanged', () => {
     const own = new ConnectError('too big', Code.ResourceExhausted)
     expect(toConnectError(own)).toBe(own)
   })
@@ -56,7 +56,7 @@ describe('an error that a node receives', () => {
   const sent = (status: Code, code?: string, message = 'x'): unknown =>
     toNodeError(new ConnectError(message, status, code === undefined ? {} : { [CODE_TRAILER]: code }))
 
-  it('keeps the code that the manager gave', () => {
+  it('keeps the error code that the manager sent', () => {
     for (const code of [
       'JOIN_TOKEN_REJECTED',
       'ROLE_NOT_GRANTED',
@@ -77,14 +77,14 @@ describe('an error that a node receives', () => {
     ],
     ['a web server', new ConnectError('unsupported content type text/html', Code.Unknown)],
     ['a web server without the page', new ConnectError('HTTP 404', Code.Unimplemented)],
-  ])('from %s says that the server is not a manager', (_what, error) => {
+  ])('reports that the server is not a manager if the response comes from %s', (_what, error) => {
     expect(toNodeError(error)).toMatchObject({
       code: 'MANAGER_REFUSED',
       message: 'the server at this address is not a manager; check address and port',
     })
   })
 
-  it('without a code is read from status and Docker’s text', () => {
+  it('derives a missing error code from the gRPC status and Docker’s error text', () => {
     expect(sent(Code.InvalidArgument, undefined, 'A valid join token is necessary to join this cluster')).toMatchObject(
       { code: 'JOIN_TOKEN_REJECTED' },
     )
@@ -95,7 +95,7 @@ describe('an error that a node receives', () => {
     expect(sent(Code.DeadlineExceeded)).toMatchObject({ code: 'MANAGER_UNREACHABLE' })
   })
 
-  it('ignores an unknown code', () => {
+  it('ignores an error code that the node does not know', () => {
     expect(sent(Code.PermissionDenied, 'WIPE_EVERYTHING')).toMatchObject({ code: 'MANAGER_REFUSED' })
   })
 
@@ -105,14 +105,14 @@ describe('an error that a node receives', () => {
     'ERR_TLS_CERT_ALTNAME_INVALID',
     'CERT_HAS_EXPIRED',
     'UNABLE_TO_GET_ISSUER_CERT_LOCALLY',
-  ])('becomes MANAGER_UNTRUSTED for %s', (code) => {
+  ])('reports MANAGER_UNTRUSTED for %s', (code) => {
     const cause = Object.assign(new Error('tls'), { code })
     expect(toNodeError(new ConnectError('x', Code.Unavailable, undefined, undefined, cause))).toMatchObject({
       code: 'MANAGER_UNTRUSTED',
     })
   })
 
-  it('is unchanged if it has one of our codes, and is wrapped otherwise', () => {
+  it('leaves an error with a Leastwise code unchanged, and wraps any other error', () => {
     const own = new SwarmError('MESSAGE_MALFORMED', 'x')
     expect(toNodeError(own)).toBe(own)
     expect(toNodeError(Object.assign(new Error('x'), { code: 'ECONNRESET' }))).toMatchObject({

@@ -61,7 +61,7 @@ function turns() {
 }
 
 describe('a manager with many new connections at once', () => {
-  it('starts one handshake in each turn of the event loop, the newest first, and passes on the received bytes', () => {
+  it('starts one TLS handshake per event loop iteration, newest connection first, and loses no received bytes', () => {
     const { come, turn, begun } = turns()
     come('a')
     const newest = come('b')
@@ -75,7 +75,7 @@ describe('a manager with many new connections at once', () => {
     expect(begun).toEqual(['b', 'a'])
   })
 
-  it('starts only one handshake for each 64 connections while more are arriving', () => {
+  it('starts only one TLS handshake per 64 new connections while connections keep arriving', () => {
     const { come, turn, begun } = turns()
     const arrivals = Array.from({ length: 70 }, (_, at) => `${at}`)
     for (const name of arrivals) {
@@ -87,7 +87,7 @@ describe('a manager with many new connections at once', () => {
     expect(begun).toEqual(['63', '69'])
   })
 
-  it('spends no turn of the event loop on a closed or silent connection', () => {
+  it('skips closed and silent connections without using an event loop iteration', () => {
     const { come, turn, begun } = turns()
     come('silent', false)
     come('gone').destroy()
@@ -162,17 +162,17 @@ function storm(nodes: number, patienceOf: () => { readonly take: () => number })
   return now
 }
 
-describe('after a restart of the manager', () => {
+describe('reconnection after a manager restart', () => {
   it.each([
     ['nodes of ours', createSessionTimeout],
     ['stock engines', () => ({ take: (): number => 5000 })],
-  ])('all %s reconnect in a time proportional to their number', (_, patienceOf) => {
+  ])('the time until all %s have reconnected grows linearly with their number', (_, patienceOf) => {
     const [few = 0, many = 0] = [500, 5000].map((nodes) => storm(nodes, patienceOf) / nodes)
     expect(many / few).toBeLessThan(1.3)
   })
 })
 
-it('a node keeps its session when a heartbeat fails because its own process was stalled', async () => {
+it("a node keeps its session if a heartbeat times out because the node's own process was stalled", async () => {
   const { sessions, address, member } = await startManager({ periodMs: 100 })
   const { beat } = sessions
   let beats = 0
@@ -193,7 +193,7 @@ it('a node keeps its session when a heartbeat fails because its own process was 
   expect(agent.events.some(({ type }) => type === 'disconnected')).toBe(false)
 })
 
-it('a node doubles its timeout with each attempt, and resets it after a session has started', () => {
+it('a node doubles its session timeout with each attempt, and resets the timeout when a session starts', () => {
   const { take, reset } = createSessionTimeout()
   expect([take(), take(), take(), take(), take(), take()]).toEqual([5000, 10_000, 20_000, 40_000, 60_000, 60_000])
   reset()

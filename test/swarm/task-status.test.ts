@@ -4,7 +4,7 @@ import { UpdateTaskStatusRequest_TaskStatusUpdateSchema as UpdateSchema } from '
 import { encodeTaskStatus } from '../../packages/swarm/src/wire/task-status.ts'
 
 it.each([2 ** 31, 2 ** 32, -(2 ** 31) - 1, 0.5, Number.NaN])(
-  'a report with the exit code %d is sent without a code',
+  'a task status with the invalid exit code %d is sent without an exit code',
   (exitCode) => {
     const update = encodeTaskStatus({ taskId: 't1', state: 'failed', at: 1, message: '', error: '', exitCode, pid: 7 })
     const { taskId, status } = fromBinary(UpdateSchema, toBinary(UpdateSchema, update))

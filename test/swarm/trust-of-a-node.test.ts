@@ -9,8 +9,8 @@ import { testCluster } from '../support/test-authority.ts'
 const HOUR_MS = 3_600_000
 const YEAR_MS = 365 * 24 * HOUR_MS
 
-describe('a trust bundle that a manager pushes', () => {
-  it('is refused if one of its roots is invalid, even though another root verifies the node', async () => {
+describe('a trust bundle from a manager', () => {
+  it("a node refuses a bundle with one invalid root, even if another root verifies the node's certificate", async () => {
     const cluster = await testCluster()
     const [fit, expired] = [await testCluster(), await testCluster({ now: Date.now() - 40 * YEAR_MS })]
     const credentials = credentialsOf(await cluster.issue(), cluster)
@@ -30,7 +30,7 @@ describe('a trust bundle that a manager pushes', () => {
 })
 
 describe('the key for a node’s next certificate', () => {
-  it('is not returned before it is durable, or if saving it fails', async () => {
+  it('the new key is returned only after it has been saved successfully', async () => {
     const cluster = await testCluster()
     const credentials = credentialsOf(await cluster.issue(), cluster)
     const saves: { readonly key: PendingKey; readonly done: (error?: Error) => void }[] = []

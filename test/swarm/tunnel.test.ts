@@ -55,15 +55,15 @@ const closed = async (stream: Duplex | WebSocket): Promise<unknown> =>
     stream.once('close', resolve)
   })
 
-describe('a tunnel', () => {
-  it('carries a write of several messages, and then its end', async () => {
+describe('a WebSocket tunnel', () => {
+  it('delivers a write that spans several WebSocket messages, and then the end of the stream', async () => {
     const [near, far] = await (await startApplication()).pair()
     const bytes = randomBytes(300_000)
     near.end(bytes)
     expect((await buffer(far)).equals(bytes)).toBe(true)
   })
 
-  it('holds the writer back while the reader does not read', async () => {
+  it('applies backpressure to the writer while the reader is not reading', async () => {
     const [near, far] = await (await startApplication()).pair()
     const [chunk, count] = [Buffer.alloc(65_536), 512]
     for (let at = 0; at < count; at += 1) far.write(chunk)
@@ -78,7 +78,7 @@ describe('a tunnel', () => {
   it.each([
     ['a message over 64 KiB', Buffer.alloc(65_537)],
     ['a text message', 'text'],
-  ])('closes at %s, and negotiates no compression', async (_, message) => {
+  ])('closes when it receives %s, and negotiates no compression', async (_, message) => {
     const { url, accepted } = await startApplication()
     const client = new WebSocket(url, SUBPROTOCOL, { perMessageDeflate: true }).on('error', () => undefined)
     const [far] = await Promise.all([accepted(), once(client, 'open')])
@@ -88,7 +88,7 @@ describe('a tunnel', () => {
     expect(far.readableLength).toBe(0)
   })
 
-  it('sends pings while it is idle, and closes when the peer stays silent', async () => {
+  it('sends pings while idle, and closes if the peer does not respond', async () => {
     const { url, accepted } = await startApplication()
     vi.useFakeTimers({ toFake: ['setInterval', 'clearInterval'] })
     onTestFinished(() => void vi.useRealTimers())
@@ -106,14 +106,14 @@ describe('a tunnel', () => {
     expect(far.destroyed).toBe(true)
   })
 
-  it('has the address of the TCP peer, whatever forwarded headers say', async () => {
+  it("reports the TCP peer's address, and ignores forwarding headers", async () => {
     const { url, accepted } = await startApplication()
     const headers = { 'x-forwarded-for': '10.1.1.1', 'x-real-ip': '10.1.1.1', forwarded: 'for=10.1.1.1' }
     new WebSocket(url, SUBPROTOCOL, { headers }).on('error', () => undefined)
     expect(await accepted()).toMatchObject({ remoteAddress: '127.0.0.1' })
   })
 
-  it('is refused on a public address of the machine, unless the manager is exposed', async () => {
+  it('refuses a tunnel on a public address unless dangerouslyExposeManagerToTheInternet is set', async () => {
     const appearPublic = (socket: Socket) => Object.defineProperty(socket, 'localAddress', { value: '203.0.114.7' })
     const guarded = await startApplication()
     guarded.server.on('connection', appearPublic)
@@ -124,21 +124,21 @@ describe('a tunnel', () => {
   })
 })
 
-describe('the application beside a tunnel server', () => {
+describe('an application that shares its HTTP server with the tunnel', () => {
   const ask = async (url: string, headers: Record<string, string> = {}, body = ''): Promise<string> => {
     const sent = request(url, { method: 'POST', headers, agent: false }).end(body)
     const [response] = (await once(sent, 'response')) as [IncomingMessage]
     return `${response.statusCode} ${await text(response)}`
   }
 
-  it('gets the requests for other paths, and a plain request for the path gets 426', async () => {
+  it('requests for other paths reach the application, and a plain request for the tunnel path gets HTTP 426', async () => {
     const { origin, url } = await startApplication()
     expect(await ask(`${url}s`)).toBe('200 application /clusters ')
     expect(await ask(`${origin}/cluster/jobs`)).toBe('200 application /cluster/jobs ')
     expect(await ask(`${url}/?a=b`)).toMatch(/^426 .*Upgrade/)
   })
 
-  it('survives a request for the path over HTTP/2, which gets 426', async () => {
+  it('an HTTP/2 request for the tunnel path gets HTTP 426, and does not crash the server', async () => {
     const server = createHttp2Server((_, response) => response.end())
     ;(await startApplication()).tunnels.attach(server)
     const session = connectHttp2(`http://${await listenForTest(server)}`).on('error', () => undefined)
@@ -146,31 +146,34 @@ describe('the application beside a tunnel server', () => {
     session.destroy()
   })
 
-  it('keeps its home page when the URL has no path', async () => {
+  it('the application still serves its home page if the tunnel URL has no path', async () => {
     const { origin, pair } = await startApplication('')
     expect(await ask(origin)).toBe('200 application / ')
     expect((await pair())[1].destroyed).toBe(false)
   })
 
-  it('gets an offer of h2c as an ordinary request with its body, if it has no upgrade listener', async () => {
+  it('an h2c upgrade request reaches an application without an upgrade listener as an ordinary request', async () => {
     const { origin } = await startApplication()
     expect(await ask(`${origin}/a`, { connection: 'Upgrade', upgrade: 'h2c' }, 'body')).toBe('200 application /a body')
   })
 
-  it.each([{}, { path: '/live' }])('keeps its WebSocket server with the options %j', async (options) => {
-    const { server, origin, pair } = await startApplication()
-    const own = new WebSocketServer({ server, ...options }).on('connection', (socket) => {
-      socket.send('hello')
-    })
-    const [near, far] = await pair()
-    near.end('through')
-    expect(await text(far)).toBe('through')
-    expect(own.clients.size).toBe(0)
-    const client = new WebSocket(`${origin}/live`).on('error', () => undefined)
-    expect(String((await once(client, 'message'))[0])).toBe('hello')
-  })
+  it.each([{}, { path: '/live' }])(
+    "the application's own WebSocket server with the options %j keeps working",
+    async (options) => {
+      const { server, origin, pair } = await startApplication()
+      const own = new WebSocketServer({ server, ...options }).on('connection', (socket) => {
+        socket.send('hello')
+      })
+      const [near, far] = await pair()
+      near.end('through')
+      expect(await text(far)).toBe('through')
+      expect(own.clients.size).toBe(0)
+      const client = new WebSocket(`${origin}/live`).on('error', () => undefined)
+      expect(String((await once(client, 'message'))[0])).toBe('hello')
+    },
+  )
 
-  it('gets the path back when the tunnel server closes, and open tunnels end', async () => {
+  it('closing the tunnel server ends open tunnels, and the application serves the tunnel path again', async () => {
     const { server, url, tunnels, pair } = await startApplication()
     const second = await createTunnelServer({ url })
     expect([tunnels.attach(server), second.attach(server)]).toEqual([true, false])
@@ -183,7 +186,7 @@ describe('the application beside a tunnel server', () => {
   })
 })
 
-describe('the error of a tunnel that does not open', () => {
+describe('errors when opening a tunnel', () => {
   it.each([
     [200, 'UPGRADE_REFUSED', 'manager.http.attach'],
     [302, 'UPGRADE_REFUSED', 'redirects are not followed'],
@@ -192,7 +195,7 @@ describe('the error of a tunnel that does not open', () => {
     [426, 'UPGRADE_MISSING', 'without its Upgrade header'],
     [429, 'MANAGER_UNREACHABLE', 'HTTP 429'],
     [502, 'MANAGER_UNREACHABLE', 'HTTP 502 Bad Gateway'],
-  ])('names the cause of HTTP %i, and repeats nothing of the page', async (status, code, words) => {
+  ])('the error explains HTTP %i, and does not quote the response', async (status, code, words) => {
     const answer = vi.fn((_: IncomingMessage, response: ServerResponse) =>
       response.writeHead(status, 'forged', { location: '/forged' }).end('forged'),
     )
@@ -202,7 +205,7 @@ describe('the error of a tunnel that does not open', () => {
     expect(error.message).not.toContain('forged')
   })
 
-  it("says that a WebSocket is not a manager's", async () => {
+  it('the error says so if the WebSocket server is not a manager', async () => {
     const server = createServer()
     const own = new WebSocketServer({ server })
     onTestFinished(() => {
@@ -211,22 +214,22 @@ describe('the error of a tunnel that does not open', () => {
     expect((await failureAt(`http://${await listenForTest(server)}`)).message).toContain('is not that of a manager')
   })
 
-  it('says that the server speaks another protocol', async () => {
+  it('the error says so if the server does not speak HTTP', async () => {
     const host = await listenForTest(createTcpServer((socket) => socket.end('SSH-2.0-server\r\n')))
     for (const scheme of ['http', 'https'])
       expect((await failureAt(`${scheme}://${host}`)).message).toContain('speaks another protocol')
   })
 
   it.each(['https://user:password@127.0.0.1/a', 'https://127.0.0.1/a?b', 'ftp://127.0.0.1', 'https://'])(
-    'is ADDRESS_MALFORMED for %s',
+    'openTunnel throws ADDRESS_MALFORMED for %s',
     (url) => {
       expect(() => openTunnel(url, 'nodes')).toThrowCode('ADDRESS_MALFORMED')
     },
   )
 })
 
-describe('a forward proxy', () => {
-  it('carries the tunnel with the credentials of its URL, unless NO_PROXY names the host', async () => {
+describe('a tunnel through a forward proxy', () => {
+  it('uses the proxy with the credentials from the proxy URL, unless NO_PROXY lists the host', async () => {
     const [{ pair }, { host, requests }] = await Promise.all([startApplication(), startForwardProxy()])
     setProxyVariables({ HTTP_PROXY: `http://al:p%40ss@${host}` })
     const [near, far] = await pair()
@@ -258,7 +261,7 @@ describe('a forward proxy', () => {
     [407, 'UPGRADE_REFUSED'],
     [403, 'UPGRADE_REFUSED'],
     [503, 'MANAGER_UNREACHABLE'],
-  ])('is named with its status %i, and without its password', async (status, code) => {
+  ])('the error names the proxy and its HTTP status %i, but not the proxy password', async (status, code) => {
     const [{ origin }, { host }] = await Promise.all([startApplication(), startForwardProxy(status)])
     // A value without a scheme is a plain HTTP proxy, also for an HTTPS target.
     setProxyVariables({ HTTPS_PROXY: `al:hunter2@${host}` })
@@ -274,7 +277,7 @@ describe('a forward proxy', () => {
     'http://al:hunter2/@HOST',
     'http://al:hunter2%@HOST',
     'http://HOST/hunter2@HOST',
-  ])('is refused as %s, and the error has no password', async (form) => {
+  ])('refuses the proxy URL %s, and the error does not contain the password', async (form) => {
     const [{ url }, { host, requests }] = await Promise.all([startApplication(), startForwardProxy()])
     setProxyVariables({ HTTP_PROXY: form.replaceAll('HOST', host) })
     const error = await failureAt(url)
@@ -282,7 +285,7 @@ describe('a forward proxy', () => {
     expect(inspect(error)).not.toContain('hunter2')
   })
 
-  it('is disconnected when the tunnel is closed before the proxy has answered', async () => {
+  it('closing the tunnel before the proxy answers also closes the connection to the proxy', async () => {
     const { url } = await startApplication()
     const silent = createTcpServer()
     setProxyVariables({ HTTP_PROXY: `http://${await listenForTest(silent)}` })

@@ -18,8 +18,8 @@ function registry() {
   return { open, beat, rival }
 }
 
-describe('one machine is not mistaken for two machines with the same identity', () => {
-  it('when it reconnects after a lost connection, or moves to its next certificate', () => {
+describe('one machine that registers several times', () => {
+  it('a reconnect or a certificate renewal is not reported as a duplicate identity', () => {
     const { open, beat, rival } = registry()
     let last = open(null)
     for (let time = 0; time < 20; time += 1) {
@@ -29,7 +29,7 @@ describe('one machine is not mistaken for two machines with the same identity', 
     }
   })
 
-  it('when the answer to its registration is lost repeatedly', () => {
+  it('repeated registrations after lost answers are not reported as a duplicate identity', () => {
     const { open, beat, rival } = registry()
     const last = open(null)
     beat(last)
@@ -39,7 +39,7 @@ describe('one machine is not mistaken for two machines with the same identity', 
     expect(rival(heard)).toBeNull()
   })
 
-  it('when an abandoned registration arrives after the next one', () => {
+  it('an abandoned registration that arrives late is not reported as a duplicate identity', () => {
     const { open, beat, rival } = registry()
     const first = open(null)
     beat(first)
@@ -51,7 +51,7 @@ describe('one machine is not mistaken for two machines with the same identity', 
     expect(rival(third)).toBeNull()
   })
 
-  it('when it restarts before its old session has expired, but it waits some seconds', () => {
+  it('a node that restarts before its old session expires waits a few seconds, and is not reported as a duplicate', () => {
     const { open, beat, rival } = registry()
     beat(open(null))
     const restarted = open(null)
@@ -61,7 +61,7 @@ describe('one machine is not mistaken for two machines with the same identity', 
 })
 
 describe('two machines with the same identity', () => {
-  it('are detected when the first reconnects after the second has replaced its session', () => {
+  it('the duplicate is detected when the first machine reconnects after the second has replaced its session', () => {
     const { open, beat, rival } = registry()
     const first = open(null)
     beat(first)
@@ -73,7 +73,7 @@ describe('two machines with the same identity', () => {
     expect(rival(back)).toBe('certain')
   })
 
-  it('are reported with the node id, before the second receives any assignment', async () => {
+  it('the duplicate is reported with the node id before the second machine receives any assignment', async () => {
     const { manager, address, member } = await startManager()
     const told = new Promise<string>((resolve) => {
       const rival = async (nodeId: string): Promise<void> => {

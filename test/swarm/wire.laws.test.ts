@@ -79,8 +79,8 @@ const change: fc.Arbitrary<AssignmentChange> = fc.oneof(
     .map((item) => ({ action: 'remove', item }) as const),
 )
 
-describe('encoding and decoding preserve the value', () => {
-  it('for assignment sets, in the order to apply them', () => {
+describe('wire format round trips', () => {
+  it('an assignment set decodes to the same changes, sorted in the order in which they must be applied', () => {
     const key = (one: AssignmentChange): string =>
       one.action === 'remove' ? one.item.id : one.item.kind === 'task' ? one.item.task.id : one.item.secret.id
     const is =
@@ -115,7 +115,7 @@ describe('encoding and decoding preserve the value', () => {
     )
   })
 
-  it('for two changes of one secret, of which only the later one is kept', () => {
+  it('if a set has two changes of the same secret, decoding keeps only the later change', () => {
     const kept = {
       action: 'update',
       item: { kind: 'secret', secret: { id: 's', name: 'n', labels: {}, value: new Uint8Array([1]) } },
@@ -132,7 +132,7 @@ describe('encoding and decoding preserve the value', () => {
     }
   })
 
-  it('for descriptions', () => {
+  it('a node description is unchanged after encoding and decoding', () => {
     const description: fc.Arbitrary<NodeDescription> = fc.record({
       hostname: text,
       architecture: text,
@@ -152,7 +152,7 @@ describe('encoding and decoding preserve the value', () => {
     )
   })
 
-  it('for session messages', () => {
+  it('a session message is unchanged after encoding and decoding', () => {
     const peer = fc.record({
       nodeId: id,
       address: fc.stringMatching(/^[a-z]{1,9}:[1-9][0-9]{0,3}$/),
@@ -176,7 +176,7 @@ describe('encoding and decoding preserve the value', () => {
     )
   })
 
-  it('for task statuses; an exit code only of a task that has ended', () => {
+  it('a task status is unchanged after encoding and decoding, except that only a finished task has an exit code', () => {
     const update: fc.Arbitrary<TaskStatusUpdate> = fc.record({
       taskId: id,
       state,

@@ -137,7 +137,7 @@ const calls: readonly Call[] = [
   [externalRoot, [{ urls: 'https://ca.example' }], /^externalRoot: urls is a string; give a list/],
 ]
 
-it('refuses an invalid argument at once, names it in the error, and changes nothing', async () => {
+it('rejects an invalid argument with an error that names the argument, and changes nothing', async () => {
   const before = [manager.tokens.list().length, readdirSync(directory)]
   for (const [call, given, refusal] of calls) {
     const error: unknown = await (async () => await call(...(given as never[])))().catch((thrown: unknown) => thrown)
@@ -152,7 +152,7 @@ it('refuses an invalid argument at once, names it in the error, and changes noth
   expect([manager.secrets.list(), manager.tasks.list(), existsSync(path), journal.state]).toEqual([[], [], false, 0])
 })
 
-it('accepts keys, tokens and addresses as read from files, with whitespace or as bytes', async () => {
+it('accepts keys, tokens and addresses as bytes or with whitespace around them', async () => {
   const unlockKey = createUnlockKey()
   const asRead = Buffer.from(` ${unlockKey}\r\n`) as never
   await journal.lock({ unlockKey: asRead })
@@ -170,7 +170,7 @@ it('accepts keys, tokens and addresses as read from files, with whitespace or as
   expect([state, message]).toEqual(['failed', expect.stringMatching(/exitCode is a string/)])
 })
 
-it('opens a directory only once, even for two concurrent calls', async () => {
+it('rejects the second of two concurrent openManager calls for the same directory', async () => {
   const options = { directory: join(directory, 'once'), listen: '127.0.0.1:0' }
   const [first, second] = await Promise.allSettled([openManager(options), openManager(options)])
   expect(second).toMatchObject({ reason: { code: 'ALREADY_RUNNING' } })
@@ -178,7 +178,7 @@ it('opens a directory only once, even for two concurrent calls', async () => {
   await first.value.close()
 })
 
-it('rejects every call to a closed manager with the same code', async () => {
+it('the methods of a closed manager reject with MANAGER_NOT_RUNNING', async () => {
   const closed = await testbed.openManager({ directory: 'closed', listen: '127.0.0.1:2', state: { count } })
   const waiting = closed.tasks.create({ spec: 1 }, { readyWithinMs: 60_000 })
   const calls = [

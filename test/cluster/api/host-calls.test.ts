@@ -17,8 +17,8 @@ const cluster = async () => {
   return { manager, worker, openNode: join_ }
 }
 
-describe("the manager's methods", () => {
-  it('runs a task on the worker with the fewest tasks, and reports when there is no worker', async () => {
+describe('the manager API', () => {
+  it('tasks.create chooses the worker with the fewest tasks, and rejects if no worker is ready', async () => {
     const { manager, worker } = await cluster()
     await expect(manager.tasks.create({ spec: 1 })).rejects.toMatchObject({ code: 'NO_NODE_READY' })
     const nodes = [await worker('a'), await worker('b')]
@@ -29,13 +29,13 @@ describe("the manager's methods", () => {
     await manager.close()
   })
 
-  it('every manager has the same type, regardless of its states', () => {
+  it('a manager with application state is assignable to the type Manager', () => {
     const jobs = { initial: 0, decide: (_count: number, more: number) => [more], evolve: (count: number) => count }
     expectTypeOf<Manager<{ readonly jobs: typeof jobs }>>().toExtend<Manager>()
     expectTypeOf<Awaited<ReturnType<typeof openManager>>>().toExtend<Manager>()
   })
 
-  it('waits for a worker for the given time', async () => {
+  it('tasks.create waits up to readyWithinMs for a ready worker', async () => {
     const { manager, worker } = await cluster()
     const none = manager.tasks.create({ spec: 1 }, { readyWithinMs: 300 })
     await expect(none).rejects.toMatchObject({ code: 'NO_NODE_READY' })
@@ -51,7 +51,7 @@ describe("the manager's methods", () => {
     await manager.close()
   })
 
-  it('does not treat an undefined option as an omitted one', async () => {
+  it('rejects an option whose value is undefined', async () => {
     const { manager } = await cluster()
     await expect(manager.tasks.create({ spec: 1, zone: undefined as never })).rejects.toThrow(/zone is undefined/)
     const secret = { name: 'db', value: undefined as never }
@@ -63,7 +63,7 @@ describe("the manager's methods", () => {
     await manager.close()
   })
 
-  it('creates the same secret repeatedly without an error, and refuses another value under its name', async () => {
+  it('secrets.create accepts an existing name only if the value and the options are the same', async () => {
     const { manager } = await cluster()
     const secret = { name: 'db', value: 'heron', labels: { team: 'shop' } }
     const first = await manager.secrets.create(secret)
@@ -75,7 +75,7 @@ describe("the manager's methods", () => {
     await manager.close()
   })
 
-  it('replaces a secret on request if no task uses it', async () => {
+  it('secrets.create with replace: true replaces a secret only if no task uses the secret', async () => {
     const { manager, worker } = await cluster()
     const first = await manager.secrets.create({ name: 'db', value: 'heron', replace: true })
     expect(await manager.secrets.create({ name: 'db', value: 'heron', replace: true })).toEqual(first)
@@ -91,7 +91,7 @@ describe("the manager's methods", () => {
     await manager.close()
   })
 
-  it('changes a secret while a task uses it, and never shows a value', async () => {
+  it('updates and rolls back a secret that a task uses, without returning any secret value', async () => {
     const { manager, worker } = await cluster()
     const first = await manager.secrets.create({ name: 'db', value: 'heron' })
     const node = await worker('a')
@@ -116,7 +116,7 @@ describe("the manager's methods", () => {
     await manager.close()
   })
 
-  it('gives a task the requested version of a secret, even after an update', async () => {
+  it('a task gets the requested version of a secret, even after the secret is updated', async () => {
     const { manager, openNode: join_ } = await cluster()
     const { token } = await manager.tokens.create({ role: 'worker' })
     const node = await join_({ directory: 'a', managers: [manager.address], token })
@@ -139,7 +139,7 @@ describe("the manager's methods", () => {
     await manager.close()
   })
 
-  it('stops waiting for the task of a lost node after lostAfterMs, and reports nodes that connect and disconnect', async () => {
+  it("tasks.ended rejects with NODE_LOST when the task's node is disconnected for lostAfterMs", async () => {
     const directory = mkdtempSync(join(tmpdir(), 'lw-'))
     const heard: string[] = []
     const manager = await openManager({
@@ -160,7 +160,7 @@ describe("the manager's methods", () => {
     rmSync(directory, { recursive: true, force: true })
   })
 
-  it('nodes find a manager again after it has moved, and keep their tasks', async () => {
+  it('a node reconnects and runs tasks after its manager has moved to another address', async () => {
     const directory = mkdtempSync(join(tmpdir(), 'lw-'))
     const open = async () => await openManager({ directory: join(directory, 'm'), listen: '127.0.0.1:0' })
     const first = await open()

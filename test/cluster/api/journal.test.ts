@@ -51,7 +51,7 @@ it('a journal keeps bytes, dates, big integers, maps and sets, also in a snapsho
   expect(last.state).toEqual([event, event])
 })
 
-it('a locked journal opens with its last unlock key and with no other', async () => {
+it('a locked journal opens only with the most recent unlock key', async () => {
   const [first, second] = [createUnlockKey(), createUnlockKey()]
   const journal = await sum()
   await journal.append({ amount: 5 })
@@ -69,7 +69,7 @@ it('a locked journal opens with its last unlock key and with no other', async ()
   expect(open.state).toBe(5)
 })
 
-it('no file of a journal holds its events in clear text', async () => {
+it('a journal stores no event in clear text', async () => {
   const open = () => openJournal({ directory, initial: '', evolve: (_last, next: string) => next })
   await using journal = await open()
   await journal.append('kingfisher')
@@ -79,14 +79,14 @@ it('no file of a journal holds its events in clear text', async () => {
     expect(readFileSync(join(parentPath, name)).includes('kingfisher')).toBe(false)
 })
 
-it('a journal refuses a second opening, and names an unknown option', async () => {
+it('openJournal rejects a journal that is already open, and an unknown option', async () => {
   await using _journal = await sum()
   await expect(sum()).rejects.toMatchObject({ code: 'LOG_BUSY' })
   await expect(sum({ unlockkey: 'x' } as object)).rejects.toThrow(/no option "unlockkey"/)
   await expect(sum({ unlockKey: 'x' })).rejects.toMatchObject({ code: 'UNLOCK_KEY_MALFORMED' })
 })
 
-it('an event that is not plain data is refused and changes nothing', async () => {
+it('a journal rejects an event that is not plain data, and keeps its state', async () => {
   const open = () => openJournal({ directory, initial: 0, evolve: (count: number, _event: unknown) => count + 1 })
   await using journal = await open()
   await expect(journal.append(() => undefined)).rejects.toThrow(TypeError)
@@ -95,7 +95,7 @@ it('an event that is not plain data is refused and changes nothing', async () =>
   expect(journal.state).toBe(1)
 })
 
-it('a journal names a missing option, and leaves no files behind', async () => {
+it('openJournal rejects a missing option by name, and creates no files', async () => {
   const place = join(directory, 'new')
   await expect(sum({ directory: undefined as never })).rejects.toThrow(/^openJournal: directory is/)
   await expect(sum({ directory: place, evolve: undefined as never })).rejects.toThrow(/^openJournal: evolve is/)
@@ -115,7 +115,7 @@ it.each([
   for (const _attempt of [1, 2]) await expect(sum()).rejects.toMatchObject({ code: 'LOG_MISSING' })
 })
 
-it('a journal whose creation was interrupted is created at the next opening', async () => {
+it('openJournal creates the journal again if the first creation was interrupted', async () => {
   await (await sum()).close()
   rmSync(join(directory, 'log'), { recursive: true })
   writeFileSync(join(directory, 'creating'), '')

@@ -28,7 +28,7 @@ afterAll(() => {
 const found = (name: string, more: object = {}) =>
   openManager({ directory: join(directory, name), listen: '127.0.0.1:0', ...more })
 
-describe("a host's own state in the manager's log", () => {
+describe("application state in the manager's log", () => {
   const queue = {
     initial: [] as readonly string[],
     decide: (jobs: readonly string[], { name }: { readonly name: string }) => {
@@ -39,7 +39,7 @@ describe("a host's own state in the manager's log", () => {
   }
   const open = (state: object) => found('own-state', { state }) as unknown as Promise<Manager<{ queue: typeof queue }>>
 
-  it('survives a restart, even if a manager without its decider ran in between', async () => {
+  it('application state is kept even if the manager runs once without the decider for that state', async () => {
     const first = await open({ queue })
     expect(await first.commit('queue', { name: 'a' })).toEqual(['a'])
     await Promise.all([first.commit('queue', { name: 'b' }), first.commit('queue', { name: 'c' })])
@@ -60,7 +60,7 @@ describe("a host's own state in the manager's log", () => {
     await last.close()
   })
 
-  it('starts from the initial state of its own decider, not of another one', async () => {
+  it('each application state starts from the initial value of its own decider', async () => {
     const counter = (initial: number) => ({
       initial,
       decide: (_total: number, amount: number) => [amount],
@@ -75,8 +75,8 @@ describe("a host's own state in the manager's log", () => {
   })
 })
 
-describe('a manager in a program', () => {
-  it('refuses a second opening, answers its operator, and names an unknown option', async () => {
+describe('an embedded manager', () => {
+  it('a running manager answers operator requests, and its directory cannot be opened a second time', async () => {
     await using manager = await found('operated')
     await expect(found('operated')).rejects.toMatchObject({ code: 'ALREADY_RUNNING' })
     await manager.secrets.create({ name: 'db', value: 'kingfisher', labels: { team: 'shop' } })
@@ -89,7 +89,7 @@ describe('a manager in a program', () => {
     await expect(found('other', { dir: 'x' })).rejects.toThrow(/no option "dir"/)
   })
 
-  it('emits events for operators until it is closed', async () => {
+  it('a manager emits events until it is closed', async () => {
     const heard: ManagerEvent[] = []
     const manager = await found('telling', { onEvent: (event: ManagerEvent) => heard.push(event) })
     const service = createServer(manager.tls.serverOptions())
@@ -110,7 +110,7 @@ describe('a manager in a program', () => {
     expect(heard).toEqual(read)
   })
 
-  it('does not affect a newly opened manager when it is closed a second time', async () => {
+  it('closing a manager a second time does not affect a new manager in the same directory', async () => {
     const first = await found('twice')
     await first.close()
     await using second = await found('twice')
@@ -118,7 +118,7 @@ describe('a manager in a program', () => {
     expect(await callManager(join(directory, 'twice'), { path: 'status' })).toMatchObject({ nodeId: second.id })
   })
 
-  it('opens only with its last unlock key once it is locked', async () => {
+  it('a locked manager opens only with the most recent unlock key', async () => {
     const [former, unlockKey] = [createUnlockKey(), createUnlockKey()]
     const manager = await found('locked')
     await manager.autolock.on({ unlockKey: former })
@@ -133,7 +133,7 @@ describe('a manager in a program', () => {
   })
 })
 
-describe.skipIf(!existsSync('/dev/shm'))('a node in a program', () => {
+describe.skipIf(!existsSync('/dev/shm'))('an embedded node', () => {
   let manager: Awaited<ReturnType<typeof found>>
   beforeAll(async () => {
     manager = await found('manager')
@@ -147,7 +147,7 @@ describe.skipIf(!existsSync('/dev/shm'))('a node in a program', () => {
     return await openNode({ directory: join(directory, name), managers: [manager.address], token, ...more })
   }
 
-  it("runs a task with a function, and only the function's programs can read its secrets", async () => {
+  it("a program that a task handler starts gets the task's secrets as files, not as environment variables", async () => {
     await using node = await joined('worker')
     const script = 'wc -c <"$LEASTWISE_SECRETS_DIR/password"; env | grep -c horse'
     node.run(async (task) => {
@@ -164,7 +164,7 @@ describe.skipIf(!existsSync('/dev/shm'))('a node in a program', () => {
       expect(readdirSync(join('/dev/shm', root))).toEqual([])
   })
 
-  it('ends a task whose function throws, returns nothing, produces too much output, has a killed program, or never ends', async () => {
+  it('a node copes with task handlers that throw, return nothing, print too much or never return', async () => {
     const node = await joined('odd')
     const handlers: Readonly<Record<string, TaskHandler>> = {
       throws: () => {
@@ -201,7 +201,7 @@ describe.skipIf(!existsSync('/dev/shm'))('a node in a program', () => {
     expect(await node.closed).toBe('closed')
   })
 
-  it('keeps its identity after a restart without a token, until it is evicted', async () => {
+  it('a node restarts with the same identity and without a token, until the node is evicted', async () => {
     const node = await joined('kept')
     await expect(joined('kept')).rejects.toMatchObject({ code: 'ALREADY_RUNNING' })
     await node.close()
@@ -213,14 +213,14 @@ describe.skipIf(!existsSync('/dev/shm'))('a node in a program', () => {
     await expect(openNode(options)).rejects.toMatchObject({ code: 'TOKEN_NEEDED' })
   })
 
-  it('fails within the given time when no manager answers', async () => {
+  it('openNode fails with MANAGER_UNREACHABLE if no manager answers before the timeout', async () => {
     const signal = AbortSignal.timeout(300)
     const refused = joined('lost', { managers: ['127.0.0.1:1'], signal })
     await expect(refused).rejects.toMatchObject({ code: 'MANAGER_UNREACHABLE' })
     expect(existsSync(join(directory, 'lost', 'node.key'))).toBe(false)
   })
 
-  it('no file of manager or node holds a secret', () => {
+  it('no file of the manager or the node contains a secret value', () => {
     const files = readdirSync(directory, { recursive: true, withFileTypes: true }).filter((entry) => entry.isFile())
     expect(files.length).toBeGreaterThan(10)
     for (const { parentPath, name } of files)

@@ -25,7 +25,7 @@ const open = async (name: string, more: object = {}) =>
   await openManager({ directory: at(name), listen: '127.0.0.1:0', ...more })
 
 describe('openManager', () => {
-  it('keeps the root key in a separate file, and does not open without it', async () => {
+  it('stores the root key in a separate file, and fails if that file is not given', async () => {
     const root = fileRoot(at('root.key'))
     await (await open('apart', { root })).close()
     expect(statSync(at('root.key')).mode & 0o777).toBe(0o600)
@@ -35,7 +35,7 @@ describe('openManager', () => {
     expect(again.address).toMatch(/^127\.0\.0\.1:\d+$/)
   })
 
-  it("founds a cluster on the host's CA, and reopens it with the same options", async () => {
+  it("creates a cluster with the application's own CA, and reopens the cluster with the same options", async () => {
     const { certificate, privateKey } = await createRoot({ now: Date.now(), serial: new Uint8Array(20).fill(7) })
     const pem = `-----BEGIN PRIVATE KEY-----\n${Buffer.from(privateKey).toString('base64')}\n-----END PRIVATE KEY-----\n`
     const ownCa = { certificates: certificate.pem, privateKey: pem }
@@ -46,7 +46,7 @@ describe('openManager', () => {
     ])
   })
 
-  it('refuses an older copy of its directory when an anchor remembers a newer one', async () => {
+  it('rejects an outdated copy of the data directory when a rollback anchor is configured', async () => {
     const log = { anchor: fileAnchor(at('anchor')) }
     await (await open('anchored', { log })).close()
     cpSync(at('anchored'), at('older'), { recursive: true })
@@ -57,7 +57,7 @@ describe('openManager', () => {
     await expect(open('older', { log })).rejects.toMatchObject({ code: 'ROLLED_BACK' })
   })
 
-  it('serves remote operators, and serves nodes at the advertised address', async () => {
+  it('listens for remote operators at operatorListen, and reports the advertised address', async () => {
     const heard: { readonly event: string; readonly operatorAddress?: unknown }[] = []
     await using manager = await open('served', {
       operatorListen: '127.0.0.1:0',
@@ -88,7 +88,7 @@ describe('openManager', () => {
     await expect(open('joining', { managers, token: 'SWMTKN' })).rejects.toMatchObject({ code: 'USAGE' })
   })
 
-  it('stops when its signal fires, even before it is open', async () => {
+  it('closes the manager when the abort signal fires, and rejects if the signal has already fired', async () => {
     const stop = new AbortController()
     const manager = await open('stopped', { signal: stop.signal })
     stop.abort()

@@ -32,14 +32,14 @@ async function rotateRoot(name: string): Promise<void> {
 }
 
 it.each(['127.0.0.1:0', 'manager.example:0', '0.0.0.0:4242', '[::]:4242', '[::ffff:0.0.0.0]:4242', '224.0.0.1:4242'])(
-  'a manager refuses to advertise %s, and founds no cluster',
+  'a manager refuses to advertise %s, and creates no cluster',
   async (advertise) => {
     await expect(open('manager', { advertise })).rejects.toThrowCode('ADDRESS_INVALID')
     expect(existsSync(at('manager'))).toBe(false)
   },
 )
 
-it('a cluster that was founded with a clock two days ahead accepts nodes after a root rotation', async () => {
+it('a cluster that was created while the clock was two days ahead accepts nodes after a root rotation', async () => {
   const { now } = Date
   const ahead = vi.spyOn(Date, 'now').mockImplementation(() => now() + 2 * 86_400_000)
   await (await open('manager')).close()
@@ -56,34 +56,31 @@ it('a cluster that was founded with a clock two days ahead accepts nodes after a
   expect(node.clusterId).toBe(manager.clusterId)
 })
 
-describe('the error for an unusable key file does not advise the only manager to delete it', () => {
+describe('an unusable key file of the only manager', () => {
   const refusal = async (): Promise<string> => await open('manager').then(() => 'it opened', String)
 
-  it.runIf(process.getuid?.() === 0)(
-    'when another user owns the file, and the manager starts once the owner is restored',
-    async () => {
-      await (await open('manager')).close()
-      chownSync(at('manager/state/node.key'), 12_345, 0)
-      expect(await refusal()).toMatch(/another user \(12345\); run as that user, or give it to user 0 \(chown\)/)
-      chownSync(at('manager/state/node.key'), 0, 0)
-      await (await open('manager')).close()
-    },
-  )
+  it.runIf(process.getuid?.() === 0)('the error advises chown if another user owns the key file', async () => {
+    await (await open('manager')).close()
+    chownSync(at('manager/state/node.key'), 12_345, 0)
+    expect(await refusal()).toMatch(/another user \(12345\); run as that user, or give it to user 0 \(chown\)/)
+    chownSync(at('manager/state/node.key'), 0, 0)
+    await (await open('manager')).close()
+  })
 
-  it('when the file is damaged', async () => {
+  it('the error advises a restore from a backup if the key file is damaged', async () => {
     await (await open('manager')).close()
     writeFileSync(at('manager/state/node.key'), 'damaged')
     expect(await refusal()).toMatch(/restore it from a backup; a worker can also/)
   })
 })
 
-describe('a join token for a directory that has an identity', () => {
+describe('a join token for a data directory that already has an identity', () => {
   const workerToken = async (manager: Manager): Promise<string> =>
     (await manager.tokens.create({ role: 'worker' })).token
   const start = async (address: string, token: string, events: string[] = []): Promise<Node> =>
     await openNode({ directory: at('node'), managers: [address], token, onEvent: ({ event }) => events.push(event) })
 
-  it('refuses a node of another cluster, keeps its identity, and joins with an empty directory', async () => {
+  it('a node that is given the token of another cluster fails, and keeps its identity', async () => {
     await using former = await open('former')
     await using other = await open('other')
     const [used, token] = [await workerToken(former), await workerToken(other)]
@@ -100,7 +97,7 @@ describe('a join token for a directory that has an identity', () => {
     expect(joined.clusterId).toBe(other.clusterId)
   })
 
-  it('starts a node with its used token, with an invalid token, and with a token from before a rotation', async () => {
+  it('a node with an identity starts even if its token is used, invalid or older than a root rotation', async () => {
     await using manager = await open('manager')
     const used = await workerToken(manager)
     const reported = async (token: string, meanwhile?: (events: string[]) => Promise<void>): Promise<boolean> => {
@@ -124,7 +121,7 @@ describe('a join token for a directory that has an identity', () => {
     expect(await reported(used)).toBe(true)
   })
 
-  it('is reported when the manager belongs to another cluster with the same CA', async () => {
+  it('a node emits token-unused if the manager belongs to another cluster with the same CA', async () => {
     const { certificate, privateKey } = await createRoot({ now: Date.now(), serial: new Uint8Array(20).fill(7) })
     const ownCa = { certificates: certificate.pem, privateKey }
     const former = await open('former', { ownCa })
@@ -136,13 +133,13 @@ describe('a join token for a directory that has an identity', () => {
     await expect.poll(() => events, { timeout: 60_000 }).toContain('token-unused')
   })
 
-  it('is not read from a pipe, which would block a node that needs no token', () => {
+  it('an optional token is not read from a named pipe, because the read could block', () => {
     execFileSync('mkfifo', [at('pipe')])
     const given = { options: { 'token-file': at('pipe') }, positionals: [], rest: [] }
     expect(() => readJoinToken(given, 'optional')).toThrowCode('TOKEN_NEEDED')
   })
 
-  it('refuses a manager whose directory belongs to another cluster than the manager that it should join', async () => {
+  it('a manager fails with TOKEN_OF_ANOTHER_CLUSTER if it is told to join another cluster', async () => {
     await (await open('former')).close()
     await using other = await open('other')
     const { token } = await other.tokens.create({ role: 'manager' })

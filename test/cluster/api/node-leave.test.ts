@@ -15,7 +15,7 @@ async function cluster(bed: Testbed, more: { readonly removeAfterMs?: number } =
 }
 
 describe('node.leave', () => {
-  it('stops the tasks, removes only the calling node, and can be called twice', async () => {
+  it("stops the node's tasks and removes only that node from the cluster", async () => {
     await using bed = createTestbed()
     const { manager, open, workers } = await cluster(bed)
     const [node, other] = [await open('a'), await open('b')]
@@ -37,7 +37,7 @@ describe('node.leave', () => {
     expect((await open('a')).id).not.toBe(node.id)
   })
 
-  it('rejects while the manager is away, and the closed node keeps its identity for another try', async () => {
+  it("rejects if no manager is reachable, and keeps the node's identity for a retry", async () => {
     await using bed = createTestbed()
     const { open, workers } = await cluster(bed)
     const node = await open('a')
@@ -52,7 +52,7 @@ describe('node.leave', () => {
     expect(workers()).toEqual([])
   })
 
-  it('rejects after close, and resolves for a node that was removed meanwhile', async () => {
+  it('rejects if the node is closed, and resolves if the node was already evicted', async () => {
     await using bed = createTestbed()
     const { manager, open, workers } = await cluster(bed)
     const node = await open('a')
@@ -65,7 +65,7 @@ describe('node.leave', () => {
     expect(await again.closed).toBe('evicted')
   })
 
-  it('is refused for a node with the role of a manager', async () => {
+  it('rejects if the node has the manager role', async () => {
     await using bed = createTestbed()
     const { manager, open } = await cluster(bed)
     const node = await open('a')
@@ -76,8 +76,8 @@ describe('node.leave', () => {
   })
 })
 
-describe('a permanent node with certificates of one day', () => {
-  it('keeps its identity when its certificate has expired and the manager does not know it', async () => {
+describe('a permanent node with a certificate lifetime of one day', () => {
+  it('a node keeps its identity when its certificate has expired and the manager no longer knows the node', async () => {
     await using bed = createTestbed()
     const { manager, open } = await cluster(bed)
     await manager.settings.update({ nodeCertificateLifetimeMs: DAY_MS })
@@ -96,8 +96,8 @@ describe('a permanent node with certificates of one day', () => {
   })
 })
 
-describe('temporary nodes that are all closed at once', () => {
-  it('are removed and forgotten, and one that returns after that ends as evicted and joins again', async () => {
+describe('temporary nodes that are closed at the same time', () => {
+  it('a temporary node can join again after the manager has removed the node and its eviction record', async () => {
     await using bed = createTestbed()
     const { manager, open, workers } = await cluster(bed, { removeAfterMs: MINUTE_MS })
     const nodes = await Promise.all(['a', 'b', 'c'].map(open))

@@ -42,8 +42,8 @@ async function startApplication(options: object = {}) {
   return { at, server, url, manager, token, events, open, joinAt }
 }
 
-describe('a manager at a URL', () => {
-  it('gives a node tasks and secrets, also after a root rotation and a restart, and evicts it', async () => {
+describe('a manager behind an HTTP URL', () => {
+  it('a node that connects by URL gets tasks and secrets, even after a root rotation and a manager restart', async () => {
     const { at, server, url, manager, token, open } = await startApplication()
     manager.http.attach(server)
     expect([manager.address, manager.http.url]).toEqual([url, url])
@@ -67,14 +67,14 @@ describe('a manager at a URL', () => {
     expect(await node.closed).toBe('evicted')
   })
 
-  it('receives no token of another cluster', async () => {
+  it('a node refuses to join at the URL of another cluster', async () => {
     const [own, other] = await Promise.all([startApplication(), startApplication()])
     await expect(own.joinAt(other.url)).rejects.toMatchObject({ code: 'CA_DIGEST_MISMATCH' })
     await expect(own.joinAt(`${own.url}/other`)).rejects.toMatchObject({ code: 'UPGRADE_REFUSED' })
     expect(await own.joinAt(own.url)).toMatchObject({ clusterId: own.manager.clusterId })
   })
 
-  it('tells each node only the kind of address that the node came through, and serves metadata', async () => {
+  it("a node that connects by URL is told the manager's URL, and a direct node is told the TCP address", async () => {
     const trustPublic = join(tempDir(), 'public')
     mkdirSync(trustPublic)
     writeFileSync(join(trustPublic, 'root.json'), '{}')
@@ -100,7 +100,7 @@ describe('a manager at a URL', () => {
     }
   })
 
-  it('serves operators in programs and in the command, until they are removed', async () => {
+  it('an operator can connect by URL from the API and from the CLI, until the operator is removed', async () => {
     const { at, url, manager, events } = await startApplication()
     const csr = await createIdentityFile(at('identity'))
     appendFileSync(at('identity'), (await manager.operators.issue({ name: 'alice', csr })).pem)
@@ -121,7 +121,7 @@ describe('a manager at a URL', () => {
     expect(events).toContainEqual(expect.objectContaining({ event: 'operator-refused', from: '127.0.0.1' }))
   })
 
-  it('limits strangers from the address of the proxy, and does not count its nodes among them', async () => {
+  it('the connection limit per address applies to unauthenticated clients, and not to nodes', async () => {
     const { at, url, token, events, manager } = await startApplication({ maxConnectionsPerAddress: 3 })
     const told: string[] = []
     const onEvent = ({ event }: NodeEvent) => void told.push(event)
@@ -139,13 +139,13 @@ describe('a manager at a URL', () => {
     for (const stranger of [...strangers, talker]) stranger.destroy()
   })
 
-  it('has room for 2,048 unknown callers from one address, unless the option says otherwise', () => {
+  it('the default limit is 2,048 unauthenticated connections per address', () => {
     const url = 'https://app.example/leastwise'
     expect([pickConnectionLimits({}), pickConnectionLimits({ url })]).toEqual([{}, { maxConnectionsPerAddress: 2048 }])
     expect(pickConnectionLimits({ url, maxConnectionsPerAddress: 9 })).toEqual({ maxConnectionsPerAddress: 9 })
   })
 
-  it('refuses wrong options and servers by name', async () => {
+  it('rejects invalid address options, and an invalid server for http.attach', async () => {
     const { at, server, url, manager } = await startApplication()
     const directory = at('second')
     await expect(openManager({ directory })).rejects.toThrow(/listen is undefined.*or give url/)
@@ -162,7 +162,7 @@ describe('a manager at a URL', () => {
     }).toThrowCode('ADDRESS_IN_USE')
   })
 
-  it('is reached in memory by the nodes of a testbed', async () => {
+  it("a testbed node reaches the manager's URL without a real network", async () => {
     await using bed = createTestbed()
     const url = 'https://app.example/leastwise'
     const manager = await bed.openManager({ directory: 'manager', url })

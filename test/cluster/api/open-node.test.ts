@@ -18,7 +18,7 @@ describe('openNode', () => {
     rmSync(directory, { recursive: true, force: true })
   })
 
-  it('shows the given name, and refuses a name that a table cannot show', async () => {
+  it('lists the node under the given name, and rejects an empty, overlong or unprintable name', async () => {
     const bed = createTestbed()
     await using manager = await bed.openManager({ directory: 'manager', listen: LISTEN })
     const { token } = await manager.tokens.create({ role: 'worker' })

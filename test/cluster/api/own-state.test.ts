@@ -27,8 +27,8 @@ const push = (list: unknown[], event: unknown): unknown[] => {
   return list
 }
 
-describe('the encoding of a state', () => {
-  it('copies any value exactly, and reports whether the plain encoding is exact, too', () => {
+describe('the encoding of application state', () => {
+  it('a value is unchanged after encoding and decoding, and isPlain tells whether the plain encoding preserves it too', () => {
     const options = { withBigInt: true, withDate: true, withMap: true, withSet: true, withNullPrototype: true }
     fc.assert(
       fc.property(fc.anything(options), (value) => {
@@ -47,14 +47,14 @@ describe('the encoding of a state', () => {
     expect(() => encodeState(nested(MAX_NESTING_DEPTH + 1))).toThrow(TypeError)
   })
 
-  it('counts an object once for each place where it occurs in a snapshot', () => {
+  it('the encoded size counts a shared object once for each reference to the object', () => {
     const doubled = Array.from({ length: 40 }).reduce<unknown>((inner) => [inner, inner], 0)
     expect(encodeState(doubled).bytes).toBeGreaterThan(2 ** 40)
   })
 })
 
-describe('a large state', () => {
-  it('needs no more copies for each commit when it is ten times as large', async () => {
+describe('a large application state', () => {
+  it('a commit does not copy the state, whatever the size of the state', async () => {
     const entriesCopied = async (size: number): Promise<number> => {
       const copies = new Set<unknown>()
       const evolve = (map: Map<number, string>, key: number) => {
@@ -76,7 +76,7 @@ describe('a large state', () => {
     expect(await entriesCopied(11_000)).toBeLessThan(16)
   })
 
-  it('is copied for each call once a caller has mutated it', () => {
+  it('a caller that mutates the returned state does not affect later reads', () => {
     const own = ownState({ initial: ['x'.repeat(200_000)], evolve: push })
     const lend = own.lend('state')
     let history = StateHistory.EMPTY
@@ -88,7 +88,7 @@ describe('a large state', () => {
     }
   })
 
-  it('is refused when it exceeds its size limit, and accepts an event that shrinks it', () => {
+  it('rejects an event that makes the state exceed its size limit, and accepts an event that shrinks the state', () => {
     const own = ownState({
       initial: [],
       evolve: (list: unknown[], text: string) => (text === '' ? [] : push(list, text)),
@@ -100,7 +100,7 @@ describe('a large state', () => {
     expect(add(add(full, ''), 'x'.repeat(10_000)).bytes).toBeLessThan(11_000)
   })
 
-  it('causes one event if it is too large for a snapshot', async () => {
+  it('the manager reports STATE_NOT_KEPT once if the state cannot be stored in a snapshot', async () => {
     await using bed = createTestbed()
     const codes: string[] = []
     const mean = {
@@ -119,8 +119,8 @@ describe('a large state', () => {
   })
 })
 
-describe('stored forms of own state', () => {
-  it('a snapshot that release 0.2 wrote without a state is refused, and opens with recover', () => {
+describe('the storage format of application state', () => {
+  it('a snapshot of release 0.2 that lacks the state can be read only with a recover function', () => {
     const stored = [
       { part: 'host', event: { type: 'host-kept', name: 'jobs' } },
       { part: 'host', event: { type: 'host-recorded', name: 'jobs', event: 'later' } },
@@ -131,7 +131,7 @@ describe('stored forms of own state', () => {
     expect(stateAfter(history, { initial: [], evolve: push, recover })).toEqual(['lost', 'later'])
   })
 
-  it('records of release 0.3 can be read', () => {
+  it('reads records that release 0.3 wrote', () => {
     const path = new URL('../../vectors/cluster/own-state.json', import.meta.url)
     const stored = JSON.parse(readFileSync(path, 'utf8')) as Record<'entry' | 'journal' | 'manager', string>
     const histories = [
@@ -145,7 +145,7 @@ describe('stored forms of own state', () => {
     }
   })
 
-  it('stay readable for release 0.2 while a journal uses no new feature', () => {
+  it('a journal that uses no new feature writes snapshots in the format of release 0.2', () => {
     const own = ownState({ initial: [], evolve: push })
     expect(decodePlainData(encodeSnapshot(own.accept('append', StateHistory.EMPTY, ['a'], ROOM).after))).toEqual(['a'])
   })
@@ -157,7 +157,7 @@ it.each([
   [{ migrate: 'later' }, /migrate is a string/],
   [{ previous: { initial: [], evolve: push } }, /previous has to have a lower version/],
   [{ initial: new URL('https://example.org') }, /initial: URL cannot be kept/],
-])('a manager does not open with a decider that has %o', async (wrong, message) => {
+])('openManager rejects a decider that has %o', async (wrong, message) => {
   await using bed = createTestbed()
   const jobs = { initial: [], decide: () => [], evolve: push, ...wrong }
   await expect(bed.openManager({ ...PLACE, state: { jobs } as never })).rejects.toThrow(message)

@@ -8,19 +8,22 @@ import { until } from '../../support/until.ts'
 
 const hasMemoryDirectory = existsSync('/dev/shm')
 
-it.skipIf(!hasMemoryDirectory)('a program reads its secrets as files, which are removed when it ends', async () => {
-  const home = mkdtempSync(join(tmpdir(), 'leastwise-run-'))
-  const script =
-    'cat "$LEASTWISE_SECRETS_DIR/password" "$LEASTWISE_SECRETS_DIR/key" >seen; echo "$LEASTWISE_SECRETS_DIR" >place'
-  const secrets = { password: 'correct horse', key: new Uint8Array([0, 10]) }
-  expect(await runWithSecrets(secrets, ['/bin/sh', '-c', script], { cwd: home })).toEqual({ code: 0, signal: null })
-  expect(readFileSync(join(home, 'seen'))).toEqual(Buffer.from('correct horse\0\n'))
-  const place = readFileSync(join(home, 'place'), 'utf8').trim()
-  expect(place).toMatch(/^\//)
-  expect(existsSync(place)).toBe(false)
-  expect([...secrets.key]).toEqual([0, 10])
-  rmSync(home, { recursive: true })
-})
+it.skipIf(!hasMemoryDirectory)(
+  'a program reads its secrets from files, which are removed when the program exits',
+  async () => {
+    const home = mkdtempSync(join(tmpdir(), 'leastwise-run-'))
+    const script =
+      'cat "$LEASTWISE_SECRETS_DIR/password" "$LEASTWISE_SECRETS_DIR/key" >seen; echo "$LEASTWISE_SECRETS_DIR" >place'
+    const secrets = { password: 'correct horse', key: new Uint8Array([0, 10]) }
+    expect(await runWithSecrets(secrets, ['/bin/sh', '-c', script], { cwd: home })).toEqual({ code: 0, signal: null })
+    expect(readFileSync(join(home, 'seen'))).toEqual(Buffer.from('correct horse\0\n'))
+    const place = readFileSync(join(home, 'place'), 'utf8').trim()
+    expect(place).toMatch(/^\//)
+    expect(existsSync(place)).toBe(false)
+    expect([...secrets.key]).toEqual([0, 10])
+    rmSync(home, { recursive: true })
+  },
+)
 
 it.skipIf(!hasMemoryDirectory)('runWithSecrets returns the exit code or the signal of the program', async () => {
   expect(await runWithSecrets({}, ['/bin/sh', '-c', 'exit 3'])).toEqual({ code: 3, signal: null })
@@ -37,19 +40,19 @@ it.skipIf(!hasMemoryDirectory)(
   },
 )
 
-it('a directory or a variable with a zero byte is refused, and the error does not quote it', async () => {
+it('rejects a directory or an environment variable that contains a zero byte, without quoting the value', async () => {
   const key = 'first\0half'
   for (const options of [{ cwd: key }, { env: { KEY: key } }, { env: { [key]: '' } }])
     await expect(runWithSecrets({}, ['true'], options)).rejects.toThrow(/^runWithSecrets: (?!.*first)/)
 })
 
-it('a command must be a list, not a shell string', async () => {
+it('rejects a command that is a shell string instead of an array', async () => {
   for (const command of ['psql -l', [], undefined])
     await expect(runWithSecrets({}, command as never)).rejects.toThrow(/^runWithSecrets: command has to be a list/)
 })
 
 it.skipIf(!hasMemoryDirectory)(
-  'a program that is stopped keeps its secrets for the grace period, and is then killed',
+  'a program that is told to stop keeps its secrets during the grace period, and is then killed',
   async () => {
     const cwd = tempDir()
     const stopped = async (onTerm: string, stopGraceMs: number): Promise<void> => {

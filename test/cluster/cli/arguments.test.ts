@@ -54,7 +54,7 @@ const READERS: readonly (readonly [name: string, words: readonly string[]])[] = 
 ]
 
 describe('the command line', () => {
-  it.each(COMMANDS)('parses "%s" and then reports that no manager runs', async (name, words) => {
+  it.each(COMMANDS)('parses "%s" and then reports that no manager is running', async (name, words) => {
     const outcome = await ask(...name.split(' '), ...words, '--data', tempDir(), '--json')
     expect(refusalCode(outcome)).toBe('MANAGER_NOT_RUNNING')
   })
@@ -80,7 +80,7 @@ describe('the command line', () => {
     },
   )
 
-  it.each([...COMMANDS, ...READERS])('refuses words after -- for "%s"', async (name, words) => {
+  it.each([...COMMANDS, ...READERS])('refuses arguments after -- for "%s"', async (name, words) => {
     expect(refusalCode(await ask(...name.split(' '), ...words, '--data', tempDir(), '--json', '--', MARK))).toBe(
       'USAGE',
     )
@@ -100,7 +100,7 @@ describe('the command line', () => {
     expect(refusalCode(await ask('status', '--json'))).toBe('USAGE')
   })
 
-  it('refuses a data directory whose socket would have too long a path', async () => {
+  it('refuses a data directory if the path of the operator socket would be too long', async () => {
     expect(refusalCode(await ask('status', '--json', '--data', `/tmp/${'x'.repeat(120)}`))).toBe('SOCKET_PATH_TOO_LONG')
   })
 
@@ -118,7 +118,7 @@ describe('the command line', () => {
   })
 })
 
-describe('an option that the command does not have', () => {
+describe('an unknown or incomplete option', () => {
   const EVERY: readonly (readonly string[])[] = [
     ...[...COMMANDS, ...READERS].map(([name, words]) => [...name.split(' '), ...words]),
     ['task', 'run', '--node', 'x', '--', 'true'],
@@ -126,7 +126,7 @@ describe('an option that the command does not have', () => {
     ['worker', '--data', 'x', '--join', '127.0.0.1:1'],
   ]
   it.each(EVERY.map((words) => [words.slice(0, 2).join(' '), words] as const))(
-    'is refused by "%s", and its value is not repeated',
+    '"%s" refuses an unknown option, and does not print the option\'s value',
     async (_name, words) => {
       for (const wrong of [
         [`--bogus=${MARK}`],
@@ -146,7 +146,7 @@ describe('an option that the command does not have', () => {
     },
   )
 
-  it('is named in the error, with the nearest known option', async () => {
+  it('the error names the unknown option and suggests the most similar known option', async () => {
     await ask('token', 'create', 'worker', '--tll', '1h')
     expect(stderr).toContain('the option --tll is unknown here; did you mean --ttl?')
   })
@@ -157,32 +157,32 @@ describe('an option that the command does not have', () => {
     ['worker', '--token'],
     ['worker', '--token', '--data', 'x'],
     ['manager', '--listen'],
-  ])('needs a value: %s %s', async (...words) => {
+  ])('refuses an option without its value: %s %s', async (...words) => {
     expect((await ask(...words)).code).toBe(2)
     expect(stderr).toContain('needs a value')
   })
 })
 
-describe('an option that is given twice', () => {
+describe('a repeated option', () => {
   it.each([
     ['token', 'create', 'worker', '--uses', '1', '--uses', MARK],
     ['token', 'create', 'worker', '--ttl=1h', `--ttl=${MARK}`],
     ['status', '--data', 'a', '--data', MARK],
     ['status', '--json', '--json'],
     ['worker', '--data', 'x', '--join', '127.0.0.1:1', '--token', MARK, '--token', 'b'],
-  ])('is refused as ambiguous: %s %s', async (...words) => {
+  ])('refuses an option that is given twice: %s %s', async (...words) => {
     expect((await ask(...words)).code).toBe(2)
     expect(stderr).toMatch(/USAGE: the option --[a-z]+ is given twice; give it once/)
     expect(stdout + stderr).not.toContain(MARK)
   })
 
-  it('is accepted for a list, but two labels with the same key are refused', async () => {
+  it('refuses two --label options with the same key', async () => {
     const words = ['secret', 'create', 'db', '--data', tempDir(), '--label', 'a=1', '--label']
     expect((await ask(...words, 'a=2')).code).toBe(2)
     expect(stderr).toContain('two labels have the same key')
   })
 
-  it('is also refused if it is --token together with --token-file', async () => {
+  it('refuses --token together with --token-file', async () => {
     const directory = join(tempDir(), 'data')
     const words = ['--data', directory, '--join', '127.0.0.1:1', '--token', MARK, '--token-file', 'x']
     expect((await ask('worker', ...words)).code).toBe(2)
@@ -197,7 +197,7 @@ describe('an empty argument', () => {
     ['token', 'revoke', ''],
     ['backup', ''],
     ['secret', 'rm', ''],
-  ])('is refused before the manager is contacted: %s %s', async (...words) => {
+  ])('refuses an empty argument before contacting the manager: %s %s', async (...words) => {
     expect((await ask(...words, '--data', tempDir())).code).toBe(2)
     expect(stderr).toContain('an argument is empty; see whether a variable is not set')
   })
@@ -219,7 +219,7 @@ describe('an invalid option value', () => {
     ['task run without --', ['task', 'run', '--node', 'abcd']],
     ['task run with nothing after --', ['task', 'run', '--node', 'abcd', '--']],
     ['task run on a node and in a zone', ['task', 'run', '--node', 'abcd', '--zone', 'eu', '--', 'true']],
-  ])('is refused before the manager is contacted: %s', async (_what, words) => {
+  ])('refuses an invalid option value before contacting the manager: %s', async (_what, words) => {
     const end = words.indexOf('--')
     const rest = end < 0 ? [] : words.slice(end)
     const outcome = await ask(...(end < 0 ? words : words.slice(0, end)), '--data', tempDir(), '--json', ...rest)
@@ -228,7 +228,7 @@ describe('an invalid option value', () => {
   })
 })
 
-describe('the commands that start a process', () => {
+describe('the manager and worker subcommands', () => {
   it.each([
     ['manager', []],
     ['manager', ['--data', 'DIR']],
@@ -238,7 +238,7 @@ describe('the commands that start a process', () => {
     ['worker', ['--data', 'DIR']],
     ['worker', ['--join', '127.0.0.1:1']],
     ['worker', ['--data', 'DIR', '--join', '127.0.0.1:1', MARK]],
-  ])('%s %j shows its usage and creates nothing', async (name, words) => {
+  ])('%s with the arguments %j prints the usage and creates no directory', async (name, words) => {
     const directory = join(tempDir(), 'data')
     const outcome = await ask(name, ...words.map((word) => (word === 'DIR' ? directory : word)), '--json')
     expect(refusalCode(outcome)).toBe('USAGE')
@@ -252,26 +252,26 @@ describe('the commands that start a process', () => {
     ['manager', ['--listen', '127.0.0.1:0', '--advertise', 'nonsense']],
     ['worker', ['--join', 'nonsense']],
     ['worker', ['--join', '127.0.0.1']],
-  ])('%s %j refuses the address and creates nothing', async (name, words) => {
+  ])('%s with the arguments %j refuses the address and creates no directory', async (name, words) => {
     const directory = join(tempDir(), 'data')
     expect(refusalCode(await ask(name, '--data', directory, ...words, '--json'))).toBe('ADDRESS_INVALID')
     expect(existsSync(directory)).toBe(false)
   })
 })
 
-describe('the output of a command', () => {
-  it('has an error only on stderr unless --json is given', async () => {
+describe('CLI output', () => {
+  it('without --json, an error is printed only to stderr', async () => {
     expect((await ask('status', '--data', tempDir())).code).toBe(1)
     expect(stdout).toBe('')
     expect(stderr).toMatch(/^leastwise-orchestrator: MANAGER_NOT_RUNNING: no manager runs in .*\n$/)
   })
 
-  it("is not changed by a task's own --json", async () => {
+  it('a --json argument after -- belongs to the task, and does not switch the CLI to JSON output', async () => {
     await ask('task', 'run', '--node', 'abcd', '--data', tempDir(), '--', 'tool', '--json')
     expect(stdout).toBe('')
   })
 
-  it('is the usage of one command for --help, unless --help belongs to the task', async () => {
+  it('--help prints the usage of the subcommand, unless --help comes after --', async () => {
     for (const flag of ['--help', '-h']) {
       expect((await ask('token', 'create', flag)).code).toBe(0)
       expect(stdout).toMatch(/^usage: leastwise-orchestrator token create worker\|manager .*\n\nmake a join token/)
@@ -279,7 +279,7 @@ describe('the output of a command', () => {
     expect((await ask('task', 'run', '--data', tempDir(), '--node', 'abcd', '--', 'tool', '--help')).code).toBe(1)
   })
 
-  it.each(['help', '--help', '-h'])('is the whole list of commands for %s', async (word) => {
+  it.each(['help', '--help', '-h'])('%s prints the list of all subcommands', async (word) => {
     expect((await ask(word)).code).toBe(0)
     for (const [name] of [...COMMANDS, ...READERS, ['task run', []] as const]) expect(stdout).toContain(`\n  ${name}`)
     for (const line of stdout.split('\n')) expect(line.length).toBeLessThan(130)

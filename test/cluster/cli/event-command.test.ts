@@ -16,7 +16,7 @@ describe('the events command', () => {
     await sandbox[Symbol.asyncDispose]()
   })
 
-  it('prints the same events as the manager itself, except for join tokens', async () => {
+  it('prints the same events as the manager process, except for join tokens', async () => {
     const printed = manager.process.events.filter(({ event }) => event !== 'join-token')
     expect(printed.map(({ event }) => event)).toContain('ready')
     const lines = answerOf(await operate(['events', '--data', manager.data, '--json']), (text) => text)
@@ -28,7 +28,7 @@ describe('the events command', () => {
     expect(words.trimEnd().split('\n')).toHaveLength(told.length)
   })
 
-  it('ends without an error when its reader closes the pipe', async () => {
+  it('exits without an error when the reader closes the output pipe', async () => {
     const errors: string[] = []
     const stdout = new Writable({
       write: (_chunk, _encoding, done) => {
@@ -46,7 +46,7 @@ describe('the events command', () => {
     expect(errors).toEqual([])
   })
 
-  it('keeps printing with --follow until the manager stops, also while the manager is locked', async () => {
+  it('with --follow, prints events until the manager stops, even while the manager is locked', async () => {
     answerOf(await operate(['autolock', 'on', '--data', manager.data]), (text) => text)
     await manager.process.kill('SIGTERM')
     const again = sandbox.start(['manager', '--data', manager.data, '--listen', '127.0.0.1:0'])

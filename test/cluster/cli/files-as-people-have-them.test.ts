@@ -31,24 +31,24 @@ const around = (text: string): readonly (string | Buffer)[] => [
   `Here it is:\n\n    ${text}\n\nKeep it safe.\n`,
 ]
 
-describe('a join token', () => {
-  it('is found in a file with any text around it', () => {
+describe('a join token file', () => {
+  it('finds the join token even if the file has other text around the token', () => {
     for (const content of around(TOKEN)) expect(readJoinToken(given({ 'token-file': fileOf(content) }))).toBe(TOKEN)
     expect(readJoinToken(given({ token: ` "${TOKEN}"\n` }))).toBe(TOKEN)
   })
 
-  it('is reported as missing for an empty file', () => {
+  it('reports a missing token if the file is empty', () => {
     expect(() => readJoinToken(given({ 'token-file': fileOf('\r\n') }))).toThrowCode('TOKEN_NEEDED')
   })
 
-  it('is refused if the file has two different tokens', () => {
+  it('refuses a file that contains two different tokens', () => {
     const file = fileOf(`worker ${TOKEN}\nmanager ${TOKEN.replace('2', '3')}\n`)
     expect(() => readJoinToken(given({ 'token-file': file }))).toThrowCode('USAGE')
   })
 })
 
 describe('an unlock key', () => {
-  it('is found on standard input with any text around it', async () => {
+  it('finds the unlock key on standard input even if other text surrounds the key', async () => {
     using key = createUnlockKey(systemRandom)
     const text = formatUnlockKey(key)
     for (const content of around(text)) {
@@ -63,15 +63,15 @@ describe('the PIN of an HSM', () => {
     readHsmFlags(given({ 'hsm-library': 'p11.so', 'hsm-token': 't', 'hsm-key': 'k', 'hsm-pin-file': fileOf(content) }))
       ?.pin
 
-  it('is the one line of its file', () => {
+  it('reads the PIN from a file that has a single line', () => {
     for (const content of ['1234', '1234\r\n', '\ufeff1234\n\n', utf16('1234\r\n')]) expect(pinIn(content)).toBe('1234')
     expect(() => pinIn('1234\n5678\n')).toThrowCode('USAGE')
     expect(() => pinIn('\r\n')).toThrowCode('USAGE')
   })
 })
 
-describe('a symbolic link', () => {
-  it('is accepted as a data directory', () => {
+describe('a data directory that is a symbolic link', () => {
+  it('accepts a symbolic link to a directory', () => {
     const [home, link] = [tempDir(), join(tempDir(), 'link')]
     symlinkSync(home, link)
     expect(() => prepareDataDirectory(link)).not.toThrow()
@@ -80,13 +80,13 @@ describe('a symbolic link', () => {
     expect(() => prepareDataDirectory(link)).toThrowCode('DATA_DIRECTORY_OPEN')
   })
 
-  it('to a missing directory is refused with DATA_DIRECTORY_MISSING', () => {
+  it('refuses a symbolic link to a missing directory with DATA_DIRECTORY_MISSING', () => {
     const link = join(tempDir(), 'link')
     symlinkSync('/nowhere/at/all', link)
     expect(() => prepareDataDirectory(link)).toThrowCode('DATA_DIRECTORY_MISSING')
   })
 
-  it.skipIf(!isRoot)('of another user is refused (needs root to change its owner)', () => {
+  it.skipIf(!isRoot)('refuses a symbolic link that another user owns (needs root)', () => {
     const [home, link] = [tempDir(), join(tempDir(), 'link')]
     symlinkSync(home, link)
     lchownSync(link, NOBODY, NOBODY)

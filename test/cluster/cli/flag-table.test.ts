@@ -5,8 +5,8 @@ import { managerFlags, workerFlags } from '../../../packages/cluster/src/cli/fla
 const managerOptionsFrom = (options: Record<string, string | boolean>): unknown =>
   readOptionsFromFlags(managerFlags, { options, positionals: [], rest: [] })
 
-describe('the table of flags', () => {
-  it('turns switches, numbers and strings into the options of openManager', () => {
+describe('CLI flag parsing', () => {
+  it('converts boolean, number and string flags to options of openManager', () => {
     expect(
       managerOptionsFrom({
         advertise: 'a:1',
@@ -35,7 +35,7 @@ describe('the table of flags', () => {
     expect(() => managerOptionsFrom({ 'max-connections': '0' })).toThrow('--max-connections takes a whole number')
   })
 
-  it('lets only --secret-source and --share be repeated', () => {
+  it('only --secret-source and --share may be given more than once', () => {
     const options = Object.entries({ ...toParserOptions(managerFlags), ...toParserOptions(workerFlags) })
     expect(options.filter(([, { multiple }]) => multiple).map(([name]) => name)).toEqual(['secret-source', 'share'])
   })

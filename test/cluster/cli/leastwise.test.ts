@@ -28,14 +28,14 @@ afterEach(() => {
 })
 
 describe('the help of leastwise', () => {
-  it('shows the first steps when no command is given', async () => {
+  it('shows the first steps when no subcommand is given', async () => {
     const text = await shown()
     expect(text.split('\n').length).toBeLessThan(15)
     for (const step of ['manager --data', 'token create worker', 'task run --', 'task logs', 'help'])
       expect(text).toContain(`leastwise ${step}`)
   })
 
-  it('lists every command, in lines of at most 100 characters', async () => {
+  it('lists every subcommand, in lines of at most 100 characters', async () => {
     const text = await shown('help')
     const names = ['manager', 'worker', 'restore', 'operator request']
     for (const name of [...names, ...operatorCommands(COMMAND_PROFILES.leastwise).map((command) => command.name)])
@@ -44,7 +44,7 @@ describe('the help of leastwise', () => {
     expect(text).not.toContain('leastwise-orchestrator')
   })
 
-  it('explains one command in a few lines, for help, --help and -h', async () => {
+  it('help, --help and -h print a short description of one subcommand', async () => {
     const text = await shown('help', 'token', 'create')
     expect(text).toMatch(/^usage: leastwise token create worker\|manager /)
     expect(text.split('\n').length).toBeLessThan(10)
@@ -52,11 +52,11 @@ describe('the help of leastwise', () => {
       expect(await shown('token', 'create', ...words)).toBe(text)
   })
 
-  it('lists the commands that begin with a word', async () => {
+  it('"help token" lists the subcommands of token', async () => {
     expect((await shown('help', 'token')).trimEnd().split('\n')).toHaveLength(4)
   })
 
-  it('explains every option of a process, and no other', async () => {
+  it('the help for manager, worker and restore lists exactly the options that each one accepts', async () => {
     const [{ managerOptions }, { workerOptions }, { restoreOptions }] = await Promise.all([
       import('../../../packages/cluster/src/cli/processes/run-manager.ts'),
       import('../../../packages/cluster/src/cli/processes/run-worker.ts'),
@@ -72,14 +72,14 @@ describe('the help of leastwise', () => {
     }
   })
 
-  it('is unchanged for leastwise-orchestrator, whatever arguments follow', async () => {
+  it('leastwise-orchestrator help prints the same text whatever arguments follow', async () => {
     const former = answerOf(await operate(['help']), (text) => text)
     expect(former).toMatch(/^leastwise-orchestrator: a small orchestrator made of the Leastwise packages\n/)
     for (const words of [['--json'], ['token', 'create']])
       expect(answerOf(await operate(['help', ...words]), (text) => text)).toBe(former)
   })
 
-  it('refuses an unknown command, and suggests the most similar one', async () => {
+  it('refuses an unknown subcommand, and suggests the most similar one', async () => {
     for (const [words, message] of [
       [['bogus'], 'there is no command "bogus"; see leastwise help'],
       [['help', 'bogus'], 'there is no command "bogus"; see leastwise help'],
@@ -93,7 +93,7 @@ describe('the help of leastwise', () => {
       expect(await leastwise(...words)).toMatchObject({ code: 2, stderr: `leastwise: USAGE: ${message}\n` })
   })
 
-  it('is suggested in the error for a wrong option', async () => {
+  it('the error for a wrong option points to the help of the subcommand', async () => {
     const { code, stderr } = await leastwise('task', 'run', '--nod', 'x', '--', 'true')
     expect(code).toBe(2)
     expect(stderr).toContain('the option --nod is unknown here; did you mean --node?\n')
@@ -108,7 +108,7 @@ describe('the help of leastwise', () => {
     expect(await usage('task', 'run', '--node', 'x', 'echo', 'hi')).toContain('put the command after --')
   })
 
-  it('explains all options of a command that asks a manager, or leaves them to its usage', async () => {
+  it('the help of an operator subcommand describes either all of its options or none', async () => {
     const [{ formatHelp }, { operatorCommands }] = await Promise.all([
       import('../../../packages/cluster/src/cli/help/help-on.ts'),
       import('../../../packages/cluster/src/cli/commands/commands.ts'),
@@ -124,35 +124,35 @@ describe('the help of leastwise', () => {
     expect(explained).toContain('task run')
   })
 
-  it('prints the version for version and --version', async () => {
+  it('"version" and --version print the version', async () => {
     const { version } = createRequire(import.meta.url)('../../../package.json') as { readonly version: string }
     for (const word of ['version', '--version']) expect(await shown(word)).toBe(`${version}\n`)
   })
 
-  it('names the working directory of a task, and how to share files with it', async () => {
+  it("the help names a task's working directory, and explains how to share files with a task", async () => {
     const text = await shown('help', 'task', 'run')
     for (const fact of ['starts in /', '--share DIR', '--wait']) expect(text).toContain(fact)
   })
 })
 
-describe('an event as leastwise prints it', () => {
+describe('event output of the leastwise CLI', () => {
   const event = { at: 0, event: 'disconnected', nextRenewalAt: 1_803_490_791_563.868, retryInMs: 131_045.744, count: 2 }
 
-  it('has timestamps and durations in readable form, and other numbers unchanged', () => {
+  it('prints timestamps and durations in readable form, and other numbers unchanged', () => {
     expect(formatEventLine(event, COMMAND_PROFILES.leastwise)).toBe(
       '1970-01-01T00:00:00.000Z disconnected         nextRenewalAt=2027-02-24T17:39:52Z retryIn=2m 11s count=2',
     )
   })
 
-  it('differs from leastwise-orchestrator, which prints times as raw numbers', () => {
+  it('leastwise-orchestrator prints times as raw numbers, unlike leastwise', () => {
     expect(formatEventLine(event, COMMAND_PROFILES['leastwise-orchestrator'])).toBe(
       '1970-01-01T00:00:00.000Z disconnected         nextRenewalAt=1803490791563.868 retryInMs=131045.744 count=2',
     )
   })
 })
 
-describe('the arguments of a command line', () => {
-  it('may begin with options, which still apply to the command', async () => {
+describe('command-line arguments', () => {
+  it('an option that comes before the subcommand still applies to the subcommand', async () => {
     const directory = join(tempDir(), 'manager')
     await using _manager = await openManager({ directory, listen: '127.0.0.1:0' })
     const usual = await shown('token', 'ls', '--data', directory, '--json')
@@ -166,7 +166,7 @@ describe('the arguments of a command line', () => {
     )
   })
 
-  it('are repeated in the error for an invalid address, unless they may be a secret', async () => {
+  it('the error for an invalid address quotes the address, unless the text could be a secret', async () => {
     const join = async (address: string): Promise<string> =>
       (await leastwise('worker', '--data', tempDir(), '--join', address)).stderr
     expect(await join('192.0.2.1')).toMatch(
@@ -175,7 +175,7 @@ describe('the arguments of a command line', () => {
     expect(await join('SWMTKN-1-abc')).not.toContain('SWMTKN')
   })
 
-  it('are refused if a filter names an unknown state, and the error lists the valid states', async () => {
+  it('refuses a filter with an unknown state, and lists the valid states', async () => {
     const directory = join(tempDir(), 'manager')
     await using _manager = await openManager({ directory, listen: '127.0.0.1:0' })
     const list = async (what: string, filter: string): Promise<Outcome> =>
@@ -196,8 +196,8 @@ describe('the arguments of a command line', () => {
   })
 })
 
-describe('leastwise and a manager', () => {
-  it('creates join tokens for one use and one hour by default', async () => {
+describe('the leastwise CLI with a running manager', () => {
+  it('by default, a new join token is valid for one use and one hour', async () => {
     const directory = join(tempDir(), 'manager')
     await using manager = await openManager({ directory, listen: '127.0.0.1:0' })
     const make = async (...words: readonly string[]): Promise<NewTokenAnswer> =>
@@ -249,7 +249,7 @@ describe('leastwise and a manager', () => {
     expect(Object.keys(fields)).toEqual(['state', 'clusterId', 'nodeId', 'address', 'pid'])
   })
 
-  it('prints a sentence for an empty list, while leastwise-orchestrator prints the headings', async () => {
+  it('prints a message for an empty list, while leastwise-orchestrator prints the column headings', async () => {
     const directory = join(tempDir(), 'manager')
     await using _manager = await openManager({ directory, listen: '127.0.0.1:0' })
     for (const [what, words] of [
@@ -272,7 +272,7 @@ describe('leastwise and a manager', () => {
     expect(await shown('task', 'ls', '--filter', 'id=x', '--data', directory)).toBe('Nothing matches the filter.\n')
   })
 
-  it('shows a secret with readable times, while leastwise-orchestrator prints JSON', async () => {
+  it("prints a secret's details with readable times, while leastwise-orchestrator prints JSON", async () => {
     const directory = join(tempDir(), 'manager')
     await using manager = await openManager({ directory, listen: '127.0.0.1:0' })
     const { id } = await manager.secrets.create({ name: 'db', value: 'x', labels: { team: 'a' } })
@@ -281,7 +281,7 @@ describe('leastwise and a manager', () => {
     expect(answerOf(await operate(inspect))).toMatchObject({ id, labels: { team: 'a' } })
   })
 
-  it('shows the unlock key that the manager may have stored when a signal ends the command', async () => {
+  it('"autolock on" prints the unlock key if SIGINT arrives before the manager answers', async () => {
     const directory = tempDir()
     const calls = new EventEmitter()
     const server = await serveOperatorSocket(directory, () => async () => {
@@ -303,7 +303,7 @@ describe('leastwise and a manager', () => {
     expect(await said).toMatch(/^SWMKEY-1-\S+\n\nThe manager may have taken this unlock key/)
   })
 
-  it('waits for a manager that is starting, and then runs the command', async () => {
+  it('a subcommand waits for a manager that is still starting', async () => {
     const directory = tempDir()
     let asked = 0
     const server = await serveOperatorSocket(directory, () => () => {

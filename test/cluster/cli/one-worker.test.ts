@@ -42,7 +42,7 @@ const bytesOf = (directory: string): number =>
     0,
   )
 
-it('a worker that repeats the same task status fills neither the log nor the disk, and can be evicted', async () => {
+it("a worker that keeps repeating a task status cannot fill the manager's log or disk", async () => {
   const task = await manager.call<TaskAnswer>('task/run', { node: worker.nodeId, command: ['sleep', '9'], secrets: [] })
   using link = openManagerLink(manager.address, { kind: 'identity', credentials: await credentialsOf(worker) })
   const session = link.dispatcher.session({ sessionId: '' })[Symbol.asyncIterator]()

@@ -68,7 +68,7 @@ describe('secret create', () => {
     },
   )
 
-  it('refuses an existing name in any letter case, and keeps the first value', async () => {
+  it('refuses a name that already exists, ignoring case, and keeps the existing value', async () => {
     const first = await create('twice', 'first')
     expect(await refused(['secret', 'create', 'twice'], MARK)).toBe('SECRET_EXISTS')
     expect(await refused(['secret', 'create', 'TWICE'], MARK)).toBe('SECRET_EXISTS')
@@ -81,7 +81,7 @@ describe('secret create', () => {
     expect(await refused(['secret', 'create', 'mislabelled', '--label', 'none'], 'x')).toBe('USAGE')
   })
 
-  it('accepts the maximum number and length of labels with any content, and no more', async () => {
+  it('accepts up to 64 labels of the maximum length, and refuses more or longer labels', async () => {
     const labels = Array.from({ length: 64 }, (_, at) => `${String(at).padEnd(128, '%')}=${'"'.repeat(4096)}`)
     const given = (all: readonly string[]): readonly string[] => all.flatMap((label) => ['--label', label])
     const made = await create('full-of-labels', 'x', ...given(labels))
@@ -92,7 +92,7 @@ describe('secret create', () => {
     expect(answerOf<readonly SecretAnswer[]>(found).map(({ name }) => name)).toEqual(['labelled'])
   })
 
-  it('stores a value that no command ever shows again', async () => {
+  it('no CLI command prints the value of a stored secret', async () => {
     const value = `${MARK}-${randomBytes(8).toString('hex')}`
     const made = await create('quiet', value)
     const outcomes = await Promise.all(
@@ -119,11 +119,11 @@ describe('an unknown id', () => {
     ['node', 'renew', 'nothing'],
     ['node', 'rm', 'nothing'],
     ['task', 'run', '--node', 'nothing', '--', 'true'],
-  ])('is not found: %s %s %s', async (...args) => {
+  ])('fails with NOT_FOUND for an unknown id: %s %s %s', async (...args) => {
     expect(await refused(args)).toBe('NOT_FOUND')
   })
 
-  it('is refused by token revoke, too', async () => {
+  it('token revoke refuses an unknown id', async () => {
     expect(await refused(['token', 'revoke', 'abcdefghijklmnopqrstuvwxy'])).toBe('TOKEN_UNKNOWN')
     expect(await refused(['token', 'revoke', MARK])).toMatch(/^(TOKEN_UNKNOWN|ID_MALFORMED)$/)
   })
@@ -149,7 +149,7 @@ describe('task run', () => {
     expect(await refused([...at, '--', 'x'.repeat(70_000)])).toBe('TASK_INVALID')
   })
 
-  it('keeps a secret from being removed while a task uses it', async () => {
+  it('a secret cannot be removed while a task uses it', async () => {
     await create('in-use', 'x')
     const task = answerOf<TaskAnswer>(
       await manager.operate([
@@ -173,8 +173,8 @@ describe('task run', () => {
   })
 })
 
-describe('tokens', () => {
-  it('have the lifetime and uses that they were made with, and are shown once', async () => {
+describe('join tokens', () => {
+  it('a token has the requested lifetime and number of uses, and is printed only when it is created', async () => {
     const made = answerOf<{
       readonly id: string
       readonly token: string
@@ -193,15 +193,15 @@ describe('tokens', () => {
     )
   })
 
-  it('are refused with a lifetime of over a year, or with too many uses', async () => {
+  it('refuses to create a token with a lifetime of over a year, or with too many uses', async () => {
     expect(await refused(['token', 'create', 'worker', '--ttl', '9999999d'])).toBe('LIFETIME_OUT_OF_RANGE')
     expect(await refused(['token', 'create', 'worker', '--uses', '999999999'])).toBe('USES_OUT_OF_RANGE')
     expect(await refused(['token', 'rotate', 'worker', '--overlap', '9999999d'])).toBe('LIFETIME_OUT_OF_RANGE')
   })
 })
 
-describe('nodes', () => {
-  it('renew on request, the manager itself too, which then serves with the new certificate', async () => {
+describe('the node subcommands', () => {
+  it('node renew gives a worker or the manager a new certificate', async () => {
     const serials = async (): Promise<ReadonlyMap<string, string>> =>
       new Map((await manager.call<readonly NodeAnswer[]>('node/ls')).map(({ id, serial }) => [id, serial]))
     const before = await serials()
@@ -213,7 +213,7 @@ describe('nodes', () => {
     expect(worker.process.events.some(({ event }) => event === 'session-lost')).toBe(false)
   })
 
-  it('node rm refuses to remove the manager that answers the command', async () => {
+  it('node rm refuses to remove the manager that handles the request', async () => {
     expect(await refused(['node', 'rm', manager.nodeId])).toBe('NODE_IS_THIS_MANAGER')
     expect(await refused(['node', 'rm', manager.nodeId.slice(0, 7)])).toBe('NODE_IS_THIS_MANAGER')
   })
@@ -250,7 +250,7 @@ describe("the manager's socket", () => {
     ['labels that are no texts', '/secret/create?name=a&labels={"a":1}', 'x'],
     ['labels that are no JSON', '/secret/create?name=a&labels={', 'x'],
     ['labels that are a list', '/secret/create?name=a&labels=["a"]', 'x'],
-  ])('refuses %s', async (_what, path, body) => {
+  ])('refuses an invalid request: %s', async (_what, path, body) => {
     const before = await everything()
     const error = await post(path.replaceAll('"', '%22').replaceAll('{', '%7B').replaceAll('}', '%7D'), body)
     expect(error.code).toBe('USAGE')
@@ -258,21 +258,21 @@ describe("the manager's socket", () => {
     expect(await everything()).toEqual(before)
   })
 
-  it('refuses other HTTP methods, and a body of more than 1 MiB', async () => {
+  it('refuses an unsupported HTTP method, and a body larger than 1 MiB', async () => {
     expect((await post('/status', '', 'GET')).code).toBe('USAGE')
     expect((await post('/task/rm', ' '.repeat(1024 * 1024 + 1))).code).toBe('INPUT_TOO_LARGE')
   })
 })
 
 describe('a second manager on the same directory', () => {
-  it('is refused, and the first one keeps running', async () => {
+  it('the second manager is refused, and the first manager keeps running', async () => {
     const second = await run(['manager', '--data', manager.data, '--listen', '127.0.0.1:0', '--json'])
     expect(refusalCode(second)).toBe('ALREADY_RUNNING')
     expect(existsSync(join(manager.data, 'operator.sock'))).toBe(true)
     expect(answerOf<{ readonly state: string }>(await manager.operate(['status'])).state).toBe('ready')
   })
 
-  it('is refused if both start at the same moment, and only one cluster is founded', async () => {
+  it('if two managers start at the same moment, one is refused and only one cluster is created', async () => {
     await using other = new Sandbox()
     const data = other.path('both')
     const args = ['manager', '--data', data, '--listen', '127.0.0.1:0']
@@ -299,7 +299,7 @@ describe('a second manager on the same directory', () => {
   })
 })
 
-describe('the output for people', () => {
+describe('human-readable output', () => {
   it.each([
     [['status'], /^ready {2}cluster \w{25} {2}node \w{25} {2}at 127\.0\.0\.1:\d+$/],
     [['ca', 'info'], /^cluster .*\n[\s\S]*token digest +[0-9a-f]{64}\n[\s\S]*BEGIN CERTIFICATE/],
@@ -308,7 +308,7 @@ describe('the output for people', () => {
     [['task', 'ls'], /^ID .*NODE .*STATE/],
     [['token', 'ls'], /^ID .*ROLE .*STATE/],
     [['token', 'create', 'worker', '--uses', '1'], /^SWMTKN-1-[0-9a-z]{50}-[0-9a-z]{25}\n\nid \w{25}, role worker/],
-  ])('of %j is plain text', async (args, shape) => {
+  ])('%j prints plain text', async (args, shape) => {
     const { code, stdout, stderr } = await operate([...args, '--data', manager.data])
     expect({ code, stderr }).toEqual({ code: 0, stderr: '' })
     expect(stdout.trimEnd()).toMatch(shape)

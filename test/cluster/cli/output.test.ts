@@ -32,8 +32,8 @@ function unheard(sandbox: Sandbox, args: readonly string[]) {
   return { ended, child }
 }
 
-describe.skipIf(!existsSync(FULL)).concurrent('a standard output on a full disk', () => {
-  it('does not lose an unlock key that the manager has stored', async () => {
+describe.skipIf(!existsSync(FULL)).concurrent('standard output redirected to a full disk', () => {
+  it('"autolock on" prints the unlock key to stderr if stdout cannot be written', async () => {
     await using sandbox = new Sandbox()
     const manager = await sandbox.manager()
     const { code, stderr } = await unheard(sandbox, ['autolock', 'on', '--data', manager.data]).ended
@@ -48,7 +48,7 @@ describe.skipIf(!existsSync(FULL)).concurrent('a standard output on a full disk'
     expect(answerOf<StatusAnswer>(unlocked).state).toBe('ready')
   })
 
-  it('does not stop a manager: its announcements are lost, but its operations succeed', async () => {
+  it('a manager keeps working when its stdout cannot be written', async () => {
     await using sandbox = new Sandbox()
     const data = join(sandbox.directory, 'data')
     const { ended, child } = unheard(sandbox, ['manager', '--data', data, '--listen', '127.0.0.1:0'])
@@ -63,7 +63,7 @@ describe.skipIf(!existsSync(FULL)).concurrent('a standard output on a full disk'
 })
 
 describe('a manager that stops', () => {
-  it('before it answers causes ANSWER_LOST, since the command may have been carried out', async () => {
+  it('the CLI reports ANSWER_LOST if the manager stops before it answers', async () => {
     await using sandbox = new Sandbox()
     const server = createServer((socket) => {
       socket.once('data', () => socket.destroy())
@@ -75,14 +75,14 @@ describe('a manager that stops', () => {
 })
 
 describe('a data directory that is a file', () => {
-  it('causes MANAGER_NOT_RUNNING', async () => {
+  it('the CLI reports MANAGER_NOT_RUNNING if the data directory is a file', async () => {
     await using sandbox = new Sandbox()
     writeFileSync(sandbox.path('file'), '')
     await expect(callManager(sandbox.path('file'), { path: 'status' })).rejects.toThrowCode('MANAGER_NOT_RUNNING')
   })
 })
 
-it('a worker keeps running while the output of its tasks is not read', async () => {
+it('a worker keeps running while nobody reads the output of its tasks', async () => {
   await using sandbox = new Sandbox()
   const manager = await sandbox.manager()
   const pipe = sandbox.path('pipe')

@@ -121,7 +121,7 @@ it('the overview of a cluster shows warnings first, and counts workers by zone a
   expect(page(overview())[1]).toContain('the first certificate has ended')
 })
 
-it('the overview warns of an unreachable log and delayed signing, and does not wait long for a silent log', async () => {
+it('the overview warns when the log is unreachable or certificate signing is delayed', async () => {
   const store = await openStore(memoryLog())
   const { orders, nodeId } = await createNewCluster(Date.now())
   await store.commit(() => orders)
@@ -155,7 +155,7 @@ it('the overview warns of an unreachable log and delayed signing, and does not w
   )
 })
 
-it('the description of a root rotation says what an operator can do', () => {
+it('the status of a root rotation tells the operator what to do next', () => {
   const root: RootAnswer = {
     ...({ phase: 'reissuing', abort: 'reverts' } as const),
     ...{ affected: 3, converged: 2, remaining: 1, etaMs: 0, pacePerSecond: 30, stragglers: [] },

@@ -33,13 +33,13 @@ afterEach(() => {
   vi.restoreAllMocks()
 })
 
-describe('a string from a user or a node', () => {
-  it('is shown on one line without control codes, and other letters stay', () => {
+describe('printing of untrusted strings', () => {
+  it('escapes line breaks and control codes, and leaves other characters unchanged', () => {
     expect(escapeToOneLine(HOSTILE)).toBe(SHOWN)
     expect(escapeToOneLine('Zoë’s 服务器 👩‍💻 \\n "x"')).toBe('Zoë’s 服务器 👩‍💻 \\n "x"')
   })
 
-  it('takes one row in a table', () => {
+  it('an untrusted string takes only one row in a table', () => {
     const show = taskCommands.find(({ name }) => name === 'task ls')?.show as (
       answer: unknown,
       style: OutputStyle,
@@ -53,7 +53,7 @@ describe('a string from a user or a node', () => {
     expect(rows.map(stripVTControlCharacters)).toEqual(rows)
   })
 
-  it('reads back exactly from JSON, which holds no control codes either', () => {
+  it('JSON output has no raw control codes, and parses back to the original string', () => {
     for (const indent of [0, 2]) {
       const text = toTerminalSafeJson({ labels: { [HOSTILE]: HOSTILE } }, indent)
       expect(JSON.parse(text)).toEqual({ labels: { [HOSTILE]: HOSTILE } })
@@ -62,7 +62,7 @@ describe('a string from a user or a node', () => {
     expect(secretCommands.find(({ name }) => name === 'secret inspect')?.show).toBe('json')
   })
 
-  it('keeps its line breaks only in PEM fields', () => {
+  it('line breaks are kept only in PEM fields', () => {
     const pem = '-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----\n'
     expect(escapeAnswerStrings({ certificate: `${pem}\u001b`, subject: pem }, ['certificate'])).toEqual({
       certificate: String.raw`${pem}\u001b`,
@@ -70,7 +70,7 @@ describe('a string from a user or a node', () => {
     })
   })
 
-  it('takes one line in a printed event, in plain output and in JSON', () => {
+  it('an event with an untrusted string is printed on one line, as plain text and as JSON', () => {
     const write = vi.spyOn(process.stdout, 'write').mockReturnValue(true)
     for (const asJson of [false, true])
       createEventPrinter(asJson, COMMAND_PROFILES.leastwise)({ event: 'task', host: HOSTILE })
@@ -80,7 +80,7 @@ describe('a string from a user or a node', () => {
     expect(JSON.parse(record)).toMatchObject({ event: 'task', host: HOSTILE })
   })
 
-  it('takes one line before the stack frames of an unexpected error', () => {
+  it('the message of an unexpected error is printed on one line, before the stack trace', () => {
     const [message, ...frames] = formatStackTrace(new Error(HOSTILE)).split('\n')
     expect(message).toBe(`Error: ${SHOWN}`)
     expect(frames.length).toBeGreaterThan(0)

@@ -18,7 +18,7 @@ describe('--share', () => {
     ])
   })
 
-  it('refuses a path that is not a directory, and the root directory under any name', () => {
+  it('refuses a path that is not a directory, and any path that resolves to /', () => {
     const home = tempDir()
     writeFileSync(join(home, 'file'), '')
     symlinkSync('/', join(home, 'all'))

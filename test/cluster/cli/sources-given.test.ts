@@ -10,8 +10,8 @@ import { answerOf, operate } from '../support/operator-command.ts'
 const given = (...sources: readonly string[]): ReturnType<typeof readSourceFlags> =>
   readSourceFlags({ options: { 'secret-source': sources }, positionals: [], rest: [] })
 
-describe('sources of secrets on the command line', () => {
-  it('give a secret its value, and each task a separate value', async () => {
+describe('--secret-source', () => {
+  it('secret create --from reads the value from a directory source or a Vault source', async () => {
     const [directory, files] = [tempDir(), tempDir()]
     const vault = await mockVault(null)
     vault.secrets.set('db/prod', { password: 'crane' })
@@ -48,13 +48,13 @@ describe('sources of secrets on the command line', () => {
     ['name=a b,directory=/x', 'the name of a source is a letter'],
     ['name=a,address=https://vault.example,mount=..', 'mount has to be a path'],
     ['name=a,address=https://vault.example,server-roots=/missing', 'does not exist'],
-  ])('refuse %o, and say why', (text, why) => {
+  ])('refuses the source definition %o, and gives the reason', (text, why) => {
     expect(() => given(text)).toThrowCode('USAGE')
     expect(() => given(text)).toThrow(why)
     expect(() => given(text)).not.toThrow('heron')
   })
 
-  it('must have distinct names', () => {
+  it('refuses two sources with the same name', () => {
     expect(() => given('name=a,directory=/x', 'name=a,directory=/y')).toThrow('two sources have the same name')
   })
 })

@@ -5,7 +5,7 @@ import { readStandardInput } from '../../../packages/cluster/src/cli/flags/stand
 it.each([
   [1_000, 0],
   [60_000, 1],
-])('a command whose standard input ends after %i ms says %i time(s) that it waits', async (ms, count) => {
+])('when standard input ends after %i ms, the CLI prints the waiting notice %i time(s)', async (ms, count) => {
   const pipe = new PassThrough()
   vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] })
   vi.spyOn(process, 'stdin', 'get').mockReturnValue(pipe as never)

@@ -54,11 +54,11 @@ async function freePort(): Promise<number> {
 
 const ordinary = noOrdinaryUser()
 
-describe.concurrent('a data directory that cannot be used', () => {
+describe.concurrent('an unusable data directory', () => {
   it.each([
     ['manager', managerAt],
     ['worker', workerAt],
-  ] as const)('of a %s is refused if its parent is missing', async (_name, at) => {
+  ] as const)('a %s refuses a data directory whose parent is missing', async (_name, at) => {
     await using sandbox = new Sandbox()
     const outcome = await run(at(sandbox.path('missing/data')))
     expect(refusalCode(outcome)).toBe('DATA_DIRECTORY_MISSING')
@@ -68,24 +68,27 @@ describe.concurrent('a data directory that cannot be used', () => {
   it.each([
     ['manager', managerAt],
     ['worker', workerAt],
-  ] as const)('of a %s is refused if it is a file, below a file, or a link to a file', async (_name, at) => {
-    await using sandbox = new Sandbox()
-    writeFileSync(sandbox.path('file'), 'mine')
-    symlinkSync(sandbox.path('file'), sandbox.path('link'))
-    const before = contentOf(sandbox.directory)
-    const codes = await Promise.all(
-      (at === managerAt ? ['file', 'file/data', 'link'] : ['file/data', 'link']).map(async (path) =>
-        refusalCode(await run(at(sandbox.path(path)))),
-      ),
-    )
-    expect(new Set(codes)).toEqual(new Set(['DATA_DIRECTORY_UNWRITABLE']))
-    expect(contentOf(sandbox.directory)).toEqual(before)
-  })
+  ] as const)(
+    'a %s refuses a data directory that is a file, is below a file, or is a link to a file',
+    async (_name, at) => {
+      await using sandbox = new Sandbox()
+      writeFileSync(sandbox.path('file'), 'mine')
+      symlinkSync(sandbox.path('file'), sandbox.path('link'))
+      const before = contentOf(sandbox.directory)
+      const codes = await Promise.all(
+        (at === managerAt ? ['file', 'file/data', 'link'] : ['file/data', 'link']).map(async (path) =>
+          refusalCode(await run(at(sandbox.path(path)))),
+        ),
+      )
+      expect(new Set(codes)).toEqual(new Set(['DATA_DIRECTORY_UNWRITABLE']))
+      expect(contentOf(sandbox.directory)).toEqual(before)
+    },
+  )
 
   it.each([
     ['manager', managerAt],
     ['worker', workerAt],
-  ] as const)('of a %s is refused if other users can enter it', async (_name, at) => {
+  ] as const)('a %s refuses a data directory that other users can enter', async (_name, at) => {
     await using sandbox = new Sandbox()
     const data = sandbox.path('data')
     mkdirSync(data)
@@ -101,25 +104,22 @@ describe.concurrent('a data directory that cannot be used', () => {
   it.skipIf(!isRoot).each([
     ['manager', managerAt],
     ['worker', workerAt],
-  ] as const)(
-    'of a %s is refused if it belongs to another user (needs root to change the owner)',
-    async (_name, at) => {
-      await using sandbox = new Sandbox()
-      const data = sandbox.path('data')
-      mkdirSync(data, { mode: 0o700 })
-      chownSync(data, NOBODY, NOBODY)
-      const outcome = await run(at(data))
-      expect(refusalCode(outcome)).toBe('DATA_DIRECTORY_FOREIGN')
-      expect(outcome.stderr).toContain(`belongs to user ${NOBODY}`)
-      expect(readdirSync(data)).toEqual([])
-    },
-  )
+  ] as const)('a %s refuses a data directory that another user owns (needs root)', async (_name, at) => {
+    await using sandbox = new Sandbox()
+    const data = sandbox.path('data')
+    mkdirSync(data, { mode: 0o700 })
+    chownSync(data, NOBODY, NOBODY)
+    const outcome = await run(at(data))
+    expect(refusalCode(outcome)).toBe('DATA_DIRECTORY_FOREIGN')
+    expect(outcome.stderr).toContain(`belongs to user ${NOBODY}`)
+    expect(readdirSync(data)).toEqual([])
+  })
 
   // An ordinary user meets this without help; root can write everywhere and lets somebody else try.
   it.skipIf(isRoot && ordinary !== null).each([
     ['manager', managerAt],
     ['worker', workerAt],
-  ] as const)('of a %s is refused if the user may not write there', async (_name, at) => {
+  ] as const)('a %s refuses a data directory that is not writable', async (_name, at) => {
     await using sandbox = new Sandbox()
     const user = { asNobody: isRoot, cwd: '/' }
     const own = sandbox.path('own')
@@ -148,7 +148,7 @@ describe.concurrent('a data directory that cannot be used', () => {
     },
   )
 
-  it('of a manager is refused if the path of its socket would be too long', async () => {
+  it('a manager refuses a data directory if the socket path would be too long', async () => {
     await using sandbox = new Sandbox()
     const data = sandbox.path('d'.repeat(100))
     expect(refusalCode(await run(managerAt(data)))).toBe('SOCKET_PATH_TOO_LONG')
@@ -156,8 +156,8 @@ describe.concurrent('a data directory that cannot be used', () => {
   })
 })
 
-describe.concurrent('an address that cannot be used', () => {
-  it('founds no cluster and shows no token if it is in use', async () => {
+describe.concurrent('an unusable listen address', () => {
+  it('a manager creates no cluster and prints no token if its address is in use', async () => {
     await using sandbox = new Sandbox()
     const port = await takenPort(sandbox)
     const outcome = await run(managerAt(sandbox.path('data'), `127.0.0.1:${port}`))
@@ -167,7 +167,7 @@ describe.concurrent('an address that cannot be used', () => {
     expect(readdirSync(sandbox.directory)).toEqual([])
   })
 
-  it('founds no cluster if it is given for both nodes and operators', async () => {
+  it('a manager creates no cluster if nodes and operators are given the same address', async () => {
     await using sandbox = new Sandbox()
     const port = await freePort()
     const words = managerAt(sandbox.path('data'), `127.0.0.1:${port}`)
@@ -176,7 +176,7 @@ describe.concurrent('an address that cannot be used', () => {
     expect(readdirSync(sandbox.directory)).toEqual([])
   })
 
-  it('leaves the cluster unchanged if it is in use at a later start', async () => {
+  it('a restart that fails because the address is in use leaves the cluster unchanged', async () => {
     await using sandbox = new Sandbox()
     const manager = await sandbox.manager()
     await manager.process.kill('SIGTERM')
@@ -188,7 +188,7 @@ describe.concurrent('an address that cannot be used', () => {
     expect(again.nodeId).toBe(manager.nodeId)
   })
 
-  it('is refused if it does not belong to this machine, or does not resolve', async () => {
+  it('a manager refuses an address that does not belong to this machine, or does not resolve', async () => {
     await using sandbox = new Sandbox()
     for (const address of ['192.0.2.1:2377', 'no-such-host.invalid:2377'])
       expect(refusalCode(await run(managerAt(sandbox.path('data'), address))), address).toBe('ADDRESS_REFUSED')
@@ -208,7 +208,7 @@ function smallDisk(sandbox: Sandbox, sizeKib: number): string | null {
 }
 
 it.skipIf(!existsSync('/proc/self/fd'))(
-  'the error for a full disk names the real directory, also while that directory is held open',
+  'the DISK_FULL error names the real directory instead of its /proc/self/fd path',
   () => {
     const directory = realpathSync(tempDir())
     const held = openSync(directory, 'r')
@@ -223,7 +223,7 @@ it.skipIf(!existsSync('/proc/self/fd'))(
 )
 
 describe.concurrent('a full disk', () => {
-  it('is reported at the first start, and no part of the cluster is left on it', async ({ skip }) => {
+  it('a first start on a full disk fails with an error, and leaves no partial cluster', async ({ skip }) => {
     await using sandbox = new Sandbox()
     const disk = smallDisk(sandbox, 16)
     if (disk === null) return void skip('only root can mount a small disk')
@@ -233,7 +233,7 @@ describe.concurrent('a full disk', () => {
     expect(readdirSync(disk)).toEqual(['ballast'])
   })
 
-  it('makes the manager refuse new writes and keep the acknowledged ones', async ({ skip }) => {
+  it('a manager with a full disk refuses new writes, and keeps the acknowledged writes', async ({ skip }) => {
     await using sandbox = new Sandbox()
     const disk = smallDisk(sandbox, 1_024)
     if (disk === null) return void skip('only root can mount a small disk')
@@ -284,7 +284,7 @@ describe.concurrent('a worker that cannot start', () => {
     expect(readdirSync(sandbox.directory)).toEqual([])
   })
 
-  it('reports a malformed token without repeating it', async () => {
+  it('reports a malformed token without printing the token', async () => {
     await using sandbox = new Sandbox()
     const mark = `markedtokensecret00000000`
     for (const token of [

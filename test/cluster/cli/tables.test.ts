@@ -26,7 +26,7 @@ const task: ListedTask = {
 }
 
 describe('node ls', () => {
-  it('shows the certificate if the names leave room for it', () => {
+  it("shows the certificate's expiry or status if the table has room for that column", () => {
     expect(cellsOf(formatNodes([node, { ...node, certificate: 'rotate', host: null }], forPeople))).toEqual([
       ['ID', 'ROLE', 'STATE', 'ZONE', 'HOST', 'LAST HEARD', 'VALID UNTIL'],
       [node.id, 'worker', 'ready', 'db', 'db-1', 'now', '2026-03-02'],
@@ -34,13 +34,13 @@ describe('node ls', () => {
     ])
   })
 
-  it('keeps the start and the end of a long host name', () => {
+  it('shortens a long host name in the middle', () => {
     const away = { ...node, state: 'disconnected', heardAt: NOON, host: `web-${'x'.repeat(60)}-17` } as const
     const [, row] = cellsOf(formatNodes([away], forPeople))
     expect(row).toEqual([node.id, 'worker', 'disconnected', 'db', 'web-xxxxxxxx...xxxxxxxxx-17', '2026-03-02 12:00'])
   })
 
-  it('fits 100 columns and begins with id, role and state, whatever the names are', () => {
+  it('the table is at most 100 characters wide and starts with id, role and state, even with long names', () => {
     const nodes = fc.record({
       role: fc.constantFrom('manager', 'worker'),
       state: fc.constantFrom(...NODE_STATES),
@@ -63,7 +63,7 @@ describe('node ls', () => {
     )
   })
 
-  it('keeps its columns in leastwise-orchestrator', () => {
+  it('leastwise-orchestrator node ls prints all nine columns', () => {
     expect(cellsOf(formatNodes([node], forScripts))).toEqual([
       ['ID', 'ROLE', 'STATE', 'CERTIFICATE', 'VALID UNTIL', 'SERIAL', 'ZONE', 'HOST', 'LAST HEARD'],
       [node.id, 'worker', 'ready', 'issued', NOON_UTC, 'ab12', 'db', 'db-1', 'now'],
@@ -87,11 +87,11 @@ describe('task ls', () => {
     [{ nodeState: 'down' }, 'its node is down'],
     [{ message: 'the worker stops' }, 'the worker stops'],
     [{ state: 'rejected', message: 'x'.repeat(512) }, `${'x'.repeat(77)}...`],
-  ])('shows the reason for a task with %j', (fields, reason) => {
+  ])('shows the reason for the state of a task with %j', (fields, reason) => {
     expect(cellsOf(formatTasks([{ ...task, ...fields }], forPeople))[1]?.at(-1)).toBe(reason)
   })
 
-  it('keeps its columns in leastwise-orchestrator', () => {
+  it('leastwise-orchestrator task ls keeps its own set of columns', () => {
     expect(cellsOf(formatTasks([task], forScripts))).toEqual([
       ['ID', 'NODE', 'STATE', 'EXIT', 'SECRETS', 'CREATED', 'COMMAND'],
       [task.id, task.nodeId, 'running', '-', 'db', NOON_UTC, 'sleep 60'],

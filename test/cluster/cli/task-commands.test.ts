@@ -36,7 +36,7 @@ describe.skipIf(missing !== null)(`an operator${missing === null ? '' : ` (skipp
     return answerOf<TaskAnswer>(await askForData(task)).id
   }
 
-  it("task logs prints a task's output to the original streams, and escapes terminal control codes", async () => {
+  it("task logs prints a task's stdout to stdout and its stderr to stderr, with control codes escaped", async () => {
     const id = await run('printf "a\\tb\\n\\033[31mred\\n"; echo wrong >&2; printf end')
     await manager.tasks.ended(id)
     const { code, stdout, stderr } = await ask(['task', 'logs', id])
@@ -90,13 +90,13 @@ describe.skipIf(missing !== null)(`an operator${missing === null ? '' : ` (skipp
     expect(await human('node', 'ls')).not.toContain('drained')
   })
 
-  it('task logs --follow prints until the task ends, and reports an unknown task with a code', async () => {
+  it('task logs --follow prints output until the task ends, and fails for an unknown task', async () => {
     const id = await run('for n in 1 2 3; do echo $n; sleep 0.1; done')
     expect(answerOf(await ask(['task', 'logs', id, '--follow']), (text) => text)).toBe('1\n2\n3\n')
     expect(refusalCode(await askForData(['task', 'logs', 'unknown']))).toBe('NOT_FOUND')
   })
 
-  it('task inspect shows all details of a task, and why it failed or was refused', async () => {
+  it('task inspect shows the details of a task, including why the task failed or was refused', async () => {
     const failed = await run('exit 7')
     await manager.tasks.ended(failed)
     const details = answerOf<TaskDetails>(await askForData(['task', 'inspect', failed.slice(0, 8)]))
@@ -126,7 +126,7 @@ describe.skipIf(missing !== null)(`an operator${missing === null ? '' : ` (skipp
       expect(refusalCode(await askForData(['task', 'inspect', id]))).toBe('NOT_FOUND')
   })
 
-  it('task ls and task inspect show the host, the service and the reason', async () => {
+  it("task ls and task inspect show a task's host, its service and the reason for its state", async () => {
     const id = await run('exit 3', '--service', 'shop')
     await manager.tasks.ended(id)
     const shown = async (...args: readonly string[]): Promise<string> =>
@@ -140,7 +140,7 @@ describe.skipIf(missing !== null)(`an operator${missing === null ? '' : ` (skipp
     expect(manager.tasks.list({ id })).toMatchObject([{ host: hostname(), service: 'shop' }])
   })
 
-  it('leastwise events prints an ended task, and leastwise-orchestrator events does not', async () => {
+  it('"leastwise events" reports the end of a task, but "leastwise-orchestrator events" does not', async () => {
     const { id } = await manager.tasks.ended(await run('true'))
     const { stdout } = await operate(['events', '--data', join(directory, 'manager')], '', 'leastwise')
     expect(stdout).toMatch(new RegExp(`task-ended +taskId=${id} nodeId=${node.id} state=complete exitCode=0\\n`))

@@ -80,7 +80,7 @@ describe.skipIf(missing !== null)(`task run --wait${missing === null ? '' : ` (s
   const taskOf = async (script: string): Promise<string> =>
     await until('the task', () => manager.tasks.list().find(({ command }) => command[2] === script)?.id ?? null)
 
-  it("task run --wait prints the job's output to the original streams, and exits with the job's exit code", async () => {
+  it("task run --wait forwards the task's stdout and stderr, and exits with the task's exit code", async () => {
     await manager.secrets.create({ name: 'db-password', value: 'correct horse' })
     const script = 'echo one; echo two >&2; wc -c <"$LEASTWISE_SECRETS_DIR/db-password"; printf end; exit 7'
     const { code, stdout, stderr } = await wait(node.id, script, '--secret', 'db-password')
@@ -88,13 +88,13 @@ describe.skipIf(missing !== null)(`task run --wait${missing === null ? '' : ` (s
     expect(await wait(node.id, 'true')).toMatchObject({ code: 0, stdout: '', stderr: '' })
   })
 
-  it('task run --wait passes on a line of any length unchanged', async () => {
+  it('task run --wait prints an output line of any length unchanged', async () => {
     const { code, stdout } = await wait(node.id, "head -c 40000 /dev/zero | tr '\\0' x")
     expect(code).toBe(0)
     expect(stdout).toBe('x'.repeat(40_000))
   })
 
-  it('task run --wait exits with 1 and the reason if the job is removed', async () => {
+  it('task run --wait prints the reason and exits with code 1 if the task is removed', async () => {
     const removed = wait(node.id, 'exec sleep 61')
     const id = await taskOf('exec sleep 61')
     await until('it runs', () => manager.tasks.list().some((task) => task.id === id && task.state === 'running'))
@@ -105,7 +105,7 @@ describe.skipIf(missing !== null)(`task run --wait${missing === null ? '' : ` (s
     })
   })
 
-  it('task run --wait reports a disconnected node, waits for it, and prints the result once it is back', async () => {
+  it('task run --wait reports a disconnected node, and prints the result after the node reconnects', async () => {
     const other = await joined('away')
     await other.close()
     await until('the node is away', () => !isNode(other.id, 'ready'))
@@ -128,7 +128,7 @@ describe.skipIf(missing !== null)(`task run --wait${missing === null ? '' : ` (s
     })
   })
 
-  it("task run --wait reports a node that is lost during the job, and the job's end when the node returns", async () => {
+  it('task run --wait reports a node that is lost while the task runs, and keeps waiting for the result', async () => {
     const { other, cut } = await joinedUntilCut('lost')
     const printed = { stdout: '', stderr: '' }
     const recorder = (name: keyof typeof printed): PassThrough =>
@@ -153,7 +153,7 @@ describe.skipIf(missing !== null)(`task run --wait${missing === null ? '' : ` (s
     expect(printed.stderr).toContain(`leastwise: the task ${id} ended as failed: ${message}`)
   })
 
-  it('task run --wait exits with 1 and the reason when the lost node is removed', async () => {
+  it("task run --wait prints the reason and exits with code 1 if the task's lost node is removed", async () => {
     const { other, cut } = await joinedUntilCut('gone')
     const script = 'sleep 63'
     const waiting = wait(other.id, script)
@@ -168,7 +168,7 @@ describe.skipIf(missing !== null)(`task run --wait${missing === null ? '' : ` (s
   })
 })
 
-it('task run --wait reports a node that disconnects before it has accepted the job', async () => {
+it('task run --wait reports a node that disconnects before accepting the task', async () => {
   const run = { type: 'run', id: 't1', nodeId: 'n1', command: ['true'], secrets: [], now: 1 } as const
   const tasks = tasksPart.decide(tasksPart.initial, run).reduce(tasksPart.evolve, tasksPart.initial)
   const state = { ...emptyCluster, tasks }
@@ -256,7 +256,7 @@ it.each([
   expect(parts).toMatchObject([{ text: 'hello\n' }, { hasEnded: true }])
 })
 
-it('task run --wait ends with 1 and the reason of a worker that refuses the job', async () => {
+it('task run --wait prints the reason and exits with code 1 if the worker refuses the task', async () => {
   const task = { id: 't1', nodeId: 'n1' }
   let tasks = tasksPart.initial
   for (const command of [

@@ -15,8 +15,8 @@ const done = async (...args: readonly string[]): Promise<string> => answerOf(awa
 const refused = async (...args: readonly string[]): Promise<string> =>
   refusalCode(await operate(['trust', args[0] ?? '', '--json', ...args.slice(1)]))
 
-describe('the commands that sign work', () => {
-  it('let a worker run only signed commands, including those that are signed after its start', async () => {
+describe('the CLI commands for signing', () => {
+  it('a worker runs only signed programs, including programs that are signed after the worker has started', async () => {
     await using sandbox = new Sandbox()
     const directory = sandbox.path('trust')
     await done('init', directory)
@@ -43,7 +43,7 @@ describe('the commands that sign work', () => {
     expect(await run('/bin/echo', 'bye')).toMatchObject({ state: 'rejected' })
   })
 
-  it('delegate names to other roles, rotate keys, and show when each role expires', async () => {
+  it('the CLI delegates names to other roles, rotates keys, and shows when each role expires', async () => {
     const directory = join(tempDir(), 'trust')
     const policy = join(tempDir(), 'policy.json')
     writeFileSync(policy, JSON.stringify({ rules: [{ names: ['nightly-*'], signers: ['build'] }] }))
@@ -79,7 +79,7 @@ describe('the commands that sign work', () => {
     })
   })
 
-  it('run one at a time, so that no command undoes what another has published', async () => {
+  it('concurrent signing commands run one at a time, so that no published change is lost', async () => {
     const directory = join(tempDir(), 'trust')
     await done('init', directory)
     await done('sign', directory, 'greet', '--', '/bin/echo')
@@ -89,7 +89,7 @@ describe('the commands that sign work', () => {
     expect(roles.find(({ role }) => role === 'timestamp')).toMatchObject({ version: 5 })
   })
 
-  it('protect keys from other users, and encrypt them if a passphrase is given', async () => {
+  it('signing keys are unreadable for other users, and are encrypted if a passphrase is given', async () => {
     const directory = join(tempDir(), 'trust')
     const [right, wrong] = [join(tempDir(), 'right'), join(tempDir(), 'wrong')]
     writeFileSync(right, 'six words that a machine chose\n', { mode: 0o600 })
@@ -106,7 +106,7 @@ describe('the commands that sign work', () => {
     await done('sign', directory, '--passphrase-file', right, ...sign)
   })
 
-  it('refuse invalid input, and change nothing in that case', async () => {
+  it('a signing command with invalid input fails and changes nothing', async () => {
     const directory = join(tempDir(), 'trust')
     await done('init', directory)
     const before = contentOf(directory)
@@ -129,7 +129,7 @@ describe('the commands that sign work', () => {
     expect(contentOf(directory)).toEqual(before)
   })
 
-  it('need complete trust options on a worker, which otherwise does not start', async () => {
+  it('a worker does not start with incomplete or invalid trust options', async () => {
     const directory = join(tempDir(), 'trust')
     await done('init', directory)
     const root = join(directory, 'public', 'root.json')

@@ -9,25 +9,25 @@ import { formatAddress, parseAddress } from '../../../packages/cluster/src/syste
 import { formatDuration, parseDuration } from '../../../packages/cluster/src/system/duration.ts'
 import { operatorSocketPath } from '../../../packages/cluster/src/system/socket-paths.ts'
 
-describe('a duration', () => {
+describe('durations', () => {
   it.each([
     ['1s', 1_000],
     ['45s', 45_000],
     ['30m', 1_800_000],
     ['12h', 43_200_000],
     ['90d', 7_776_000_000],
-  ])('%s is %i ms', (words, ms) => {
+  ])('parses %s as %i ms', (words, ms) => {
     expect(parseDuration(words)).toBe(ms)
   })
 
   it.each(['', '0s', '01s', '1', 's', '1.5h', '-1h', '1w', '1H', ' 1h', '1h ', '1h30m', '1e3s', '99999999s', '١s'])(
-    'is refused for "%s"',
+    'refuses the invalid duration "%s"',
     (words) => {
       expect(() => parseDuration(words)).toThrowCode('USAGE')
     },
   )
 
-  it('is exact for every number and unit, and nothing else parses', () => {
+  it('parses every whole number with a unit exactly, and refuses any other text', () => {
     const units = { s: 1_000, m: 60_000, h: 3_600_000, d: 86_400_000 } as const
     const unit = fc.constantFrom(...(Object.keys(units) as (keyof typeof units)[]))
     fc.assert(
@@ -51,18 +51,18 @@ describe('a duration', () => {
     [3_601_000, '1h 1s'],
     [-61_000, '-1m 1s'],
     [7_776_000_000, '90d'],
-  ])('of %i ms is shown as %s', (ms, shown) => {
+  ])('formats %i ms as %s', (ms, shown) => {
     expect(formatDuration(ms)).toBe(shown)
   })
 })
 
-describe('an address', () => {
+describe('addresses', () => {
   it.each([
     ['127.0.0.1:2377', '127.0.0.1', 2377],
     ['manager.example:0', 'manager.example', 0],
     ['[::1]:65535', '::1', 65_535],
     ['[2001:db8::1]:2377', '2001:db8::1', 2377],
-  ])('%s parses to host and port, and formats back to the same string', (words, host, port) => {
+  ])('parses %s into host and port, and formats them back to the same string', (words, host, port) => {
     expect(parseAddress(words)).toEqual({ host, port })
     expect(formatAddress(parseAddress(words))).toBe(words)
   })
@@ -97,11 +97,11 @@ describe('an address', () => {
     'https://h/p?query',
     'https://h/p#fragment',
     'https://h:0/p',
-  ])('is refused for "%s"', (words) => {
+  ])('refuses the invalid address "%s"', (words) => {
     expect(() => parseAddress(words)).toThrowCode('ADDRESS_INVALID')
   })
 
-  it('parses or fails with one code, and is never repeated in the error', () => {
+  it('any string either parses or fails with ADDRESS_INVALID, and the error never quotes the string', () => {
     fc.assert(
       fc.property(fc.string({ unit: 'binary', minLength: 6 }), (words) => {
         try {
@@ -129,11 +129,11 @@ describe('a table', () => {
     ).toBe(['ID    NAME    N', 'a     longer  1', 'bbbb'].join('\n'))
   })
 
-  it('without rows has its headings', () => {
+  it('a table without rows still prints its headings', () => {
     expect(formatTable(['ID', 'NAME'], [])).toBe('ID  NAME')
   })
 
-  it('shows whole timestamps to the second, and a missing timestamp as a dash', () => {
+  it('prints milliseconds only if a timestamp has them, and prints a dash for a missing timestamp', () => {
     expect(formatIsoTime(Date.UTC(2026, 10, 21, 12))).toBe('2026-11-21T12:00:00Z')
     expect(formatIsoTime(Date.UTC(2026, 10, 21, 12) + 5)).toBe('2026-11-21T12:00:00.005Z')
     expect(formatIsoTime(null)).toBe('-')
@@ -153,7 +153,7 @@ describe('a printed event', () => {
     return write.mock.calls.map(([chunk]) => String(chunk)).join('')
   }
 
-  it('is one JSON object on each line with --json', () => {
+  it('with --json, an event is printed as one JSON object on one line', () => {
     const line = printed(true)
     expect(line.endsWith('\n')).toBe(true)
     expect(line.trimEnd()).not.toContain('\n')
@@ -162,15 +162,15 @@ describe('a printed event', () => {
     expect(facts).toEqual({ event: 'ready', address: '127.0.0.1:1', nodes: 2, more: { a: [1] } })
   })
 
-  it('is one readable line without --json', () => {
+  it('without --json, an event is printed as one readable line', () => {
     expect(printed(false)).toMatch(
       /^\d{4}-\d\d-\d\dT[\d:.]+Z ready {16}address=127\.0\.0\.1:1 nodes=2 more=\{"a":\[1\]\}\n$/,
     )
   })
 })
 
-describe('an error that leaves the process', () => {
-  it('shows code and message of a coded error', () => {
+describe('toPublicError', () => {
+  it('keeps the code and the message of a Leastwise error', () => {
     expect(toPublicError(new ClusterError('LOCKED', 'unlock it'))).toEqual({ code: 'LOCKED', message: 'unlock it' })
   })
 
@@ -184,14 +184,14 @@ describe('an error that leaves the process', () => {
       code: 'ERR_INVALID_ARG_VALUE',
     }),
     null,
-  ])('shows nothing of an error without a code: %s', (thrown) => {
+  ])('reports any other thrown value as INTERNAL, without its message: %s', (thrown) => {
     expect(toPublicError(thrown)).toMatchObject({ code: 'INTERNAL' })
     expect(JSON.stringify(toPublicError(thrown))).not.toContain('MARKED')
   })
 })
 
 describe('the path of the operator socket', () => {
-  it('may have 107 bytes and no more', () => {
+  it('the socket path may be at most 107 bytes long', () => {
     const directory = `/tmp/${'d'.repeat(107 - '/tmp/'.length - '/operator.sock'.length)}`
     expect(Buffer.byteLength(operatorSocketPath(directory))).toBe(107)
     expect(() => operatorSocketPath(`${directory}d`)).toThrowCode('SOCKET_PATH_TOO_LONG')

@@ -83,7 +83,7 @@ it('every operation has a unique path', () => {
 describe.each(operations)('the operation $path', (operation) => {
   const { path, method } = operation
 
-  it('has a method at the manager and at a client, or a stated reason, and an entry in the reference', () => {
+  it('the operation is documented, and has a manager method and a client method unless it is exempt', () => {
     if (typeof method !== 'string') expect(method.reason).not.toBe('')
     else {
       expect(methodOf(client, method)).toBeTypeOf('function')
@@ -92,14 +92,14 @@ describe.each(operations)('the operation $path', (operation) => {
     expect(readFileSync(join(ROOT, 'docs/reference/operations.md'), 'utf8')).toContain(`\n## ${path}\n`)
   })
 
-  it('carries every field through its wire form', () => {
+  it('every input field is unchanged after the request is encoded and decoded', () => {
     const input = sampleOf(operation)
     const { query, body = {} } = encodeRequest(operation, input)
     const bytes = body instanceof Uint8Array ? body : Buffer.from(JSON.stringify(body))
     expect(decodeRequest(operation, { query: new URLSearchParams(query), bytes, isLocal: true })).toEqual(input)
   })
 
-  it('refuses an unknown field from a method, and in the query and the body of a request', async () => {
+  it('refuses an unknown field in the method options, the query and the request body', async () => {
     expect(() => validateMethodInput(operation, [{}, { ...sampleOf(operation), bogus: 1 }])).toThrow(
       'has no option "bogus"',
     )
@@ -117,7 +117,7 @@ it.each(operatorCommands(COMMAND_PROFILES.leastwise))('the command $name refuses
   expect([code, stderr]).toEqual([2, expect.stringContaining('the option --bogus is unknown')])
 })
 
-it('every method that takes options refuses an unknown one, at the manager and at a client', async () => {
+it('every method of the manager and the client refuses an unknown option', async () => {
   const calls: readonly (readonly [string, ...unknown[]])[] = [
     ...['tokens.create', 'tokens.rotate', 'secrets.create', 'tasks.create', 'operators.issue'].map(
       (name) => [name] as const,
@@ -137,7 +137,7 @@ it('every method that takes options refuses an unknown one, at the manager and a
     }
 })
 
-it('the source names each path once, in its definition', () => {
+it("each operation path appears in the source code only in the operation's definition", () => {
   // A path without a slash is also a plain word.
   for (const { path } of operations.filter((operation) => operation.path.includes('/'))) {
     const places = sources.flatMap(({ file, text }) =>

@@ -14,7 +14,7 @@ async function open() {
 const value = new TextEncoder().encode('value')
 
 describe('callManager', () => {
-  it('refuses each limit that the manager would ignore, and creates nothing', async () => {
+  it('refuses a request with a misspelled or misplaced field, and creates nothing', async () => {
     const { manager, call } = await open()
     const refused: readonly (readonly [OperatorCall, string])[] = [
       [
@@ -39,21 +39,21 @@ describe('callManager', () => {
     expect([manager.tokens.list(), manager.secrets.list()]).toEqual([[], []])
   })
 
-  it('applies limits that are given under their correct field names', async () => {
+  it('applies token limits that are given with the correct field names', async () => {
     const { call } = await open()
     const token = await call({ path: 'token/create', body: { role: 'worker', ttlMs: 60_000, maxUses: 1 } })
     expect(token).toMatchObject({ maxUses: 1 })
   })
 
   it.each(['ca/issuers', 'node/waiting', 'operator/ls', 'token/ls'])(
-    'lets listFromManager ask for %s',
+    'listFromManager can read the list %s',
     async (list) => {
       const { directory } = await open()
       expect(await listFromManager(directory, { list, filters: [] })).toEqual([])
     },
   )
 
-  it('does not repeat an unknown field that could be a secret', async () => {
+  it('the error does not quote the name of an unknown field if the name could be a secret', async () => {
     const { call } = await open()
     await expect(call({ path: 'token/revoke', body: { 'SWMTKN-1-abc': true } })).rejects.toThrow(
       'the body of token/revoke has no such field; its fields are token',

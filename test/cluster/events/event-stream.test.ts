@@ -14,7 +14,7 @@ interface Told {
 const told = (number: number, more: object = {}): Told => ({ event: 'told', number, ...more })
 
 describe('a stream of events', () => {
-  it('yields the recent events, then each new one, and ends when it is closed', async () => {
+  it('yields recent events first and then new events, until the stream is closed', async () => {
     const stream = createEventStream<Told>('node')
     stream.announce(told(1))
     const seen: unknown[] = []
@@ -33,7 +33,7 @@ describe('a stream of events', () => {
     expect(seen).toEqual([told(1), told(2), told(3)])
   })
 
-  it('tells a slow reader how many events it missed, and keeps no extra events for it', async () => {
+  it('tells a slow reader how many events it missed, instead of buffering more events', async () => {
     const stream = createEventStream<Told>('node')
     stream.announce(told(0))
     const slow = stream.read()
@@ -46,7 +46,7 @@ describe('a stream of events', () => {
     expect((await stream.read().next()).value).toMatchObject(told(6))
   })
 
-  it('keeps a rare event during a flood of connection refusals', async () => {
+  it('keeps a rare event in the buffer during a flood of connection-refused events', async () => {
     const stream = createEventStream<{ readonly event: string; readonly number: number }>('manager')
     stream.announce({ event: 'log-failed', number: 0 })
     const reader = stream.read()
@@ -60,7 +60,7 @@ describe('a stream of events', () => {
     expect((await reader.next()).value).toMatchObject({ event: 'connection-refused', number: firstKept })
   })
 
-  it('limits the total size of the kept events, however long an event is', async () => {
+  it('limits the total size of the buffered events, even if one event is very large', async () => {
     const stream = createEventStream<Told>('node')
     const long = 'x'.repeat(MAX_BUFFERED_CHARS / 4)
     const reader = stream.read()
@@ -72,7 +72,7 @@ describe('a stream of events', () => {
     expect((await reader.next()).value).toMatchObject(told(11))
   })
 
-  it("throws the signal's reason to a reader, and refuses an unknown option", async () => {
+  it('a read rejects with the reason of its abort signal, and an unknown option is refused', async () => {
     const stream = createEventStream<Told>('node')
     const stop = new AbortController()
     const next = stream.read({ signal: stop.signal }).next()

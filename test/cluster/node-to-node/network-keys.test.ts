@@ -33,7 +33,7 @@ function ringsOf(node: Node) {
 const numbersOf = (ring: NetworkKeys | undefined) => [ring?.current.number, [...(ring?.keys.keys() ?? [])]]
 
 describe('network keys', () => {
-  it('are the same on all nodes, and change with an overlap', async () => {
+  it('all nodes get the same network keys, and old and new keys overlap at a rotation', async () => {
     const { bed, manager, options, join } = await cluster()
     await using _ = bed
     const [one, other] = [ringsOf(await join('one')), ringsOf(await join('other'))]
@@ -56,7 +56,7 @@ describe('network keys', () => {
     expect(numbersOf(one.rings[2])).toEqual([8, [6, 8, 10]])
   })
 
-  it('are replaced within minutes after an eviction', async () => {
+  it('network keys are replaced within minutes after an eviction', async () => {
     const { bed, manager, join } = await cluster()
     await using _ = bed
     const { rings } = ringsOf(await join('stays'))
@@ -72,7 +72,7 @@ describe('network keys', () => {
     expect(rings).toHaveLength(4)
   })
 
-  it('exist only if the host has enabled them, and reading ends with the node', async () => {
+  it('node.networkKeys yields nothing unless network keys are enabled, and ends when the node closes', async () => {
     await using bed = createTestbed()
     const manager = await bed.openManager({ directory: 'manager', listen: '127.0.0.1:0' })
     const { token } = await manager.tokens.create({ role: 'worker' })
@@ -86,19 +86,19 @@ describe('network keys', () => {
   })
 })
 
-describe('the ring of network keys', () => {
+describe('the set of network keys', () => {
   const fresh = [1, 2, 3].map((byte) => new Uint8Array(32).fill(byte))
   const first = networkKeysPart
     .decide(null, { type: 'change', fresh, evictions: 0, now: 0 })
     .reduce(networkKeysPart.evolve, null)!
 
-  it('prints no key, and gives each key its own Lamport time', () => {
+  it('key values are hidden from util.inspect, and each key has a distinct Lamport time', () => {
     expect(inspect(first, { depth: null })).toContain('value: [secret]')
     expect(toWireKeys(first).map(({ lamportTime }) => lamportTime)).toEqual([1n, 2n, 3n, 4n, 5n, 6n])
     expect(toWireKeys(first).every(({ key }) => key.length === 16)).toBe(true)
   })
 
-  it('rotates its keys even after the clock was years ahead', () => {
+  it('a key rotation is due after 12 hours, or if the clock was set back by years', () => {
     expect(isKeyRotationDue(first, { evictions: 0, now: 11 * HOUR_MS })).toBe(false)
     expect(isKeyRotationDue(first, { evictions: 0, now: 12 * HOUR_MS })).toBe(true)
     expect(isKeyRotationDue(first, { evictions: 0, now: -9e11 })).toBe(true)

@@ -10,8 +10,8 @@ import { describe, expect, it, onTestFinished } from 'vitest'
 import { tempDir } from '../../support/temp-dir.ts'
 import { testCluster } from '../../support/test-authority.ts'
 
-describe('a server with a certificate from addContext', () => {
-  it('shows it to callers of that name, serves nodes too, and takes no identity from its CA', async () => {
+describe('a server with an extra certificate from addContext', () => {
+  it('serves the extra certificate by SNI, still serves nodes, and does not treat clients of the extra CA as nodes', async () => {
     await using manager = await openManager({ directory: join(tempDir(), 'manager'), listen: '127.0.0.1:0' })
     const other = await testCluster()
     const site = secureContextOptions(await other.issue({ role: 'worker' }))

@@ -34,8 +34,8 @@ afterEach(() => {
 })
 afterAll(testbed.close)
 
-describe('the proof of a request', () => {
-  it('names the node, is taken once, and may be verified twice for one request', async () => {
+describe('request proofs (DPoP)', () => {
+  it('a proof identifies the sending node, and cannot be replayed in a second request', async () => {
     const again = await proveRequest(agent)
     const request = again()
     const peers = await Promise.all([manager.http.peerOf(request), manager.http.peerOf(request)])
@@ -46,7 +46,7 @@ describe('the proof of a request', () => {
     expect(verdicts.filter((verdict) => verdict === agent.id)).toHaveLength(1)
   })
 
-  it('is bound to method, path and query, and is not used up by a changed request', async () => {
+  it("rejects a proof if the request's method, path or query was changed, and still accepts the original request", async () => {
     const port = await serveVerdicts()
     const headers = await prove('get', '/jobs/a%2Fb?x=1&y=2')
     const changed = [
@@ -63,12 +63,12 @@ describe('the proof of a request', () => {
     expect(await send(port, { path: '/jobs/a%2Fb?x=1&y=2', headers })).toBe(agent.id)
   })
 
-  it('survives the escapes that clients and proxies change', async () => {
+  it('accepts a proof if a client or proxy changes the percent-encoding of the URL', async () => {
     const headers = await agent.http.headers({ method: 'GET', url: "HTTPS://App.Example:443/%7Eü|?q='a' b#part" })
     expect(await send(await serveVerdicts(), { path: "/~%c3%bc%7c?q='a'%20b", headers })).toBe(agent.id)
   })
 
-  it('must name the configured origin, whatever the headers of the request say', async () => {
+  it('rejects a proof for another origin, even if the Host header matches that origin', async () => {
     const port = await serveVerdicts()
     for (const origin of ['https://other.example', 'http://app.example', `${ORIGIN}:8443`, `${ORIGIN}.evil.example`]) {
       const { host } = new URL(origin)
@@ -78,7 +78,7 @@ describe('the proof of a request', () => {
     }
   })
 
-  it('is verified by a node with several origins, also below a path that the proxy removes', async () => {
+  it('accepts a proof for any configured origin, including one with a path prefix that a proxy removes', async () => {
     await using service = await join(['https://one.example/', 'https://two.example/api'])
     const port = await serveAnswers(async (request) => await verdictOf(service, request))
     const ask = async (url: string) =>
@@ -88,7 +88,7 @@ describe('the proof of a request', () => {
     expect(await ask('https://two.example/jobs')).toBe('PROOF_MISMATCH')
   })
 
-  it('is refused when its header is doubled, and has a size that does not depend on the query', async () => {
+  it('rejects a duplicate or oversized DPoP header, and a long query does not make the proof larger', async () => {
     const port = await serveVerdicts()
     const { dpop = '' } = await prove('GET', '/jobs')
     expect(await send(port, { path: '/jobs', headers: { dpop: [dpop, dpop] } })).toBe('PROOF_MALFORMED')
@@ -97,7 +97,7 @@ describe('the proof of a request', () => {
     await expect(prove('GET', `/${'p'.repeat(7000)}`)).rejects.toMatchObject({ code: 'PROOF_TOO_LARGE' })
   })
 
-  it('tells the host why it was refused, and a request without a proof causes no event', async () => {
+  it('onRefused gets the reason for each refusal, and a request without a proof emits no peer-refused event', async () => {
     await using service = await join(ORIGIN)
     const refusals: unknown[] = []
     const port = await serveAnswers(async (request) => {
@@ -118,7 +118,7 @@ describe('the proof of a request', () => {
     expect(events).toMatchObject([{ ...peer, code: 'PROOF_MISMATCH', from: '127.0.0.1' }])
   })
 
-  it('refuses wrong arguments by a TypeError', async () => {
+  it('http.peerOf and http.headers reject invalid arguments with a TypeError', async () => {
     await expect(agent.http.peerOf(new Request(ORIGIN))).rejects.toThrow(/needs the option origin/)
     await expect(manager.http.peerOf({ headers: {} } as never)).rejects.toThrow(/request\.raw/)
     await expect(manager.http.peerOf(new Request(ORIGIN), { body: {} as never })).rejects.toThrow(/string or bytes/)
@@ -129,10 +129,10 @@ describe('the proof of a request', () => {
   })
 })
 
-describe('the body of a proven request', () => {
+describe('the body of a request with a DPoP proof', () => {
   const echo = async (request: IncomingMessage) => `${await verdictOf(manager, request)} ${await text(request)}`
 
-  it('is checked without being asked for, and stays readable', async () => {
+  it('http.peerOf verifies the body by default, and the application can still read the body', async () => {
     const port = await serveAnswers(echo)
     const post = async (proven: string, body: string | readonly string[]) =>
       await send(port, { method: 'POST', path: '/', headers: await prove('POST', '/', proven), body })
@@ -145,13 +145,13 @@ describe('the body of a proven request', () => {
     expect(await post('', 'added')).toMatch(/^PROOF_MISMATCH/)
   })
 
-  it('is not bound by a proof without a digest, unless the verifier passes it', async () => {
+  it('a proof without a body digest is accepted with any body, unless the verifier passes the body option', async () => {
     const request = new Request(ORIGIN, { method: 'POST', headers: await prove('POST', '/'), body: 'any' })
     expect(await verdictOf(manager, request)).toBe(agent.id)
     expect(await verdictOf(manager, request, { body: 'any' })).toBe('PROOF_MISMATCH')
   })
 
-  it('is refused above the limit, and when the connection ends before it has arrived', async () => {
+  it('rejects a request whose body is larger than maxBodyBytes or is incomplete', async () => {
     const verdicts: Promise<string>[] = []
     const port = await serveAnswers(async (request) => {
       verdicts.push(verdictOf(manager, request, { maxBodyBytes: 4 }))
@@ -169,7 +169,7 @@ describe('the body of a proven request', () => {
     expect(await verdicts[2]).toBe('PROOF_BODY_UNCHECKED')
   })
 
-  it('is checked in a Request of fetch', async () => {
+  it('verifies the body of a Fetch API Request', async () => {
     const post = async (body: string) =>
       new Request('http://10.0.0.1:3000/', { method: 'POST', headers: await prove('POST', '/', 'pay 1'), body })
     const [good, changed, used, large] = [
@@ -208,7 +208,7 @@ describe('servers that verify proofs', () => {
     expect(await post('', 'added')).toBe('PROOF_MISMATCH added')
   })
 
-  it('a WebSocket is opened with a proof, and closed by the signal at an eviction', async () => {
+  it('a WebSocket that was opened with a proof is closed through peer.signal when the node is evicted', async () => {
     const leaving = await join()
     const sockets = new WebSocketServer({ noServer: true })
     const server = createServer().on('upgrade', (request: IncomingMessage, socket: Duplex, head: Buffer) => {
@@ -243,7 +243,7 @@ describe('http.fetch', () => {
     return { origin, paths }
   }
 
-  it('proves each kind of body, and follows no redirect', async () => {
+  it('adds a valid proof for text, form and stream bodies, and does not follow redirects', async () => {
     const { origin, paths } = await openService()
     const answer = async (...given: Parameters<typeof fetch>) => await (await agent.http.fetch(...given)).text()
     const form = new FormData()
@@ -261,7 +261,7 @@ describe('http.fetch', () => {
     expect(paths).not.toContain('/admin')
   })
 
-  it('takes no answer of a forward proxy for an answer of the server', async () => {
+  it("does not treat a forward proxy's reply to CONNECT as the server's response", async () => {
     await openService()
     const proxy = createServer().on('connect', (_request, socket: Socket) => {
       socket.on('error', () => undefined).end('HTTP/1.1 201 Created\r\ncontent-length: 6\r\n\r\nforged')
@@ -273,7 +273,7 @@ describe('http.fetch', () => {
     })
   })
 
-  it('survives a caller that resets an upgrade while its proof is verified', async () => {
+  it('the server does not crash if a client resets an upgrade request during proof verification', async () => {
     await using service = await join(ORIGIN)
     const server = createServer()
     const port = await listenForTest(server)
@@ -287,7 +287,7 @@ describe('http.fetch', () => {
     socket.destroy()
   })
 
-  it('goes through the proxy in the environment, unless NO_PROXY names the host', async () => {
+  it('uses the proxy from the environment variables, unless NO_PROXY lists the host', async () => {
     const { origin } = await openService()
     const tunnels: unknown[] = []
     const proxy = createServer().on('connect', (request: IncomingMessage, socket: Socket) => {

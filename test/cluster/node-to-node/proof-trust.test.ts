@@ -71,8 +71,8 @@ async function openOnDisk() {
 
 const keyIn = (der: Uint8Array): KeyObject => createPrivateKey({ key: Buffer.from(der), format: 'der', type: 'pkcs8' })
 
-describe('the time of a proof', () => {
-  it('ends after a minute', async () => {
+describe('the validity period of a request proof', () => {
+  it('a proof expires after one minute', async () => {
     const { testbed, agent, verdicts } = await openCluster()
     const [early, late] = [await proveRequest(agent), await proveRequest(agent)]
     await testbed.advance(40_000)
@@ -81,7 +81,7 @@ describe('the time of a proof', () => {
     expect(await verdicts(late)).toEqual(['PROOF_EXPIRED', 'PROOF_EXPIRED'])
   })
 
-  it('keeps a restarted verifier from taking a proof again', async () => {
+  it('a restarted verifier rejects a proof that was made before the restart', async () => {
     const { open, openAt, manager, service, agent, verdicts } = await openCluster()
     const used = await proveRequest(agent)
     expect(await verdicts(used)).toEqual([agent.id, agent.id])
@@ -94,7 +94,7 @@ describe('the time of a proof', () => {
     for (const verifier of restarted) expect(await verdictOf(verifier, (await proveRequest(agent))())).toBe(agent.id)
   })
 
-  it('is unknown to a node that has not reached a manager since its start', async () => {
+  it('a node rejects proofs with PROOF_TIME_UNKNOWN if it has not reached a manager since its start', async () => {
     const { testbed, openAt, manager, service, agent } = await openCluster()
     await service.close()
     await manager.close()
@@ -103,7 +103,7 @@ describe('the time of a proof', () => {
     expect(await verdict).toBe('PROOF_TIME_UNKNOWN')
   })
 
-  it('is waited for if the proof is dated ahead, so that no restart comes before it', async () => {
+  it('a verifier waits until the timestamp of a proof that is dated slightly in the future', async () => {
     const { manager, agent, forge } = await openOnDisk()
     const at = Date.now() + 300
     expect(await verdictOf(manager, requestWith(await forge({}, { iat: at / 1000 })))).toBe(agent.id)
@@ -111,7 +111,7 @@ describe('the time of a proof', () => {
     expect(await verdictOf(manager, requestWith(await forge({}, { iat: at / 1000 + 59 })))).toBe('PROOF_EXPIRED')
   })
 
-  it("is the manager's on nodes whose clocks are five minutes off", async () => {
+  it("nodes use the manager's time, so proofs work even if their clocks are five minutes off", async () => {
     const { manager, joinWith } = await openOnDisk()
     const openOff = (ms: number): typeof openNode => {
       const clock = { now: () => Date.now() + ms, sleep: systemClock.sleep }
@@ -125,8 +125,8 @@ describe('the time of a proof', () => {
   })
 })
 
-describe('the signer of a proof', () => {
-  it('is refused at once after its eviction, and its signal aborts', async () => {
+describe('the node that signs a request proof', () => {
+  it("an eviction immediately invalidates the node's proofs and aborts peer.signal", async () => {
     const { manager, agent, verdicts, signals } = await openCluster()
     const [late, accepted] = [await proveRequest(agent), (await proveRequest(agent))()]
     const unasked = await manager.http.peerOf(accepted)
@@ -141,7 +141,7 @@ describe('the signer of a proof', () => {
     await expect(proveRequest(agent)).rejects.toMatchObject({ code: 'NODE_EVICTED' })
   })
 
-  it('is not refused as unknown before a manager has read the newest entries of its log', async () => {
+  it('a manager reads the newest log entries before it rejects a proof from an unknown node', async () => {
     const { manager, agent } = await openCluster()
     const { roots } = parseTrustBundle(Buffer.from(manager.trustBundle))
     const trust = { roots, clusterId: parseClusterId(manager.clusterId), verifier: systemVerifier }
@@ -167,7 +167,7 @@ describe('the signer of a proof', () => {
     expect(log.reads).toBe(2)
   })
 
-  it('has one signal for all requests, which aborts when the verifier is closed', async () => {
+  it('all requests of a node share one peer.signal, which aborts when the verifier is closed', async () => {
     const { manager, service, signals } = await openCluster()
     const first = await signals()
     const listeners = first.map((signal) => getEventListeners(signal, 'abort').length)
@@ -181,7 +181,7 @@ describe('the signer of a proof', () => {
     ])
   })
 
-  it('keeps its proof and its signal over a renewal, until the former certificate expires', async () => {
+  it('a renewal does not invalidate a recent proof, and peer.signal aborts only when the old certificate expires', async () => {
     const { testbed, agent, verdicts, signals, renew } = await openCluster({ issueFrom: 'intermediate' })
     const [crossing, open] = [await proveRequest(agent), await signals()]
     const [leaf = ''] = await chainOf(agent)
@@ -195,7 +195,7 @@ describe('the signer of a proof', () => {
     expect(open.map(({ aborted }) => aborted)).toEqual([true, true])
   })
 
-  it('cannot use the key of a renewed certificate for new proofs', async () => {
+  it('after a renewal and its grace period, a proof that is signed with the old key is rejected', async () => {
     const { manager, agent, forge } = await openOnDisk()
     expect(await verdictOf(manager, requestWith(await forge({})))).toBe(agent.id)
     const [former] = await chainOf(agent)
@@ -216,7 +216,7 @@ describe('the signer of a proof', () => {
     })
   })
 
-  it('is accepted during and after a root rotation, with a header that fits nginx', async () => {
+  it('proofs are accepted during and after a root rotation, and the header stays below 4 KiB', async () => {
     const { manager, agent, verdicts, signals } = await openCluster({ issueFrom: 'intermediate' })
     const open = await signals()
     const [first] = await chainOf(agent)
@@ -233,7 +233,7 @@ describe('the signer of a proof', () => {
     expect(Math.max(...sizes)).toBeLessThan(4096)
   })
 
-  it('loses its signal and its proofs when an exposed root is replaced', async () => {
+  it('replacing a compromised root invalidates earlier proofs and aborts peer.signal', async () => {
     const { manager, agent, verdicts, signals } = await openCluster()
     const [former, open] = [await proveRequest(agent), await signals()]
     await manager.root.rotate({ exposed: true })
@@ -242,7 +242,7 @@ describe('the signer of a proof', () => {
     await expect.poll(async () => await verdicts(former)).toEqual(['PEER_UNTRUSTED', 'PEER_UNTRUSTED'])
   })
 
-  it('is refused with the certificate of its former role, of an operator, or of another cluster', async () => {
+  it("rejects a proof with the certificate of a node's former role, of an operator, or of another cluster", async () => {
     const { manager, agent, forge } = await openOnDisk()
     const stranger = (await openCluster()).agent
     expect(await verdictOf(manager, (await proveRequest(stranger))())).toBe('PEER_UNTRUSTED')
@@ -262,8 +262,8 @@ describe('the signer of a proof', () => {
   })
 })
 
-describe('the format of a proof', () => {
-  it('is a DPoP proof whose signed bytes are text, unlike all else that a node signs', async () => {
+describe('the format of a request proof', () => {
+  it('a proof is a standard DPoP JWT that another JOSE library can verify', async () => {
     const { agent } = await openCluster()
     const proof = await proofOf(agent)
     const { payload } = await jwtVerify(proof, EmbeddedJWK, { typ: 'dpop+jwt', algorithms: ['ES256'] })
@@ -271,7 +271,7 @@ describe('the format of a proof', () => {
     expect(proof).toMatch(/^eyJ0eXAiOiJkcG9wK2p3dCIs[\w.-]+$/)
   })
 
-  it('admits no other key, algorithm, type or header', async () => {
+  it('rejects a proof with a wrong key, algorithm or type, or with an unknown header field', async () => {
     const { manager, agent, sample, forge } = await openOnDisk()
     const { x5c = [] } = decodeProtectedHeader(sample)
     const other = generateKeyPairSync('ec', { namedCurve: 'P-256' }).privateKey

@@ -5,8 +5,8 @@ import { createReplayGuard } from '../../../packages/cluster/src/node-to-node/pr
 
 const SMALL = { share: 4, leastShare: 2, total: 12 }
 
-describe('the memory of used proofs', () => {
-  it('never takes a proof twice, whatever it has dropped and however the clock moves', () => {
+describe('the replay cache for request proofs', () => {
+  it('never accepts a proof twice, even after entries are dropped or the clock jumps', () => {
     const step = fc.record({ node: fc.nat(3), proof: fc.nat(25), moveMs: fc.integer({ min: -40_000, max: 70_000 }) })
     fc.assert(
       fc.property(fc.array(step, { maxLength: 120, size: 'max' }), (steps) => {
@@ -31,7 +31,7 @@ describe('the memory of used proofs', () => {
     )
   })
 
-  it('stays bounded under a flood, and still takes the delayed proofs of other nodes', () => {
+  it('keeps a bounded size when some nodes send very many proofs, and still accepts a delayed proof of another node', () => {
     const guard = createReplayGuard(SMALL)
     for (let at = 1; at <= 5000; at += 1)
       for (const nodeId of ['loud', 'louder']) guard.take({ nodeId, id: String(at), madeAt: at }, at)
@@ -42,7 +42,7 @@ describe('the memory of used proofs', () => {
     }).toThrowCode('PROOF_REPLAYED')
   })
 
-  it('drops the proofs of nodes that have left', () => {
+  it('drops the entries of nodes whose proofs have all expired', () => {
     const guard = createReplayGuard()
     for (let node = 0; node < 1000; node += 1) guard.take({ nodeId: String(node), id: 'a', madeAt: 0 }, 0)
     guard.take({ nodeId: 'last', id: 'a', madeAt: 61_000 }, 61_000)

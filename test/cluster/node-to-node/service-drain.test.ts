@@ -89,7 +89,7 @@ async function expectDrained(lines: readonly Line[], change: () => Promise<void>
 
 // A node needs an in-memory file system.
 describe.skipIf(!existsSync('/dev/shm'))('connections between services', () => {
-  it('drain without a failed request when the server, the client or a manager renews', async () => {
+  it('no request fails when the server, the client or a manager renews its certificate', async () => {
     const { api, web, hub, manager, order, count, troubles } = await openCluster()
     const renew = (zone: string, node: string) => async () => {
       const before = count(zone, 'renewed')
@@ -102,7 +102,7 @@ describe.skipIf(!existsSync('/dev/shm'))('connections between services', () => {
     expect(troubles()).toEqual([])
   })
 
-  it('drain without a failed request in a planned root rotation, and no node loses its session', async () => {
+  it('no request fails and no node loses its session during a planned root rotation', async () => {
     const { api, web, hub, rotate, troubles } = await openCluster()
     const pairs = [
       [web, api],
@@ -116,7 +116,7 @@ describe.skipIf(!existsSync('/dev/shm'))('connections between services', () => {
     expect(troubles()).toEqual([])
   })
 
-  it('are closed with an event when their root is removed as exposed', async () => {
+  it('replacing a compromised root closes the open connections and emits an event', async () => {
     const { api, web, hub, rotate, refusals } = await openCluster()
     const lines = [
       ...(await openLines(web, api, { onlyNodes: true })),
@@ -129,7 +129,7 @@ describe.skipIf(!existsSync('/dev/shm'))('connections between services', () => {
     for (const { ask } of lines) expect(await ask()).toBe('ok')
   })
 
-  it('are closed with an event when autolock or a change of role revokes a key', async () => {
+  it('revoking a key by autolock or by a role change closes the open connections and emits an event', async () => {
     const { api, web, hub, manager, order, refusals } = await openCluster()
     const ofManager = await holdAll(await openLines(hub, api, { onlyNodes: true }))
     await manager.autolock.on({ unlockKey: createUnlockKey() })
@@ -145,7 +145,7 @@ describe.skipIf(!existsSync('/dev/shm'))('connections between services', () => {
     expect(await bystander.answers()).toEqual(['ok', 'ok', 'ok', 'ok'])
   })
 
-  it('are closed with an event by the peers of an evicted node, which also closes its anonymous connections', async () => {
+  it('an eviction closes all connections to and from the evicted node, and its peers emit an event', async () => {
     const { api, web, manager, refusals } = await openCluster()
     const lines = [...(await openLines(web, api)), ...(await openLines(api, web, { onlyNodes: true }))]
     const held = await holdAll(lines)
@@ -154,7 +154,7 @@ describe.skipIf(!existsSync('/dev/shm'))('connections between services', () => {
     expect(refusals('web')).toEqual(Array.from({ length: 6 }, () => 'PEER_EVICTED'))
   })
 
-  it('end when their node or manager is closed, as server and as client', async () => {
+  it('closing a node or manager closes its incoming and outgoing connections', async () => {
     const { api, web, hub, manager } = await openCluster()
     const expectEnded = async (lines: readonly Line[], close: () => Promise<void>): Promise<void> => {
       const held = await holdAll(lines)

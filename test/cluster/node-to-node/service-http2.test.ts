@@ -91,7 +91,7 @@ describe('services between nodes over HTTP/2', () => {
       })
     })
 
-  it('a gRPC service learns who calls, and accepts only admitted callers', async () => {
+  it("a gRPC service gets the client's identity, and serves only clients that admit accepts", async () => {
     const { target, refusals, callers } = await serveGrpc()
     const peer = { nodeId: web.id, role: 'worker', zone: 'web' }
     expect(await ask(clientOf(web, target))).toEqual(peer)
@@ -100,7 +100,7 @@ describe('services between nodes over HTTP/2', () => {
     expect(callers).toEqual([peer])
   })
 
-  it('a gRPC client sends nothing to a service of another zone or role, and gets the reason', async () => {
+  it('a gRPC client sends nothing to a service with the wrong zone or role, and reports the reason', async () => {
     const { target, callers } = await serveGrpc()
     const code = grpc.status.UNAVAILABLE
     const zone = expect.stringContaining('not in the zone billing') as string
@@ -110,7 +110,7 @@ describe('services between nodes over HTTP/2', () => {
     expect(callers).toEqual([])
   })
 
-  it('a gRPC service that admits callers without a certificate sees their peer as null', async () => {
+  it('in a gRPC service, the peer of an admitted client without a certificate is null', async () => {
     const { target, callers } = await serveGrpc(() => true)
     const trust = grpc.credentials.createSsl(Buffer.from(manager.trustBundle))
     const stranger = new grpc.Client(target, trust, { 'grpc.ssl_target_name_override': 'swarm-worker' })
@@ -119,7 +119,7 @@ describe('services between nodes over HTTP/2', () => {
     expect(callers).toEqual([null])
   })
 
-  it('an eviction ends the open calls of a gRPC client', async () => {
+  it('an eviction ends the open RPCs of a gRPC client', async () => {
     const { target, refusals, callers } = await serveGrpc()
     const leaving = await joinAs('web', 'leaving')
     const calls = clientOf(leaving, target).makeServerStreamRequest(watch.path, asIs, asIs, Buffer.from('?'))
@@ -131,7 +131,7 @@ describe('services between nodes over HTTP/2', () => {
     expect(callers).toEqual([null])
   })
 
-  it('a gRPC server that closes does not wait for clients that keep their connection', async () => {
+  it('closing a gRPC server does not wait for clients that keep their connections open', async () => {
     const { target, server } = await serveGrpc()
     const client = clientOf(web, target)
     await ask(client)
@@ -139,7 +139,7 @@ describe('services between nodes over HTTP/2', () => {
     await expect(ask(client)).rejects.toMatchObject({ code: grpc.status.UNAVAILABLE })
   })
 
-  it("a node:http2 server identifies the caller by request, socket and session, and another node's tls does not", async () => {
+  it('tls.peerOf identifies the client from an HTTP/2 request, socket or session, but only on the serving node', async () => {
     const callers: (Peer | null)[] = []
     const server = createSecureServer(api.tls.serverOptions(['h2']), ({ socket, stream }, response) => {
       for (const connection of [{ socket }, socket as TLSSocket, stream.session!])

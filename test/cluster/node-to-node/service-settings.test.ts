@@ -55,7 +55,7 @@ async function ask(options: RequestOptions): Promise<string> {
 const CHACHA = 'ECDHE-ECDSA-CHACHA20-POLY1305'
 const OLD = { maxVersion: 'TLSv1.2' } as const
 
-describe('tls.agent behaves as an agent of Node', () => {
+describe('tls.agent compared with https.Agent', () => {
   /** Runs a scenario twice: with a stock agent that has the options of the global agent, and with `tls.agent`. */
   async function sideBySide<Seen>(scene: (agent: Agent) => Promise<Seen>, options: AgentOptions = {}): Promise<Seen> {
     const agents = [new Agent({ keepAlive: true, timeout: 5000, ...options, ...trust }), web.tls.agent(callee, options)]
@@ -72,7 +72,7 @@ describe('tls.agent behaves as an agent of Node', () => {
     [1000, []],
     [3000, [2000]],
     [60_000, [5000]],
-  ])('with a Keep-Alive hint of %i ms', async (keepAliveTimeout, idleTimes) => {
+  ])('handles a Keep-Alive timeout hint of %i ms like https.Agent', async (keepAliveTimeout, idleTimes) => {
     const { port } = await serve({ keepAliveTimeout })
     const idle = async (agent: Agent) => {
       await ask({ port, agent })
@@ -98,12 +98,12 @@ describe('tls.agent behaves as an agent of Node', () => {
       host,
     ],
     ['timeout', { path: '/never', timeout: 300 }, 'ECONNRESET'],
-  ])('with the %s of a request', async (_, options, seen) => {
+  ])("applies the request's option for the %s like https.Agent", async (_, options, seen) => {
     const { port } = await serve()
     expect(await sideBySide(async (agent) => await ask({ ...options, port, agent }))).toContain(seen)
   })
 
-  it('with maxSockets and minVersion of the agent', async () => {
+  it('applies maxSockets and minVersion like https.Agent', async () => {
     const connections = async (agent: Agent): Promise<number> => {
       const { port, sockets } = await serve()
       await Promise.all([1, 2, 3, 4, 5].map(async () => await ask({ port, agent })))
@@ -114,7 +114,7 @@ describe('tls.agent behaves as an agent of Node', () => {
     expect(await sideBySide(async (agent) => await ask({ port, agent }), { minVersion: 'TLSv1.3' })).toBe('EPROTO')
   })
 
-  it('but no option can replace the identity or skip the verification of the server', async () => {
+  it("no option can replace the node's identity or skip the verification of the server", async () => {
     const { port } = await serve()
     const careless = { rejectUnauthorized: false, checkServerIdentity: () => undefined }
     expect(await ask({ ...careless, port, agent: web.tls.agent({ zone: 'billing' }) })).toBe('PEER_WRONG_ZONE')
@@ -136,7 +136,7 @@ describe.each<[string, (options?: DispatcherOptions) => undici.Agent]>([
       .request({ origin: `https://${host}:${port}`, path, method: 'GET' })
       .then(async ({ body }) => await body.text(), failureOf)
 
-  it('has the methods, events and statistics of a dispatcher', async () => {
+  it('has the methods, events and statistics of an undici Dispatcher', async () => {
     const { port } = await serve()
     const dispatcher = open()
     expect(dispatcher).toBeInstanceOf(undici.Agent)
@@ -148,7 +148,7 @@ describe.each<[string, (options?: DispatcherOptions) => undici.Agent]>([
     expect(Object.keys(dispatcher.stats)).toContain(`https://${host}:${port}`)
   })
 
-  it('refuses requests after close and destroy, and the next one works', async () => {
+  it('a closed or destroyed dispatcher refuses requests, and a new dispatcher works', async () => {
     const { port } = await serve()
     const closed = open()
     const last = request(closed, port)
@@ -164,7 +164,7 @@ describe.each<[string, (options?: DispatcherOptions) => undici.Agent]>([
     expect(await request(open(), port)).toContain('TLS')
   })
 
-  it('takes the options of an Agent', async () => {
+  it('accepts the options of an undici Agent', async () => {
     const { port, sockets } = await serve()
     const dispatcher = open({ connections: 1, localAddress: '127.0.0.2', connect: { ...OLD, ciphers: CHACHA } })
     const answers = await Promise.all([request(dispatcher, port), request(dispatcher, port)])
@@ -182,7 +182,7 @@ describe.each<[string, (options?: DispatcherOptions) => undici.Agent]>([
   })
 })
 
-describe('a server passed to tls.serve keeps its settings like a plain Node server', () => {
+describe('the TLS options of a server passed to tls.serve', () => {
   async function shake(port: number, options: ConnectionOptions): Promise<string> {
     const socket = connect({ host, port, rejectUnauthorized: false, ...options })
     const said = (): string => `${socket.getProtocol()} ${socket.getCipher().name} ${String(socket.alpnProtocol)}`
@@ -199,21 +199,24 @@ describe('a server passed to tls.serve keeps its settings like a plain Node serv
     ['sigalgs', { sigalgs: 'ed25519' }, {}, 'refused'],
     ['honorCipherOrder', { honorCipherOrder: false }, { ...OLD, ciphers: `${CHACHA}:HIGH` }, CHACHA],
     ['ALPNProtocols', { ALPNProtocols: ['own'] }, { ALPNProtocols: ['http/1.1', 'own'] }, 'own'],
-  ])('%s, also after a renewal', async (_, settings, client, seen) => {
-    const cluster = await testCluster()
-    const hot = hotTls(identityOf(await cluster.issue()))
-    const { key, cert } = hot.serverOptions()
-    const stock = await shake(await listening(createServer({ key, cert, ...settings })), client)
-    expect(stock).toContain(seen)
-    const pick = (said: string): string => (said.includes(seen) ? seen : said)
-    expect(pick(await shake((await serve(settings)).port, client))).toBe(seen)
-    const renewed = createServer({ ...hot.serverOptions(['http/1.1']), ...settings })
-    hot.serve(renewed)
-    hot.update(identityOf(await cluster.issue()))
-    expect(pick(await shake(await listening(renewed), client))).toBe(seen)
-  })
+  ])(
+    'the option %s works as in a plain Node.js server, even after a certificate renewal',
+    async (_, settings, client, seen) => {
+      const cluster = await testCluster()
+      const hot = hotTls(identityOf(await cluster.issue()))
+      const { key, cert } = hot.serverOptions()
+      const stock = await shake(await listening(createServer({ key, cert, ...settings })), client)
+      expect(stock).toContain(seen)
+      const pick = (said: string): string => (said.includes(seen) ? seen : said)
+      expect(pick(await shake((await serve(settings)).port, client))).toBe(seen)
+      const renewed = createServer({ ...hot.serverOptions(['http/1.1']), ...settings })
+      hot.serve(renewed)
+      hot.update(identityOf(await cluster.issue()))
+      expect(pick(await shake(await listening(renewed), client))).toBe(seen)
+    },
+  )
 
-  it('also when it is closed and served again', async () => {
+  it('the server keeps its TLS options when it is closed and passed to tls.serve again', async () => {
     const { server } = await serve({ minVersion: 'TLSv1.3' })
     await once(server.close(), 'close')
     api.tls.serve(server, { admit: () => true })
@@ -232,14 +235,14 @@ describe.each<[string, () => unknown]>([
   ['throws a string', throwing('')],
   ['returns a rejected promise', async () => await Promise.reject(new Error('no'))],
 ])('an admit callback that %s', (_, admit) => {
-  it('refuses the caller of a service, and reports the cause', async () => {
+  it('the service refuses the client, and reports PEER_NOT_ADMITTED', async () => {
     const refusals: Refusal[] = []
     const { port } = await serve({}, { admit: admit as never, onRefused: (refusal) => refusals.push(refusal) })
     expect(await ask({ port, agent: web.tls.agent(callee) })).toBe('PEER_HUNG_UP')
     expect(refusals).toMatchObject([{ code: 'PEER_NOT_ADMITTED', peer: { nodeId: web.id } }])
   })
 
-  it('refuses the peer in hotTls servers and clients, and when it checks a manager', async () => {
+  it('a hotTls server or client refuses the peer, even if the peer is a manager', async () => {
     const identity = identityOf(await (await testCluster()).issue({ role: 'manager' }))
     const [open, strict] = [hotTls(identity), hotTls(identity, { admit })]
     const portOf = async (hot: typeof open): Promise<number> => {

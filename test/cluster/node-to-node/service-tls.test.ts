@@ -68,7 +68,7 @@ describe.skipIf(!existsSync('/dev/shm'))('services between the nodes of a cluste
       }).on('error', reject)
     })
 
-  it('a server learns the node, role and zone of a caller, and a refused caller gets an error', async () => {
+  it('a server gets the node id, role and zone of a client, and a refused client gets an error', async () => {
     const { port } = await serve((peer) => peer?.zone === 'web')
     expect(JSON.parse(await ask(web, port))).toEqual({ nodeId: web.id, role: 'worker', zone: 'web' })
     await expect(ask(cron, port)).rejects.toMatchObject({ code: 'PEER_HUNG_UP' })
@@ -77,7 +77,7 @@ describe.skipIf(!existsSync('/dev/shm'))('services between the nodes of a cluste
     expect(manager.nodes.list().find(({ id }) => id === cron.id)).not.toHaveProperty('zone')
   })
 
-  it('a caller sends nothing to a service of another zone or role', async () => {
+  it('a client sends nothing to a service with the wrong zone or role', async () => {
     const { port, heard } = await serve(() => true)
     await expect(ask(web, port, { zone: 'billing' })).rejects.toMatchObject({ code: 'PEER_WRONG_ZONE' })
     await expect(ask(web, port, { role: 'manager' })).rejects.toMatchObject({ code: 'PEER_WRONG_ZONE' })
@@ -87,7 +87,7 @@ describe.skipIf(!existsSync('/dev/shm'))('services between the nodes of a cluste
     expect(() => web.tls.agent({ zones: 'api' } as never)).toThrow(/no option "zones"/)
   })
 
-  it('a caller that names a node sends nothing to another node of the same zone', async () => {
+  it('a client that expects a specific node id sends nothing to another node of the same zone', async () => {
     const { port, heard } = await serve(() => true)
     await using twin = await joinAs(manager, 'twin', 'api')
     expect(JSON.parse(await ask(web, port, { nodeId: api.id }))).toMatchObject({ nodeId: web.id })
@@ -103,7 +103,7 @@ describe.skipIf(!existsSync('/dev/shm'))('services between the nodes of a cluste
     expect(() => web.tls.agent({ nodeId: undefined, zone: 'api' })).toThrow(TypeError)
   })
 
-  it('each kind of client calls a worker or a manager by its id', async () => {
+  it('every supported client library can connect to a worker or a manager by node id', async () => {
     const trustBundle = (): string => manager.trustBundle
     const endOf = ({ tls, id }: Pick<Node, 'id' | 'tls'>) => ({ tls, trustBundle, callee: { nodeId: id } })
     for (const callee of [api, manager])
@@ -111,7 +111,7 @@ describe.skipIf(!existsSync('/dev/shm'))('services between the nodes of a cluste
         expect(await line.ask(), line.name).toBe('ok')
   })
 
-  it('fetch calls a service of the given zone, and of no other zone', async () => {
+  it('fetch connects only to a service in the expected zone', async () => {
     const { port, heard } = await serve((peer) => peer?.zone === 'web')
     const url = `https://127.0.0.1:${port}/`
     const dispatcher = web.tls.dispatcher(undici, { zone: 'api' })
@@ -123,7 +123,7 @@ describe.skipIf(!existsSync('/dev/shm'))('services between the nodes of a cluste
     expect(heard).toEqual(['/'])
   })
 
-  it('a server admits no caller before tls.serve, or if admit returns anything but true', async () => {
+  it('a server accepts a client only after tls.serve is called, and only if admit returns true', async () => {
     const forgotten = await serve(null)
     const warned = once(process, 'warning')
     await expect(ask(web, forgotten.port)).rejects.toThrow()
@@ -135,7 +135,7 @@ describe.skipIf(!existsSync('/dev/shm'))('services between the nodes of a cluste
     expect([...forgotten.heard, ...promising.heard, ...truthy.heard]).toEqual([])
   })
 
-  it('tls.serve accepts a server only once, and is needed again after the server was closed', async () => {
+  it('tls.serve throws if the server is already being served, and must be called again after the server is closed', async () => {
     const { port, server, heard } = await serve(() => true)
     expect(() => {
       api.tls.serve(server, { admit: () => true })
@@ -152,7 +152,7 @@ describe.skipIf(!existsSync('/dev/shm'))('services between the nodes of a cluste
     expect(heard).toEqual(['/', '/'])
   })
 
-  it('a service is notified of a failed handshake, but not of a caller that only opens the port', async () => {
+  it('a service is notified of a failed TLS handshake, but not of a client that only opens a TCP connection', async () => {
     const { port, refusals } = await serve(() => true)
     const knock = createConnection(port, '127.0.0.1')
     knock.end()
@@ -170,7 +170,7 @@ describe.skipIf(!existsSync('/dev/shm'))('services between the nodes of a cluste
     ])
   })
 
-  it('a caller without a certificate is admitted only if admit accepts null, and a node of another cluster never', async () => {
+  it('a client without a certificate is accepted only if admit allows null, and a node of another cluster is always refused', async () => {
     const anybody = await serve(() => true)
     const trust = { ca: manager.trustBundle, servername: 'swarm-worker', host: '127.0.0.1' }
     const stranger = async (port: number) =>
@@ -194,7 +194,7 @@ describe.skipIf(!existsSync('/dev/shm'))('services between the nodes of a cluste
     }
   })
 
-  it('the open connection of an evicted node is cut, the service is notified, and the node cannot connect again', async () => {
+  it('a service closes the connection of an evicted node, reports the eviction, and refuses new connections from that node', async () => {
     const { port, refusals } = await serve(() => true)
     const leaving = await joinAs(manager, 'leaving', 'web')
     expect(JSON.parse(await ask(leaving, port))).toMatchObject({ nodeId: leaving.id })

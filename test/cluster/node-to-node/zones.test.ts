@@ -40,7 +40,7 @@ describe.skipIf(missing !== null)(`zones${missing === null ? '' : ` (skipped: ${
     return node
   }
 
-  it('a task for a zone goes to its ready node with the fewest tasks, and is refused if no node is ready', async () => {
+  it("a task for a zone goes to the zone's ready node with the fewest tasks, and is refused if no node is ready", async () => {
     const sleep = { zone: 'busy', command: ['/bin/sleep', '60'] }
     await expect(manager.tasks.create(sleep)).rejects.toMatchObject({ code: 'NO_NODE_READY' })
     await using _elsewhere = await joined('elsewhere', 'other')
@@ -78,7 +78,7 @@ describe.skipIf(missing !== null)(`zones${missing === null ? '' : ` (skipped: ${
     expect(manager.secrets.list()).toMatchObject([{ name: 'any-key' }, { name: 'inner-key', zones: ['inner'] }])
   })
 
-  it('a Docker engine in a zone gets no task, since it would reject it', async () => {
+  it('a Docker engine in a zone gets no task, because the engine would reject the task', async () => {
     const credentials = await joinCluster({
       ...{ addresses: [manager.address], token: await tokenFor('docker') },
       ...{ clock: systemClock, random: systemRandom, signal: AbortSignal.timeout(30_000) },
@@ -106,7 +106,7 @@ describe.skipIf(missing !== null)(`zones${missing === null ? '' : ` (skipped: ${
     expect(await manager.tasks.ended(id)).toMatchObject({ state: 'complete', service: 'billing' })
   })
 
-  it("a node's own labels give it neither the tasks nor the secrets of a zone", async () => {
+  it('a node cannot get the tasks or secrets of a zone by setting its own labels', async () => {
     const credentials = await joinCluster({
       ...{ addresses: [manager.address], token: await tokenFor('outer') },
       ...{ clock: systemClock, random: systemRandom, signal: AbortSignal.timeout(30_000) },

@@ -49,7 +49,7 @@ async function openCluster() {
 }
 
 describe.each(['directory', 'identity'] as const)('a client that connects by %s', (way) => {
-  it('manages secrets and tasks, and reads the same as the manager', async () => {
+  it("the client manages secrets and tasks, and gets the same results as the manager's own API", async () => {
     const { manager, connect, joinWorker } = await openCluster()
     const [client, node] = [await connect(way), await joinWorker()]
     const value = Buffer.from('one')
@@ -84,7 +84,7 @@ describe.each(['directory', 'identity'] as const)('a client that connects by %s'
     )
   })
 
-  it('ends its waits when its signal fires or it is closed', async () => {
+  it('a waiting request ends when its abort signal fires or the client is closed', async () => {
     const { connect, joinWorker } = await openCluster()
     const [client] = [await connect(way), await joinWorker()]
     const { id } = await client.tasks.create({ spec: 1 }, { readyWithinMs: 20_000 })
@@ -100,7 +100,7 @@ describe.each(['directory', 'identity'] as const)('a client that connects by %s'
   })
 })
 
-it('a remote operator cannot write a backup, and is refused once removed', async () => {
+it('a remote operator cannot write a backup, and is refused after being removed', async () => {
   const { root, manager, connect } = await openCluster()
   const client = await connect('identity')
   await client.autolock.on({ unlockKey: createUnlockKey() })
@@ -111,7 +111,7 @@ it('a remote operator cannot write a backup, and is refused once removed', async
   await expect(client.secrets.list()).rejects.toThrowCode('PEER_EVICTED')
 })
 
-it('connectManager refuses a missing manager, mixed options, and an identity that needs signed managers', async () => {
+it('connectManager rejects if no manager runs, if options conflict, or if required trust options are missing', async () => {
   const { root, directory, address, identity, connect } = await openCluster()
   await expect(connectManager({ directory: join(root, 'none') })).rejects.toThrowCode('MANAGER_NOT_RUNNING')
   for (const options of [{}, { address }, { directory, address, identity }])
@@ -122,13 +122,13 @@ it('connectManager refuses a missing manager, mixed options, and an identity tha
   await expect(connectManager({ address, identity })).rejects.toThrow('give their root and source again')
 })
 
-it('a filter that is undefined or empty is refused, and does not select everything', async () => {
+it('a list method throws for an undefined or empty filter value, instead of returning all items', async () => {
   const { manager } = await openCluster()
   for (const filter of [{ id: undefined }, { id: '' }, { zone: [] }, { state: 'asleep' }])
     expect(() => manager.nodes.list(filter as never)).toThrow(/^nodes.list: |the filter state takes/)
 })
 
-it('a program backs a manager up, restores it, and unlocks it through a client', async () => {
+it('an application can back up a manager, restore it, and unlock it through a client', async () => {
   const { root, manager } = await openCluster()
   const [unlockKey, file, directory] = [createUnlockKey(), join(root, 'backup'), join(root, 'restored')]
   await expect(manager.backup(file)).rejects.toThrowCode('NOT_LOCKED')
@@ -162,7 +162,7 @@ it('a program backs a manager up, restores it, and unlocks it through a client',
   expect(await client.secrets.list()).toMatchObject([{ name: 'db' }])
 })
 
-it('root.rotated waits for every node, and rejects if the rotation is aborted', async () => {
+it('root.rotated resolves after every node has moved to the new root, and rejects if the rotation is aborted', async () => {
   const { manager, connect, joinWorker } = await openCluster()
   const [client, node] = [await connect(), await joinWorker()]
   expect((await client.root.rotated()).phase).toBe('idle')
@@ -185,7 +185,7 @@ it('root.rotated waits for every node, and rejects if the rotation is aborted', 
   expect(manager.ca.info().fingerprint).not.toBe(fingerprint)
 })
 
-it('a program changes roles, rotates tokens, and gives a secret file an owner and a mode', async () => {
+it('the API can change node roles, rotate tokens, and set the owner and mode of a secret file', async () => {
   const { manager, joinWorker } = await openCluster()
   const node = await joinWorker()
   await manager.secrets.create({ name: 'db', value: 'one' })
@@ -203,7 +203,7 @@ it('a program changes roles, rotates tokens, and gives a secret file an owner an
   expect([usable.map(({ id }) => id), next.maxUses, old.maxUses]).toEqual([[next.id], 3, 1])
 })
 
-it('root.rotated resolves for a remote operator, whose identity is refused afterwards', async () => {
+it("root.rotated resolves for a remote operator, although the rotation invalidates the operator's certificate", async () => {
   const { manager, connect, joinWorker } = await openCluster()
   const [client, node] = [await connect('identity'), await joinWorker()]
   await node.close()
@@ -215,7 +215,7 @@ it('root.rotated resolves for a remote operator, whose identity is refused after
   await expect(client.secrets.list()).rejects.toThrow()
 })
 
-it('a remote client refuses the 49th wait, and its waits end when the operator is removed', async () => {
+it('a remote client can have at most 48 waiting requests, and they fail when the operator is removed', async () => {
   const { manager, connect, joinWorker } = await openCluster()
   const [client] = [await connect('identity'), await joinWorker()]
   const { id } = await client.tasks.create({ spec: 1, service: 'shop' }, { readyWithinMs: 20_000 })
@@ -227,7 +227,7 @@ it('a remote client refuses the 49th wait, and its waits end when the operator i
   for (const error of await Promise.all(waits)) expect(error).toMatchObject({ code: 'PEER_EVICTED' })
 })
 
-it('a manager answers more calls at once than its socket queues, and a large one is refused before it is sent', async () => {
+it('a manager answers 600 concurrent requests, and a client rejects an oversized request before sending it', async () => {
   const { directory, manager, connect } = await openCluster()
   const answers = await Promise.all(
     Array.from({ length: 600 }, async () => await callManager(directory, { path: 'status' })),
@@ -238,7 +238,7 @@ it('a manager answers more calls at once than its socket queues, and a large one
   await manager.close()
 })
 
-it('a call to a manager that does not answer ends after timeoutMs', async () => {
+it('a request to a manager that does not answer fails after timeoutMs', async () => {
   const directory = tempDir()
   const silent = createServer().listen(join(directory, 'operator.sock'))
   onTestFinished(() => void silent.close())
@@ -246,7 +246,7 @@ it('a call to a manager that does not answer ends after timeoutMs', async () => 
   await expect(connectManager({ directory, timeoutMs: 50 })).rejects.toThrowCode('ANSWER_LOST')
 })
 
-it('a list without filters refuses one, and does not ignore it', async () => {
+it('a list method that supports no filters throws if it is given a filter', async () => {
   const { manager } = await openCluster()
   for (const list of [manager.tokens.list, manager.operators.list, manager.secrets.receipts, manager.nodes.waiting])
     expect(() => (list as (filter: object) => unknown)({ role: 'manager' })).toThrow(

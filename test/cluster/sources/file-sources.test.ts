@@ -11,7 +11,7 @@ import { tempDir } from '../../support/temp-dir.ts'
 
 const { signal } = new AbortController()
 
-describe('a directory', () => {
+describe('the directory secret source', () => {
   it('returns a consistent set of files, even if the kubelet swaps the directory during the read', async () => {
     const { directory, write } = kubeletVolume()
     const source = directorySource(directory)
@@ -32,7 +32,7 @@ describe('a directory', () => {
     }
   })
 
-  it('names what is wrong with each bad file, and reads the others', async () => {
+  it('reports an error for each bad file, and still reads the other files', async () => {
     const directory = tempDir()
     writeFileSync(join(directory, 'large'), Buffer.alloc(MAX_SECRET_BYTES + 1))
     writeFileSync(join(directory, 'well'), 'heron')
@@ -44,7 +44,7 @@ describe('a directory', () => {
   })
 })
 
-describe('age files', () => {
+describe('the age secret source', () => {
   async function encrypted(value: string) {
     const directory = tempDir()
     const [identity, identityFile, encrypter] = [await generateIdentity(), join(directory, 'key'), new Encrypter()]
@@ -58,18 +58,18 @@ describe('age files', () => {
     }
   }
 
-  it('hold a value of the largest size', async () => {
+  it('decrypts a secret of the maximum size', async () => {
     const { read } = await encrypted('x'.repeat(MAX_SECRET_BYTES))
     expect((await read()).length).toBe(MAX_SECRET_BYTES)
   })
 
-  it('report a damaged identity without quoting it', async () => {
+  it('reports a damaged age identity without quoting the key', async () => {
     const { identity, identityFile, read } = await encrypted('heron')
     writeFileSync(identityFile, identity.slice(0, -1))
     expect(await read().catch(String)).toMatch(/has a damaged AGE-SECRET-KEY; copy it as age-keygen wrote it$/)
   })
 
-  it('name the package that is not installed', async () => {
+  it('tells the user to install age-encryption if the package is missing', async () => {
     const { read } = await encrypted('heron')
     vi.doMock('age-encryption', () => {
       throw new Error('not installed')

@@ -89,7 +89,7 @@ secretSourceContract('a Vault', async () => {
   }
 })
 
-describe('a Vault server', () => {
+describe('the Vault secret source', () => {
   const open = async (given: object = {}): Promise<{ vault: MockVault; read: (path?: string) => Promise<string> }> => {
     const vault = await mockVault(server)
     vault.secrets.set('db/prod', { password: 'heron', port: 5432, nothing: null })
@@ -97,7 +97,7 @@ describe('a Vault server', () => {
     return { vault, read: async (path = 'db/prod#password') => await textFrom(source, path) }
   }
 
-  it('receives requests in its documented form', async () => {
+  it('sends requests in the format that Vault documents', async () => {
     const { vault, read } = await open({ namespace: 'team' })
     vault.secrets.set('a b/ü#?', { 'x.y': 'odd' })
     expect([await read(), await read('a b/ü#?#x.y')]).toEqual(['heron', 'odd'])
@@ -107,7 +107,7 @@ describe('a Vault server', () => {
     })
   })
 
-  it('provides only fields that are strings', async () => {
+  it('reads only fields whose value is a string', async () => {
     const { read } = await open()
     await expect(read('db/prod#port')).rejects.toThrowCode('SOURCE_FAILED')
     await expect(read('db/prod#nothing')).rejects.toThrowCode('SOURCE_FAILED')
@@ -115,7 +115,7 @@ describe('a Vault server', () => {
       await expect(read(path), path).rejects.toThrowCode('SECRET_UNKNOWN')
   })
 
-  it('gets the token from a file, which is read again each time', async () => {
+  it('reads the token file again for each request', async () => {
     const tokenFile = join(tempDir(), 'token')
     writeFileSync(tokenFile, 'old\n', { mode: 0o600 })
     const { vault, read } = await open({ token: undefined, tokenFile })
@@ -126,7 +126,7 @@ describe('a Vault server', () => {
     await expect(read()).rejects.toThrowCode('SOURCE_FAILED')
   })
 
-  it('cannot redirect the token to another server', async () => {
+  it('does not follow a redirect, so the token cannot reach another server', async () => {
     const { vault: other } = await open()
     const { vault, read } = await open()
     vault.instead = (_, response) => {
@@ -144,7 +144,7 @@ describe('a Vault server', () => {
     ['nothing', 204, ''],
     ['a sealed Vault', 503, '{"errors":["Vault is sealed"]}'],
     ['a busy one', 429, 'heron'],
-  ])('refuses %s, and does not quote the answer', async (_, status, body) => {
+  ])('fails without quoting the response in this case: %s', async (_, status, body) => {
     const { vault, read } = await open()
     vault.instead = (_request, response) => {
       response.writeHead(status).end(body)
@@ -154,7 +154,7 @@ describe('a Vault server', () => {
     expect(`${String(refused)}${String((refused as Error).cause)}`).not.toContain('heron')
   })
 
-  it('is cut off when its answer is endless, or when the signal fires', async () => {
+  it('aborts the request if the response is endless or the abort signal fires', async () => {
     const { vault, read } = await open()
     vault.instead = (_, response) => {
       const more = (): void => {
@@ -177,7 +177,7 @@ describe('a Vault server', () => {
     await expect(waiting).rejects.toBe(reason)
   })
 
-  it('must have a valid certificate, regardless of environment variables', async () => {
+  it("verifies the server's certificate, regardless of environment variables", async () => {
     const before = process.env['NODE_TLS_REJECT_UNAUTHORIZED']
     process.env['NODE_TLS_REJECT_UNAUTHORIZED'] = '0'
     try {
@@ -193,7 +193,7 @@ describe('a Vault server', () => {
     }
   })
 
-  it('may be used without TLS only on this machine', async () => {
+  it('allows plain HTTP only for a server on this machine', async () => {
     const vault = await mockVault(null)
     vault.secrets.set('db', { password: 'heron' })
     expect(await textFrom(vaultSource({ address: vault.address, token: vault.token }), 'db#password')).toBe('heron')
@@ -202,8 +202,8 @@ describe('a Vault server', () => {
   })
 })
 
-describe('files', () => {
-  it('are not read when every user of the machine can read the key', async () => {
+describe('the age identity file', () => {
+  it('refuses an age identity file that every user of the machine can read', async () => {
     const directory = tempDir()
     chmodSync(directory, 0o755)
     const identityFile = join(directory, 'key.txt')

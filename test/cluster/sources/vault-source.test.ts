@@ -28,8 +28,8 @@ async function open({ isInFile = false } = {}) {
   return { vault, source, tokenFile, read, renew }
 }
 
-describe('a read of Vault', () => {
-  it('gets all fields of a path by one request, and fails only for the bad ones', async () => {
+describe('reading secrets from Vault', () => {
+  it('reads all fields of a path with one request, and an invalid field does not affect the others', async () => {
     const { vault, source } = await open()
     const results = await source.readGroup?.(['db#user', 'db#port', 'db#pin', 'db#password'], { signal })
     expect(results?.map((one) => (one instanceof Error ? one.message.split(';')[0] : one.sizeBytes))).toEqual([
@@ -48,22 +48,25 @@ describe('a read of Vault', () => {
     ['has expired, was revoked', 403, { errors: ['2 errors occurred: permission denied, invalid token'] }],
     ['no engine at this mount', 404, { errors: ['no handler for route "heron"'] }],
     ['version 1', 200, { data: { password: 'heron' } }],
-  ])('names the cause "%s" and does not quote the answer', async (cause, status, body) => {
+  ])('reports the cause "%s" without quoting the response', async (cause, status, body) => {
     const { vault, read } = await open()
     vault.instead = answer(status, body)
     const message = await read().catch(String)
     expect([message.includes(cause), message.includes('heron')]).toEqual([true, false])
   })
 
-  it.each([403, 404])('queries the mount to learn whether status %i comes from a version 1 engine', async (status) => {
-    const { vault, read } = await open()
-    vault.instead = (request, response) => {
-      const isOfMount = request.url === '/v1/sys/internal/ui/mounts/secret'
-      const listener = isOfMount ? answer(200, { data: { type: 'kv', options: {} } }) : answer(status, { errors: [] })
-      listener(request, response)
-    }
-    await expect(read()).rejects.toThrow(/engine of version 1/)
-  })
+  it.each([403, 404])(
+    'after HTTP %i, checks the mount and reports a KV version 1 engine as the cause',
+    async (status) => {
+      const { vault, read } = await open()
+      vault.instead = (request, response) => {
+        const isOfMount = request.url === '/v1/sys/internal/ui/mounts/secret'
+        const listener = isOfMount ? answer(200, { data: { type: 'kv', options: {} } }) : answer(status, { errors: [] })
+        listener(request, response)
+      }
+      await expect(read()).rejects.toThrow(/engine of version 1/)
+    },
+  )
 
   it.each([
     [429, { 'retry-after': '7' }, 7000],
@@ -71,14 +74,14 @@ describe('a read of Vault', () => {
     [429, { 'retry-after': 'soon' }, 0],
     [429, {}, 0],
     [503, {}, undefined],
-  ])('passes on the pause of status %i with the headers %j', async (status, headers, ms) => {
+  ])('derives retryAfterMs from HTTP %i with the headers %j', async (status, headers, ms) => {
     const { vault, read } = await open()
     vault.instead = answer(status, { errors: [] }, headers)
     const refusal = await read().catch((error: unknown) => error as { readonly retryAfterMs?: number })
     expect([refusal instanceof Error, Reflect.get(Object(refusal), 'retryAfterMs')]).toEqual([true, ms])
   })
 
-  it('is repeated when the server closes an idle connection', async () => {
+  it('repeats the request if the server has closed an idle connection', async () => {
     const { vault, read } = await open()
     await read()
     vault.instead = (request) => {
@@ -88,13 +91,13 @@ describe('a read of Vault', () => {
     expect(await read()).toBe('heron')
   })
 
-  it('uses the read function of a source object that the application has copied and changed', async () => {
+  it('readGroup uses the read function that an application has overridden in a copy of the source', async () => {
     const { vault, source } = await open()
     const copy = { ...source, read: async () => await Promise.resolve(secretOf('of the host')) }
     expect([await copy.readGroup?.(['db#user'], { signal }), vault.asked]).toMatchObject([[{ sizeBytes: 11 }], []])
   })
 
-  it('reports the same location for a field under each spelling of address, namespace and mount', async () => {
+  it('different spellings of the address, namespace and mount give the same location for a field', async () => {
     const locate = async (options: Partial<VaultSourceOptions>) =>
       await vaultSource({ address: 'http://127.0.0.1:8200', ...options }).locate?.('db#password', { signal })
     const location = await locate({ namespace: 'team/' })
@@ -103,8 +106,8 @@ describe('a read of Vault', () => {
   })
 })
 
-describe('the token for Vault', () => {
-  it('is renewed at half of its lifetime, and sooner as its maximum lifetime comes near', async () => {
+describe('the Vault token', () => {
+  it('the token is renewed after half of its lifetime, and sooner when it nears its maximum lifetime', async () => {
     const { vault, renew } = await open()
     vault.instead = answer(200, { auth: { lease_duration: 60 } })
     expect([await renew(0), await renew(10_000)]).toEqual([30_000, 20_000])
@@ -113,7 +116,7 @@ describe('the token for Vault', () => {
     expect(vault.asked.map(({ url }) => url)).toEqual(Array.from({ length: 2 }, () => '/v1/auth/token/renew-self'))
   })
 
-  it('is not renewed if it is not renewable, or if an agent holds it', async () => {
+  it('the token is not renewed if it is not renewable, or if Vault Agent manages it', async () => {
     const { vault, renew } = await open()
     vault.instead = answer(400, { errors: ['lease is not renewable'] })
     expect(await renew(0)).toBe(3_600_000)
@@ -121,7 +124,7 @@ describe('the token for Vault', () => {
     expect(vault.asked).toHaveLength(1)
   })
 
-  it('is renewed within a second after an agent has written a new one', async () => {
+  it('a new token in the token file is renewed within a second', async () => {
     const { vault, tokenFile, renew } = await open({ isInFile: true })
     vault.instead = answer(200, { auth: { lease_duration: 3600 } })
     expect([await renew(0), await renew(1000)]).toEqual([1000, 1000])
@@ -130,7 +133,7 @@ describe('the token for Vault', () => {
     expect(vault.asked.map(({ headers }) => headers['x-vault-token'])).toEqual([vault.token, 'hvs.second'])
   })
 
-  it('fails no read while an agent rewrites its file', async () => {
+  it('no read fails while Vault Agent rewrites the token file', async () => {
     const { vault, tokenFile, read } = await open({ isInFile: true })
     await read()
     writeFileSync(tokenFile, '')
@@ -142,13 +145,16 @@ describe('the token for Vault', () => {
     expect(await read()).toBe('heron')
   })
 
-  it.each(['\ufeff%\r\n', '"%"\n', '# of the shop\n\n  %  \n'])('is found in a file written as %j', async (form) => {
-    const { vault, tokenFile, read } = await open({ isInFile: true })
-    writeFileSync(tokenFile, form.replace('%', vault.token))
-    expect(await read()).toBe('heron')
-  })
+  it.each(['\ufeff%\r\n', '"%"\n', '# of the shop\n\n  %  \n'])(
+    'reads the token from a file with the content %j',
+    async (form) => {
+      const { vault, tokenFile, read } = await open({ isInFile: true })
+      writeFileSync(tokenFile, form.replace('%', vault.token))
+      expect(await read()).toBe('heron')
+    },
+  )
 
-  it('is refused by name when its file is empty, missing or a pipe', async () => {
+  it('the error says whether the token file is empty, missing or not a regular file', async () => {
     const { tokenFile, read } = await open({ isInFile: true })
     writeFileSync(tokenFile, '\n')
     await expect(read()).rejects.toThrow(/token file of the source is empty/)

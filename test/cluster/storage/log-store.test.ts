@@ -37,16 +37,16 @@ async function keptAt(snapshotBytes: number, sizeOf: (count: number) => number =
   return kept
 }
 
-describe('a state in a log', () => {
-  it('is saved as a snapshot after 1,000 entries', async () => {
+describe('the snapshot schedule of a log store', () => {
+  it('writes a snapshot after 1,000 log entries', async () => {
     expect(await keptAt(100)).toEqual([1_000n, 2_000n, 3_000n, 4_000n, 5_000n])
   })
 
-  it('is saved less often when it is large: only after entries of the same total size', async () => {
+  it('for a large state, writes the next snapshot only when the new log entries are as large as the state', async () => {
     expect(await keptAt(2_500 * ENTRY_BYTES)).toEqual([1_000n, 3_500n])
   })
 
-  it('gets a snapshot sooner when much was removed from it', async () => {
+  it('writes a snapshot earlier if the state has shrunk a lot', async () => {
     const sizeOf = (count: number): number => (count < 2_200 ? 200_000 : 0)
     expect(await keptAt(2_500 * ENTRY_BYTES, sizeOf)).toEqual([1_000n, 2_200n, 4_700n])
   })

@@ -34,7 +34,7 @@ const { value: plain } = fc.letrec<{ value: unknown }>((tie) => ({
 }))
 
 describe('a journal record', () => {
-  it('decodes to the value that was encoded', () => {
+  it('a record is unchanged after encoding and decoding', () => {
     fc.assert(
       fc.property(plain, (value) => {
         expect(decodePlainData(encodePlainData(value))).toEqual(value)
@@ -43,7 +43,7 @@ describe('a journal record', () => {
     )
   })
 
-  it('has only one encoding: a decoded record encodes to the same bytes', () => {
+  it('decoding and re-encoding a record gives the same bytes', () => {
     fc.assert(
       fc.property(plain, (value) => {
         const bytes = encodePlainData(value)
@@ -64,16 +64,16 @@ describe('a journal record', () => {
     ['an integer of eighty digits', -(10n ** 80n)],
     ['half a surrogate pair', '\ud800'],
     ['a date, and an object that looks like one', [new Date(5), { $plain: '1970-01-01T00:00:00.005Z' }]],
-  ])('keeps %s', (_what, value) => {
+  ])('encoding and decoding preserve %s', (_what, value) => {
     expect(decodePlainData(encodePlainData(value))).toEqual(value)
   })
 
-  it('pollutes no prototype', () => {
+  it('decoding causes no prototype pollution', () => {
     decodePlainData(utf8('{"__proto__":{"polluted":true}}'))
     expect(({} as Record<string, unknown>)['polluted']).toBeUndefined()
   })
 
-  it('leaves out what is undefined, as JSON does', () => {
+  it('encoding omits undefined properties, as JSON does', () => {
     expect(decodePlainData(encodePlainData({ a: 1, b: undefined }))).toEqual({ a: 1 })
   })
 
@@ -85,13 +85,13 @@ describe('a journal record', () => {
     ['an invalid date', new Date(Number.NaN)],
     ['NaN', Number.NaN],
     ['Infinity', { deep: [Number.POSITIVE_INFINITY] }],
-  ])('is refused for %s before anything is written', (_what, value) => {
+  ])('encoding throws a TypeError for %s', (_what, value) => {
     expect(() => encodePlainData(value)).toThrow(TypeError)
   })
 })
 
 describe('a list in a journal', () => {
-  it('has the same bytes when it is written item by item, and can be read item by item', () => {
+  it('a list that is written item by item has the same bytes, and can be read item by item', () => {
     fc.assert(
       fc.property(fc.array(plain, { maxLength: 6 }), fc.nat(200), (items, expected) => {
         const list = createListWriter(expected)
@@ -104,7 +104,7 @@ describe('a list in a journal', () => {
     )
   })
 
-  it('is refused by readList whenever decodePlain refuses the same bytes', () => {
+  it('readList refuses all bytes that decodePlain refuses', () => {
     const near = fc
       .tuple(fc.array(plain, { maxLength: 3 }), fc.nat(), fc.constantFrom('', ',', '"', '[', ']', '{', '}', ' ', '\\'))
       .map(([items, at, other]) => {
@@ -142,11 +142,11 @@ describe('a damaged journal record', () => {
     }
   }
 
-  it('is refused with one code, whatever the bytes', () => {
+  it('arbitrary bytes cause no error other than JOURNAL_UNREADABLE', () => {
     fc.assert(fc.property(fc.uint8Array({ maxLength: 200 }), (bytes) => void readOrCode(bytes)))
   })
 
-  it('is refused with one code, whatever the JSON', () => {
+  it('arbitrary JSON causes no error other than JOURNAL_UNREADABLE', () => {
     const tagged = fc.oneof(
       fc.jsonValue(),
       fc.tuple(fc.constantFrom(...TAGS), fc.jsonValue()).map(([tag, item]) => ({ [tag]: item })),
@@ -154,7 +154,7 @@ describe('a damaged journal record', () => {
     fc.assert(fc.property(tagged, (json) => void readOrCode(utf8(JSON.stringify(json)))))
   })
 
-  it('is refused when it is cut at any byte', () => {
+  it('refuses a record that is truncated at any byte', () => {
     const whole = encodePlainData([{ part: 'secrets', value: new Uint8Array(20), at: 5n, seen: new Set(['a']) }])
     for (let length = 0; length < whole.length; length += 1)
       expect(readOrCode(whole.subarray(0, length)), `cut at ${length}`).toBe('refused')
@@ -183,15 +183,15 @@ describe('a damaged journal record', () => {
     '{"a":1,"a":2}',
     ' 1',
     '',
-  ])('is refused for %s, which is never written', (json) => {
+  ])('refuses the JSON text %s, which the encoder never writes', (json) => {
     expect(() => decodePlainData(utf8(json))).toThrowCode('JOURNAL_UNREADABLE')
   })
 
-  it('is refused when it is nested 200,000 levels deep', () => {
+  it('refuses a record that is nested 200,000 levels deep', () => {
     expect(() => decodePlainData(utf8('['.repeat(200_000) + ']'.repeat(200_000)))).toThrowCode('JOURNAL_UNREADABLE')
   })
 
-  it('is refused without its content in the error', () => {
+  it('the error does not quote the content of the record', () => {
     const mark = 'MARKED-VALUE-IN-THE-JOURNAL'
     for (const json of [`"${mark}`, `{"$bytes":["${mark}"]}`, `{"$big":"${mark}"}`]) {
       let said = ''

@@ -69,7 +69,7 @@ it('a shared map holds many keys with the same hash', () => {
   expect(keys.reduce(withoutEntry, full)).toEqual(emptySharedMap())
 })
 
-it('a shared map lists its differences from any earlier version', () => {
+it('a shared map lists its differences from any earlier version of the map', () => {
   fc.assert(
     fc.property(fc.array(fc.tuple(key, fc.option(fc.nat(9))), { maxLength: 300 }), fc.nat(300), (steps, from) => {
       let map: SharedMap<{ readonly at: string; readonly value: number }> = emptySharedMap()

@@ -18,7 +18,7 @@ it('a deadline fires even after a garbage collection', async () => {
   await over
 })
 
-it('a deadline aborts with its signal, even one that has aborted already, and leaves no listener on it', () => {
+it('a deadline aborts when its parent signal aborts, and removes its listener when it is disposed', () => {
   const control = new AbortController()
   const reason = new Error('stopped')
   const first = createDeadline(control.signal, 60_000)

@@ -35,8 +35,8 @@ async function isAlive(manager: Manager, signalled: Running, signal: 'SIGUSR1' |
   for (let turn = 0; turn < 20; turn += 1) expect((await manager.call<StatusAnswer>('status')).state).toBe('ready')
 }
 
-describe('the Node debugger', () => {
-  it('stays closed when a manager or a worker gets SIGUSR1 from a log rotation tool', async () => {
+describe('the Node.js inspector', () => {
+  it('SIGUSR1 does not open the inspector of a manager or a worker', async () => {
     await using sandbox = new Sandbox()
     const env = { NODE_OPTIONS: `--inspect-port=${PORT}` }
     const manager = await sandbox.manager('m', PORT, { env })
@@ -48,14 +48,14 @@ describe('the Node debugger', () => {
     expect((await worker.process.kill('SIGTERM')).code).toBe(0)
   })
 
-  it('is closed when an option in the environment opens it', async () => {
+  it('a manager closes an inspector that NODE_OPTIONS has opened', async () => {
     await using sandbox = new Sandbox()
     const manager = await sandbox.manager('m', PORT, { env: { NODE_OPTIONS: `--inspect=${PORT}` } })
     expect(manager.process.stderr()).toMatch(LISTENING)
     expect(await isOpen(manager.process.stderr())).toBe(false)
   })
 
-  it('cannot be made to write a heap snapshot by a signal and NODE_OPTIONS', async () => {
+  it('a signal writes no heap snapshot or diagnostic report, even if NODE_OPTIONS enables them', async () => {
     await using sandbox = new Sandbox()
     const pictures = sandbox.path('pictures')
     mkdirSync(pictures)
@@ -65,21 +65,24 @@ describe('the Node debugger', () => {
     expect(readdirSync(pictures)).toEqual([])
   })
 
-  it.each(['packages/raftlog/bin/log.js', 'packages/tokens/bin/scan-leaks.js'])('is closed in %s', async (command) => {
-    const child = spawn(process.execPath, [resolve(import.meta.dirname, '../../..', command), '--help'], {
-      env: { ...process.env, NODE_OPTIONS: `--inspect=${PORT}` },
-      stdio: ['ignore', 'pipe', 'pipe'],
-    })
-    let [said, help] = ['', '']
-    child.stderr.on('data', (text: Buffer) => {
-      said += text.toString()
-    })
-    // The help is printed after the first lines of the command.
-    for await (const text of child.stdout) {
-      help += String(text)
-      expect(await isOpen(said)).toBe(false)
-    }
-    expect(help).toContain('usage: leastwise-')
-    expect(said).toMatch(LISTENING)
-  })
+  it.each(['packages/raftlog/bin/log.js', 'packages/tokens/bin/scan-leaks.js'])(
+    '%s closes an inspector that NODE_OPTIONS has opened',
+    async (command) => {
+      const child = spawn(process.execPath, [resolve(import.meta.dirname, '../../..', command), '--help'], {
+        env: { ...process.env, NODE_OPTIONS: `--inspect=${PORT}` },
+        stdio: ['ignore', 'pipe', 'pipe'],
+      })
+      let [said, help] = ['', '']
+      child.stderr.on('data', (text: Buffer) => {
+        said += text.toString()
+      })
+      // The help is printed after the first lines of the command.
+      for await (const text of child.stdout) {
+        help += String(text)
+        expect(await isOpen(said)).toBe(false)
+      }
+      expect(help).toContain('usage: leastwise-')
+      expect(said).toMatch(LISTENING)
+    },
+  )
 })

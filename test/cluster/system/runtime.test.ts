@@ -5,11 +5,11 @@ import { describe, expect, it, onTestFinished } from 'vitest'
 import { runWithRuntimeChecks } from '../../../packages/cluster/src/system/runtime.ts'
 import { tempDir } from '../../support/temp-dir.ts'
 
-describe('a limit of the runtime', () => {
+describe('unsupported runtimes', () => {
   it.each([
     ['Bun', async (directory: string) => await openManager({ directory, listen: '127.0.0.1:0' })],
     ['Deno', async (directory: string) => await openNode({ directory, managers: ['127.0.0.1:1'] })],
-  ])('is refused with the name %s, before a directory is created', async (name, open) => {
+  ])('refuses to run on %s before creating any directory', async (name, open) => {
     process.versions[name.toLowerCase()] = '1.0.0'
     onTestFinished(() => {
       Reflect.deleteProperty(process.versions, name.toLowerCase())
@@ -22,7 +22,7 @@ describe('a limit of the runtime', () => {
     expect(existsSync(directory)).toBe(false)
   })
 
-  it('names the permission model when it has caused an error, and leaves other errors unchanged', async () => {
+  it('an ERR_ACCESS_DENIED error mentions the Node.js permission model, and other errors are unchanged', async () => {
     const failing = (code: string) => {
       const error = new Error('disk failed', { cause: Object.assign(new Error('cause'), { code }) })
       return runWithRuntimeChecks('openJournal', {}, () => Promise.reject(error))

@@ -23,22 +23,25 @@ const PROGRAM = `
 it.skipIf(noOrdinaryUser() !== null).each([
   { kind: 'a persistent volume', mode: 0o2775, warnings: 2, name: 'node.key' },
   { kind: 'an emptyDir', mode: 0o2777, warnings: 0, name: '.leastwise-data' },
-])('an ordinary user keeps its identities in $kind with fsGroup (needs root)', ({ mode, warnings, name }) => {
-  const root = tempDir()
-  chmodSync(root, 0o755)
-  const volumes = [join(root, 'manager'), join(root, 'node')] as const
-  for (const volume of volumes) {
-    mkdirSync(volume)
-    chownSync(volume, 0, NOBODY)
-    chmodSync(volume, mode)
-  }
-  const asNobody = { uid: NOBODY, gid: NOBODY, cwd: '/', encoding: 'utf8', stdio: 'pipe' } as const
-  const start = (): unknown =>
-    JSON.parse(execFileSync(process.execPath, ['--input-type=module', '-e', PROGRAM, ...volumes], asNobody))
-  const first = start()
-  execFileSync('chmod', ['-R', 'g+rwX', ...volumes])
-  expect(first).toMatchObject({ warnings })
-  expect(start()).toEqual(first)
-  expect(readdirSync(volumes[1])).toContain(name)
-  expect(String(execFileSync('find', [root, '-type', 'f', '-perm', '/go=rwx']))).toBe('')
-})
+])(
+  'a non-root user can restart a manager and a node in $kind with fsGroup (needs root)',
+  ({ mode, warnings, name }) => {
+    const root = tempDir()
+    chmodSync(root, 0o755)
+    const volumes = [join(root, 'manager'), join(root, 'node')] as const
+    for (const volume of volumes) {
+      mkdirSync(volume)
+      chownSync(volume, 0, NOBODY)
+      chmodSync(volume, mode)
+    }
+    const asNobody = { uid: NOBODY, gid: NOBODY, cwd: '/', encoding: 'utf8', stdio: 'pipe' } as const
+    const start = (): unknown =>
+      JSON.parse(execFileSync(process.execPath, ['--input-type=module', '-e', PROGRAM, ...volumes], asNobody))
+    const first = start()
+    execFileSync('chmod', ['-R', 'g+rwX', ...volumes])
+    expect(first).toMatchObject({ warnings })
+    expect(start()).toEqual(first)
+    expect(readdirSync(volumes[1])).toContain(name)
+    expect(String(execFileSync('find', [root, '-type', 'f', '-perm', '/go=rwx']))).toBe('')
+  },
+)

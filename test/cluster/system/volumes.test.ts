@@ -44,13 +44,13 @@ async function joinOptions(manager: Manager, directory: string) {
 const counter = { initial: 0, evolve: (sum: number, add: number) => sum + add }
 
 describe('a data directory', () => {
-  it.each([0o755, 0o777, 0o2770])('gets mode 0700 if it is empty and has mode %o', (mode) => {
+  it.each([0o755, 0o777, 0o2770])('an empty directory with mode %o is changed to mode 0700', (mode) => {
     const path = directoryWith(mode, 'lost+found')
     prepareDataDirectory(path)
     expect(modeOf(path)).toBe(0o700)
   })
 
-  it('is created with its parents, which a refused start removes again', async () => {
+  it('missing parent directories are created, and are removed again if the start fails', async () => {
     const root = tempDir()
     const directory = join(root, 'a', 'b', 'c')
     await expect(openNode({ directory, managers: ['127.0.0.1:9'] })).rejects.toMatchObject({ code: 'TOKEN_NEEDED' })
@@ -59,7 +59,7 @@ describe('a data directory', () => {
     expect([modeOf(join(root, 'a')), modeOf(directory)]).toEqual([0o700, 0o700])
   })
 
-  it('keeps its mode and causes a warning if it holds files of another program', () => {
+  it('a directory with files of another program keeps its mode and causes a warning', () => {
     const warnings = watchWarnings()
     const path = directoryWith(0o755, 'notes')
     chmodSync(join(path, 'notes'), 0o660)
@@ -68,26 +68,26 @@ describe('a data directory', () => {
     expect(warnings()).toEqual([expect.stringContaining(path)])
   })
 
-  it('is refused unchanged if it is filled and all users can write to it', () => {
+  it('refuses a non-empty directory that all users can write to, and does not change it', () => {
     const path = directoryWith(0o777, 'node.key')
     expect(() => prepareDataDirectory(path, 'node')).toThrowCode('DATA_DIRECTORY_OPEN')
     expect(modeOf(path)).toBe(0o777)
   })
 
-  it.skipIf(!isRoot)('is refused if a member of its group has put a file there (needs root)', () => {
+  it.skipIf(!isRoot)('refuses a directory that contains a file of another group member (needs root)', () => {
     const path = directoryWith(0o2770, 'managers.json')
     chownSync(join(path, 'managers.json'), NOBODY, NOBODY)
     expect(() => prepareDataDirectory(path, 'node')).toThrowCode('DATA_DIRECTORY_FOREIGN')
     expect(() => prepareDataDirectory(path, 'node')).toThrowCode('DATA_DIRECTORY_FOREIGN')
   })
 
-  it('is neither restricted nor created with its parents under strict rules', () => {
+  it('with strict file rules, a directory with mode 0755 or with missing parents is refused', () => {
     onTestFinished(setStrictFileRules(true))
     expect(() => prepareDataDirectory(directoryWith(0o755))).toThrowCode('DATA_DIRECTORY_OPEN')
     expect(() => prepareDataDirectory(join(tempDir(), 'a', 'b'))).toThrowCode('DATA_DIRECTORY_MISSING')
   })
 
-  it('opens again after fsGroup was applied, unless all users can write the key', async () => {
+  it('a data directory can be reopened after Kubernetes applies fsGroup, unless the key file is writable by all users', async () => {
     const volume = tempDir()
     const open = async () => await openManager({ directory: join(volume, 'manager'), listen: '127.0.0.1:0' })
     const first = await open()
@@ -124,21 +124,21 @@ describe('a key file', () => {
     return join(mount, 'key')
   }
 
-  it.each([0o440, 0o644])('is read with a warning from a mount with mode %o', (mode) => {
+  it.each([0o440, 0o644])('reads a mounted key file with mode %o, and emits a warning', (mode) => {
     const warnings = watchWarnings()
     const path = mountedKey(mode)
     expect([readKey(path), String(readSecretFile(path, 'the key')), modeOf(path)]).toEqual(['heron', 'heron', mode])
     expect(warnings()[0]).toContain('defaultMode')
   })
 
-  it('is refused in a mount if all users can write it, or under strict rules', () => {
+  it('refuses a mounted key file with mode 0666, or with mode 0644 under strict file rules', () => {
     expect(() => readKey(mountedKey(0o666))).toThrowCode('USAGE')
     expect(() => readSecretFile(mountedKey(0o666), 'the key')).toThrowCode('USAGE')
     onTestFinished(setStrictFileRules(true))
     expect(() => readKey(mountedKey(0o644))).toThrowCode('USAGE')
   })
 
-  it('is restricted to its owner in a volume with fsGroup, and refused with that mode elsewhere', () => {
+  it('a group-writable key file is changed to mode 0600 in a volume with fsGroup, and is refused elsewhere', () => {
     const [inVolume, elsewhere] = [join(directoryWith(0o700, 'key'), 'key'), join(directoryWith(0o700, 'key'), 'key')]
     applyFsGroup(join(inVolume, '..'))
     chmodSync(elsewhere, 0o660)
@@ -147,8 +147,8 @@ describe('a key file', () => {
   })
 })
 
-describe('a directory that is in use', () => {
-  it('is acquired by exactly one of many callers after its holder has died', async () => {
+describe('the lock on a data directory', () => {
+  it('after the lock holder dies, exactly one of many concurrent callers gets the lock', async () => {
     const path = join(tempDir(), 'worker.sock')
     for (let round = 0; round < 10; round += 1) {
       // An ordinary file refuses connections, like the socket of a dead process.
@@ -162,7 +162,7 @@ describe('a directory that is in use', () => {
     }
   })
 
-  it('is awaited by a node and a journal with waitForDirectoryMs', async () => {
+  it('with waitForDirectoryMs, openNode and openJournal wait until the directory is free', async () => {
     await using manager = await openManager({ directory: join(tempDir(), 'manager'), listen: '127.0.0.1:0' })
     const options = await joinOptions(manager, join(tempDir(), 'node'))
     const kept = { ...counter, directory: join(tempDir(), 'journal') }

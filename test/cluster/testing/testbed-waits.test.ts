@@ -25,8 +25,8 @@ async function cluster(bed: Testbed, more: Partial<Parameters<Testbed['openManag
 
 const never = new Promise<never>(() => undefined)
 
-describe('testbed.advance ends', () => {
-  it('the wait for a ready node, but not too early', async () => {
+describe('testbed.advance', () => {
+  it('triggers the readyWithinMs timeout of tasks.create at the right time', async () => {
     await using bed = createTestbed()
     const manager = await bed.openManager({ directory: 'manager', listen: '127.0.0.1:0' })
     const created = watch(manager.tasks.create({ spec: {} }, { readyWithinMs: HOUR_MS }))
@@ -47,7 +47,7 @@ describe('testbed.advance ends', () => {
     expect([manager.root.status().phase, manager.nodes.list().length]).toEqual(['idle', 2])
   })
 
-  it('the grace period of a task that is removed', async () => {
+  it('ends the grace period of a removed task', async () => {
     await using bed = createTestbed()
     const { manager, node } = await cluster(bed)
     await manager.secrets.create({ name: 'db', value: 'heron' })
@@ -67,7 +67,7 @@ describe('testbed.advance ends', () => {
     expect([...value]).toEqual([0, 0, 0, 0, 0])
   })
 
-  it('the timeout of a rotation', async () => {
+  it('triggers the timeout of a secret rotation', async () => {
     await using bed = createTestbed()
     const { manager, node } = await cluster(bed)
     await manager.secrets.create({ name: 'db', value: 'heron' })
@@ -80,7 +80,7 @@ describe('testbed.advance ends', () => {
     expect(rotated()).toMatchObject({ code: 'ROTATION_STOPPED' })
   })
 
-  it('the pause between two reads of a source, and the wait for its answer', async () => {
+  it('triggers the next poll of a secret source, and the timeout of a read', async () => {
     await using bed = createTestbed()
     let value: string | null = 'heron'
     const read = async (): Promise<Secret> => (value === null ? await never : new Secret(Buffer.from(value)))
@@ -95,7 +95,7 @@ describe('testbed.advance ends', () => {
     expect(created()).toMatchObject({ code: 'SOURCE_FAILED' })
   })
 
-  it('the wait for a handler', async () => {
+  it('triggers the handler-missing event of a node without a task handler', async () => {
     await using bed = createTestbed()
     const { manager, node } = await cluster(bed)
     const isMissed = async (): Promise<boolean> => {
@@ -108,7 +108,7 @@ describe('testbed.advance ends', () => {
     expect(missed()).toBe(true)
   })
 
-  it('the lifetime of an intermediate, and its manager and node keep working', async () => {
+  it('the manager and the node keep working when the clock passes the lifetime of an intermediate CA', async () => {
     await using bed = createTestbed()
     const { manager, node } = await cluster(bed, { issueFrom: 'intermediate' })
     node.run(() => ({ message: 'done' }))

@@ -80,7 +80,7 @@ async function program(open: Pick<Testbed, 'openManager' | 'openNode'>, director
 }
 
 describe('a testbed', () => {
-  it('gives a program the same results as real managers and nodes', async () => {
+  it('an application gets the same results from a testbed as from real managers and nodes', async () => {
     const directory = mkdtempSync(join(tmpdir(), 'lw-'))
     try {
       const seen = [
@@ -104,7 +104,7 @@ describe('a testbed', () => {
     }
   })
 
-  it('accepts a join token until it expires after an hour', async () => {
+  it('a join token expires after one hour of simulated time', async () => {
     const { openManager, openNode, advance, now } = createTestbed()
     await using manager = await openManager({ directory: 'manager', listen: LISTEN })
     const { token, expiresAt } = await manager.tokens.create({ role: 'worker', uses: 2 })
@@ -117,7 +117,7 @@ describe('a testbed', () => {
     await expect(join('late')).rejects.toMatchObject({ code: 'JOIN_TOKEN_REJECTED' })
   })
 
-  it('wakes a sleeping program exactly at its time', async () => {
+  it('a sleep ends exactly at the requested simulated time', async () => {
     const { advance, now, sleep } = createTestbed()
     const stop = new AbortController()
     const turns: number[] = []
@@ -137,7 +137,7 @@ describe('a testbed', () => {
     await expect(program).rejects.toThrow('enough')
   })
 
-  it('stamps events with its own clock', async () => {
+  it('event timestamps use the simulated clock', async () => {
     const { openManager, openNode, advance, now } = createTestbed()
     await using manager = await openManager({ directory: 'manager', listen: LISTEN })
     await advance(30 * DAY_MS)
@@ -149,7 +149,7 @@ describe('a testbed', () => {
     expect((first?.at ?? 0) - joinedAt).toBeLessThan(DAY_MS)
   })
 
-  it('renews every certificate while a year passes, and its nodes keep working', async () => {
+  it('certificates are renewed and nodes keep working during a simulated year', async () => {
     const { openManager, openNode, advance, now } = createTestbed()
     await using manager = await openManager({ directory: 'manager', listen: LISTEN })
     const { token } = await manager.tokens.create({ role: 'worker', uses: 2 })
@@ -169,7 +169,7 @@ describe('a testbed', () => {
     }
   })
 
-  it('has nodes whose services identify each other by zone', async () => {
+  it('services on testbed nodes can identify each other by zone', async () => {
     const { openManager, openNode } = createTestbed()
     await using manager = await openManager({ directory: 'manager', listen: LISTEN })
     const join = async (zone: string): Promise<Node> => {
@@ -197,7 +197,7 @@ describe('a testbed', () => {
     server.close()
   })
 
-  it('refuses a port in use, an unknown option, and a negative advance', async () => {
+  it('refuses a port that is in use, an unknown option, and a negative duration for advance', async () => {
     const { openManager, openNode, advance } = createTestbed()
     const manager = await openManager({ directory: 'manager', listen: '127.0.0.1:4242' })
     const second = { directory: 'second', listen: '127.0.0.1:4242' }
@@ -209,7 +209,7 @@ describe('a testbed', () => {
     await (await openManager(second)).close()
   })
 
-  it('accepts the options of a real manager, and refuses those for a second manager by name', async () => {
+  it('accepts the options of a real manager, except the options for joining another manager', async () => {
     await using bed = createTestbed()
     const stop = new AbortController()
     const manager = await bed.openManager({
@@ -233,7 +233,7 @@ describe('a testbed', () => {
     await expect(bed.openManager({ ...second, signal: stop.signal })).rejects.toThrow('enough')
   })
 
-  it('disconnects a node until the test restores its connections', async () => {
+  it('testbed.disconnect keeps a node offline until the test reconnects it', async () => {
     await using bed = createTestbed()
     const manager = await bed.openManager({ directory: 'manager', listen: LISTEN })
     const { token } = await manager.tokens.create({ role: 'worker' })
@@ -252,7 +252,7 @@ describe('a testbed', () => {
     expect(() => bed.disconnect({ id: 'unknown' })).toThrow(TypeError)
   })
 
-  it('keeps the session of a node while a day passes', async () => {
+  it('a node keeps its session during a simulated day', async () => {
     await using bed = createTestbed()
     const manager = await bed.openManager({ directory: 'manager', listen: LISTEN })
     const { token } = await manager.tokens.create({ role: 'worker' })
@@ -267,7 +267,7 @@ describe('a testbed', () => {
     expect(events.filter((event) => event !== 'evictions')).toEqual([])
   })
 
-  it('cannot be reached from another testbed, and leaves no file behind', async () => {
+  it('a testbed is isolated from other testbeds, and leaves no files behind', async () => {
     const [here, elsewhere] = [createTestbed(), createTestbed()]
     await using manager = await here.openManager({ directory: 'manager', listen: LISTEN })
     const { token } = await manager.tokens.create({ role: 'worker' })
@@ -286,7 +286,7 @@ describe('a testbed', () => {
     expect(existsSync('manager') || existsSync('node')).toBe(false)
   })
 
-  it('that is left open keeps the process alive only while it waits for a task', () => {
+  it('an unclosed testbed keeps the process alive only while the application waits for a task', () => {
     const program = `
       import { createTestbed } from '@leastwise/cluster/testing'
       const { openManager, openNode, advance } = createTestbed()
@@ -311,7 +311,7 @@ describe('a testbed', () => {
     expect({ stdout, stderr, signal }).toEqual({ stdout: 'done\nNODE_LOST\n', stderr: '', signal: null })
   })
 
-  it('closes everything that it opened or is still opening, and opens nothing afterwards', async () => {
+  it('closing a testbed closes all its managers and nodes, including those that are still opening', async () => {
     const bed = createTestbed()
     const manager = await bed.openManager({ directory: 'manager', listen: LISTEN })
     const { token } = await manager.tokens.create({ role: 'worker' })

@@ -61,7 +61,7 @@ describe('a node with multiProcess', () => {
     expect(await run()).toBe('follower')
   })
 
-  it('follows roots, evictions and secrets, and keeps its server through a takeover', async () => {
+  it('a second process gets root, eviction and secret updates, and keeps serving when it becomes the main process', async () => {
     await using manager = await startManager()
     const options = { ...(await nodeOptions(manager)), multiProcess: true }
     const events: NodeEvent[] = []
@@ -112,7 +112,7 @@ describe('a node with multiProcess', () => {
     ])
   })
 
-  it('ends in every process when it is evicted, and does not join again', async () => {
+  it('an eviction closes the node in every process, and no process joins again', async () => {
     await using manager = await startManager()
     const { token } = await manager.tokens.create({ role: 'worker', uses: 5 })
     const options = { ...(await nodeOptions(manager)), token, multiProcess: true }
@@ -125,7 +125,7 @@ describe('a node with multiProcess', () => {
     expect(manager.nodes.list({ role: 'worker' })).toEqual([])
   })
 
-  it('gives ALREADY_RUNNING unless both processes have the option', async () => {
+  it('a second openNode fails with ALREADY_RUNNING unless both processes set multiProcess', async () => {
     await using manager = await startManager()
     const options = await nodeOptions(manager)
     for (const multiProcess of [true, false]) {
@@ -157,7 +157,7 @@ describe('a node with multiProcess', () => {
     expect([sent, sleep.mock.calls[0]?.[0]]).toEqual([['get', 'cancel'], 35_000])
   })
 
-  it('is refused where another user could replace its socket, and in a testbed', async () => {
+  it('multiProcess is refused in a directory that another user can write to, and in a testbed', async () => {
     const options = { directory: join(tempDir(), 'node'), managers: ['127.0.0.1:9'], multiProcess: true }
     mkdirSync(options.directory)
     writeFileSync(join(options.directory, 'notes'), '')
@@ -167,7 +167,7 @@ describe('a node with multiProcess', () => {
     await expect(testbed.openNode(options)).rejects.toThrow('multiProcess')
   })
 
-  it('runs in workers of node:cluster, of which one takes over from a killed holder', async () => {
+  it('node:cluster workers share one node, and another worker takes over when the main one is killed', async () => {
     const events: ManagerEvent[] = []
     await using manager = await startManager(events)
     const options = { ...(await nodeOptions(manager)), multiProcess: true }
@@ -215,8 +215,8 @@ describe('a node with multiProcess', () => {
   })
 })
 
-describe('a start that waits', () => {
-  it('opens a manager once the old one has closed', async () => {
+describe('startup options that wait', () => {
+  it('with waitForDirectoryMs, a new manager opens after the old manager has closed', async () => {
     const options = { directory: join(tempDir(), 'manager'), listen: '127.0.0.1:0' }
     const old = await openManager(options)
     const waiting = openManager({ ...options, waitForDirectoryMs: 60_000 })
@@ -226,7 +226,7 @@ describe('a start that waits', () => {
     expect(manager.id).toBe(old.id)
   })
 
-  it('joins a manager that comes up after more than five attempts', async () => {
+  it('with waitForManagerMs, a node keeps trying to join until the manager starts', async () => {
     await using testbed = createTestbed()
     const old = await testbed.openManager({ directory: 'manager', listen: '127.0.0.1:4242' })
     const { token } = await old.tokens.create({ role: 'worker' })

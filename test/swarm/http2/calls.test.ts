@@ -55,8 +55,8 @@ async function settle(peer: RawPeer): Promise<void> {
   }
 }
 
-describe.each(CALLERS)('over HTTP/2, %s', (caller) => {
-  it('gets the same answer however the request is split into frames', async () => {
+describe.each(CALLERS)('HTTP/2 requests from %s', (caller) => {
+  it('the response is the same however the request is split into frames', async () => {
     const { peer } = await scene(caller)
     for (const [at, [form, framesOf]] of Object.entries(FORMS).entries()) {
       const id = 2 * at + 1
@@ -72,7 +72,7 @@ describe.each(CALLERS)('over HTTP/2, %s', (caller) => {
     }
   })
 
-  it('gets the same answer however the bytes are split into chunks', async () => {
+  it('the response is the same however the bytes are split into chunks', async () => {
     const manager = await openManager(caller)
     const forms = Object.values(FORMS)
     for (let seed = 0; seed < forms.length; seed += 1) {
@@ -85,7 +85,7 @@ describe.each(CALLERS)('over HTTP/2, %s', (caller) => {
     }
   })
 
-  it('gets an error for an unknown or forbidden method', async () => {
+  it('the server returns an error for an unknown or forbidden method', async () => {
     const { peer } = await scene(caller)
     peer.send(callOf(1, '/nothing'), callOf(3, '/docker.swarmkit.v1.CA/GetUnlockKey'))
     expect(await answerOn(peer, 1)).toMatchObject({ headers: [{ ':status': '404' }], end: 'END_STREAM' })
@@ -96,7 +96,7 @@ describe.each(CALLERS)('over HTTP/2, %s', (caller) => {
     })
   })
 
-  it('can have several calls at once, each at its own pace', async () => {
+  it('several requests on one connection proceed independently', async () => {
     const { manager, peer } = await scene(caller)
     const texts = ['one', 'another', 'a third'].map((text) => messageOf(field(1, text)))
     for (const at of texts.keys()) peer.send(open(2 * at + 1))
@@ -113,7 +113,7 @@ describe.each(CALLERS)('over HTTP/2, %s', (caller) => {
     expect((await answerOn(peer, 11)).body).toEqual(Buffer.concat(all))
   })
 
-  it('can be answered before the request has ended, and is then told to stop sending', async () => {
+  it('the server can respond before the request has ended, and then tells the client to stop sending', async () => {
     const { peer } = await scene(caller)
     peer.send(open(1, BUNDLE), frame(DATA, 0, 1, Buffer.concat([HELLO, HELLO])))
     const { headers } = await answerOn(peer, 1)
@@ -125,7 +125,7 @@ describe.each(CALLERS)('over HTTP/2, %s', (caller) => {
     expect(await answerOn(peer, 3)).toMatchObject({ end: 'END_STREAM' })
   })
 
-  it('stops the work on a call by resetting it or disconnecting', async () => {
+  it('the server cancels a request when the client resets the stream or disconnects', async () => {
     const { manager, peer } = await scene(caller)
     const over: string[] = []
     manager.parts = async function* (name, signal) {
@@ -149,22 +149,25 @@ describe.each(CALLERS)('over HTTP/2, %s', (caller) => {
     await until('the connection is gone', () => manager.server.sessions().length === 0)
   })
 
-  it.each(['the server', 'the caller'])('finishes open calls after %s sends GOAWAY, then disconnects', async (who) => {
-    const { manager, peer } = await scene(caller)
-    peer.send(open(1), frame(DATA, 0, 1, HELLO.subarray(0, 7)))
-    await settle(peer)
-    const closing = who === 'the server' ? manager.server.close({ graceMs: 60_000 }) : Promise.resolve()
-    if (who === 'the server') await peer.until(() => farewellOf(peer) === 'NO_ERROR')
-    else peer.send(frame(GOAWAY, 0, 0, numbers(0, 0)))
-    await settle(peer)
-    expect(peer.isClosed()).toBe(false)
-    peer.send(close(1, HELLO.subarray(7)))
-    expect(await answerOn(peer, 1)).toMatchObject({ body: HELLO, end: 'END_STREAM' })
-    await peer.until(() => false)
-    await closing
-  })
+  it.each(['the server', 'the caller'])(
+    'after %s sends GOAWAY, open requests finish and then the connection closes',
+    async (who) => {
+      const { manager, peer } = await scene(caller)
+      peer.send(open(1), frame(DATA, 0, 1, HELLO.subarray(0, 7)))
+      await settle(peer)
+      const closing = who === 'the server' ? manager.server.close({ graceMs: 60_000 }) : Promise.resolve()
+      if (who === 'the server') await peer.until(() => farewellOf(peer) === 'NO_ERROR')
+      else peer.send(frame(GOAWAY, 0, 0, numbers(0, 0)))
+      await settle(peer)
+      expect(peer.isClosed()).toBe(false)
+      peer.send(close(1, HELLO.subarray(7)))
+      expect(await answerOn(peer, 1)).toMatchObject({ body: HELLO, end: 'END_STREAM' })
+      await peer.until(() => false)
+      await closing
+    },
+  )
 
-  it('receives no more data than the flow-control window allows', async () => {
+  it('the server sends no more data than the flow-control window allows', async () => {
     const { manager, peer } = await scene(caller, setting(INITIAL_WINDOW_SIZE, 1))
     const part = Buffer.alloc(1000, 'abcdefg')
     manager.parts = () => [part]
@@ -189,7 +192,7 @@ describe.each(CALLERS)('over HTTP/2, %s', (caller) => {
     expect(await answerOn(peer, 1)).toMatchObject({ body, end: 'END_STREAM' })
   })
 
-  it('can read a large answer slowly while other calls are answered', async () => {
+  it('a slowly read large response does not block other requests', async () => {
     const { manager, peer } = await scene(caller)
     const part = Buffer.alloc(65_536, 'abcdefg')
     manager.parts = () => Array.from({ length: 48 }, () => part)
@@ -214,7 +217,7 @@ describe.each(CALLERS)('over HTTP/2, %s', (caller) => {
     expect(Buffer.concat(large.parts).equals(Buffer.concat(Array.from({ length: 48 }, () => message)))).toBe(true)
   })
 
-  it('sends a request of 3 MB', async () => {
+  it('the server accepts a request of 3 MB', async () => {
     const manager = await openManager(caller)
     const session = await rawHttp2(manager.port, manager.options)
     // A stranger may not send much at once.

@@ -63,7 +63,7 @@ async function connectInMemory(window = 65_535): Promise<InMemory> {
 
 const times = (count: number, one: Buffer): Buffer => Buffer.alloc(count * one.length, one)
 
-it('a wider window is acknowledged before it is used, and only its last value counts', async () => {
+it('the server acknowledges a new window size before using it, and uses only the last value in a SETTINGS frame', async () => {
   const { calls, written, send } = await connectInMemory(0)
   await send(open(1))
   calls[0]!.write(Buffer.alloc(100))
@@ -73,7 +73,7 @@ it('a wider window is acknowledged before it is used, and only its last value co
   expect(written).toEqual([SETTINGS, SETTINGS, DATA])
 })
 
-it('a request that filled the window before the client knew its size gets a window update', async () => {
+it('the server sends WINDOW_UPDATE if a request filled the window before the client acknowledged the settings', async () => {
   const { calls, written, send } = await connectInMemory()
   await send(open(1), frame(DATA, 0, 1, Buffer.alloc(16_384)))
   calls[0]!.take()
@@ -81,7 +81,7 @@ it('a request that filled the window before the client knew its size gets a wind
   expect(written).toEqual([WINDOW_UPDATE])
 })
 
-it('the end of a large answer is sent to a client that has sent GOAWAY', async () => {
+it('the server finishes a large response to a client that has sent GOAWAY', async () => {
   const { socket, calls, written, send } = await connectInMemory(0)
   await send(open(1), close(1), frame(GOAWAY, 0, 0, numbers(0, 0)))
   calls[0]!.end(() => ({ 'grpc-status': '0' }), Buffer.alloc(60_000))
@@ -90,7 +90,7 @@ it('the end of a large answer is sent to a client that has sent GOAWAY', async (
   expect(socket.writableFinished).toBe(true)
 })
 
-it('a client that reads nothing is disconnected when more than 1,024 replies wait', async () => {
+it('the server disconnects a client that reads nothing when more than 1,024 replies are queued', async () => {
   const { socket, client, send } = await connectInMemory()
   client.isDeaf = true
   await send(times(512, frame(PING, 0, 0, Buffer.alloc(8))), times(512, frame(SETTINGS, 0, 0)))
@@ -99,7 +99,7 @@ it('a client that reads nothing is disconnected when more than 1,024 replies wai
   expect(socket.destroyed).toBe(true)
 })
 
-it('headers on an ended call count against the limit of 33 broken calls a second', async () => {
+it('HEADERS frames on a closed stream count toward the limit of 33 failed streams per second', async () => {
   const { written, client, send } = await connectInMemory()
   await send(open(1), frame(RST_STREAM, 0, 1, numbers(CANCEL)), times(999, frame(HEADERS, END_HEADERS, 1)))
   client.now += 1001
@@ -109,7 +109,7 @@ it('headers on an ended call count against the limit of 33 broken calls a second
   expect(written).toEqual([GOAWAY])
 })
 
-it('a clock that is set back does not count as broken calls', async () => {
+it('setting the clock back does not trigger the rate limit for failed streams', async () => {
   const { written, client, send } = await connectInMemory()
   await send(open(1), frame(RST_STREAM, 0, 1, numbers(CANCEL)))
   client.now -= 3_600_000
@@ -118,7 +118,7 @@ it('a clock that is set back does not count as broken calls', async () => {
 })
 
 it.each([0x7e, 0x0f, 0x1f])(
-  'an HPACK reference to a long name costs as much as one to a short name (form %i)',
+  'decoding an HPACK reference takes about the same time for a long header name as for a short one (first byte %i)',
   (form) => {
     const reference = form === 0x7e ? Buffer.of(form, 0) : Buffer.of(form, 0x2f, 0)
     const microsFor = (name: string): number => {
@@ -133,7 +133,7 @@ it.each([0x7e, 0x0f, 0x1f])(
   },
 )
 
-it('calls that are reset while they wait for their turn do not delay the calls behind them', async () => {
+it('queued requests that the client resets do not delay later requests', async () => {
   const guests = createConnectedPeers(
     { routes: () => undefined, identify: () => null, authorize: () => undefined },
     DEFAULT_SERVER_LIMITS,

@@ -61,8 +61,8 @@ async function heldBytes(): Promise<number> {
   return heapUsed + external
 }
 
-describe.each(CALLERS)('over HTTP/2, %s', (caller) => {
-  it('that sends endlessly and reads nothing uses little memory, and other callers are still served', async () => {
+describe.each(CALLERS)('HTTP/2 resource use of %s', (caller) => {
+  it('a client that sends endlessly and reads nothing uses little server memory, and other clients are still served', async () => {
     const manager = await openManager(caller)
     const witness = await manager.witness()
     const part = Buffer.alloc(PIECE_BYTES)

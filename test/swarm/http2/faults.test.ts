@@ -236,9 +236,9 @@ async function whatComesOf(peer: RawPeer, frames: readonly Buffer[]): Promise<st
 const isFatal = (caller: Caller): boolean =>
   caller === 'a member at node:http2' && process.versions.node.startsWith('22.')
 
-describe.each(CALLERS)('over HTTP/2, %s', (caller) => {
+describe.each(CALLERS)('HTTP/2 protocol violations by %s', (caller) => {
   it.skipIf(isFatal(caller))(
-    'that sends invalid frames gets an error, and other callers are not affected',
+    'a client that sends invalid frames gets an error, and other clients are not affected',
     async () => {
       const manager = await openManager(caller)
       const witness = await manager.witness()
@@ -258,7 +258,7 @@ describe.each(CALLERS)('over HTTP/2, %s', (caller) => {
     },
   )
 
-  it('that sends corrupt bytes does not affect other callers', async () => {
+  it('a client that sends corrupt bytes does not affect other clients', async () => {
     const manager = await openManager(caller)
     const witness = await manager.witness()
     const forms = Object.values(FORMS)
@@ -279,7 +279,7 @@ describe.each(CALLERS)('over HTTP/2, %s', (caller) => {
     }
   })
 
-  it('cannot exceed the limit of open calls', async () => {
+  it('a client cannot exceed the limit of concurrent streams', async () => {
     const manager = await openManager(caller)
     // Those of a member count together, on whatever connections they are.
     const [calls, places] = caller === 'a stranger' ? [6, 8] : [40, 64]

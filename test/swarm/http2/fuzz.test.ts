@@ -56,7 +56,7 @@ class Worst {
   }
 }
 
-it('the HTTP/2 server keeps its invariants and a bounded cost for each byte on generated frames and header blocks', {
+it('fuzzed frames and header blocks break no invariant of the HTTP/2 server, and the cost per byte stays bounded', {
   timeout: RUN_MS + 300_000,
 }, async () => {
   const [steps, memory] = [new Worst(), new Worst()]

@@ -22,7 +22,7 @@ describe('the examples of RFC 7541', () => {
     ['C.2.2', '040c 2f73 616d 706c 652f 7061 7468', ':path: /sample/path'],
     ['C.2.3', '1008 7061 7373 776f 7264 0673 6563 7265 74', 'password: secret'],
     ['C.2.4', '82', ':method: GET'],
-  ])('%s', (_, block, field) => {
+  ])('decodes the example %s', (_, block, field) => {
     expect(read(new HpackDecoder(4096), block)).toEqual([field])
   })
 
@@ -39,7 +39,7 @@ describe('the examples of RFC 7541', () => {
       '8286 84be 5886 a8eb 1064 9cbf',
       '8287 85bf 4088 25a8 49e9 5ba9 7d7f 8925 a849 e95b b8e8 b4bf',
     ],
-  ])('%s: requests', (_, ...blocks) => {
+  ])('decodes the requests of example %s', (_, ...blocks) => {
     const decoder = new HpackDecoder(4096)
     const [host, first] = [':authority: www.example.com', [':method: GET', ':scheme: http', ':path: /']]
     expect(blocks.map((block) => read(decoder, block))).toEqual([
@@ -67,7 +67,7 @@ describe('the examples of RFC 7541', () => {
       `88c1 6196 d07a be94 1054 d444 a820 0595 040b 8166 e084 a62d 1bff c05a 839b d9ab 77ad 94e7 821d d7f2 e6c7 b335 dfdf
        cd5b 3960 d5af 2708 7f36 72c1 ab27 0fb5 291f 9587 3160 65c0 03ed 4ee5 b106 3d50 07`,
     ],
-  ])('%s: answers, with a small table', (_, ...blocks) => {
+  ])('decodes the responses of example %s, with a small dynamic table', (_, ...blocks) => {
     const decoder = new HpackDecoder(256)
     const [cache, place] = ['cache-control: private', 'location: https://www.example.com']
     const date = (second: number): string => `date: Mon, 21 Oct 2013 20:13:${second} GMT`
@@ -125,7 +125,7 @@ async function portOf(server: Server): Promise<number> {
   return (server.address() as AddressInfo).port
 }
 
-describe('HPACK against node:http2', () => {
+describe('HPACK compatibility with node:http2', () => {
   const server = http2.createServer({ settings: { maxHeaderListSize: 65_535 } })
   const received: http2.IncomingHttpHeaders[] = []
   let port = 0
@@ -141,7 +141,7 @@ describe('HPACK against node:http2', () => {
     server.close()
   })
 
-  it('decodes the headers of its client to the same objects as its server does', async () => {
+  it('decodes the headers of a node:http2 client to the same objects as a node:http2 server', async () => {
     const name = fc.constantFrom('accept', 'cookie', 'set-cookie', 'x-a', 'x-b', 'via', '__proto__', '1', 'constructor')
     const single = fc.constantFrom('authorization', 'content-type', 'user-agent', 'grpc-timeout', 'date')
     const value = fc
@@ -196,7 +196,7 @@ describe('HPACK against node:http2', () => {
     [...RIGHT, 'te: gzip'],
   ]
 
-  it('refuses the same requests as its server', async () => {
+  it('refuses the same requests as a node:http2 server', async () => {
     const near = connect(port, '127.0.0.1').resume()
     received.length = 0
     const frames = WRONG.map((fields, at) => frame(1, 5, 2 * at + 1, blockOf(fields)))
@@ -210,7 +210,7 @@ describe('HPACK against node:http2', () => {
     expect(reader.read(blockOf(RIGHT))).toStrictEqual(received[0])
   })
 
-  it('encodes headers that its client decodes, also with a table size of zero', async () => {
+  it('encodes headers that a node:http2 client can decode, even with a table size of zero', async () => {
     const manager = createServer()
     const arrived = once(manager, 'connection')
     const head = { 'X-Long': 'a'.repeat(5000), ':status': 200, 'set-cookie': ['a', 'b'], 'x-n': 7, etag: undefined }
@@ -240,7 +240,7 @@ describe('HPACK against node:http2', () => {
   })
 })
 
-it('reads trailers, which have no pseudo headers', () => {
+it('decodes trailers, which have no pseudo-headers', () => {
   const reader = createHeaderReader({ maxBytes: 4096 })
   expect(reader.read(blockOf(['x-a: b']), true)).toMatchObject({ 'x-a': 'b' })
   expect(() => reader.read(blockOf([':path: /']), true)).toThrow(MalformedHeaders)
@@ -259,11 +259,11 @@ describe('an invalid or oversized header block', () => {
     ['more than 7 bits after the text', '0001 6182 1fff'],
     ['zeros after the text', '0001 6181 18'],
     ['the end within a string', '0001 6184 ffff ffff'],
-  ])('%s', (_, block) => {
+  ])('throws HpackError for a header block with %s', (_, block) => {
     expect(() => createHeaderReader({ maxBytes: 4096 }).read(hex(block))).toThrow(HpackError)
   })
 
-  it('returns null for a list over the limit, and reads the next block', () => {
+  it('returns null for a header list larger than maxBytes, and still decodes the next block', () => {
     const reader = createHeaderReader({ maxBytes: 4096 })
     const [large, request] = [
       blockOf([`x-a: ${'a'.repeat(3000)}`]),

@@ -10,21 +10,21 @@ async function connectMember({ port, member }: RunningManager): Promise<ClientHt
   return await rawHttp2(port, clientContextOptions(identity))
 }
 
-it('an id in a request has at most 128 characters', async () => {
+it('an id in a request may have at most 128 characters', async () => {
   const session = await connectMember(await startManager())
   const codeFor = async (length: number): Promise<string | null> =>
     (await rawCall(session, 'Dispatcher/Heartbeat', field(1, 'a'.repeat(length)))).code
   expect([await codeFor(128), await codeFor(129)]).toEqual(['SESSION_UNKNOWN', 'REQUEST_MALFORMED'])
 })
 
-it('the name of a node has at most 4,096 characters', async () => {
+it('a node name may have at most 4,096 characters', async () => {
   const session = await connectMember(await startManager())
   const register = (length: number) => openCall(session, 'Dispatcher/Session', field(1, field(1, 'a'.repeat(length))))
   expect((await register(4097).answer).code).toBe('REQUEST_MALFORMED')
   expect((await register(4096).first).length).toBeGreaterThan(0)
 })
 
-it('a second complete set of assignments waits for a second', async () => {
+it('the manager waits one second before it sends a node another complete assignment set', async () => {
   const now = Date.now()
   const pauses: (() => void)[] = []
   const sleep: typeof systemClock.sleep = async (ms, options) => {

@@ -40,8 +40,8 @@ async function ended(peer: RawPeer, id: number): Promise<Reply> {
 const announce = (id: number, bytes: number): Buffer =>
   Buffer.concat([open(id), frame(DATA, 0, id, Buffer.concat([Buffer.of(0), numbers(bytes)]))])
 
-describe.each(['a member', 'a stranger'] as const)('%s', (caller) => {
-  it('may send a header list of 16 KiB, and one more byte fails only that call', async () => {
+describe.each(['a member', 'a stranger'] as const)('HTTP/2 limits for %s', (caller) => {
+  it('accepts a header list of 16 KiB, and a larger list fails only that request', async () => {
     const manager = await openManager(caller)
     const peer = await greetedPeer(manager.port, manager.options)
     const used = [...headOf(FETCH), ['x', '']].reduce((sum, [name, value]) => sum + name.length + value.length + 32, 0)
@@ -57,7 +57,7 @@ describe.each(['a member', 'a stranger'] as const)('%s', (caller) => {
   it.each([
     ['more than 64 KiB', 4, 16_384],
     ['more than 16 frames', 16, 0],
-  ])('loses its connection for a header block of %s', async (_, count, size) => {
+  ])('closes the connection for a header block of %s', async (_, count, size) => {
     const manager = await openManager(caller)
     const peer = await greetedPeer(manager.port, manager.options)
     const parts = Array.from({ length: count }, () => frame(CONTINUATION, 0, 1, Buffer.alloc(size)))
@@ -83,7 +83,7 @@ describe.each(['a member', 'a stranger'] as const)('%s', (caller) => {
     expect((await ended(other, 9)).headers.at(-1)).toMatchObject({ 'grpc-status': '0' })
   })
 
-  it('may reset 1,000 calls at once, and loses its connection for many more', async () => {
+  it('allows 1,000 stream resets at once, and closes the connection after many more', async () => {
     const manager = await openManager(caller)
     const peer = await greetedPeer(manager.port, manager.options)
     const resets = oddIds(4000).map((id) => Buffer.concat([open(id), frame(RST_STREAM, 0, id, numbers(CANCEL))]))
@@ -94,7 +94,7 @@ describe.each(['a member', 'a stranger'] as const)('%s', (caller) => {
     expect(farewellOf(peer)).toBe('ENHANCE_YOUR_CALM')
   })
 
-  it('gets replies to any number of pings as long as it reads them', async () => {
+  it('answers any number of pings as long as the client reads the replies', async () => {
     const manager = await openManager(caller)
     const peer = await greetedPeer(manager.port, manager.options)
     for (let burst = 0; burst < 4; burst += 1) {
@@ -105,7 +105,7 @@ describe.each(['a member', 'a stranger'] as const)('%s', (caller) => {
   })
 })
 
-it('a node may send a message of 4 MiB, and a call with a larger one fails', async () => {
+it('a node may send a message of 4 MiB, and a request with a larger message fails', async () => {
   const { port, options } = await openManager('a member')
   const session = await rawHttp2(port, options)
   // An unknown field: its tag and its length take five bytes.
@@ -117,7 +117,7 @@ it('a node may send a message of 4 MiB, and a call with a larger one fails', asy
   expect(await rawCall(session, 'CA/GetRootCACertificate', messageOf(4 * MIB + 1))).toMatchObject({ grpcStatus: 8 })
 })
 
-it('unknown peers may hold 1,024 connections from one address, and 2,048 in total', async () => {
+it('unauthenticated clients may hold 1,024 connections per address, and 2,048 in total', async () => {
   const { port, listener, refused } = await startManager({ limits: { handshakeTimeoutMs: 3_600_000 } })
   const served: Socket[] = []
   listener.on('connection', (socket: Socket) => served.push(socket))
@@ -138,7 +138,7 @@ it('unknown peers may hold 1,024 connections from one address, and 2,048 in tota
   expect(refused[0]).toMatchObject({ address: '127.0.0.1', error: { code: 'CONNECTIONS_TOO_MANY' } })
 })
 
-it('a caller cannot renegotiate TLS, even if the options of the host allow it', async () => {
+it("a client cannot renegotiate TLS, even if the application's TLS options allow it", async () => {
   const { server, cluster } = await startManager()
   const tls = serverContextOptions(await cluster.issue({ role: 'manager' }))
   const listener = createServer({ ...tls, ...server.serverOptions, secureOptions: 0 })

@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest'
 import { ServedStream } from '../../../packages/swarm/src/node/http2/stream.ts'
 
-it('a stream grants more window when half of it was read, and refuses data beyond the window', () => {
+it('a stream sends a window update when half of its window has been read, and refuses data beyond the window', () => {
   const admitted: number[] = []
   const stream = new ServedStream(1, 100, 100, {
     send: () => undefined,

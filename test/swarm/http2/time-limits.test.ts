@@ -49,7 +49,7 @@ describe.each(['a member', 'a member at node:http2'] as const)('the TLS handshak
     return { client, served }
   }
 
-  it('ends 10 s after the connection arrived, however late or little the caller sends', async () => {
+  it('an unfinished handshake is aborted 10 s after the connection opens, even if the client keeps sending', async () => {
     const hello = await clientHello()
     const manager = await managerWithTimers(caller)
     const ends = [await arrive(manager), await arrive(manager), await arrive(manager), await arrive(manager)] as const
@@ -69,7 +69,7 @@ describe.each(['a member', 'a member at node:http2'] as const)('the TLS handshak
     )
   })
 
-  it('sets no limit on the connection once it is complete', async () => {
+  it('the handshake timeout does not close a connection whose handshake is complete', async () => {
     const manager = await managerWithTimers(caller)
     const peer = await greetedPeer(manager.port, manager.options)
     await call(peer, 1)
@@ -78,8 +78,8 @@ describe.each(['a member', 'a member at node:http2'] as const)('the TLS handshak
   })
 })
 
-describe.each(['a member', 'a stranger'] as const)('the timeout of %s', (caller) => {
-  it('until the first call is 10 s, whatever else arrives', async () => {
+describe.each(['a member', 'a stranger'] as const)('the first-call timeout for %s', (caller) => {
+  it('closes a connection that sends no valid request within 10 s, even if other frames arrive', async () => {
     const manager = await managerWithTimers(caller)
     const peer = await greetedPeer(manager.port, manager.options)
     vi.advanceTimersByTime(9999)
@@ -107,8 +107,8 @@ describe.each(['a member', 'a stranger'] as const)('the timeout of %s', (caller)
   })
 })
 
-describe('the idle timeout of an anonymous caller', () => {
-  it('is a minute since its last call, and pings, settings and empty frames do not extend it', async () => {
+describe('the idle timeout for an anonymous client', () => {
+  it('closes the connection one minute after the last request, even if pings, settings or empty frames arrive', async () => {
     const manager = await managerWithTimers('a stranger')
     const peer = await greetedPeer(manager.port, manager.options)
     await call(peer, 1)
@@ -121,7 +121,7 @@ describe('the idle timeout of an anonymous caller', () => {
     expect(await isServed(peer)).toBe(false)
   })
 
-  it('starts again with each part of an answer, and ends a call whose answer is not read', async () => {
+  it('the timeout restarts when the client reads part of a response, and expires if the client stops reading', async () => {
     const manager = await managerWithTimers('a stranger')
     const peer = await greetedPeer(manager.port, manager.options, setting(INITIAL_WINDOW_SIZE, 1))
     const reply = peer.replyOn(1)

@@ -67,7 +67,7 @@ const refused = async (data: string, more: readonly string[]): Promise<string> =
   refusalCode(await run(['manager', '--data', sandbox.path(data), '--listen', '127.0.0.1:0', '--json', ...more]))
 
 describe('a cluster whose root key is held by an external CA', () => {
-  it("is founded on the CA's root, and ca info shows where the key is", async () => {
+  it('the cluster uses the external CA\'s root certificate, and "ca info" shows where the key is', async () => {
     const answer = await info()
     expect(answer.certificate).toBe(ca.root.pem)
     expect(answer.externalCa).toEqual({
@@ -78,14 +78,14 @@ describe('a cluster whose root key is held by an external CA', () => {
     expect(answerOf(shown, (text) => text)).toContain(`key           outside, with ${ca.address}`)
   })
 
-  it('has the CA sign a test request before the cluster is founded', async () => {
+  it('the manager sends a test request to the external CA before it creates the cluster', async () => {
     const [throwAway, own] = ca.asked
     expect(own).toBe(manager.nodeId)
     expect(throwAway).not.toBe(manager.nodeId)
     expect((await nodes()).map(({ id }) => id)).toEqual([manager.nodeId])
   })
 
-  it('has the CA sign the certificates of managers and workers', async () => {
+  it('the external CA signs the certificates of managers and workers', async () => {
     const worker = await sandbox.worker(manager, 'worker')
     // Lists of evictions need no key of the root: the manager signs them with its own.
     await worker.process.wait('evictions')
@@ -97,7 +97,7 @@ describe('a cluster whose root key is held by an external CA', () => {
     }
   })
 
-  it("refuses a worker that had the CA sign a certificate with another worker's identity", async () => {
+  it('the manager refuses a certificate that a worker obtained directly from the external CA', async () => {
     const { id } = (await nodes()).find(({ role }) => role === 'worker')!
     const { identity, chain } = await credentialsIn(sandbox.path('worker'))
     const outside = openExternalAuthority({
@@ -115,7 +115,7 @@ describe('a cluster whose root key is held by an external CA', () => {
     expect(await managerSays(manager.address, identity, 'Dispatcher/Assignments')).not.toBe('PEER_UNKNOWN')
   })
 
-  it("renews the manager at the CA, with the manager's certificate as client certificate", async () => {
+  it('the manager authenticates to the external CA with its own certificate when it renews', async () => {
     const { serial } = (await kept(manager.data)).leaf
     await manager.call('node/renew', { node: manager.nodeId })
     expect((await kept(manager.data)).leaf.serial).not.toBe(serial)
@@ -123,7 +123,7 @@ describe('a cluster whose root key is held by an external CA', () => {
     expect(ca.clients.at(-1)).toBe(manager.nodeId)
   })
 
-  it('keeps a request pending while the CA is down, announces the delay, and has it signed later', async () => {
+  it('a certificate request stays pending while the external CA is down, and is signed later', async () => {
     ca.mood = 'away'
     const joining = sandbox.worker(manager, 'patient')
     joining.catch(() => undefined)
@@ -141,7 +141,7 @@ describe('a cluster whose root key is held by an external CA', () => {
     ['refusing', 'EXTERNAL_CA_REFUSED'],
     ['widening', 'ISSUED_SUBJECT_MISMATCH'],
     ['repeating', 'ISSUED_SERIAL_REPEATED'],
-  ] as const)('admits no node with a certificate from a %s CA, and names the cause: %s', async (mood, code) => {
+  ] as const)('a %s external CA causes the error %s, and the node is not admitted', async (mood, code) => {
     ca.mood = mood
     const { serial } = (await kept(manager.data)).leaf
     const tokenFile = sandbox.tokenFile(manager.workerToken)
@@ -159,7 +159,7 @@ describe('a cluster whose root key is held by an external CA', () => {
     await manager.call('node/rm', { node: pending?.id })
   })
 
-  it('lets a worker retry with a single-use token after the CA has refused its request', async () => {
+  it('a worker can retry with its single-use token after the external CA has refused the request', async () => {
     const made = await operate(['token', 'create', 'worker', '--uses', '1', '--data', manager.data])
     const token = answerOf(made, (text) => text).split('\n')[0]!
     ca.mood = 'refusing'
@@ -171,7 +171,7 @@ describe('a cluster whose root key is held by an external CA', () => {
     expect(readdirSync(data)).not.toContain('joining.key')
   })
 
-  it('revokes the certificate of an evicted node at the CA', async () => {
+  it('the manager revokes the certificate of an evicted node at the external CA', async () => {
     const { nodeId, data } = await sandbox.worker(manager, 'leaver')
     const { serial } = (await kept(data)).leaf
     await manager.call('node/rm', { node: nodeId })
@@ -179,7 +179,7 @@ describe('a cluster whose root key is held by an external CA', () => {
     await until('the CA is told', async () => await Promise.resolve(ca.revoked.includes(told)))
   })
 
-  it('has the CA sign remote operators, and refuses a certificate with another subject', async () => {
+  it('the external CA signs operator certificates, and a result with a wrong subject is refused', async () => {
     const identity = sandbox.path('alice.identity')
     const csr = sandbox.path('alice.csr')
     writeFileSync(
@@ -208,11 +208,11 @@ describe('a cluster whose root key is held by an external CA', () => {
     expect(refusalCode(await operate(['node', 'ls', ...afar, '--json']))).toBe('PEER_EVICTED')
   })
 
-  it('refuses to rotate a root whose key it does not have', async () => {
+  it('"root rotate" is refused because the manager does not have the root key', async () => {
     expect(refusalCode(await manager.operate(['root', 'rotate']))).toBe('ROOT_KEY_OUTSIDE')
   })
 
-  it("restarts with only the CA's addresses, and refuses to start without them or with another root", async () => {
+  it('a restart needs the addresses of the external CA, and fails with a different root certificate', async () => {
     await manager.process.kill('SIGTERM')
     expect(await refused('manager', [])).toBe('EXTERNAL_CA_NEEDED')
     await using other = await FakeExternalCa.start()
@@ -223,8 +223,8 @@ describe('a cluster whose root key is held by an external CA', () => {
   })
 })
 
-describe('founding with an external CA', () => {
-  it('fails before anything is made when the dry run fails', async () => {
+describe('creating a cluster with an external CA', () => {
+  it('creates no data directory if the test request to the external CA fails', async () => {
     await using other = await FakeExternalCa.start()
     const mixed = [
       ...['--external-ca', other.address, '--external-ca-root', ca.rootFile(sandbox.directory)],
@@ -239,7 +239,7 @@ describe('founding with an external CA', () => {
     ['is away', 'away', true, 'EXTERNAL_CA_UNREACHABLE'],
     ['turns it down', 'refusing', true, 'EXTERNAL_CA_REFUSED'],
     ['signs more than was asked for', 'widening', true, 'ISSUED_SUBJECT_MISMATCH'],
-  ] as const)('is refused if the server %s', async (_name, mood, ownRoot, code) => {
+  ] as const)('creates no cluster if the CA server %s', async (_name, mood, ownRoot, code) => {
     await using other = await FakeExternalCa.start()
     other.mood = mood
     const root = (ownRoot ? other : ca).rootFile(sandbox.directory)
@@ -248,7 +248,7 @@ describe('founding with an external CA', () => {
     await expect(founding).rejects.toThrowCode(code)
   })
 
-  it('neither stores nor prints the key that authenticates its requests', async () => {
+  it('neither stores nor prints the authentication key for the external CA', async () => {
     await using authed = await FakeExternalCa.start({ tokenKey: TOKEN_KEY })
     const keyFile = join(sandbox.directory, 'token-key')
     writeFileSync(keyFile, `${TOKEN_KEY}\n`, { mode: 0o600 })
@@ -278,7 +278,7 @@ describe('founding with an external CA', () => {
     expect(await refused('own', options(ca))).toBe('EXTERNAL_CA_DIFFERS')
   })
 
-  it('founds the cluster on its own key when the CA is for the next root', async () => {
+  it('with --external-ca-for-next-root, the new cluster starts with its own root key', async () => {
     const more = [...options(ca), '--external-ca-for-next-root']
     const waiting = await sandbox.manager('waiting', '127.0.0.1:0', { more })
     const answer = await waiting.call<CaAnswer>('ca/info')
@@ -349,7 +349,7 @@ describe('founding with an external CA', () => {
     expect(inspect(refusal)).not.toContain('MARKED')
   })
 
-  it('uses the full URL of an endpoint unchanged', () => {
+  it('uses a CA URL that has a path unchanged', () => {
     const url = 'https://ca.example:8888/swarm/sign'
     expect(readExternalCaFlags(givenOf('--external-ca', `${url},https://ca.example/`))?.urls).toEqual([
       url,

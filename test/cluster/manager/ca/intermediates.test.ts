@@ -39,7 +39,7 @@ const proven = async (data: string) => {
 }
 
 describe('a manager that issues from its own intermediate CA', () => {
-  it('gives workers a leaf and the intermediate, and has its own certificate signed by the root', async () => {
+  it("worker certificates are signed by the intermediate, and the manager's certificate by the root", async () => {
     const { chain, peer } = await proven(worker.data)
     expect(chain).toHaveLength(2)
     expect(managerOfIntermediate(chain[1]!)).toBe(manager.nodeId)
@@ -55,7 +55,7 @@ describe('a manager that issues from its own intermediate CA', () => {
     expect(chain[1]!.notAfter - Date.now()).toBeGreaterThan(6.9 * DAY_MS)
   })
 
-  it('renews workers from the intermediate, and keeps that intermediate after a restart', async () => {
+  it('the manager renews worker certificates with the same intermediate after a restart', async () => {
     const before = await credentialsIn(worker.data)
     await manager.call('node/renew', { node: worker.nodeId })
     const after = await until('a new certificate', async () => {
@@ -70,7 +70,7 @@ describe('a manager that issues from its own intermediate CA', () => {
     expect((await credentialsIn(next.data)).chain[1]!.serial).toBe(before.chain[1]!.serial)
   })
 
-  it("cannot make a forbidden certificate valid: peers refuse it even if the intermediate's key is stolen", async () => {
+  it('a stolen intermediate key cannot issue a valid certificate for a manager, an operator or another cluster', async () => {
     const thief = await stealIssuer(manager.data)
     const { nodeId } = manager
     const [role, other] = ['swarm-manager', 'z'.repeat(25)]
@@ -122,7 +122,7 @@ describe('a manager that issues from its own intermediate CA', () => {
     await manager.call('node/rm', { node: promoted.nodeId })
   })
 
-  it("replaces the intermediate's key when autolock is turned on, and cannot issue without the unlock key", async () => {
+  it("turning on autolock replaces the intermediate's key, and protects the new key with the unlock key", async () => {
     const [before] = await issuers()
     const { unlockKey } = answerOf<{ readonly unlockKey: string }>(await manager.operate(['autolock', 'on']))
     await expect(stealIssuer(manager.data)).rejects.toThrowCode('KEY_FILE_LOCKED')
@@ -142,7 +142,7 @@ describe('a manager that issues from its own intermediate CA', () => {
     expect((await stealIssuer(manager.data)).intermediate.serial).toBe((await issuers())[0]!.serial)
   })
 
-  it('gets an intermediate of the new root in a root rotation, and reissues all workers below it', async () => {
+  it('a root rotation replaces the intermediate and reissues all worker certificates', async () => {
     const before = await ca()
     answerOf<RootAnswer>(await manager.operate(['root', 'rotate', '--token-overlap', '1h']))
     await until('the rotation ends', async () => {

@@ -162,8 +162,8 @@ async function scene() {
 
 const pendingAt = (store: ClusterStore, id: string): number | null => store.state().issuers.get(id)?.pending?.at ?? null
 
-describe('the intermediate of a manager', () => {
-  it('is requested again with a new key at half its lifetime, while the old one stays in use', async () => {
+describe("a manager's intermediate CA", () => {
+  it("the manager requests a new intermediate when half of the current one's lifetime has passed", async () => {
     const { issuer, holder, issued, advance, parts, now, events } = await scene()
     holder()
     const own = issuer()
@@ -183,7 +183,7 @@ describe('the intermediate of a manager', () => {
     expect((await own.authority(parts())).intermediates[0]?.serial).toBe(second!.serial)
   })
 
-  it('is not used in its last hour, and the request stays pending until a manager with the root key answers', async () => {
+  it('the manager stops issuing from an intermediate one hour before the intermediate expires', async () => {
     const { issuer, holder, advance, parts, store, nodeId, now, events } = await scene()
     const leave = holder()
     const own = issuer()
@@ -206,7 +206,7 @@ describe('the intermediate of a manager', () => {
     expect((await own.authority(parts())).intermediates).toHaveLength(1)
   })
 
-  it('shortens a granted lifetime so that the certificate expires no later than the intermediate', async () => {
+  it('an issued certificate expires no later than the intermediate that signs it', async () => {
     const { issuer, holder, advance, parts, now, events, clusterId } = await scene()
     const leave = holder()
     const own = issuer()
@@ -222,7 +222,7 @@ describe('the intermediate of a manager', () => {
     expect(leaf.notAfter).toBe(authority.intermediates[0]!.notAfter)
   })
 
-  it('has its key saved before the request, and is picked up after a restart of the manager', async () => {
+  it('a manager that restarts after requesting an intermediate uses the answer to that request', async () => {
     const { issuer, holder, store, nodeId, events, issued, parts } = await scene()
     const own = issuer()
     const before = own.start()
@@ -239,7 +239,7 @@ describe('the intermediate of a manager', () => {
     expect(store.state().issuers.get(nodeId)?.issued).toHaveLength(1)
   })
 
-  it('is not requested when the key file cannot be written', async () => {
+  it('the manager requests no intermediate if the key file cannot be written', async () => {
     const { issuer, store, nodeId, events, identity } = await scene()
     const broken = {
       identity: () => identity,
@@ -251,7 +251,7 @@ describe('the intermediate of a manager', () => {
     expect(store.state().issuers.get(nodeId)).toBeUndefined()
   })
 
-  it('is not replaced by an invalid or foreign certificate that was written into the log as the answer', async () => {
+  it('the manager ignores an invalid or unrelated certificate that answers its request for an intermediate', async () => {
     const { issuer, holder, store, nodeId, events, admit } = await scene()
     const other = await admit('manager')
     const own = issuer()
@@ -279,7 +279,7 @@ describe('the intermediate of a manager', () => {
     await until(() => events('intermediate').length === 1)
   })
 
-  it('is revoked when its manager is removed, and only the nodes below it are told to renew', async () => {
+  it('removing a manager revokes its intermediate, and only nodes with certificates from that intermediate must renew', async () => {
     const { issuer, holder, store, events, admit, now, issued, signal, parts } = await scene()
     holder()
     const [second, worker, byRoot] = [await admit('manager'), await admit('worker'), await admit('worker')]
@@ -324,7 +324,7 @@ describe('the intermediate of a manager', () => {
     expect(issued(second.nodeId)).toHaveLength(1)
   })
 
-  it('is revoked by one small log entry, however many nodes are below it', async () => {
+  it('revoking an intermediate takes one small log entry, however many certificates it has issued', async () => {
     const { issuer, holder, store, events, admit, now, issued } = await scene()
     holder()
     const second = await admit('manager')
@@ -362,7 +362,7 @@ describe('a request for an intermediate', () => {
     await store.commit(() => [command])
   }
 
-  it('is refused if it comes from another manager, or from a node that is not a manager', async () => {
+  it('refuses a request that was signed by another manager, or by a node that is not a manager', async () => {
     const { store, clusterId, nodeId, admit, holder, events, issued, now } = await scene()
     const [thief, worker, gone] = [await admit('manager'), await admit('worker'), await admit('manager')]
     await store.commit((state) => evictionCommands(state, gone.nodeId, 'gone', now()))
@@ -397,7 +397,7 @@ describe('a request for an intermediate', () => {
     await leave()
   })
 
-  it("is not signed if it is malformed or uses the manager's node key, and does not block other requests", async () => {
+  it('a request that is malformed or reuses the node key is not signed, and does not block other requests', async () => {
     const { store, clusterId, nodeId, identity, holder, events, issued, now, admit, issuer } = await scene()
     holder()
     for (const csr of [(await createCsr(openSigner(identity.privateKey))).pem, 'no request']) {
@@ -418,7 +418,7 @@ describe('a request for an intermediate', () => {
     await until(() => issued(second.nodeId).length === 1)
   })
 
-  it('is answered once, and not at all after a newer request has replaced it', () => {
+  it('a request is answered at most once, and is not answered after a newer request has replaced it', () => {
     const request = (csr: string) => ({ type: 'request', managerId: 'm', csr, proof: PROOF, now: 1 }) as const
     const record = (csr: string, notAfter = 9) =>
       ({ type: 'record', managerId: 'm', csr, certificate: csr, serial: '0a', notAfter }) as const
@@ -442,8 +442,8 @@ describe('a request for an intermediate', () => {
   })
 })
 
-describe('a manager without the key of the root', () => {
-  it('leaves manager certificates to a manager with the key, and waits for its own certificate', async () => {
+describe('a manager without the root key', () => {
+  it('waits until a manager with the root key signs a manager certificate', async () => {
     const { store, nodeId, identity, holder, signal, admit } = await scene()
     // As if the key were in a token of another manager.
     const without = createIssuing({

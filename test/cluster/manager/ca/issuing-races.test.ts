@@ -109,8 +109,8 @@ async function issue(
   return parseCertificateChain(nodeOf(store.state().membership, WORKER)?.certificate ?? '')
 }
 
-describe('a certificate that was signed while the cluster changed', () => {
-  it('is not handed out if another root has begun to issue', async () => {
+describe('a cluster change while a certificate is being signed', () => {
+  it('the certificate is signed again by the new root if a root rotation began during the signing', async () => {
     const cluster = await testCluster()
     const { now } = cluster
     const store = await storeOf(cluster, await cluster.issue({ role: 'manager' }))
@@ -124,7 +124,7 @@ describe('a certificate that was signed while the cluster changed', () => {
     expect(leaf?.authorityKeyId).toEqual(next.certificate.subjectKeyId)
   })
 
-  it('is not handed out if the manager that owns its intermediate was removed', async () => {
+  it('the certificate is signed again by the root if the issuing manager was removed during the signing', async () => {
     const cluster = await testCluster()
     const { now } = cluster
     const issuer = await issuingManager({ cluster })

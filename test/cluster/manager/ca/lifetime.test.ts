@@ -25,7 +25,7 @@ const operate = async (...args: readonly string[]) => await manager.operate(args
 const settings = async (): Promise<ClusterSettingsAnswer> => await answerOf(await operate('cluster', 'settings'))
 
 describe('the settings of a cluster', () => {
-  it('a shorter certificate lifetime makes every node and the manager renew once, immediately', async () => {
+  it('shortening the certificate lifetime makes every node and the manager renew immediately', async () => {
     const worker = await sandbox.worker(manager, 'one')
     const from = Date.now()
     expect(await settings()).toEqual({
@@ -46,14 +46,14 @@ describe('the settings of a cluster', () => {
     expect(await worker.process.wait('clock-skew')).toMatchObject({ skewed: false })
   })
 
-  it('a longer certificate lifetime makes no node renew', async () => {
+  it('extending the certificate lifetime causes no renewal', async () => {
     const before = manager.process.events.filter(({ event }) => event === 'renewed').length
     const changed = answerOf<ClusterSettingsAnswer>(await operate('cluster', 'update', '--cert-lifetime', '30d'))
     expect(changed).toMatchObject({ nodeCertificateLifetimeMs: 30 * DAY_MS, overlong: 0 })
     expect(manager.process.events.filter(({ event }) => event === 'renewed').length).toBe(before)
   })
 
-  it("a certificate lifetime beyond the root's expiry still lets nodes join", async () => {
+  it("nodes can join even if the certificate lifetime is longer than the root's remaining validity", async () => {
     answerOf(await operate('cluster', 'update', '--cert-lifetime', '7300d'))
     const worker = await sandbox.worker(manager, 'long')
     const { notAfter } = await worker.process.wait('joined')
@@ -68,14 +68,14 @@ describe('the settings of a cluster', () => {
     expect(await set('none')).toBe(0)
   })
 
-  it('invalid lifetimes and grace periods are refused with a code', async () => {
+  it('refuses an invalid certificate lifetime or grace period with an error code', async () => {
     const update = async (...args: readonly string[]) => refusalCode(await operate('cluster', 'update', ...args))
     expect(await update('--cert-lifetime', '59m')).toBe('LIFETIME_TOO_SHORT')
     expect(await update('--cert-lifetime', '0h')).toBe('USAGE')
     expect(await update('--recovery-grace', '8d')).toBe('USAGE')
   })
 
-  it('node approve refuses a node that is unknown or does not wait for approval', async () => {
+  it('"node approve" refuses a node that is unknown or is not waiting for approval', async () => {
     expect(answerOf(await operate('node', 'waiting'))).toEqual([])
     const [first] = answerOf<readonly { readonly id: string }[]>(await operate('node', 'ls'))
     expect(refusalCode(await operate('node', 'approve', first?.id ?? ''))).toBe('RECOVERY_UNKNOWN')
@@ -83,7 +83,7 @@ describe('the settings of a cluster', () => {
   })
 })
 
-it('nodes that keep their sessions and never renew do not delay the renewal of other nodes', async () => {
+it('connected nodes that never renew their certificates do not delay the renewal of other nodes', async () => {
   const own = await sandbox.manager('idle')
   const honest = await sandbox.worker(own, 'honest')
   const links: ManagerLink[] = []

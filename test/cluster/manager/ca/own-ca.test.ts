@@ -75,7 +75,7 @@ afterAll(async () => {
 })
 
 describe('the key of an imported CA', () => {
-  it('is refused while every user of the machine can read it', () => {
+  it('refuses a CA key file that every user of the machine can read', () => {
     const options = files('open', [company.certificate], company.privateKey)
     const [, , , key = ''] = options
     const home = sandbox.path('')
@@ -92,7 +92,7 @@ describe('the key of an imported CA', () => {
     }
   })
 
-  it('starts leastwise-orchestrator with a warning at mode 0644, and is refused by leastwise', async () => {
+  it('a CA key file with mode 0644 is an error in leastwise, but only a warning in leastwise-orchestrator', async () => {
     const more = files('readable', [company.certificate], company.privateKey)
     chmodSync(more[3] ?? '', 0o644)
     chmodSync(sandbox.path(''), 0o711)
@@ -107,7 +107,7 @@ describe('the key of an imported CA', () => {
 })
 
 describe('an imported CA', () => {
-  it('founds a cluster, and a root rotation can import another CA', async () => {
+  it('a cluster can be created with an imported CA, and rotated to another imported CA', async () => {
     const manager = await sandbox.manager('on-root', '127.0.0.1:0', {
       more: files('company', [company.certificate], company.privateKey),
     })
@@ -131,7 +131,7 @@ describe('an imported CA', () => {
     expect(refusalCode(again)).toMatch(/^(AUTHORITY_UNFIT|ROTATION_TARGET_UNFIT)$/)
   })
 
-  it("may be an intermediate: nodes trust its root, and only the intermediate's key is in the log", async () => {
+  it("if the imported CA is an intermediate, nodes trust its root and the log holds only the intermediate's key", async () => {
     const more = files('below', [intermediate.certificate, company.certificate], intermediate.privateKey)
     const manager = await sandbox.manager('on-intermediate', '127.0.0.1:0', { more })
     const worker = await sandbox.worker(manager, 'w2')
@@ -147,7 +147,7 @@ describe('an imported CA', () => {
     expect(refusalCode(rotated)).toBe('ROOT_KEY_OUTSIDE')
   })
 
-  it('is refused with the reason if it is unsuitable, and no cluster is founded', async () => {
+  it('refuses an unsuitable CA with the reason, and creates no cluster', async () => {
     const other = await make('other')
     const short = await make('short', 30 * DAY_MS)
     const { certificate, privateKey } = company
@@ -165,7 +165,7 @@ describe('an imported CA', () => {
     expect(await refusedStart('a', good)).toBe('USAGE')
   })
 
-  it('never shows a byte of its key in a refusal', () => {
+  it('an error about an imported CA never contains any part of the private key', () => {
     const marked = 'MARKEDKEYMARKEDKEY'
     const [cert, key] = [sandbox.path('marked.crt'), sandbox.path('marked.key')]
     writeFileSync(cert, company.certificate.pem)

@@ -39,7 +39,7 @@ function setting(refusals: Map<string, Error>) {
 }
 
 describe('the queue of postponed certificate requests', () => {
-  it('tries no further request when the signer is unavailable', async () => {
+  it('stops sending requests after the first one finds the signer unavailable', async () => {
     const { putOff, tried, told } = setting(new Map([['b', busy()]]))
     await putOff.all(['a', 'b', 'c', 'd'])
     expect(tried).toEqual(['a', 'b'])
@@ -61,7 +61,7 @@ describe('the queue of postponed certificate requests', () => {
     expect(putOff.state()).toEqual({ requests: 0, code: null })
   })
 
-  it('retries with growing pauses until all requests are signed, and then waits', async () => {
+  it('retries with increasing delays until all requests are signed', async () => {
     const refusals = new Map<string, Error>([['a', busy()]])
     const { putOff, pauses, onPause, stop, tried } = setting(refusals)
     onPause(() => {

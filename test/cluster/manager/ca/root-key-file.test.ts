@@ -45,7 +45,7 @@ const refused = async (...more: readonly string[]): Promise<string> => {
 }
 
 describe('a cluster whose root key is in a file', () => {
-  it('stores the key only in that file, which only its owner can read', async () => {
+  it('the root key is stored only in the key file, which only its owner can read', async () => {
     expect(statSync(file()).mode & 0o777).toBe(0o600)
     expect(keyIn(file()).publicKey).toEqual(parseCertificate((await ca()).certificate).publicKey)
     expect(await ca()).toMatchObject({ rootKey: 'file', issueFrom: 'intermediate' })
@@ -56,7 +56,7 @@ describe('a cluster whose root key is in a file', () => {
       expect(readFileSync(join(parentPath, name)).includes(secret), name).toBe(false)
   })
 
-  it('keeps running after the key file is removed', async () => {
+  it('the manager keeps running after the root key file is removed', async () => {
     const safe = sandbox.path('safe.pem')
     await manager.process.kill('SIGTERM')
     renameSync(file(), safe)
@@ -73,7 +73,7 @@ describe('a cluster whose root key is in a file', () => {
     await manager.call('node/renew', { node: manager.nodeId })
   })
 
-  it("stores the next root's key in a second file during a root rotation", async () => {
+  it('a root rotation stores the new root key in a second file', async () => {
     const before = readFileSync(file(), 'utf8')
     // It is here, so it stands in nobody's way.
     expect(await blockers()).not.toContain('root-key-elsewhere')
@@ -87,7 +87,7 @@ describe('a cluster whose root key is in a file', () => {
     expect((await ca()).rootKey).toBe('file')
   })
 
-  it('does not start with a key file that others can read or that holds no key, or with a second root signer', async () => {
+  it('the manager does not start if the root key file is readable by others, is invalid, or is combined with an external CA', async () => {
     await manager.process.kill('SIGTERM')
     expect(await refused(...withFile(), '--external-ca', 'https://127.0.0.1:1')).toBe('USAGE')
     chmodSync(file(), 0o640)

@@ -36,8 +36,8 @@ const kept = async (data: string) => {
   }
 }
 
-describe('the root of a cluster', () => {
-  it('is rotated by one command: all nodes move to the new root, and tokens of both roots work for a while', async () => {
+describe('root rotation', () => {
+  it('"root rotate" moves all nodes to the new root, and old join tokens stay valid during the overlap', async () => {
     const before = await ca()
     const worker = await sandbox.worker(manager, 'one')
     workers.push(worker)
@@ -64,7 +64,7 @@ describe('the root of a cluster', () => {
     expect(refusalCode(await manager.operate(['root', 'abort']))).toBe('ROTATION_PHASE')
   })
 
-  it('reports an offline node that a rotation waits for, and reverts the rotation on request', async () => {
+  it('a rotation reports the offline node that blocks it, and "root abort" restores the old root', async () => {
     const before = await ca()
     const sleeper = workers[0]!
     await sleeper.process.kill('SIGTERM')

@@ -10,7 +10,7 @@ import { testNodeId } from '../../../support/test-authority.ts'
 const NOW = Date.UTC(2026, 10, 21)
 const [node, other] = [testNodeId(1), testNodeId(2)]
 
-it('a node and an operator never share a serial number, since an eviction would revoke both', () => {
+it('a node and an operator never get certificates with the same serial number', () => {
   const ofNode = (nodeId: typeof node, serial: string): readonly ClusterCommand[] => [
     {
       part: 'membership',

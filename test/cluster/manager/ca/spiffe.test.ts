@@ -56,8 +56,8 @@ const restarted = async (...more: readonly string[]): Promise<void> => {
   manager = { ...again, workerToken: manager.workerToken }
 }
 
-describe('a cluster that becomes a trust domain', () => {
-  it('gets a SPIFFE bundle, and SPIFFE IDs for the manager, new nodes, and other nodes at their next renewal', async () => {
+describe('a cluster with a SPIFFE trust domain', () => {
+  it('new and renewed certificates get SPIFFE IDs, and the cluster publishes a SPIFFE bundle', async () => {
     expect(refusalCode(await manager.operate(['ca', 'bundle']))).toBe('NOT_FOUND')
     const [before] = await manager.call<readonly IssuerAnswer[]>('ca/issuers')
     await restarted(...ISSUING, ...WORKLOADS)
@@ -101,7 +101,7 @@ describe('a cluster that becomes a trust domain', () => {
     expect(codes).toEqual(['PEER_SPIFFE_ID_INVALID', 'PEER_SPIFFE_ID_INVALID', 'PEER_NAMES_FORBIDDEN'])
   })
 
-  it('keeps its trust domain at later starts, and refuses another one', async () => {
+  it('the cluster keeps its trust domain after a restart, and refuses a different trust domain', async () => {
     await restarted(...ISSUING)
     expect(await bundle()).toMatchObject({ trustDomain: DOMAIN, sequence: 1 })
     await manager.process.kill('SIGTERM')
@@ -114,7 +114,7 @@ describe('a cluster that becomes a trust domain', () => {
     expect((await known(await chainOf(other.data))).spiffeId).toBe(`spiffe://prod.example/node/${other.nodeId}`)
   })
 
-  it("publishes both roots during a rotation, and raises the bundle's sequence number at each change", async () => {
+  it('the SPIFFE bundle lists both roots during a rotation, and its sequence number grows with each change', async () => {
     const rootsIn = ({ bundle: text }: BundleAnswer): number => parseSpiffeBundle(text).roots.length
     const sleeper = worker
     await sleeper.process.kill('SIGTERM')

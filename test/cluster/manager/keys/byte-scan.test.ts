@@ -15,7 +15,7 @@ function findings(content: Uint8Array | string, needles: readonly Needle[] = [ne
   return scanDirectories([directory], needles).findings.map((finding) => finding.replace(/ in \/.*$/, ''))
 }
 
-describe('the scan for planted values', () => {
+describe('the test helper that scans files for secret values', () => {
   it.each([0, 1, 2, 7])('finds an unencoded value after %i other bytes', (before) => {
     expect(findings(Buffer.concat([Buffer.alloc(before, 1), VALUE, Buffer.from('more')]))).toEqual(['the value'])
   })
@@ -28,21 +28,21 @@ describe('the scan for planted values', () => {
     expect(findings(`key: ${VALUE.toString('hex').toUpperCase()}\n`)).toEqual(['the value in hex'])
   })
 
-  it.each([0, 1, 2, 3, 4, 5])('finds a value in base64 that began %i bytes earlier', (before) => {
+  it.each([0, 1, 2, 3, 4, 5])('finds a value inside base64 data, at a byte offset of %i', (before) => {
     for (const after of [0, 1, 2, 3]) {
       const text = Buffer.concat([Buffer.alloc(before, 0xa5), VALUE, Buffer.alloc(after, 0x5a)]).toString('base64')
       expect(findings(`{"x":"${text}"}`), `${after} bytes after`).toEqual(['the value in base64'])
     }
   })
 
-  it.each([0, 1, 2])('finds a value in base64url that began %i bytes earlier', (before) => {
+  it.each([0, 1, 2])('finds a value inside base64url data, at a byte offset of %i', (before) => {
     const bytes = Buffer.from(Array.from({ length: 30 }, (_, at) => 0xfb ^ (at >> 2)))
     const text = Buffer.concat([Buffer.alloc(before), bytes, Buffer.from('x')]).toString('base64url')
     expect(text).toMatch(/[-_]/)
     expect(findings(text, [{ name: 'the value', bytes }])).toEqual(['the value in base64'])
   })
 
-  it('finds random values at random places, and not when one bit differs', () => {
+  it('finds a random value at a random position, but not a value that differs by one bit', () => {
     const place = fc.tuple(
       fc.uint8Array({ minLength: 16, maxLength: 48 }),
       fc.uint8Array({ maxLength: 30 }),

@@ -39,7 +39,7 @@ async function open(): Promise<{
 }
 
 describe("the manager's key file", () => {
-  it('holds identity and data keys together, whichever of them changes', async () => {
+  it('saving the identity keeps the data keys, and saving the data keys keeps the identity', async () => {
     const { keys, stored } = await open()
     await keys.keyStore.save(RING, clearWrapper)
     await keys.saveIdentity(second)
@@ -50,7 +50,7 @@ describe("the manager's key file", () => {
     })
   })
 
-  it('locks identity and data keys in one write', async () => {
+  it('one write locks both the identity and the data keys', async () => {
     const { keys, stored } = await open()
     await keys.keyStore.save(RING, clearWrapper)
     await keys.withIdentity(second, async () => {
@@ -62,7 +62,7 @@ describe("the manager's key file", () => {
     expect(keys.identity().certificateChain).toBe(second.certificateChain)
   })
 
-  it('stays locked when the identity is renewed', async () => {
+  it('the key file stays locked when the identity is renewed', async () => {
     const { keys, stored } = await open()
     await keys.keyStore.save(RING, locked)
     await keys.saveIdentity(second)
@@ -81,7 +81,7 @@ describe("the manager's key file", () => {
     expect(await stored(clearWrapper)).toMatchObject({ certificateChain: first.certificateChain })
   })
 
-  it('keeps the old identity when the change fails before it saved anything', async () => {
+  it('keeps the old identity if an identity change fails before anything is saved', async () => {
     const { keys, stored } = await open()
     await expect(
       keys.withIdentity(second, async () => {
@@ -93,7 +93,7 @@ describe("the manager's key file", () => {
     expect((await stored(clearWrapper))?.certificateChain).toBe(first.certificateChain)
   })
 
-  it('does not restore an identity that was replaced while the data keys changed', async () => {
+  it('saving the data keys does not overwrite a newer identity', async () => {
     const { keys, stored } = await open()
     await keys.withIdentity(second, async () => {
       await keys.keyStore.save(RING, clearWrapper)
@@ -103,7 +103,7 @@ describe("the manager's key file", () => {
     expect((await stored(clearWrapper))?.certificateChain).toBe(third.certificateChain)
   })
 
-  it('serializes writes, so that each starts from the result of the previous one', async () => {
+  it('concurrent writes run in order, and each one starts from the result of the previous write', async () => {
     const { keys, stored } = await open()
     await Promise.all([
       keys.saveIdentity(second),
@@ -126,7 +126,7 @@ describe("the manager's key file", () => {
     expect((await stored(clearWrapper))?.certificateChain).toBe(third.certificateChain)
   })
 
-  it("wraps sealed values at each write with the file's current wrapper", async () => {
+  it('extra secrets in the key file are encrypted with the current unlock key at each write', async () => {
     const { keys, stored } = await open()
     const secret = new TextEncoder().encode('marked secret of this manager')
     const holds = (companion: KeyFileContent['companion'] | undefined): boolean =>

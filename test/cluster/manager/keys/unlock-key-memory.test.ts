@@ -32,7 +32,7 @@ function memoryHolds(pid: number, needle: Buffer): boolean {
 }
 
 describe.skipIf(process.platform !== 'linux')('the memory of an unlocked manager', () => {
-  it('does not hold the unlock key, neither after autolock is turned on nor after the next start', async () => {
+  it("the manager's memory does not contain the unlock key after autolock is turned on, or after a restart", async () => {
     await using sandbox = new Sandbox()
     const manager = await sandbox.manager()
     const { data } = manager

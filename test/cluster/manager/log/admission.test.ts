@@ -86,7 +86,7 @@ const ask = async (
   })
 
 describe('admission of a manager to the shared log', () => {
-  it('wraps the data key for a known manager, and gives it the pin that identifies the log', async () => {
+  it('a known manager is added as a log member, and receives the pin that identifies the log', async () => {
     const here = await setting()
     const pin = await ask(here)
     expect(pin).toEqual(here.log.membership.pin)
@@ -101,7 +101,7 @@ describe('admission of a manager to the shared log', () => {
     here.stop.abort()
   })
 
-  it('is requested again when etcd fails during the request or during the wait for the answer', async () => {
+  it('a manager repeats its admission request if etcd fails before the answer arrives', async () => {
     const here = await setting()
     const { etcd } = here
     let silences = 0
@@ -121,7 +121,7 @@ describe('admission of a manager to the shared log', () => {
     here.stop.abort()
   })
 
-  it('refuses an unknown node, another node’s name, another cluster, an old request and another node’s member id', async () => {
+  it('refuses an admission request that is too old, or has a wrong node, cluster or member id', async () => {
     const here = await setting()
     const stranger = await createNewCluster(NOW)
     const other = parseNodeId('a'.repeat(25))
@@ -157,7 +157,7 @@ describe('admission of a manager to the shared log', () => {
     here.stop.abort()
   })
 
-  it('refuses a second box key of a manager, so that a replayed request cannot restore an old key', async () => {
+  it("refuses a replayed admission request that would restore a manager's old encryption key", async () => {
     const here = await setting()
     await ask(here, { memberId: `${here.nodeId}.1` })
     const key = createMemberKey(systemRandom)
@@ -169,7 +169,7 @@ describe('admission of a manager to the shared log', () => {
     here.stop.abort()
   })
 
-  it('gives an admitted manager the current pin, even if other keys were admitted with its node id', async () => {
+  it("an admitted manager that asks again gets the log's current pin, even if its node id has a second key", async () => {
     const here = await setting()
     const own = { memberId: `${here.nodeId}.1`, boxKey: boxKey() }
     await ask(here, own)
@@ -179,7 +179,7 @@ describe('admission of a manager to the shared log', () => {
     here.stop.abort()
   })
 
-  it('refuses a manager while the log has its maximum of members, and admits it when there is room', async () => {
+  it('refuses a new manager while the log has the maximum number of members', async () => {
     useNativeX25519()
     const here = await setting()
     const { membership } = here.log
@@ -191,7 +191,7 @@ describe('admission of a manager to the shared log', () => {
     here.stop.abort()
   })
 
-  it('trusts only an answer that a manager of the cluster has signed for this request', async () => {
+  it('the requesting manager accepts only an answer that a manager of the cluster has signed for that request', async () => {
     const here = await setting()
     const stranger = await createNewCluster(NOW)
     const key = boxKey()
@@ -221,16 +221,16 @@ describe('admission of a manager to the shared log', () => {
   })
 })
 
-describe('admission statements', () => {
+describe('admission messages', () => {
   const request = { clusterId: CLUSTER, nodeId: 'n', memberId: 'n.1', boxKey: new Uint8Array(32).fill(3), at: NOW }
 
-  it('decode to the values that were encoded', () => {
+  it('an admission message is unchanged after encoding and decoding', () => {
     expect(decodeAdmissionRequest(encodeAdmissionRequest(request))).toEqual(request)
     const record = { statement: encodeAdmissionRequest(request), signature: new Uint8Array([1, 2]), chain: 'pem' }
     expect(decodeSignedStatement(encodeSignedStatement(record))).toEqual(record)
   })
 
-  it('decode to null if they are truncated, malformed or too large, and never throw', () => {
+  it('a truncated, malformed or oversized admission message decodes to null', () => {
     const bytes = encodeAdmissionRequest(request)
     for (let length = 0; length < bytes.length; length += 1)
       expect(decodeAdmissionRequest(bytes.subarray(0, length))).toBeNull()

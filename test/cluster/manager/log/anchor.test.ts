@@ -10,7 +10,7 @@ const create = async (manager: Manager, name: string): Promise<void> => {
   await manager.call('secret/create', new Uint8Array([1]), { name, labels: '{}' })
 }
 
-describe('a manager with an anchor', () => {
+describe('a manager with a rollback anchor', () => {
   it('refuses an older copy of its data directory, unless the operator accepts the rollback', {
     timeout: 60_000,
   }, async () => {
@@ -53,7 +53,7 @@ describe('a manager with an anchor', () => {
     expect((await run([...start, '--accept-rolled-back-log', epoch])).stderr).toContain('ROLLED_BACK')
   })
 
-  it('refuses the unlocked data directory of another cluster in place of its own locked one', {
+  it('refuses to start if its locked data directory was replaced by the unlocked directory of another cluster', {
     timeout: 60_000,
   }, async () => {
     await using sandbox = new Sandbox()

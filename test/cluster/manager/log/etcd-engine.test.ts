@@ -61,8 +61,8 @@ async function setting() {
 const ids = ({ log }: Awaited<ReturnType<typeof setting>>): readonly string[] =>
   log.membership.members.map(({ id }) => id)
 
-describe('a manager that changes its box key', () => {
-  it('has the new box key in the log and in its key file, and the old key opens nothing', async () => {
+describe("replacing a manager's encryption key for the shared log", () => {
+  it('the new key replaces the old key in the shared log and in the key file', async () => {
     const here = await setting()
     expect(await here.lock()).toBeNull()
     expect(ids(here)).toEqual([`${here.nodeId}.2`])
@@ -72,7 +72,7 @@ describe('a manager that changes its box key', () => {
     await here.engine.close()
   })
 
-  it('does not lose its new unlock key when the old box key cannot be removed, and removes it later', async () => {
+  it('if the old key cannot be removed from the log, the change still succeeds and the old key is removed later', async () => {
     const here = await setting()
     const { fault, engine, log, store, cluster, nodeId } = here
     // Somebody else is at work, or etcd is gone: between the key file and the removal.
@@ -116,7 +116,7 @@ describe('a manager that changes its box key', () => {
     await engine.close()
   })
 
-  it('keeps the old key when the new one cannot be added to the log', async () => {
+  it('the manager keeps the old key if the new key cannot be added to the log', async () => {
     const here = await setting()
     here.fault.on = true
     await expect(here.lock()).rejects.toThrowCode('ETCD_REFUSED')
@@ -129,8 +129,8 @@ describe('a manager that changes its box key', () => {
   })
 })
 
-describe('a manager that is removed', () => {
-  it("leaves no key in the log that it admitted with another manager's node id", async () => {
+describe('removing a manager from the shared log', () => {
+  it("also removes a key that the removed manager had added under another manager's node id", async () => {
     const here = await setting()
     const { cluster, log, store, nodeId, engine } = here
     const other = await createNewCluster(Date.now())
@@ -153,7 +153,7 @@ describe('a manager that is removed', () => {
     await engine.close()
   })
 
-  it("leaves no key with another manager's node id when a third manager removes it", async () => {
+  it('a manager removes every extra key that was added under its own node id', async () => {
     const here = await setting()
     const { cluster, log, store, nodeId, engine } = here
     const second = `${nodeId}.2`
@@ -174,7 +174,7 @@ describe('a manager that is removed', () => {
 })
 
 describe('a manager whose disk is full', () => {
-  it('keeps running, and saves its position in the log when there is space again', async () => {
+  it('the manager keeps running, and saves its log position when the disk has space again', async () => {
     const here = await setting()
     const { engine, log, store, keys, nodeId } = here
     let isFull = true
@@ -242,7 +242,7 @@ describe('the leading manager', () => {
 })
 
 describe('removing members of the log', () => {
-  it('succeeds if another manager removed them first, and fails if the caller itself was removed', async () => {
+  it('succeeds if another manager has already removed the members, and fails if the calling manager was removed', async () => {
     const cluster = testCluster()
     const first = await cluster.create('m1')
     for (const id of ['m2', 'm3'])

@@ -75,8 +75,8 @@ async function plainText(log: SealedLog): Promise<string> {
   return parts.join('\n')
 }
 
-describe('a manager with a log of its own', () => {
-  it('leaves a retired value in no file of its log and in no new backup', async () => {
+describe('a manager with a local log', () => {
+  it('a retired secret value is erased from the log files, and is absent from new backups', async () => {
     const { root, place, engine, store, log, stop } = await setting()
     const values = ['first-value', 'leaked-value', 'third-value'].map((text) => Buffer.from(text))
     const [, leaked, third] = values.map((value) => value.toString('base64')) as [string, string, string]
@@ -119,7 +119,7 @@ describe('a manager with a log of its own', () => {
     await engine.close()
   })
 
-  it('keeps its new unlock key when the disk fails after the key file is saved, and finishes at the next start', async () => {
+  it('if the disk fails after the key file is saved, the new unlock key works and the next start completes the locking', async () => {
     const files = nodeFiles(join(tempDir(), 'log'))
     let isLocking = false
     const rename = async (from: string, to: string): Promise<void> => {
@@ -145,7 +145,7 @@ describe('a manager with a log of its own', () => {
     await log.close()
   })
 
-  it('keeps the previous key when the snapshot fails or the key file cannot be written', async () => {
+  it('the manager stays unlocked if the snapshot or the key file cannot be written during locking', async () => {
     const { engine, identity, keys, log, store, stop } = await setting()
     const broken = { id: 'broken', wrap: full, unwrap: () => null }
     await expect(engine.lock(broken, { identity, snapshot: store.snapshot })).rejects.toThrowCode('DISK_FULL')
@@ -156,7 +156,7 @@ describe('a manager with a log of its own', () => {
     await engine.close()
   })
 
-  it('finishes a change of the data key that version 0.1 left unfinished', async () => {
+  it('completes a data key rotation that release 0.1 left unfinished', async () => {
     const { engine, keys, store, place, stop } = await setting()
     stop.abort()
     await engine.close()

@@ -10,7 +10,7 @@ import { tempDir } from '../../../support/temp-dir.ts'
 
 const { signal } = new AbortController()
 
-it('moving a restored log into etcd can be repeated after each interruption, until the cluster is claimed', async () => {
+it('an interrupted move of a restored log into etcd can be repeated, until the cluster is registered in etcd', async () => {
   const directory = tempDir()
   const place = { directory: join(directory, 'log'), clusterId: 'c1', logId: 'n1' }
   await using source = await createLog({ ...place, keys: fileKeyStore(join(directory, 'keys')), wrapper: clearWrapper })

@@ -76,7 +76,7 @@ async function setting() {
 
 const names = ({ store }: Running): readonly string[] => listSecrets(store.state().secrets).map(({ name }) => name)
 
-it('a manager refuses an etcd that was rolled back, until its operator accepts that log once', async () => {
+it('a manager refuses a rolled-back etcd log until the operator accepts that specific rollback', async () => {
   const { first, start, everything, putBack } = await setting()
   const older = await everything()
   await first.store.commit(() => [createSecret('kept')])
@@ -108,7 +108,7 @@ it('a manager refuses an etcd that was rolled back, until its operator accepts t
   await expect(start(1)).rejects.toThrow(/--accept-rolled-back-log 2 /)
 })
 
-it('a manager that crashed while it changed the data key restarts without help', async () => {
+it('a manager that crashed during a data key rotation restarts without operator action', async () => {
   const { first, start, keys } = await setting()
   const before = keys.companion(MEMBERSHIP_ENTRY_NAME)!
   await (first.engine.source as SharedLog).rotateDek({ snapshot: first.store.snapshot })

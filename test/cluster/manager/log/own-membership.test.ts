@@ -18,14 +18,14 @@ const lock = unlockKeyWrapper(new Uint8Array(32).fill(1), systemRandom)
 
 describe("a manager's stored membership in the shared log", () => {
   it.each([full, { ...full, head: null }, { ...full, pin: null, head: null }])(
-    'decodes to the value that was encoded',
+    'the membership record is unchanged after encoding and decoding',
     async (own) => {
       for (const wrapper of [clearWrapper, lock])
         expect(await decodeMembership(await encodeMembership(own, wrapper), wrapper)).toEqual(own)
     },
   )
 
-  it('encrypts the secret key, so that only the unlock key opens it', async () => {
+  it('the secret key in the membership record can be decrypted only with the unlock key', async () => {
     const bytes = await encodeMembership(full, lock)
     const secret = Buffer.from(full.secretKey)
     for (const form of ['base64', 'hex', 'latin1'] as const)
@@ -34,7 +34,7 @@ describe("a manager's stored membership in the shared log", () => {
     await expect(decodeMembership(bytes, other)).rejects.toThrowCode('JOURNAL_UNREADABLE')
   })
 
-  it('is refused if it is malformed', async () => {
+  it('refuses a malformed membership record', async () => {
     const wrong = [
       { ...plain, number: '3' },
       { ...plain, wrappedKey: new Uint8Array(31) },
@@ -52,7 +52,7 @@ describe("a manager's stored membership in the shared log", () => {
 })
 
 describe('the id of a log member', () => {
-  it('matches only its own node', () => {
+  it('a member id matches only the node id from which it was made', () => {
     expect(isMemberOf(memberIdOf('abc', 12), 'abc')).toBe(true)
     for (const other of ['abc', 'abc.', 'abc.x', 'abcd.1', 'ab.1', 'abc.1.2', 'abc.-1'])
       expect(isMemberOf(other, 'abc')).toBe(false)

@@ -47,19 +47,22 @@ it.each([
   ['shorter than', 0],
   ['as long as', 1],
   ['longer than', 2],
-])('a running replica stops if its log has forked and is %s the anchored log', async (_, ownFrames) => {
-  const { first, second, rollbackAnchor } = await forkedReplicas()
-  await first.store.commit(() => [createSecret('before')])
-  // This event counts as a revocation, so the replica advances the anchor.
-  await first.store.commit(() => [SKIP_EVICTION_NUMBERS])
-  const anchored = await rollbackAnchor.read()
-  for (let at = 0; at < ownFrames; at += 1) await second.store.commit(() => [createSecret(`fork-${at}`)])
-  await expect(second.store.commit(() => [SKIP_EVICTION_NUMBERS])).rejects.toThrowCode('LOG_ROLLED_BACK')
-  expect(second.failures).toMatchObject([{ code: 'LOG_ROLLED_BACK' }])
-  expect(await rollbackAnchor.read()).toEqual(anchored)
-})
+])(
+  'a running replica stops if its log has forked and is %s the log that the rollback anchor recorded',
+  async (_, ownFrames) => {
+    const { first, second, rollbackAnchor } = await forkedReplicas()
+    await first.store.commit(() => [createSecret('before')])
+    // This event counts as a revocation, so the replica advances the anchor.
+    await first.store.commit(() => [SKIP_EVICTION_NUMBERS])
+    const anchored = await rollbackAnchor.read()
+    for (let at = 0; at < ownFrames; at += 1) await second.store.commit(() => [createSecret(`fork-${at}`)])
+    await expect(second.store.commit(() => [SKIP_EVICTION_NUMBERS])).rejects.toThrowCode('LOG_ROLLED_BACK')
+    expect(second.failures).toMatchObject([{ code: 'LOG_ROLLED_BACK' }])
+    expect(await rollbackAnchor.read()).toEqual(anchored)
+  },
+)
 
-it('a replica that accepts a rollback skips eviction numbers once, before the new epoch is anchored', async () => {
+it('a replica that accepts a rollback advances the eviction sequence number once, and not again at a restart', async () => {
   const { first, second, rollbackAnchor, restart } = await forkedReplicas()
   await second.close()
   await first.store.commit(() => [SKIP_EVICTION_NUMBERS])
@@ -70,7 +73,9 @@ it('a replica that accepts a rollback skips eviction numbers once, before the ne
   expect((await restart(2)).store.state().evictions.sequence).toBe(LEAP)
 })
 
-it('a manager that accepts an older copy of its directory skips eviction numbers', { timeout: 60_000 }, async () => {
+it('a manager that accepts an older copy of its data directory advances the eviction sequence number', {
+  timeout: 60_000,
+}, async () => {
   const [directory, copy, anchor] = [join(tempDir(), 'm'), join(tempDir(), 'copy'), memoryAnchor()]
   const options = { directory, listen: '127.0.0.1:0', log: { anchor } }
   await (await openManager(options)).close()

@@ -115,7 +115,7 @@ async function setting(): Promise<Setting> {
   return { clusterId, first: { nodeId, identity }, etcd, store, clock, stop, board, admit, put, heard }
 }
 
-it('managers learn which nodes are connected to the others, and forget the nodes of a manager that has gone', async () => {
+it('a manager learns which nodes are connected to other managers, and forgets the nodes of a stopped manager', async () => {
   const { etcd, store, clock, stop, board, admit, heard } = await setting()
   const second = await admit('manager')
   const there = createPresenceTracker()
@@ -154,14 +154,14 @@ it('managers learn which nodes are connected to the others, and forget the nodes
   stop.abort()
 })
 
-it('a statement without a valid version still reports its nodes', () => {
+it('a presence message with a missing or invalid version still lists its nodes', () => {
   const statement = { clusterId: 'c', managerId: 'm', nodes: ['w1'], at: 1 }
   expect(decodePresence(encodePresence({ ...statement, version: '1.2.3-rc.1' }))?.version).toBe('1.2.3-rc.1')
   for (const version of [undefined, 3, '', '1 2', '\u001b[2J', '1'.repeat(65)])
     expect(decodePresence(encodePresence({ ...statement, version } as PresenceStatement))).toStrictEqual(statement)
 })
 
-it('a presence statement counts only if it is recent, not replayed, and signed by the manager that it names', async () => {
+it('a presence message is accepted only if it is recent, not replayed, and signed by the sending manager', async () => {
   const { clusterId, clock, stop, board, admit, put, heard, first } = await setting()
   const second = await admit('manager')
   const worker = await admit('worker')
@@ -198,7 +198,7 @@ it('a presence statement counts only if it is recent, not replayed, and signed b
   stop.abort()
 })
 
-it("two processes with one manager's identity detect each other, and agree on which was first", async () => {
+it('two processes with the same manager identity detect each other, and agree on which started first', async () => {
   const { etcd, store, clock, stop, admit, heard } = await setting()
   const { nodeId, identity } = await admit('manager')
   const { signal } = stop
@@ -223,7 +223,7 @@ it("two processes with one manager's identity detect each other, and agree on wh
   stop.abort()
 })
 
-it('a presence statement decodes to the value that was encoded, and other bytes decode to null', () => {
+it('a presence message is unchanged after encoding and decoding, and invalid bytes decode to null', () => {
   const statement = { clusterId: 'c', managerId: 'm', nodes: ['a', 'b'], at: 7 }
   const bytes = encodePresence(statement)
   expect(decodePresence(bytes)).toEqual(statement)
@@ -234,7 +234,7 @@ it('a presence statement decodes to the value that was encoded, and other bytes 
   expect(decodePresence(encodePresence({ ...statement, at: 0.5 }))).toBeNull()
 })
 
-it('after losing etcd, a manager distrusts its view of nodes until the other managers had time to report again', async () => {
+it('after an etcd outage, a manager treats node presence as outdated until the other managers have had time to report', async () => {
   const { first, etcd, store, clock, stop } = await setting()
   let aheadMs = 0
   const presence = createPresenceTracker(() => clock.now() + aheadMs)

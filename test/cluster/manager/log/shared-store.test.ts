@@ -49,8 +49,8 @@ const at = <T>(list: readonly T[], index: number): T => {
   return found
 }
 
-describe('a store that managers share', () => {
-  it('shows each manager what the others commit', async () => {
+describe('the store shared by several managers', () => {
+  it('each manager sees the commits of the other managers', async () => {
     const { stores } = await managers(3)
     await at(stores, 0).commit(() => [createSecret('a')])
     await at(stores, 1).commit(() => [createSecret('b'), mintToken()])
@@ -60,7 +60,7 @@ describe('a store that managers share', () => {
     expect(at(stores, 0).state()).toEqual(last)
   })
 
-  it('decides a command again when another manager was faster, and never commits on a stale state', async () => {
+  it('a commit is evaluated again on the new state if another manager committed first', async () => {
     const { stores, logs } = await managers(2)
     const [one, two] = [at(stores, 0), at(stores, 1)]
     await one.commit(() => [createSecret('taken')])
@@ -76,7 +76,7 @@ describe('a store that managers share', () => {
     expect(at(logs, 0).lastIndex).toBe(2n)
   })
 
-  it('refuses a command only on the newest state', async () => {
+  it("a manager validates a change against the newest state, including other managers' commits", async () => {
     const { stores } = await managers(2)
     const [one, two] = [at(stores, 0), at(stores, 1)]
     await one.commit(() => [createSecret('a')])
@@ -109,7 +109,7 @@ describe('a store that managers share', () => {
     expect(names(store.state())).toEqual(['a', 'b', 'c', 'd', 'e', 'small'])
   })
 
-  it('opens from a snapshot and what came after it', async () => {
+  it('loads a snapshot and the log entries that follow the snapshot', async () => {
     const cluster = testCluster()
     const { stores, logs } = await managers(2, cluster)
     const [store, log] = [at(stores, 0), at(logs, 0)]
@@ -123,7 +123,7 @@ describe('a store that managers share', () => {
     expect(names(again.state())).toEqual(['a', 'b', 'c', 'd'])
   })
 
-  it('reports that it was removed from the log, and commits nothing after that', async () => {
+  it('a manager that was removed from the shared log reports the removal, and can no longer commit', async () => {
     const { stores, logs, failures } = await managers(2)
     const [one, two] = [at(stores, 0), at(stores, 1)]
     await one.commit(() => [createSecret('a')])
@@ -135,7 +135,7 @@ describe('a store that managers share', () => {
     expect(names(one.state())).toEqual(['a', 'b'])
   })
 
-  it('acknowledges a revocation only after the head of the log is saved, and rejects it if the save fails', async () => {
+  it('a revocation is acknowledged only after the log position is saved, and fails if that save fails', async () => {
     const log = await testCluster().create('m1')
     const kept: bigint[] = []
     let isFull = false
@@ -177,7 +177,7 @@ describe('a store that managers share', () => {
     expect(kept).toEqual([2n, 4n])
   })
 
-  it('law: after any commits in any order, all managers have the same state, which a replay gives too', async () => {
+  it('after any sequence of commits, all managers have the same state as a replay of the log', async () => {
     const step = fc.record({
       manager: fc.nat(2),
       name: fc.constantFrom('a', 'b', 'c', 'd', 'e'),

@@ -73,15 +73,15 @@ const refusedTimes = async (count: number): Promise<void> => {
   await until(`${count} refusals are told`, () => Promise.resolve(refusals().length >= count))
 }
 
-describe('workers that connect to each other', () => {
-  it('know the evictions of their cluster from the start', async () => {
+describe('connections between workers', () => {
+  it('a new worker knows the earlier evictions of its cluster', async () => {
     const { sequence, validUntil } = await service.process.wait('evictions')
     expect(sequence).toBe(0)
     expect(Number(validUntil) - Date.now()).toBeGreaterThan(DAY_MS - 60_000)
     expect(await ask(await reach(keyOf(leaving)))).toEqual({ nodeId: leaving.nodeId, role: 'worker' })
   })
 
-  it('disconnect an evicted worker at once, and refuse its new connections', async () => {
+  it('a worker disconnects an evicted peer at once, and refuses new connections from that peer', async () => {
     const kept = sandbox.path('kept.key')
     copyFileSync(keyOf(leaving), kept)
     const open = await reach(kept)
@@ -101,7 +101,7 @@ describe('workers that connect to each other', () => {
     expect(existsSync(join(leaving.data, 'evictions'))).toBe(false)
   })
 
-  it("refuse a node's certificate of a former role, and accept its new one", async () => {
+  it("after a peer's role changes, a worker refuses the peer's old certificate and accepts the new one", async () => {
     const before = sandbox.path('before.key')
     copyFileSync(keyOf(other), before)
     answerOf(await manager.operate(['node', 'promote', other.nodeId]))
@@ -123,7 +123,7 @@ describe('workers that connect to each other', () => {
     await service.process.wait('evictions', ({ sequence }) => sequence === 3)
   })
 
-  it('remember an eviction after a restart, while no manager can be reached', async () => {
+  it('a worker remembers an eviction after a restart, even if no manager is reachable', async () => {
     await service.process.kill('SIGTERM')
     await manager.process.kill('SIGTERM')
     // Not over its session, which there is none of.
@@ -138,7 +138,7 @@ describe('workers that connect to each other', () => {
     expect(service.process.events.some(({ event }) => event === 'evictions')).toBe(false)
   })
 
-  it('admit no peer while their stored evictions are damaged, until a manager is reachable again', async () => {
+  it('a worker whose stored eviction list is damaged accepts no peer until it reaches a manager', async () => {
     await service.process.kill('SIGTERM')
     writeFileSync(join(service.data, 'evictions'), 'nothing of the kind', { mode: 0o600 })
     service = {

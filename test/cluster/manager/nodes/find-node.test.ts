@@ -33,7 +33,7 @@ describe('findNode', () => {
     expect(() => found(idOf('abcd2'), 'worker')).toThrowCode('NOT_FOUND')
   })
 
-  it("does not find a node by its host name, but gives the node's id in the error", () => {
+  it('refuses a host name, and gives the id of the matching node in the error', () => {
     const hosts: Readonly<Record<string, string>> = { [idOf('abcd1')]: 'db', [idOf('efgh')]: 'web' }
     const presence = { seen: (id: string) => ({ host: hosts[id] ?? null, heardAt: null }) }
     expect(() => findNode(state, 'db', { presence, role: 'worker' })).toThrow(`that of ${idOf('abcd1')}`)

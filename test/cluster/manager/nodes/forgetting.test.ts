@@ -23,8 +23,8 @@ const admitted = (number: number, now: number): readonly ClusterCommand[] => {
   ]
 }
 
-describe('expired evictions', () => {
-  it('are removed as time passes, and nothing is written while none has expired', async () => {
+describe('expired eviction records', () => {
+  it('an eviction record is removed after it expires, and nothing is written before then', async () => {
     const clock = manualClock()
     const log = memoryLog()
     const store = await openStore(log)
@@ -56,7 +56,7 @@ describe('expired evictions', () => {
     await expect(running).rejects.toThrow('enough')
   })
 
-  it('are not removed early by a clock that is ahead, at the start or later', async () => {
+  it('a clock that is ahead does not cause eviction records to be removed early', async () => {
     const right = manualClock()
     const log = memoryLog()
     const evictedAt = right.now()
@@ -87,7 +87,7 @@ describe('expired evictions', () => {
     expect(isSerialEvicted(store.state().evictions.set, '0a2f', right.now())).toBe(true)
   })
 
-  it('are removed an hour later if the log cannot be written now', async () => {
+  it('the removal of expired records is retried after an hour if the log cannot be written', async () => {
     const clock = manualClock()
     const told: string[] = []
     let tries = 0

@@ -79,8 +79,8 @@ async function renewal({ privateKey, certificateChain, trustBundle }: TlsIdentit
 }
 const stolen = async ({ data }: WorkerProcess): Promise<TlsIdentity> => (await credentialsIn(data)).identity
 
-describe('an attacker with the root key who signs a certificate for a node', () => {
-  it('can renew nothing and receives nothing, and the real node keeps working', async () => {
+describe('a node certificate forged with the root key', () => {
+  it('the forged certificate cannot be renewed or used to get assignments, and the real node keeps working', async () => {
     const worker = await sandbox.worker(manager, 'victim')
     const root = parseCertificate((await manager.call<CaAnswer>('ca/info')).certificate)
     const signer = openSigner(
@@ -116,8 +116,8 @@ describe('an attacker with the root key who signs a certificate for a node', () 
   })
 })
 
-describe('an attacker with the key that a node had before its promotion', () => {
-  it('gets no manager certificate, while the real node gets one', async () => {
+describe("a stolen key from before a node's promotion", () => {
+  it('the stolen key cannot get a manager certificate, but the real node gets one', async () => {
     const worker = await sandbox.worker(manager, 'promoted')
     const old = await stolen(worker)
     await manager.call('node/promote', { node: worker.nodeId })
@@ -131,8 +131,8 @@ describe('an attacker with the key that a node had before its promotion', () => 
   })
 })
 
-describe('a node that renews endlessly', () => {
-  it('is refused before it has more certificates than an eviction can list, and its eviction revokes all of them', async () => {
+describe('a node that renews its certificate endlessly', () => {
+  it('renewal is refused at the limit of valid certificates per node, and an eviction revokes all of them', async () => {
     const worker = await sandbox.worker(manager, 'endless')
     await worker.process.kill('SIGTERM')
     const had: TlsIdentity[] = [await stolen(worker)]
@@ -152,8 +152,8 @@ describe('a node that renews endlessly', () => {
   })
 })
 
-describe('an attacker who read the key file of a manager before it was locked', () => {
-  it('is refused as a manager everywhere; of two concurrent locks, one succeeds and its key unlocks the manager', async () => {
+describe('a manager key that was stolen before autolock was turned on', () => {
+  it("turning on autolock revokes the manager's previous certificate, and only one of two concurrent requests succeeds", async () => {
     const { identity, chain } = await credentialsIn(join(manager.data, 'state'))
     expect(await managerSays(manager.address, identity, 'Dispatcher/Heartbeat')).not.toBe('PEER_UNKNOWN')
     /** Two ask at once; gives the keys that they were told. */

@@ -23,7 +23,7 @@ it.each<[readonly Step[], boolean]>([
   [['planned', 'finish', 'planned'], true],
   [['unplanned', 'finish', 'planned'], false],
   [['unplanned', 'finish', 'planned', 'finish'], true],
-])('after %j, connections under former roots drain: %s', async (steps, drains) => {
+])('after the steps %j, connections that use an old root close gracefully: %s', async (steps, drains) => {
   const now = Date.now()
   const store = await openStore(memoryLog())
   const { orders } = await createNewCluster(now)

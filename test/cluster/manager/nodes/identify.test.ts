@@ -146,8 +146,8 @@ async function scene() {
   }
 }
 
-describe('a node whose issuer was revoked', () => {
-  it('loses its connection, and may reconnect only to renew', async () => {
+describe('a node whose issuing intermediate was revoked', () => {
+  it('the node loses its connection, and may reconnect only to renew its certificate', async () => {
     const { first, enter, standing, evict } = await scene()
     const before = (await enter(first.identity))!
     standing.authorize(before)
@@ -168,7 +168,7 @@ describe('a node whose issuer was revoked', () => {
     standing.authorizeConnection(again)
   })
 
-  it('is anonymous with one of its earlier certificates, and so cannot request another one with it', async () => {
+  it('the node is treated as anonymous if it presents an older certificate than its latest one', async () => {
     const { first, second, order, enter, evict } = await scene()
     order(...second.orders)
     evict()
@@ -176,14 +176,14 @@ describe('a node whose issuer was revoked', () => {
     expect((await enter(second.identity))?.nodeId).toBe(WORKER)
   })
 
-  it('is anonymous while its renewal request waits to be signed', async () => {
+  it('the node is treated as anonymous while its renewal request is waiting to be signed', async () => {
     const { first, second, order, enter, evict } = await scene()
     order(second.orders[0]!)
     evict()
     expect(await enter(first.identity)).toBeNull()
   })
 
-  it('is not identified by a certificate that has its serial number but is not in the log', async () => {
+  it("a forged certificate with the node's serial number is treated as anonymous", async () => {
     const { first, enter, evict } = await scene()
     const thief = await leaf('renew', 'c'.repeat(64))
     const signer = createNodeKey()

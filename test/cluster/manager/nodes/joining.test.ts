@@ -48,7 +48,7 @@ async function refusedJoin(
 }
 
 describe.concurrent('a joining worker', () => {
-  it('is admitted with a single-use token, and the next worker with that token is refused', async () => {
+  it('a single-use token admits the first worker, and the second worker is refused', async () => {
     const { token, id } = await tokenOf('create', 'worker', '--uses', '1')
     const worker = await sandbox.worker(manager, 'once', { token })
     expect((await nodes()).find((node) => node.id === worker.nodeId)).toMatchObject({ role: 'worker', state: 'ready' })
@@ -57,7 +57,7 @@ describe.concurrent('a joining worker', () => {
     expect(listed.find((one) => one.id === id)).toMatchObject({ state: 'exhausted', uses: 1, maxUses: 1 })
   })
 
-  it('refuses the data directory of a running worker, and leaves its files unchanged', async () => {
+  it('a worker refuses a data directory that another worker is using, and changes no file there', async () => {
     const { token } = await tokenOf('create', 'worker')
     const worker = await sandbox.worker(manager, 'taken', { token })
     const data = sandbox.path('taken')
@@ -70,29 +70,29 @@ describe.concurrent('a joining worker', () => {
     expect((await nodes()).find((node) => node.id === worker.nodeId)).toMatchObject({ state: 'ready' })
   })
 
-  it('is refused with a revoked token', async () => {
+  it('a worker with a revoked token is refused', async () => {
     const { token, id } = await tokenOf('create', 'worker')
     answerOf(await manager.operate(['token', 'revoke', id]))
     expect(refusalCode(await refusedJoin('revoked', token))).toBe('JOIN_TOKEN_REJECTED')
   })
 
-  it('is refused with an expired token', async () => {
+  it('a worker with an expired token is refused', async () => {
     const { token, expiresAt } = await tokenOf('create', 'worker', '--ttl', '1s')
     await pause(Math.max(0, (expiresAt ?? 0) - Date.now()))
     expect(refusalCode(await refusedJoin('expired', token))).toBe('JOIN_TOKEN_REJECTED')
   })
 
-  it('is refused with a token whose secret was never issued', async () => {
+  it('a worker is refused if its token has a secret that the manager never issued', async () => {
     const wrong = manager.workerToken.replace(/[0-9a-z]{25}$/, 'a'.repeat(25))
     expect(refusalCode(await refusedJoin('wrong', wrong))).toBe('JOIN_TOKEN_REJECTED')
   })
 
-  it('does not send the token of another cluster to this cluster', async () => {
+  it('a worker does not send its token to a manager of a different cluster', async () => {
     const other = manager.workerToken.replace(/^SWMTKN-1-[0-9a-z]{50}/, `SWMTKN-1-${'1'.repeat(50)}`)
     expect(refusalCode(await refusedJoin('foreign', other))).toBe('CA_DIGEST_MISMATCH')
   })
 
-  it('keeps retrying an address without a manager, and stops at once on SIGTERM', async () => {
+  it('a worker keeps retrying while no manager answers, and stops at once on SIGTERM', async () => {
     await using quiet = new Sandbox()
     const started = quiet.start([
       'worker',
@@ -111,7 +111,7 @@ describe.concurrent('a joining worker', () => {
     expect(readdirSync(quiet.directory)).toEqual([])
   })
 
-  it('refuses a secrets directory that is not in memory, and does not spend its token', async () => {
+  it('a worker refuses a secrets directory that is not in memory, before it uses its token', async () => {
     const { token, id } = await tokenOf('create', 'worker', '--uses', '1')
     const onDisk = sandbox.path('on-disk')
     const outcome = await refusedJoin('no-memory', token, manager.address, '--secrets', onDisk)
@@ -122,7 +122,7 @@ describe.concurrent('a joining worker', () => {
     expect(refusalCode(link)).toMatch(/^MOUNT_(FAILED|UNSAFE)$/)
   })
 
-  it('uses the given secrets directory on tmpfs, and removes it when it stops', async () => {
+  it('a worker uses the given secrets directory on tmpfs, and removes the directory on exit', async () => {
     const place = `/dev/shm/leastwise-chosen-${process.pid}`
     const data = sandbox.path('chooser')
     const started = sandbox.start([
@@ -143,8 +143,8 @@ describe.concurrent('a joining worker', () => {
   })
 })
 
-describe('the tokens of a role after a rotation', () => {
-  it('stay valid for the overlap after a rotation, and no longer', async () => {
+describe('join token rotation', () => {
+  it('an old token stays valid only during the overlap period of a rotation', async () => {
     const old = await tokenOf('create', 'worker')
     const fresh = await tokenOf('rotate', 'worker', '--overlap', '1h')
     const states = async (): Promise<ReadonlyMap<string, string>> =>
@@ -171,7 +171,7 @@ describe('a worker that has joined', () => {
     expect(again.process.events.some(({ event }) => event === 'joined')).toBe(false)
   })
 
-  it('removes the files that it left on tmpfs when it was killed', async () => {
+  it('a restarted worker removes the files that its killed process left on tmpfs', async () => {
     const { token } = await tokenOf('create', 'worker')
     const worker = await sandbox.worker(manager, 'killed', { token })
     await manager.call('secret/create', new TextEncoder().encode('left behind'), { name: 'left-behind' })
@@ -195,7 +195,7 @@ describe('a worker that has joined', () => {
     expect(readdirSync(root!)).toEqual([])
   })
 
-  it('stops after an eviction, wipes everything and needs a new token', async () => {
+  it('an evicted worker stops, wipes its data and needs a new token to join again', async () => {
     const { token } = await tokenOf('create', 'worker')
     const worker = await sandbox.worker(manager, 'evicted', { token })
     await manager.call('secret/create', new TextEncoder().encode('taken back'), { name: 'taken-back' })
@@ -216,7 +216,7 @@ describe('a worker that has joined', () => {
     expect(refusalCode(back)).toBe('TOKEN_NEEDED')
   })
 
-  it('is no longer listed as ready after it was stopped', async () => {
+  it('a stopped worker is no longer listed as ready', async () => {
     const { token } = await tokenOf('create', 'worker')
     const worker = await sandbox.worker(manager, 'stopped', { token })
     await worker.process.kill('SIGTERM')

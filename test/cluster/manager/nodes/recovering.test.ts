@@ -70,8 +70,8 @@ async function scene(sinceMs: number) {
   return { now, log, store, nodeId, node, request, recover }
 }
 
-describe('a node that comes back with an expired certificate', () => {
-  it('gets a new certificate, which is recorded in the log when the call returns', async () => {
+describe('recovery of a node with an expired certificate', () => {
+  it('the node gets a new certificate, which is in the log before the recovery request returns', async () => {
     const { now, log, store, nodeId, node, request, recover } = await scene(DAY_MS)
     expect(await recover(await request())).toEqual({ nodeId })
     const record = nodeOf(store.state().membership, nodeId)
@@ -81,7 +81,7 @@ describe('a node that comes back with an expired certificate', () => {
     expect((await openStore(log)).state()).toEqual(store.state())
   })
 
-  it('waits for approval if it is too late, also after a restart, until it is approved or evicted', async () => {
+  it('a node that returns after the grace period must wait for approval, even across a manager restart', async () => {
     const { now, log, store, nodeId, request, recover } = await scene(8 * DAY_MS)
     const asked = await request()
     await expect(recover(asked)).rejects.toThrowCode('RECOVERY_AWAITS_APPROVAL')
@@ -95,14 +95,14 @@ describe('a node that comes back with an expired certificate', () => {
     await expect(recover(await request())).rejects.toThrowCode('NODE_EVICTED')
   })
 
-  it('no longer waits for approval after it is evicted', async () => {
+  it('evicting a node cancels its pending approval request', async () => {
     const { now, store, nodeId, request, recover } = await scene(8 * DAY_MS)
     await expect(recover(await request())).rejects.toThrowCode('RECOVERY_AWAITS_APPROVAL')
     await store.commit((state) => evictionCommands(state, nodeId, 'over', now))
     expect(recoveryClaimOf(store.state().recoveries, nodeId)).toBe(null)
   })
 
-  it('is refused with a key that was never certified, and the log does not change', async () => {
+  it('refuses a recovery request from a key that never had a certificate, and writes nothing to the log', async () => {
     const { store, request, recover } = await scene(DAY_MS)
     const before = store.state()
     const { node: stranger } = await scene(DAY_MS)
@@ -112,7 +112,7 @@ describe('a node that comes back with an expired certificate', () => {
 })
 
 describe("a worker's recovery key", () => {
-  it('is kept in a file of its own until it is certified', async () => {
+  it('the recovery key is saved to a separate file and loaded unchanged', async () => {
     const path = join(tempDir(), 'recovery.key')
     expect(await loadRecoveryKey(await openKeyFile(path))).toBe(null)
     const key = await createPendingKey()

@@ -21,8 +21,8 @@ const AWAY_MS = 5 * MINUTE_MS
 
 const noteTime = (past: number): ClusterCommand => ({ part: 'absences', command: { type: 'note-time', past } })
 
-describe('the absence of a temporary node', () => {
-  it('counts from its join if it never opens a session, and begins again after a short session', async () => {
+describe('the offline time of a temporary node', () => {
+  it('offline time starts at the join if the node never connects, and restarts after each session', async () => {
     const { startManager, join, run, isMember } = await createFleetRig()
     using manager = startManager()
     const nodes = [await join(1, AWAY_MS), await join(2, AWAY_MS), await join(3, AWAY_MS)] as const
@@ -35,7 +35,7 @@ describe('the absence of a temporary node', () => {
     expect(isMember(nodes[2])).toBe(false)
   })
 
-  it('does not change when the clock is set forward or back', async () => {
+  it("setting the clock forward or back does not change a node's offline time", async () => {
     const { startManager, join, run, isMember, time } = await createFleetRig()
     using _manager = startManager()
     const node = await join(1, AWAY_MS)
@@ -48,7 +48,7 @@ describe('the absence of a temporary node', () => {
     expect(isMember(node)).toBe(false)
   })
 
-  it('does not count while the log or the other managers are out of reach, or the process is paused', async () => {
+  it('a node is not removed while the manager is paused, or cannot reach the log or the other managers', async () => {
     const { startManager, join, run, isMember } = await createFleetRig()
     using manager = startManager()
     const node = await join(1, AWAY_MS)
@@ -66,7 +66,7 @@ describe('the absence of a temporary node', () => {
     expect(isMember(node)).toBe(false)
   })
 
-  it('does not count while the node is connected to another manager, or while that manager is silent', async () => {
+  it('a node is not removed while it is connected to another manager, even if that manager stops reporting', async () => {
     const { startManager, join, run, isMember } = await createFleetRig()
     using manager = startManager()
     const [node, other] = [await join(1, AWAY_MS), idOf(99)]
@@ -80,7 +80,7 @@ describe('the absence of a temporary node', () => {
     expect(isMember(node)).toBe(false)
   })
 
-  it('adds up over restarts of the manager, without the time between them', async () => {
+  it('offline time adds up across manager restarts, and excludes the time when the manager was down', async () => {
     const { startManager, join, run, isMember, store } = await createFleetRig()
     const node = await join(1, 3 * HOUR_MS)
     for (const stays of [true, true, false]) {
@@ -94,7 +94,7 @@ describe('the absence of a temporary node', () => {
     }
   })
 
-  it('lasts over an hour after a restart if its certificate has expired meanwhile', async () => {
+  it('a node whose certificate expired while the manager was down is kept for at least an hour after the restart', async () => {
     const { startManager, join, run, isMember } = await createFleetRig()
     const node = await join(1, AWAY_MS)
     await run(2 * DAY_MS, DAY_MS)
@@ -105,7 +105,7 @@ describe('the absence of a temporary node', () => {
     expect(isMember(node)).toBe(false)
   })
 
-  it('counts again after a day in which all nodes were cut off, or when a node joins', async () => {
+  it('if all nodes disconnect at once, their removal is paused for a day or until a new node joins', async () => {
     const { startManager, join, run, isMember } = await createFleetRig()
     using manager = startManager({ isSteady: true })
     const cutOff = async (...numbers: readonly number[]) => {
@@ -126,7 +126,7 @@ describe('the absence of a temporary node', () => {
 })
 
 describe('the state of a cluster with temporary nodes', () => {
-  it('stops growing, and a removed node is refused for as long as its certificate is valid', async () => {
+  it('the cluster state does not keep growing while temporary nodes join and are removed', async () => {
     const { startManager, run, store, now } = await createFleetRig()
     await store.commit(() => [noteTime(now()), { part: 'tasks', command: { type: 'set-history', limit: 20 } }])
     const [perWave, sizes] = [50, [] as number[]]
@@ -154,7 +154,7 @@ describe('the state of a cluster with temporary nodes', () => {
     expect(Math.max(...sizes.slice(10))).toBeLessThan(1.02 * Math.max(...sizes.slice(0, 10)))
   })
 
-  it('loses no eviction when nodes are removed and managers start under a clock that is ahead', async () => {
+  it("no eviction record is lost if the manager's clock is far ahead when a temporary node is removed", async () => {
     const { startManager, join, run, store, now, time, isMember } = await createFleetRig()
     const nodeId = parseNodeId(await join(1))
     await store.commit(() => [
@@ -170,7 +170,7 @@ describe('the state of a cluster with temporary nodes', () => {
     expect([isMember(temporary), store.state().evictions.size]).toEqual([false, 4])
   })
 
-  it('is read as release 0.3 stored it, from the log and from a snapshot', () => {
+  it('reads temporary nodes from log entries and snapshots of release 0.3', () => {
     const file = new URL('../../../vectors/cluster/temporary-nodes.json', import.meta.url)
     const stored = JSON.parse(readFileSync(file, 'utf8')) as { entries: readonly string[]; snapshot: string }
     const replayed = stored.entries.reduce((state, entry) => applyEntry(state, Buffer.from(entry)).state, emptyCluster)
@@ -182,7 +182,7 @@ describe('the state of a cluster with temporary nodes', () => {
     }
   })
 
-  it('refuses further temporary nodes when their evictions could fill the list', () => {
+  it('refuses new temporary nodes when the eviction list is a quarter full', () => {
     const withSize = (size: number) => (): void => {
       checkRoomForRemoval({ evictions: { ...emptyCluster.evictions, size } })
     }
@@ -190,7 +190,7 @@ describe('the state of a cluster with temporary nodes', () => {
     expect(withSize(MAX_EVICTIONS / 4)).toThrowCode('MEMBERSHIP_FULL')
   })
 
-  it('takes no temporary token or node beside a manager of release 0.2', () => {
+  it('refuses temporary nodes and their tokens while a manager of release 0.2 is in the cluster', () => {
     const event = { type: 'manager-announced', nodeId: idOf(9), address: 'a:1', reads: 2 } as const
     const mixed = evolveCluster(emptyCluster, { part: 'managers', event })
     const terms = { id: idOf(1), role: 'worker', secretHash: 'a'.repeat(64), now: 1, ttlMs: null, maxUses: null }

@@ -78,7 +78,7 @@ async function isBack(role: string): Promise<void> {
 }
 
 describe('a change of role', () => {
-  it('gives the node a certificate of its new role, and refuses the old one', async () => {
+  it('the node gets a certificate for its new role, and its old certificate is refused', async () => {
     const before = await change('promote', 'manager')
     await isBack('manager')
     await worker.process.wait('renewed')
@@ -95,12 +95,12 @@ describe('a change of role', () => {
     expect((await evictions()).certificates).toMatchObject([{ serial: before, reason: 'affiliation-changed' }])
   })
 
-  it('assigns no new task to a promoted node', async () => {
+  it('a node that was promoted to manager gets no new task', async () => {
     const task = ['task', 'run', '--node', worker.nodeId, '--', 'true']
     expect(refusalCode(await manager.operate(task))).toBe('NOT_FOUND')
   })
 
-  it('can be reverted at once, which invalidates the manager certificate', async () => {
+  it('demoting a node right after its promotion revokes its manager certificate', async () => {
     const before = await change('demote', 'worker')
     const old = sandbox.path('before-demote')
     expect(await answerTo(old, 'Dispatcher/Assignments')).toBe('PEER_WRONG_ROLE')
@@ -109,13 +109,13 @@ describe('a change of role', () => {
     expect((await evictions()).certificates.map(({ serial }) => serial)).toContain(before)
   })
 
-  it('changes nothing when the node has the role already', async () => {
+  it('requesting the role that a node already has changes nothing', async () => {
     const { certificates } = await evictions()
     answerOf(await manager.operate(['node', 'demote', worker.nodeId]))
     expect((await evictions()).certificates).toEqual(certificates)
   })
 
-  it('is refused for the last manager, for the answering manager itself and for an unknown node', async () => {
+  it('refuses to change the role of the last manager, of the manager that handles the request, or of an unknown node', async () => {
     expect(refusalCode(await manager.operate(['node', 'demote', manager.nodeId]))).toBe('LAST_MANAGER')
     expect(refusalCode(await manager.operate(['node', 'promote', 'nobody']))).toBe('NOT_FOUND')
     const other = await sandbox.worker(manager, 'other')
@@ -154,7 +154,7 @@ describe('the certificate revocation list', () => {
     expect(new Set([next, ...many].map(({ number }) => number)).size).toBe(9)
   })
 
-  it('is printed as PEM, and the evictions as a table', async () => {
+  it('the CLI prints the CRL as PEM, and the evictions as a table', async () => {
     const shown = async (...words: readonly string[]): Promise<string> =>
       answerOf(await operate([...words, '--data', manager.data]), (text) => text)
     expect(await shown('cluster', 'crl', '--valid', '2h')).toMatch(
@@ -165,8 +165,8 @@ describe('the certificate revocation list', () => {
   })
 })
 
-describe('a node whose role was changed while it was away', () => {
-  it('learns its role when it reconnects, and runs tasks again', async () => {
+describe('a node whose role was changed while it was offline', () => {
+  it('the node learns its new role when it reconnects, and runs tasks again', async () => {
     await worker.process.kill('SIGTERM')
     worker = await sandbox.worker(manager, 'worker', { token: null })
     await isBack('worker')

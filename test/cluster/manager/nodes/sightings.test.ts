@@ -56,8 +56,8 @@ async function setUp(stored: Uint8Array | null = null) {
   return { clock, store, presence, keeper, disk, announced, identity, onDisk, close }
 }
 
-describe('the host names and last-heard times that a manager stores', () => {
-  it('are saved within a second of a change, once a minute while a node is connected, and at the end', async () => {
+describe('last-seen records of nodes', () => {
+  it('the records are saved within a second of a change, every minute while a node is connected, and at shutdown', async () => {
     const { clock, presence, disk, onDisk, close } = await setUp()
     await clock.advance(120_000)
     expect(disk.writes).toBe(0)
@@ -73,7 +73,7 @@ describe('the host names and last-heard times that a manager stores', () => {
     expect(onDisk()).toEqual([{ nodeId: WORKER, host: 'db-1', heardAt: clock.now() }])
   })
 
-  it('cost at most two writes a second, however often a node changes its name', async () => {
+  it('the records are written at most twice a second, however often a node changes its name', async () => {
     const { clock, presence, disk } = await setUp()
     for (let name = 0; name < 40; name += 1) {
       presence.named(WORKER, `name-${name}`)
@@ -82,7 +82,7 @@ describe('the host names and last-heard times that a manager stores', () => {
     expect(disk.writes).toBeLessThanOrEqual(5)
   })
 
-  it('are loaded at a start, only for members, and without a connection state', async () => {
+  it('at startup, the manager loads the host name and last-seen time of cluster members only', async () => {
     const stranger = { nodeId: nodeId(2), host: 'gone', heardAt: 5 }
     const { clock, presence, disk, onDisk } = await setUp(encryptLastSeenRecords([...SIGHTINGS, stranger], [KEY]))
     expect([{ nodeId: WORKER, ...presence.seen(WORKER) }]).toEqual(SIGHTINGS)
@@ -92,7 +92,7 @@ describe('the host names and last-heard times that a manager stores', () => {
     expect([onDisk(), disk.writes]).toEqual([SIGHTINGS, 1])
   })
 
-  it('drop a removed node, also if another manager still reports it', async () => {
+  it('the record of a removed node is dropped, even if another manager still reports that node', async () => {
     const { clock, store, presence, disk } = await setUp(encryptLastSeenRecords(SIGHTINGS, [KEY]))
     presence.elsewhere('other', { nodes: [WORKER], hosts: ['db-1'] })
     await store.commit((state) => evictionCommands(state, WORKER, 'gone', clock.now()))
@@ -102,7 +102,7 @@ describe('the host names and last-heard times that a manager stores', () => {
     expect([presence.seen(WORKER), disk.bytes]).toEqual([{ host: null, heardAt: null }, null])
   })
 
-  it('open with both node keys while the key is replaced, and then only with the new one', async () => {
+  it('during a node key change, both keys can decrypt the records, and afterwards only the new key can', async () => {
     const { keeper, disk, identity, onDisk } = await setUp(encryptLastSeenRecords(SIGHTINGS, [KEY]))
     await keeper.save({ ...identity, privateKey: NEXT_KEY })
     await keeper.save()
@@ -112,7 +112,7 @@ describe('the host names and last-heard times that a manager stores', () => {
     expect([onDisk(KEY), onDisk(NEXT_KEY)]).toEqual([[], SIGHTINGS])
   })
 
-  it('are saved again after a full disk, which is announced once', async () => {
+  it('a full disk is reported once, and the records are saved when there is space again', async () => {
     const { clock, presence, disk, announced, onDisk } = await setUp()
     disk.isFull = true
     presence.named(WORKER, 'db-1')
@@ -124,8 +124,8 @@ describe('the host names and last-heard times that a manager stores', () => {
   })
 })
 
-describe('the file of host names and last-heard times', () => {
-  it('shows no host name in clear text, and is ignored if it is truncated or changed', () => {
+describe('the file of last-seen records', () => {
+  it('the file has no host name in clear text, and is ignored if it is truncated or modified', () => {
     const bytes = encryptLastSeenRecords(SIGHTINGS, [KEY])
     expect(Buffer.from(bytes).toString()).not.toMatch(new RegExp(`db-1|${WORKER}`))
     for (const [at, byte] of bytes.entries()) {
@@ -134,12 +134,12 @@ describe('the file of host names and last-heard times', () => {
     }
   })
 
-  it('opens as release 0.3 wrote it', () => {
+  it('reads a file that release 0.3 wrote', () => {
     const bytes = readFileSync(join(import.meta.dirname, '../../../vectors/cluster/sightings-v1'))
     expect(decryptLastSeenRecords(bytes, KEY)).toEqual(SIGHTINGS)
   })
 
-  it('has mode 0600, and replaces a temporary file that a crash has left', async () => {
+  it('saving creates the file with mode 0600, even if a crash left a temporary file', async () => {
     const directory = tempDir()
     const path = join(directory, 'sightings')
     const file = openLastSeenFile(path)

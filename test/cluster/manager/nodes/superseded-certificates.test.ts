@@ -65,8 +65,8 @@ async function start() {
   return { clock, now, members, standing, open, commit, join, renew }
 }
 
-describe('a connection whose node uses a newer certificate', () => {
-  it('has its own grace period of 30 seconds, whatever other nodes do meanwhile', async () => {
+describe("a connection that uses a node's previous certificate", () => {
+  it("the connection is closed 30 seconds after the node's renewal, regardless of other nodes", async () => {
     const { clock, now, open, commit, join, renew } = await start()
     const [early, late, evicted] = [await join(), await join(), await join()]
     await renew(early)
@@ -82,7 +82,7 @@ describe('a connection whose node uses a newer certificate', () => {
     expect([...open]).toEqual([])
   })
 
-  it('is cut at once when the node is evicted, changes its role, or withdraws the key', async () => {
+  it('the connection is closed at once if the node is evicted, changes its role, or revokes the old key', async () => {
     const { now, open, commit, join, renew } = await start()
     const [evicted, promoted, exposed] = [await join(), await join(), await join()]
     await renew(evicted)
@@ -96,7 +96,7 @@ describe('a connection whose node uses a newer certificate', () => {
     expect([...open]).toEqual([])
   })
 
-  it('also has the grace period if it was opened to renew after a change of role', async () => {
+  it('a connection that was opened to renew after a role change also stays open for 30 seconds', async () => {
     const { clock, now, standing, open, commit, join, renew } = await start()
     const renewing = { ...(await join()) }
     await commit({ type: 'set-role', nodeId: renewing.nodeId, role: 'manager', now })
@@ -112,7 +112,7 @@ describe('a connection whose node uses a newer certificate', () => {
     expect([...open]).toEqual([])
   })
 
-  it('drains at a service only if it opened before the newer certificate was used', async () => {
+  it('a service closes the connection gracefully only if it was opened before the renewal', async () => {
     const { members, standing, join, renew } = await start()
     const former = await join()
     const before = members()

@@ -28,8 +28,8 @@ async function fleet(bed: Testbed, more: Partial<NewToken> = {}) {
   return { manager, openManager, made, open, removals }
 }
 
-describe('a token', () => {
-  it('without limits is listed as unlimited, works after two years, and appears in the records of its nodes', async () => {
+describe('a join token for temporary nodes', () => {
+  it('a token without an expiry or a use limit still works after two years, and its nodes are listed with its id', async () => {
     await using bed = createTestbed()
     const { manager, made, open } = await fleet(bed)
     const terms = { id: made.id, expiresAt: null, maxUses: null, removeAfterMs: AWAY_MS }
@@ -65,7 +65,7 @@ describe('a token', () => {
     await open('afterwards', token)
   })
 
-  it('is refused for temporary managers or a time out of range, and its nodes cannot be promoted', async () => {
+  it('refuses the manager role for temporary nodes, and a removeAfterMs that is out of range', async () => {
     await using bed = createTestbed()
     const { manager, open } = await fleet(bed)
     await expect(manager.tokens.create({ role: 'manager', removeAfterMs: AWAY_MS })).rejects.toThrowCode('USAGE')
@@ -79,7 +79,7 @@ describe('a token', () => {
 })
 
 describe('a temporary node', () => {
-  it('is removed after its time away, while connected and permanent nodes stay', async () => {
+  it('removes a temporary node that is offline for removeAfterMs, and keeps connected and permanent nodes', async () => {
     await using bed = createTestbed()
     const { manager, open, removals } = await fleet(bed)
     const [stays, goes] = [await open('stays'), await open('goes')]
@@ -100,7 +100,7 @@ describe('a temporary node', () => {
     expect((await open('goes')).id).not.toBe(goes.id)
   })
 
-  it('is not removed by an outage of the manager that outlasts its certificate', async () => {
+  it('does not remove a temporary node whose certificate expired during a manager outage', async () => {
     await using bed = createTestbed()
     const { manager, openManager, open } = await fleet(bed)
     const [back, gone] = [await open('back'), await open('gone')]
@@ -115,7 +115,7 @@ describe('a temporary node', () => {
     expect(workersOf(next)).toEqual([back.id])
   })
 
-  it('is not removed while its tasks have their grace period', async () => {
+  it('does not remove a temporary node while its stopping tasks are in their grace period', async () => {
     await using bed = createTestbed()
     const { manager, open } = await fleet(bed)
     const node = await open('a')
@@ -154,7 +154,7 @@ describe('a temporary node', () => {
     expect(workersOf(manager)).toEqual([])
   })
 
-  it('is not removed while all nodes are cut off at once', async () => {
+  it('does not remove temporary nodes when all nodes lose their connections at the same time', async () => {
     await using bed = createTestbed()
     const { manager, open } = await fleet(bed)
     const nodes = [await open('a'), await open('b')]

@@ -9,7 +9,7 @@ import { createNewCluster } from '../../../../packages/cluster/src/manager/start
 import { openStore } from '../../../../packages/cluster/src/manager/state/store.ts'
 import { createSecretWithId } from '../../support/cluster-support.ts'
 
-it('a manager checks its connections again when a member is removed, and stops when it is removed itself', async () => {
+it('a manager rechecks its connections when a node is removed, and stops if the manager itself is removed', async () => {
   const now = Date.now()
   const store = await openStore(memoryLog())
   await store.commit(() => [createSecretWithId('s1', 'db')])

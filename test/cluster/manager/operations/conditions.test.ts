@@ -65,8 +65,8 @@ async function scene(kind: LogEngine['kind'] = 'file') {
 
 const db = { secretId: 's1', secret: 'db' }
 
-describe('a condition causes one event when it begins and one when it ends', () => {
-  it('for a secret whose value expires', async () => {
+describe('condition-began and condition-ended events', () => {
+  it('reports a secret whose value has expired', async () => {
     const { clock, news, update } = await scene()
     await update(2, { expiresAt: clock.now() + 60_000 })
     expect(await news()).toEqual([])
@@ -75,7 +75,7 @@ describe('a condition causes one event when it begins and one when it ends', () 
     expect(await news()).toEqual([{ event: 'condition-ended', kind: 'secret-expired', ...db }])
   })
 
-  it('for a secret that does not follow its source, also if the cause changes', async () => {
+  it('reports a secret that cannot be updated from its source once, even if the cause changes', async () => {
     const { outer, board, news } = await scene('etcd')
     outer.stale = [{ secretId: 's1', code: 'SOURCE_FAILED', cause: 'no answer', since: 5 }]
     expect(await news()).toEqual([
@@ -87,7 +87,7 @@ describe('a condition causes one event when it begins and one when it ends', () 
     expect(await news()).toEqual([{ event: 'condition-ended', kind: 'secret-stale', ...db }])
   })
 
-  it('for a task that is held back, until it gets the value or is removed', async () => {
+  it('reports a task that could not get a new secret value, until the task gets the value or is removed', async () => {
     const { store, news, update } = await scene()
     await store.commit(() => runTask('t1', 's1'))
     const report = async (state: SecretReport['state'], version: number) =>
@@ -115,7 +115,7 @@ describe('a condition causes one event when it begins and one when it ends', () 
     expect(await news()).toEqual([{ event: 'condition-ended', ...subject }])
   })
 
-  it('for a zone whose last ready worker leaves, and not for a worker that is connecting', async () => {
+  it('reports a zone that has no ready worker, but not while a new worker is still connecting', async () => {
     const { presence, board, news, admit } = await scene()
     const [one, two] = [await admit(1, 'db'), await admit(2, 'db')]
     expect(board.list()).toEqual([])
@@ -134,7 +134,7 @@ describe('a condition causes one event when it begins and one when it ends', () 
     ])
   })
 
-  it('for a shared log that refuses requests or does not answer', async () => {
+  it('reports a shared log that refuses requests or does not answer', async () => {
     const { store, outer, news } = await scene('etcd')
     outer.upToDate = async () => {
       await Promise.reject(new ClusterError('LOCKED', 'refused'))

@@ -26,8 +26,8 @@ const sorted = (items: readonly Item[]): readonly Item[] =>
   items.toSorted((a, b) => a.at - b.at || (a.id < b.id ? -1 : 1))
 const itemOf = (id: string, at: number, size = 1): Item => ({ id, at, text: 'x'.repeat(size) })
 
-describe('a list for an operator', () => {
-  it('comes in pages of about 4 MiB, which together are the whole list', () => {
+describe('list requests of operators', () => {
+  it('a long list is returned in pages of about 4 MiB, which together contain all items', () => {
     const items = Array.from({ length: 30 }, (_, at) => itemOf(`i${at}`, at % 7, MIB))
     const pages: ListPage<Item>[] = []
     for (let after: string | null = ''; after !== null; after = pages.at(-1)?.next ?? null)
@@ -36,7 +36,7 @@ describe('a list for an operator', () => {
     expect(pages.flatMap((page) => page.items)).toEqual(sorted(items))
   })
 
-  it('neither misses nor repeats an item while other items are added and removed', () => {
+  it('paging neither skips nor repeats an item while other items are added and removed', () => {
     const entry = fc.tuple(fc.nat(300), fc.nat(9)).map(([id, at]) => itemOf(`i${id}`, at, MIB))
     const items = fc.uniqueArray(entry, { maxLength: 12, selector: ({ id }) => id })
     fc.assert(
@@ -57,12 +57,12 @@ describe('a list for an operator', () => {
     )
   })
 
-  it('comes whole if the request asks for no page, as commands of release 0.1 do', () => {
+  it('returns the whole list to a client that does not use paging, such as the CLI of release 0.1', () => {
     const items = [itemOf('b', 2, 5 * MIB), itemOf('a', 1, 5 * MIB)]
     expect(answerListRequest({}, listOf(items))).toEqual(sorted(items))
   })
 
-  it('has the items that match any value of a filter, and all filters', () => {
+  it('combines values of the same filter with OR, and different filters with AND', () => {
     const items = [itemOf('a', 1), itemOf('b', 2), itemOf('c', 3)]
     const idsFor = (...filters: readonly string[]): readonly string[] =>
       (answerListRequest({ filters }, listOf(items)) as readonly Item[]).map(({ id }) => id)
@@ -77,7 +77,7 @@ describe('a list for an operator', () => {
     ['the name of something every object has', { filters: ['constructor=x'] }],
     ['filters that are no list', { filters: 'id=a' }],
     ['a place that is no string', { after: 7 }],
-  ])('is refused for %s', (_what, body) => {
+  ])('refuses a list request with %s', (_what, body) => {
     const request = { query: new URLSearchParams(), bytes: Buffer.from(JSON.stringify(body)), isLocal: true }
     expect(() => answerListRequest(decodeRequest(listNodes, request), listOf([]))).toThrowCode('USAGE')
   })

@@ -32,7 +32,7 @@ function samplesIn(text: string): ReadonlyMap<string, number> {
 }
 
 describe('the metrics of a manager', () => {
-  it.skipIf(!existsSync('/dev/shm'))('count nodes, tasks, certificates, storage and events', async () => {
+  it.skipIf(!existsSync('/dev/shm'))('the metrics cover nodes, tasks, certificates, storage and events', async () => {
     const directory = tempDir()
     const manager = await openManager({ directory: join(directory, 'manager'), listen: '127.0.0.1:0' })
     const { token } = await manager.tokens.create({ role: 'worker' })
@@ -56,7 +56,7 @@ describe('the metrics of a manager', () => {
     await manager.close()
   })
 
-  it('have a bounded number of series, however many codes peers invent', () => {
+  it('the number of metric series is bounded, however many different error codes peers send', () => {
     const stream = createEventStream<{ readonly event: string; readonly code: string }>('manager')
     for (let number = 0; number < 5000; number += 1)
       stream.announce({ event: 'peer-refused', code: `MADE_UP_${number}` })

@@ -9,7 +9,7 @@ import { operate } from '../../support/operator-command.ts'
 
 const says = (text: string): unknown => expect.stringContaining(text)
 
-describe('the access to secrets', () => {
+describe('reports on who can access secrets', () => {
   const directory = mkdtempSync(join(tmpdir(), 'lw-'))
   const data = join(directory, 'manager')
   let manager: Manager<Record<string, never>>
@@ -32,7 +32,7 @@ describe('the access to secrets', () => {
     rmSync(directory, { recursive: true, force: true })
   })
 
-  it('is explained for a secret: the managers, the tasks, and the workers that could get it', async () => {
+  it('secrets.explain lists the managers, tasks and workers that can get a secret', async () => {
     await using inner = await joined('inner', 'inner')
     await using outer = await joined('outer', 'outer')
     const create = { zone: 'inner', service: 'billing', spec: 'wait', secrets: { key: 'card-key' } }
@@ -61,7 +61,7 @@ describe('the access to secrets', () => {
     await manager.tasks.remove(task.id)
   })
 
-  it('is listed for a stolen worker, which is evicted on request', async () => {
+  it('blast-radius lists the identity and secrets of a stolen worker, and --change evicts the worker', async () => {
     await using node = await joined('stolen', 'inner')
     const create = { nodeId: node.id, service: 'billing', spec: '', secrets: { a: 'card-key', b: 'any-key' } }
     const task = await manager.tasks.create(create, { readyWithinMs: 20_000 })
@@ -86,7 +86,7 @@ describe('the access to secrets', () => {
     expect(await manager.nodes.blastRadius(node.id)).toEqual([secret('card-key')])
   })
 
-  it('is listed for a stolen manager: its key, tokens, and all secrets', async () => {
+  it('blast-radius of a stolen manager lists its identity, the root key, the tokens and all secrets', async () => {
     const id = manager.nodes.list().find(({ role }) => role === 'manager')?.id ?? ''
     const token = await manager.tokens.create({ role: 'manager' })
     const steps = await manager.nodes.blastRadius(id)

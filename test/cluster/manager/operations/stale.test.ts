@@ -16,7 +16,7 @@ async function scene() {
   return { directory, data, manager, run, [Symbol.asyncDispose]: manager.close }
 }
 
-it('status, secret inspect and metrics name an expired secret, and scripts still read ready and exit code 0', async () => {
+it('an expired secret appears in status, secret inspect and the metrics, but the manager\'s state stays "ready"', async () => {
   await using here = await scene()
   const { manager, run, data } = here
   await manager.secrets.create({ name: 'db', value: 'first' })
@@ -44,7 +44,7 @@ it('status, secret inspect and metrics name an expired secret, and scripts still
   expect(answerOf(await run('status --json'))).toMatchObject({ degraded: false, conditions: [] })
 })
 
-it('a replaced secret keeps each limit that is not given again, and the command says so', async () => {
+it('replacing a secret keeps its zone and service limits unless new ones are given', async () => {
   await using here = await scene()
   const { manager, run } = here
   await manager.secrets.create({ name: 'db', value: 'first', zone: 'eu', service: 'shop' })
@@ -57,7 +57,7 @@ it('a replaced secret keeps each limit that is not given again, and the command 
   expect(manager.secrets.inspect('db')).toMatchObject({ sizeBytes: 5, zones: ['us'], services: ['shop'] })
 })
 
-it('a backup does not contain a former value that an update has just dropped', async () => {
+it('a backup does not contain an old secret value that an update has just dropped', async () => {
   await using here = await scene()
   const { manager, run, directory } = here
   await manager.autolock.on({ unlockKey: createUnlockKey() })

@@ -8,7 +8,7 @@ import { Sandbox } from '../../support/cluster-processes.ts'
 
 const COMMAND = resolve(import.meta.dirname, '../../../../packages/cluster/src/leastwise.js')
 
-it("a running task gets each new value of its secret from the operator's commands", { timeout: 120_000 }, async () => {
+it('a running task gets the new value each time an operator changes its secret', { timeout: 120_000 }, async () => {
   await using sandbox = new Sandbox()
   const manager = await sandbox.manager()
   const bin = sandbox.path('bin')

@@ -55,8 +55,8 @@ async function start(log: SealedLog = memoryLog()) {
   return { log, store, clock, eraser, seen, write, remove }
 }
 
-describe('a dropped value of a secret', () => {
-  it('is erased from the log before rm, create --replace or update --keep answers', async () => {
+describe('erasure of old secret values from the log', () => {
+  it('rm, create --replace and update --keep erase the old value before they return', async () => {
     const { log, write, remove } = await start()
     await write('secret/create', 'first-value', { name: 'db' })
     expect(await holds(log, 'first-value')).toBe(true)
@@ -68,7 +68,7 @@ describe('a dropped value of a secret', () => {
     expect(await holds(log, 'third-value')).toBe(false)
   })
 
-  it('is erased from the log in the background when an update drops it', async () => {
+  it('a value that an update drops is erased in the background', async () => {
     const { log, clock, seen, write } = await start()
     await write('secret/create', 'first-value', { name: 'db' })
     for (const value of ['b', 'c', 'd', 'e']) await write('secret/update', value, { secret: 'db' })
@@ -77,7 +77,7 @@ describe('a dropped value of a secret', () => {
   })
 
   it.each(['time', 'flush', 'close'] as const)(
-    'is erased together with others in a long series, at the latest by %s',
+    'after many removals in a row, the remaining values are erased in one batch (trigger: %s)',
     async (by) => {
       const { log, store, clock, eraser, seen, remove } = await start()
       const names = Array.from({ length: 20 }, (_, at) => `value-number-${at}`)
@@ -89,7 +89,7 @@ describe('a dropped value of a secret', () => {
     },
   )
 
-  it('is reported while it cannot be erased, and is erased later', async () => {
+  it('a failed erasure is reported and retried later', async () => {
     const { log, clock, seen, write, remove } = await start()
     await write('secret/create', 'first-value', { name: 'db' })
     seen.isFull = true
@@ -101,17 +101,20 @@ describe('a dropped value of a secret', () => {
     expect(await holds(log, 'first-value')).toBe(false)
   })
 
-  it.each([false, true])('is erased after a restart that came before the erasure (snapshot: %s)', async (isKept) => {
-    const log = memoryLog()
-    const store = await openStore(log)
-    await store.commit(() => [createSecretWithId('s1', 'first-value')])
-    await store.commit(() => [{ part: 'secrets', command: { type: 'remove', id: 's1' } }])
-    if (isKept) await log.saveSnapshot(await store.snapshot(0n))
-    await (await start(log)).clock.advance(ERASE_AFTER_MS)
-    expect(await holds(log, 'first-value')).toBe(false)
-  })
+  it.each([false, true])(
+    'an erasure that was pending at shutdown is done after the restart (snapshot: %s)',
+    async (isKept) => {
+      const log = memoryLog()
+      const store = await openStore(log)
+      await store.commit(() => [createSecretWithId('s1', 'first-value')])
+      await store.commit(() => [{ part: 'secrets', command: { type: 'remove', id: 's1' } }])
+      if (isKept) await log.saveSnapshot(await store.snapshot(0n))
+      await (await start(log)).clock.advance(ERASE_AFTER_MS)
+      expect(await holds(log, 'first-value')).toBe(false)
+    },
+  )
 
-  it('is erased from a shared log, even when two managers erase at once', async () => {
+  it('a value is erased from the shared log even if two managers erase at the same time', async () => {
     const [cluster, signal] = [testCluster(), stopping()]
     const first = await cluster.create('a')
     const managers = await Promise.all(

@@ -57,8 +57,8 @@ function watched(node: Node, options = {}): readonly string[] {
   return seen
 }
 
-describe('grants to zones and nodes', () => {
-  it('give a node the secret at once, and each caller a copy of its own', async () => {
+describe('secret grants to zones and nodes', () => {
+  it('a node can read a secret as soon as it is granted, and each read returns a separate copy', async () => {
     const { manager, join } = await cluster()
     const [node, other] = [await join('a'), await join('b', 'web')]
     ;(await node.secrets.get('SMTP')).fill(0)
@@ -70,7 +70,7 @@ describe('grants to zones and nodes', () => {
     expect(JSON.stringify(await manager.status())).not.toContain('secrets-unused')
   })
 
-  it('do not tell a node whether a secret without a grant exists', async () => {
+  it('a node without a grant cannot find out whether a secret exists', async () => {
     const { manager, join } = await cluster()
     await manager.secrets.create({ name: 'other', value: 'x' })
     const node = await join('a')
@@ -81,7 +81,7 @@ describe('grants to zones and nodes', () => {
     await expect(node.secrets.get(1 as never)).rejects.toThrow(TypeError)
   })
 
-  it('change nothing when they are repeated, and keep the secret from being removed or replaced', async () => {
+  it('repeating a grant changes nothing, and a granted secret cannot be removed or replaced', async () => {
     const { manager } = await cluster()
     const before = manager.secrets.receipts()
     expect((await manager.secrets.grant('smtp', { zone: 'agents' })).grants).toEqual([{ zone: 'agents' }])
@@ -107,7 +107,7 @@ describe('grants to zones and nodes', () => {
     expect(answers.map(({ nothingRevoked }) => nothingRevoked)).toEqual([true, undefined, true])
   })
 
-  it('cannot exceed the zones and services of the secret, and name exactly one zone or node', async () => {
+  it("a grant must name exactly one zone or node, within the secret's zone and service limits", async () => {
     const { manager, join } = await cluster()
     const node = await join('a')
     await manager.secrets.create({ name: 'zoned', value: 'x', zone: 'web' })
@@ -130,7 +130,7 @@ describe('grants to zones and nodes', () => {
     await manager.secrets.grant('zoned', { zone: 'web' })
   })
 
-  it('refuse an expired value to a new reader, while a current reader keeps it', async () => {
+  it('an expired value is refused to a node that has not read it yet, but other nodes keep their copy', async () => {
     const { testbed, manager, join } = await cluster()
     const [early, late] = [await join('a'), await join('b')]
     await manager.secrets.update('smtp', 'value two', { expiresInMs: 60_000 })
@@ -140,7 +140,7 @@ describe('grants to zones and nodes', () => {
     expect(await read(early)).toBe('value two')
   })
 
-  it('let a node read 500 secrets at once, and no more', async () => {
+  it('a node can read at most 500 granted secrets at the same time', async () => {
     const { manager, join } = await cluster()
     const names = Array.from({ length: 500 }, (_, at) => `S${at}`)
     await manager.secrets.import(names.map((name) => `${name}=of ${name}`).join('\n'))
@@ -156,7 +156,7 @@ describe('grants to zones and nodes', () => {
 })
 
 describe('a node that reads a granted secret', () => {
-  it('watches updates and rollbacks until the grant is revoked, and reports each step', async () => {
+  it('secrets.watch yields each update and rollback until the grant is revoked', async () => {
     const { manager, join, receiptsOf, events } = await cluster()
     const node = await join('a')
     const seen = watched(node)
@@ -184,7 +184,7 @@ describe('a node that reads a granted secret', () => {
     expect(JSON.stringify([events, manager.secrets.receipts()])).not.toMatch(/value (one|two)/)
   })
 
-  it('follows the source of the secret, which an import cannot overwrite', async () => {
+  it('secrets.watch yields the new value when the secret changes at its external source', async () => {
     const { manager, source, join, drive } = await cluster()
     await manager.secrets.create({ name: 'MAIL', from: 'store:mail' })
     await manager.secrets.grant('MAIL', { zone: 'agents' })
@@ -195,7 +195,7 @@ describe('a node that reads a granted secret', () => {
     await expect(manager.secrets.import('MAIL=third')).rejects.toThrow('MAIL: the value of this secret comes from')
   })
 
-  it('keeps the secret while one of two grants is left', async () => {
+  it('a node with two grants for a secret keeps the secret when one grant is revoked', async () => {
     const { manager, join } = await cluster()
     const node = await join('a')
     await manager.secrets.grant('smtp', { nodeId: node.id })
@@ -210,7 +210,7 @@ describe('a node that reads a granted secret', () => {
     })
   })
 
-  it('ends a watch when its signal fires or the node closes, and then holds no value', async () => {
+  it('a watch ends when its abort signal fires or the node closes, and the node then holds no value', async () => {
     const { join, receiptsOf } = await cluster()
     const node = await join('a')
     const stop = new AbortController()
@@ -227,7 +227,7 @@ describe('a node that reads a granted secret', () => {
     await expect(read(node)).rejects.toMatchObject({ code: 'NODE_CLOSED' })
   })
 
-  it('answers from memory while the manager is away, and follows it after its restart', async () => {
+  it('a node returns the cached value while the manager is down, and gets updates after the manager restarts', async () => {
     const { manager, join, openManager, drive } = await cluster()
     const node = await join('a')
     await read(node)
@@ -242,7 +242,7 @@ describe('a node that reads a granted secret', () => {
     expect(String((await drive(next.next())).value)).toBe('value two')
   })
 
-  it('learns of a revocation when it connects again', async () => {
+  it('a node that was offline learns of a revoked grant when it reconnects', async () => {
     const { testbed, manager, join, drive } = await cluster()
     const node = await join('a')
     const values = node.secrets.watch('smtp')
@@ -253,7 +253,7 @@ describe('a node that reads a granted secret', () => {
     await expect(drive(values.next())).rejects.toMatchObject({ code: 'SECRET_NOT_GRANTED' })
   })
 
-  it('does not give the secret to its tasks', async () => {
+  it('a node does not pass a granted secret to its tasks', async () => {
     const { manager, join, events } = await cluster()
     const node = await join('a')
     await read(node)
@@ -264,7 +264,7 @@ describe('a node that reads a granted secret', () => {
     expect(await read(node)).toBe('value one')
   })
 
-  it('gets receipts for ten starts with the same version, and no more', async () => {
+  it('the manager records at most ten receipts for a node that reads the same version after each restart', async () => {
     const { join, reopen, receiptsOf, drive } = await cluster()
     let node = await join('a')
     for (let start = 1; start <= 11; start += 1) {
@@ -275,7 +275,7 @@ describe('a node that reads a granted secret', () => {
     expect(receiptsOf(node).filter((one) => one === 'granted 1')).toHaveLength(10)
   })
 
-  it('is named by explain and blast-radius, also for a value that it never reported', async () => {
+  it('explain and blast-radius include a node with a grant, even if the node never confirmed the value', async () => {
     const { testbed, manager, join } = await cluster()
     const [node, idle] = [await join('a'), await join('b')]
     const stolen = async ({ id }: Node): Promise<readonly string[]> =>
@@ -298,7 +298,7 @@ describe('a node that reads a granted secret', () => {
     expect(await stolen(node)).toEqual([])
   })
 
-  it('loses the value and its own grants when it is evicted', async () => {
+  it('an evicted node loses the secret value and the grants to its node id', async () => {
     const { manager, join, drive } = await cluster()
     const node = await join('a')
     await manager.secrets.grant('smtp', { nodeId: node.id })
@@ -311,7 +311,7 @@ describe('a node that reads a granted secret', () => {
 })
 
 describe('the rotation of a granted secret', () => {
-  it('waits for nodes that watch, and not for those that never asked or were closed', async () => {
+  it('the rotation waits for nodes that watch the secret, but not for closed nodes or nodes that never read it', async () => {
     const { manager, join } = await cluster()
     const [node, closed] = [await join('a'), await join('b'), await join('c')]
     const seen = watched(node)
@@ -329,7 +329,7 @@ describe('the rotation of a granted secret', () => {
     })
   })
 
-  it('stops for a node that has not read the new value, and continues when it has', async () => {
+  it('the rotation stops if a node has not read the new value, and can continue after the node reads it', async () => {
     const { manager, join, drive, receiptsOf } = await cluster()
     const node = await join('a')
     await read(node)
@@ -346,7 +346,7 @@ describe('the rotation of a granted secret', () => {
     expect(rotation).toEqual({ value: 'new', unconfirmed: [] })
   })
 
-  it('does not wait for a node that ended unnoticed, and has not asked since its restart', async () => {
+  it('the rotation does not wait for a restarted node that has not read the secret since its restart', async () => {
     const { testbed, manager, join, reopen, drive } = await cluster()
     const node = await join('a')
     await read(node)

@@ -11,7 +11,7 @@ import { operate } from '../../support/operator-command.ts'
 const valuesIn = async (bytes: Uint8Array): Promise<Record<string, string>> =>
   Object.fromEntries((await readEnvFile(bytes)).map(({ name, value }) => [name, value]))
 
-describe('an .env file', () => {
+describe('parsing of .env files', () => {
   const TEXT = '# a comment\nexport A=1 # more\n\nB="two\nlines ä"\nC: \'#3\'\nD="a\\nb"\nA=4'
   const wide = Buffer.from(TEXT.replaceAll('\n', '\r\n'), 'utf16le')
 
@@ -20,11 +20,11 @@ describe('an .env file', () => {
     ['UTF-8 with a byte order mark', Buffer.from(`\uFEFF${TEXT}`)],
     ['UTF-16 with CRLF', Buffer.concat([Buffer.of(0xff, 0xfe), wide])],
     ['big-endian UTF-16', Buffer.from(wide).swap16()],
-  ])('is read in %s', async (_title, bytes) => {
+  ])('reads a file that is encoded as %s', async (_title, bytes) => {
     expect(await valuesIn(bytes)).toEqual({ A: '4', B: 'two\nlines ä', C: '#3', D: 'a\nb' })
   })
 
-  it('is refused, has an empty value, or gives what dotenv gives', async () => {
+  it('an accepted file without empty values gives the same result as dotenv', async () => {
     const parts = ['\nA=', '\nB = ', '\nexport C: ', '\n', '\r\n', '"', "'", '`', '\\', '#', ' ', 'x', '=', '\\n']
     await fc.assert(
       fc.asyncProperty(fc.array(fc.constantFrom(...parts), { maxLength: 12 }), async (some) => {
@@ -41,7 +41,7 @@ describe('an .env file', () => {
     expect([await valuesIn(Buffer.from(text)), parse(text)['A']]).toEqual([{ A: 'abc', B: '2' }, 'abc'])
   })
 
-  it('is refused for bytes of another encoding', async () => {
+  it('refuses a file in an unsupported encoding', async () => {
     await expect(valuesIn(Buffer.from('A=1\nB=ä', 'latin1'))).rejects.toThrow('UTF-16: 2;')
   })
 })
@@ -62,7 +62,7 @@ describe('secrets.import', () => {
     rmSync(root, { recursive: true })
   })
 
-  it('creates and updates, and makes no version when it is repeated', async () => {
+  it('creates and updates secrets, and a repeated import creates no new version', async () => {
     expect(await manager.secrets.import('A=1\nB=2')).toEqual({ created: ['A', 'B'], updated: [], unchanged: [] })
     expect(await manager.secrets.import('A=1\nB=3\nC=4')).toEqual({ created: ['C'], updated: ['B'], unchanged: ['A'] })
     const before = manager.secrets.list()
@@ -78,7 +78,7 @@ describe('secrets.import', () => {
     ['an invalid name', '_HIDDEN=hunter2', 'SECRET_NAME_INVALID', '_HIDDEN (line 2)'],
     ['names that differ only in case', 'first=hunter2', 'SECRET_EXISTS', 'FIRST (line 1)'],
     ['too many variables', Array.from({ length: 1000 }, (_, at) => `V${at}=1`).join('\n'), 'INPUT_TOO_LARGE', '1000'],
-  ])('changes nothing for %s, and shows no value', async (_title, line, code, words) => {
+  ])('changes nothing and reveals no value if the input has %s', async (_title, line, code, words) => {
     const before = manager.secrets.list()
     const error = (await manager.secrets.import(`FIRST=hunter2\n${line}`).catch((thrown: unknown) => thrown)) as Error
     expect(error).toMatchObject({ code })
@@ -87,7 +87,7 @@ describe('secrets.import', () => {
     expect(manager.secrets.list()).toEqual(before)
   })
 
-  it('changes nothing if a secret has other limits or is being rotated, and names that secret', async () => {
+  it("fails with the secret's name and changes nothing if a secret has different limits or is being rotated", async () => {
     await manager.secrets.import('OPEN=1')
     await expect(manager.secrets.import('NEW=1\nOPEN=1', { zone: 'web' })).rejects.toThrow('OPEN: the secret exists')
     const change = async (): Promise<void> => {
@@ -97,7 +97,7 @@ describe('secrets.import', () => {
     expect(manager.secrets.list({ name: 'NEW' })).toEqual([])
   })
 
-  it('brings a file to a node by the commands, and leaves no value on its disk', async () => {
+  it('the CLI imports a .env file and grants a secret to a node, which does not store the value on disk', async () => {
     const run = async (...words: string[]): Promise<string> => {
       const { stdout, stderr } = await operate(['secret', ...words, '--data', directory], '', 'leastwise')
       return stdout + stderr

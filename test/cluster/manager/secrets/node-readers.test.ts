@@ -51,8 +51,8 @@ async function zoneOf(count: number) {
   return { store, parts, ids, ask, firstSet }
 }
 
-describe('the readers of a granted secret', () => {
-  it('are the only nodes that get its value, until another process opens the same node', async () => {
+describe('nodes that read a granted secret', () => {
+  it('the value is sent only to the node process that asked for it, and not to a later process of that node', async () => {
     const { parts, ask, firstSet } = await zoneOf(2)
     expect(await ask(nodeId(1), ['db', 'missing', 'no name'])).toEqual(['', 'SECRET_NOT_GRANTED', 'SECRET_NOT_GRANTED'])
     expect(await ask(nodeId(3))).toEqual(['SECRET_NOT_GRANTED'])
@@ -64,7 +64,7 @@ describe('the readers of a granted secret', () => {
     expect(await firstSet(nodeId(1))).toEqual([])
   })
 
-  it('cannot report for another node, or for a version that does not exist', async () => {
+  it("ignores a node's report about another node, or about a version that does not exist", async () => {
     const { store, ask } = await zoneOf(2)
     await ask(nodeId(1))
     const id = `${READER}.s1`
@@ -74,7 +74,7 @@ describe('the readers of a granted secret', () => {
     expect(secretReportCommands(store.state(), nodeId(1), [report, report], NOW)).toHaveLength(2)
   })
 
-  it('are kept by a snapshot, count against the stored size, and leave nothing behind', async () => {
+  it('reader records are kept in snapshots, count toward the stored size, and are deleted with the secret', async () => {
     const { store, ask } = await zoneOf(2)
     const before = store.state().storedBytes
     await Promise.all([ask(nodeId(1)), ask(nodeId(2))])
@@ -94,7 +94,7 @@ describe('the readers of a granted secret', () => {
     ])
   })
 
-  it('are read as release 0.3 stored them, from the log and from a snapshot', () => {
+  it('reads grants from log entries and snapshots of release 0.3', () => {
     const file = new URL('../../../vectors/cluster/grants.json', import.meta.url)
     const stored = JSON.parse(readFileSync(file, 'utf8')) as { entries: readonly string[]; snapshot: string }
     const replayed = stored.entries.reduce((state, entry) => applyEntry(state, Buffer.from(entry)).state, emptyCluster)
@@ -107,7 +107,7 @@ describe('the readers of a granted secret', () => {
     }
   })
 
-  it('lose the secret by a single log event, even in a zone of 2,000 nodes', async () => {
+  it('revoking a grant takes one small log entry, even for a zone of 2,000 nodes', async () => {
     const { store, ids, ask } = await zoneOf(2000)
     await Promise.all(ids.map(async (id) => await ask(id)))
     expect(activeReadersOf(store.state().grants, 's1')).toHaveLength(2000)
@@ -116,7 +116,7 @@ describe('the readers of a granted secret', () => {
     expect(activeReadersOf(events.reduce(evolveCluster, store.state()).grants, 's1')).toEqual([])
   })
 
-  it('get no grant beside an older manager, which cannot block a revocation', async () => {
+  it('while an older manager is in the cluster, a new grant is refused but a revocation succeeds', async () => {
     const { store } = await zoneOf(1)
     const event = { type: 'manager-announced', nodeId: nodeId(9), address: 'old:4242', reads: 2 } as const
     const mixed = evolveCluster(store.state(), { part: 'managers', event })

@@ -37,8 +37,8 @@ const linesOf = ({ receipts }: ClusterState) =>
 
 const running = after(emptyCluster, createSecretWithId('s1', 'db'), ...runTask('t1', 's1', NODE))
 
-describe('the receipts of secrets', () => {
-  it('record each step of a secret once, however often it is reported', () => {
+describe('secret receipts', () => {
+  it('each delivery step of a secret gets one receipt, however often the node reports the step', () => {
     const steps = [reportOf('held'), reportOf('taken'), reportOf('held'), reportOf('taken')]
     const held = told(told(running, steps), steps)
     expect(linesOf(held)).toEqual(['granted t1 1', 'held t1 1', 'taken t1 1'])
@@ -50,7 +50,7 @@ describe('the receipts of secrets', () => {
     })
   })
 
-  it("ignore reports about other nodes' tasks, secrets that a task lacks, and unknown versions", () => {
+  it("a report gets no receipt if it names another node's task, a secret that the task lacks, or an unknown version", () => {
     const others = [
       told(running, [reportOf('held')], nodeId(2)),
       told(running, [reportOf('held', { secretId: 's2' }), reportOf('held', { taskId: 't2' })]),
@@ -60,7 +60,7 @@ describe('the receipts of secrets', () => {
     for (const state of others) expect(linesOf(state)).toEqual(['granted t1 1'])
   })
 
-  it('accept only reports of wiped versions for a removed task', () => {
+  it('after a task is removed, only a "wiped" report gets a receipt', () => {
     const removed = after(told(running, [reportOf('held')]), {
       part: 'tasks',
       command: { type: 'remove', id: 't1' },
@@ -75,7 +75,7 @@ describe('the receipts of secrets', () => {
     expect([gone.receipts.tasks.size, gone.receipts.gone.places.size]).toEqual([0, 0])
   })
 
-  it("mark every version of a task as wiped when the next worker reports that, also after the task's removal", () => {
+  it("a report that all secrets of a task were wiped creates a receipt for each one, even after the task's removal", () => {
     const held = told(running, [reportOf('held'), reportOf('held', { secretId: 's1.t1' })])
     for (const state of [held, after(held, { part: 'tasks', command: { type: 'remove', id: 't1' } })]) {
       const reports = expandAllSecretsReports(state, [reportOf('wiped', { secretId: 'all' })])
@@ -84,7 +84,7 @@ describe('the receipts of secrets', () => {
     }
   })
 
-  it('record each new version for every task that has the secret', () => {
+  it('a new version of a secret gets a receipt for every task that has the secret', () => {
     const update = { type: 'update', id: 's1', value: new Uint8Array([9]), now: 8 } as const
     const updated = after(told(running, [reportOf('held'), reportOf('taken')]), { part: 'secrets', command: update })
     const two = { version: 2 }
@@ -96,7 +96,7 @@ describe('the receipts of secrets', () => {
     expect([...listStoredReceipts(own.receipts)].at(-1)).toMatchObject({ secretId: 's1', version: 1, pinned: true })
   })
 
-  it('cannot be flooded by one node', () => {
+  it('one node cannot create an unlimited number of receipts', () => {
     const report = fc.record({
       taskId: fc.constantFrom('t1', 't2', 't3'),
       secretId: fc.constantFrom('s1', 's1.t1', 's1.t2', 's2'),
@@ -118,7 +118,7 @@ describe('the receipts of secrets', () => {
   })
 })
 
-describe('a file of receipts', async () => {
+describe('an exported receipts file', async () => {
   const { clusterId, identity, nodeId: managerId } = await createNewCluster(Date.now())
   const signer = { clusterId, identity, now: Date.now() }
   const fileOf = ({ receipts }: Pick<ClusterState, 'receipts'>): string =>
@@ -126,7 +126,7 @@ describe('a file of receipts', async () => {
   const full = told(running, [reportOf('held'), reportOf('taken'), reportOf('wiped')])
   const good = fileOf(full)
 
-  it('proves which manager signed it, and that it is complete', async () => {
+  it('verification shows which manager signed the file, and that no receipt is missing', async () => {
     const check = await checkReceipts(good, identity.trustBundle)
     expect(check).toMatchObject({ clusterId, managerId, first: 1, last: 4, signedAt: signer.now })
     const fromWindows = `\uFEFF${good.replaceAll('\n', '\r\n')}\r\n`
@@ -134,14 +134,14 @@ describe('a file of receipts', async () => {
     expect(await checkReceipts(fileOf(emptyCluster), identity.trustBundle)).toMatchObject({ first: 1, last: 0 })
   })
 
-  it('shows whether it continues an earlier file, even if a manager signed another history', async () => {
+  it('verification detects a signed file that does not continue the hash chain of an earlier file', async () => {
     const { hash } = await checkReceipts(fileOf(told(running, [reportOf('held')])), identity.trustBundle)
     expect(await checkReceipts(good, identity.trustBundle, hash)).toMatchObject({ last: 4 })
     const other = fileOf(told(running, [reportOf('taken'), reportOf('wiped')]))
     await expect(checkReceipts(other, identity.trustBundle, hash)).rejects.toThrowCode('RECEIPTS_ALTERED')
   })
 
-  it('is refused after any change, and when another cluster signed it', async () => {
+  it('verification fails if the file was modified, or was signed by another cluster', async () => {
     const lines = good.split('\n')
     const without = (at: number): string => lines.toSpliced(at, 1).join('\n')
     const changes = [
@@ -164,7 +164,7 @@ describe('a file of receipts', async () => {
     await expect(checkReceipts(good, other.identity.trustBundle)).rejects.toThrowCode('RECEIPTS_ALTERED')
   })
 
-  it('continues the same hash chain when the oldest receipts are dropped', async () => {
+  it('the hash chain stays the same when the oldest receipts are dropped', async () => {
     const note = (number: number) =>
       ({
         type: 'receipt-noted',

@@ -15,7 +15,7 @@ async function open() {
 }
 
 describe('a rotation of a secret', () => {
-  it('is refused before the source changes if a task has pinned the present value', async () => {
+  it('refuses a rotation before the source is changed if a task has pinned the current version', async () => {
     const { manager, nodeId } = await open()
     const task = await manager.tasks.create({ nodeId, spec: {}, secrets: { db: { name: 'db', version: 1 } } })
     const change = vi.fn<() => Promise<void>>().mockResolvedValue()
@@ -28,7 +28,7 @@ describe('a rotation of a secret', () => {
     expect(change).toHaveBeenCalledOnce()
   })
 
-  it('advises to continue when the former value has expired', () => {
+  it('a rollback to an expired value fails, and the error advises to continue the rotation', () => {
     const value = (text: string) => new TextEncoder().encode(text)
     const commands: readonly SecretCatalogueCommand[] = [
       { type: 'create', id: 's1', name: 'db', value: value('one'), labels: {}, now: 1 },
@@ -41,7 +41,7 @@ describe('a rotation of a secret', () => {
     expect(() => decide(switched, { type: 'rollback', id: 's1', to: 2, now: 10 })).toThrow('continue the rotation')
   })
 
-  it('names the unfinished rotation when a rollback is refused', async () => {
+  it('secrets.rollback fails with SECRET_ROTATING while a rotation is unfinished', async () => {
     const { manager } = await open()
     const change = vi.fn<() => Promise<void>>().mockRejectedValue(new Error('the source refuses'))
     await expect(manager.secrets.rotate('db', { change })).rejects.toThrow('the source refuses')

@@ -76,8 +76,8 @@ async function scene(does: { held: boolean; taken: boolean } = { held: true, tak
   return { store, clock, calls, report, rotate, states, has }
 }
 
-describe('a rotation', () => {
-  it('changes the source when all tasks have both values, and erases the old value when all use the new one', async () => {
+describe('secret rotation', () => {
+  it('changes the source after all tasks have both values, and erases the old value after all tasks use the new one', async () => {
     const { store, rotate, states, has } = await scene()
     let between: readonly unknown[] = []
     await rotate({
@@ -98,7 +98,7 @@ describe('a rotation', () => {
     expect(listVersionHolders(store.state(), 's1')[0]).toMatchObject({ valueVersion: 2, taken: both })
   })
 
-  it('stops with both values valid when the source does not change, and can continue or go back', async () => {
+  it('if changing the source fails, both values stay valid and the rotation can continue or roll back', async () => {
     const { rotate, states, has } = await scene()
     const failing = async () => await Promise.reject(new Error('no such role'))
     await expect(rotate({ change: failing })).rejects.toThrow('no such role')
@@ -113,7 +113,7 @@ describe('a rotation', () => {
     expect([states(), has('newer')]).toEqual([['current', 'retired', 'retired', 'retired'], true])
   })
 
-  it('can be run by only one operator at a time, so that the source and the tasks have the same value', async () => {
+  it('only one operator at a time can run the rotation of a secret', async () => {
     const { rotate, states, has } = await scene()
     const changed: string[] = []
     const one = (name: string, unfinished: RotateOptions['unfinished'] = null) =>
@@ -136,7 +136,7 @@ describe('a rotation', () => {
     expect(states()[0]).toBe('current')
   })
 
-  it('fails for the operator who began it when another operator goes back, since the source must keep the old value', async () => {
+  it('a running rotation fails with ROTATION_STOPPED when another operator rolls it back', async () => {
     const { store, rotate, has } = await scene({ held: true, taken: false })
     const begun = expect(rotate()).rejects.toThrowCode('ROTATION_STOPPED')
     await vi.waitFor(() => {
@@ -150,7 +150,7 @@ describe('a rotation', () => {
     await back
   })
 
-  it('names the tasks that it waits for, and changes nothing at the source until then', async () => {
+  it('reports the tasks that do not have the new value yet, and leaves the source unchanged until they do', async () => {
     const does = { held: false, taken: false }
     const { store, clock, rotate, states } = await scene(does)
     const change = vi.fn(async () => undefined)
@@ -179,7 +179,7 @@ describe('a rotation', () => {
     expect(states()).toEqual(['current', 'retired', 'retired'])
   })
 
-  it('can be rolled back after tasks have switched to the new value', async () => {
+  it('a rotation can be rolled back after tasks have switched to the new value', async () => {
     const does = { held: true, taken: false }
     const { rotate, states, has } = await scene(does)
     const stop = new AbortController()
@@ -194,7 +194,7 @@ describe('a rotation', () => {
     expect([states(), has('db')]).toEqual([['current', 'retired', 'former'], true])
   })
 
-  it('still returns to the old value when the rollback is repeated or continued', async () => {
+  it('an interrupted rollback ends with the old value, whether the operator repeats or continues it', async () => {
     const { clock, rotate, states, has } = await scene({ held: true, taken: false })
     const stops = async (unfinished: RotateOptions['unfinished'], words: string) => {
       const over = expect(rotate({ unfinished })).rejects.toThrow(words)
@@ -210,7 +210,7 @@ describe('a rotation', () => {
     expect([states(), has('db')]).toEqual([['current', 'retired', 'former'], true])
   })
 
-  it('cannot be rolled back after it has ended with the new value', async () => {
+  it('a completed rotation cannot be rolled back', async () => {
     const { rotate, has } = await scene()
     expect(await rotate()).toEqual({ value: 'new', unconfirmed: [] })
     await expect(rotate({ unfinished: 'back' })).rejects.toThrowCode('NOT_FOUND')
@@ -227,7 +227,7 @@ describe('a rotation', () => {
     ['switchTo', 'backTo', 'continue', 'former'],
     ['switchTo', 'withdraw', 'back', 'former'],
   ] as const)(
-    'killed after %s, and going back after %s, ends by %s with the %s value',
+    'after a crash at step %s and at rollback step %s, "%s" ends the rotation with the %s value',
     async (first, second, unfinished, value) => {
       const { calls, rotate, states, has } = await scene()
       const killedAfter = (name: keyof RotationCalls): RotationCalls => ({
@@ -246,7 +246,7 @@ describe('a rotation', () => {
     },
   )
 
-  it('does not continue while a node withholds the new value from a task', async () => {
+  it('a rotation does not finish while a node cannot deliver the new value to a task', async () => {
     const { store, clock, calls, report, rotate, states } = await scene({ held: false, taken: false })
     await store.commit(() => [{ part: 'secrets', command: { type: 'release', taskId: 't2' } }])
     await calls.offer(bytes('new'), null)
@@ -263,7 +263,7 @@ describe('a rotation', () => {
     expect(await rotate({ unfinished: 'continue' })).toEqual({ value: 'new', unconfirmed: ['t1'] })
   })
 
-  it('does not continue while a task has the old value in a variable, and a rollback does not wait for that task', async () => {
+  it('a task with the old value in an environment variable blocks the rotation, but not the rollback', async () => {
     const { store, clock, calls, report, rotate, has } = await scene({ held: false, taken: false })
     const [grant, run] = runTask('t1', 's1') as [ClusterCommand, Extract<ClusterCommand, { part: 'tasks' }>]
     const env = { PASSWORD: await parseTemplate('{{ file }}', 'none') }

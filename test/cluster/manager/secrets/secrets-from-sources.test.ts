@@ -60,8 +60,8 @@ async function cluster() {
   return { bed, manager, node, kept: kept.state, leased, events, options, seen, ends, run, names }
 }
 
-describe('a secret that follows an external source', () => {
-  it("has the source's value, and is unchanged when a program creates it again", async () => {
+describe('a secret from an external source', () => {
+  it('the secret gets its value from the source, and creating the secret again changes nothing', async () => {
     const { bed, manager, kept, seen, run } = await cluster()
     await using _ = bed
     const wanted = { name: 'db', from: 'vault:db/prod#password', labels: { team: 'shop' } }
@@ -76,7 +76,7 @@ describe('a secret that follows an external source', () => {
     )
   })
 
-  it('is not created when the source has no value or fails, and the error reveals no internal details', async () => {
+  it('creating the secret fails if the source fails or has no value, and the error reveals no internal details', async () => {
     const { bed, manager, kept, names } = await cluster()
     await using _ = bed
     const create = async (from: string) => await manager.secrets.create({ name: 'db', from })
@@ -90,7 +90,7 @@ describe('a secret that follows an external source', () => {
     expect(names()).toEqual([])
   })
 
-  it('can be changed only at its source, which the refusal names', async () => {
+  it('a direct change of the secret is refused with an error that names the source', async () => {
     const { bed, manager } = await cluster()
     await using _ = bed
     await manager.secrets.create({ name: 'db', from: 'vault:db/prod#password' })
@@ -108,7 +108,7 @@ describe('a secret that follows an external source', () => {
     expect([isChanged, manager.secrets.versions('db')]).toEqual([false, [expect.objectContaining({ valueVersion: 1 })]])
   })
 
-  it('follows its source, and keeps its value while the source is down or has no value', async () => {
+  it('the secret is updated from its source, and keeps its value while the source is down or has no value', async () => {
     const { bed, manager, kept, events, run, seen } = await cluster()
     await using _ = bed
     await manager.secrets.create({ name: 'db', from: 'vault:db/prod#password' })
@@ -129,8 +129,8 @@ describe('a secret that follows an external source', () => {
   })
 })
 
-describe('a manager without the source of a secret', () => {
-  it('announces the failure, and tasks get the last value', async () => {
+describe("a manager that is started without a secret's source", () => {
+  it('the manager reports SOURCE_FAILED and keeps the secret', async () => {
     const { bed, manager, options, events } = await cluster()
     await using _ = bed
     await manager.secrets.create({ name: 'db', from: 'vault:db/prod#password' })
@@ -141,8 +141,8 @@ describe('a manager without the source of a secret', () => {
   })
 })
 
-describe('a value that a source creates for one task', () => {
-  it('is created for the task, renewed while the task runs, and revoked after its end', async () => {
+describe('a dynamic secret for one task', () => {
+  it('the value is created for the task, renewed while the task runs, and revoked when the task ends', async () => {
     const { bed, manager, leased, seen, ends, run, names } = await cluster()
     await using _ = bed
     const [one, two] = [await run('db:database/creds/app'), await run('db:database/creds/app')]
@@ -161,7 +161,7 @@ describe('a value that a source creates for one task', () => {
     expect([...leased.leases.keys(), names().length]).toEqual(['lease-2', 1])
   })
 
-  it('is not created when its source is down, and the task does not start', async () => {
+  it('the task does not start if the source is down', async () => {
     const { bed, manager, leased, names } = await cluster()
     await using _ = bed
     leased.isDown = true
@@ -170,7 +170,7 @@ describe('a value that a source creates for one task', () => {
     expect([manager.tasks.list(), names()]).toEqual([[], []])
   })
 
-  it('is revoked when the task is refused', async () => {
+  it('the value is revoked if the task is refused', async () => {
     const { bed, manager, leased } = await cluster()
     await using _ = bed
     const secrets = { password: 'db:database/creds/app' }
@@ -179,7 +179,7 @@ describe('a value that a source creates for one task', () => {
     expect(leased.leases.size).toBe(0)
   })
 
-  it('is replaced before it expires when the source no longer renews it', async () => {
+  it('the value is replaced before it expires if the source no longer renews it', async () => {
     const { bed, manager, leased, run, seen } = await cluster()
     await using _ = bed
     await manager.secrets.create({ name: 'app', from: 'db:database/creds/app' })
@@ -189,7 +189,7 @@ describe('a value that a source creates for one task', () => {
     expect(seen.get((await run('app')).id)).toBe('app-2')
   })
 
-  it('is revoked when its secret was removed meanwhile', async () => {
+  it('a new lease is revoked if its secret was removed while the source was creating the lease', async () => {
     const { bed, manager, leased } = await cluster()
     await using _ = bed
     await manager.secrets.create({ name: 'app', from: 'db:database/creds/app' })
@@ -210,7 +210,7 @@ describe('a value that a source creates for one task', () => {
     await until('the end of both leases', () => leased.leases.size === 0)
   })
 
-  it('survives a restart of the manager, and is replaced after an outage during which it expired', async () => {
+  it('the value is kept across a manager restart, and is replaced if it expired while the manager was down', async () => {
     const { bed, manager, leased, options, names, run } = await cluster()
     await using _ = bed
     await run('db:database/creds/app')

@@ -19,14 +19,17 @@ async function leased(count: number, lifetimeMs: number) {
   return { ...bench, source, manager, alive, change }
 }
 
-describe('a lease', () => {
-  it.each([500, 2000, 20_000])('of %i ms is renewed in time and keeps its value', async (lifetimeMs) => {
-    const { clock, alive, steps, manager } = await leased(1, lifetimeMs)
-    await clock.advance(10 * lifetimeMs)
-    expect([alive(), steps, manager.stale()]).toEqual([['lease-1'], [], []])
-  })
+describe('leases of dynamic secrets', () => {
+  it.each([500, 2000, 20_000])(
+    'a lease of %i ms is renewed before it expires, and its value stays the same',
+    async (lifetimeMs) => {
+      const { clock, alive, steps, manager } = await leased(1, lifetimeMs)
+      await clock.advance(10 * lifetimeMs)
+      expect([alive(), steps, manager.stale()]).toEqual([['lease-1'], [], []])
+    },
+  )
 
-  it('is renewed in time among many, while each renewal is slow and one hangs', async () => {
+  it('many leases are renewed in time even if renewals are slow and one renewal hangs', async () => {
     const { clock, source, alive, change } = await leased(30, 4000)
     const { renew } = source
     change({
@@ -39,7 +42,7 @@ describe('a lease', () => {
     expect([alive().length, source.leases.size]).toEqual([29, 30])
   })
 
-  it('outlives an outage of its source that ends shortly before the lease', async () => {
+  it('a lease stays valid if its source recovers shortly before the lease expires', async () => {
     const { clock, source, alive, manager } = await leased(1, 60_000)
     source.isDown = true
     await clock.advance(57_000)
@@ -49,7 +52,7 @@ describe('a lease', () => {
     expect([alive(), manager.stale()]).toEqual([['lease-1'], []])
   })
 
-  it('is shown as expired after a longer outage, and then replaced', async () => {
+  it('a lease that expires during an outage of its source is reported as expired, and then replaced', async () => {
     const { clock, source, has, manager } = await leased(1, 10_000)
     source.isDown = true
     await clock.advance(11_000)
@@ -59,14 +62,14 @@ describe('a lease', () => {
     expect([has('s1', 'app-2'), manager.stale()]).toEqual([true, []])
   })
 
-  it('is renewed while the log accepts no commit', async () => {
+  it('a lease is renewed even while the log cannot be written', async () => {
     const { clock, faults, alive } = await leased(1, 4000)
     faults.commit = async () => await new Promise<never>(() => undefined)
     await clock.advance(20_000)
     expect(alive()).toEqual(['lease-1'])
   })
 
-  it('is replaced before its maximum lifetime ends, once among several managers', async () => {
+  it('only one of several managers replaces a lease that is near its maximum lifetime', async () => {
     const { clock, source, start, alive, steps, change, inspect } = await leased(1, 10_000)
     start({ db: source })
     change({ renew: async (id) => await Promise.resolve((source.leases.get(id) ?? 0) - clock.now()) })
@@ -75,7 +78,7 @@ describe('a lease', () => {
     expect([steps, alive()]).toEqual([[['s1']], ['lease-1', label.id]])
   })
 
-  it('is revoked as soon as its secret is removed, or when the source is back', async () => {
+  it('a lease is revoked when its secret is removed, and the revocation is retried if the source is down', async () => {
     const { clock, store, source, alive } = await leased(2, 3_600_000)
     const remove = async (id: string): Promise<void> => {
       await store.commit(() => [{ part: 'secrets', command: { type: 'remove', id } }])
@@ -91,7 +94,7 @@ describe('a lease', () => {
     expect(alive()).toEqual([])
   })
 
-  it('is revoked if the source returns it after the deadline', async () => {
+  it('a lease is revoked if the source returns it after the request has timed out', async () => {
     const { clock, source, manager, create, change } = await leased(0, 3_600_000)
     const { lease } = source
     change({
@@ -103,7 +106,7 @@ describe('a lease', () => {
     expect(source.leases.size).toBe(0)
   })
 
-  it.each([0, -1, Number.NaN])('with a lifetime of %d is refused and revoked', async (lifetimeMs) => {
+  it.each([0, -1, Number.NaN])('a lease with a lifetime of %d is refused and revoked', async (lifetimeMs) => {
     const { clock, source, manager, create } = await leased(0, lifetimeMs)
     await expect(create(manager, 'odd', 'db:app')).rejects.toThrow(/without a lifetime/)
     await clock.advance(0)
@@ -112,7 +115,7 @@ describe('a lease', () => {
 })
 
 describe('the credential of a source', () => {
-  it('is renewed when the source says, soon again after a failure, and not during a pause', async () => {
+  it('the credential is renewed at the time that the source requests, and a failed renewal is retried', async () => {
     const { clock, start } = await sourceBench()
     const began = clock.now()
     const calls: number[] = []

@@ -59,8 +59,8 @@ async function cluster() {
   return { bed, manager, volume, kept, leased, pair, run, setsOf }
 }
 
-describe('the limits of a secret', () => {
-  it('apply to each spelling of its path, also through another source', async () => {
+describe('zone and service limits of a secret from a source', () => {
+  it('a task cannot bypass a zone limit with another spelling of the path, or with another source for the same value', async () => {
     const { manager, volume, run, setsOf } = await cluster()
     await manager.secrets.create({ name: 'db', from: 'k8s:db', zone: 'api' })
     await manager.secrets.create({ name: 'kept', from: 'kept:db', zone: 'api' })
@@ -79,7 +79,7 @@ describe('the limits of a secret', () => {
     expect(await manager.tasks.create({ spec: [], secrets: { db: 'k8s:db' } })).toMatchObject({ nodeId })
   })
 
-  it('apply to services and to leases, and no lease is created for a refused task', async () => {
+  it('a service limit applies to a dynamic secret, and no lease is created for a refused task', async () => {
     const { manager, leased, run, setsOf } = await cluster()
     await manager.secrets.create({ name: 'app', from: 'leased:app', service: 'shop' })
     await expect(run('web', { db: 'leased:app' })).rejects.toThrow(/limits of the secret app hold for its source/)
@@ -88,14 +88,14 @@ describe('the limits of a secret', () => {
     expect(leased.leases.size).toBe(2)
   })
 
-  it('apply when a task names the copy that was made for another task', async () => {
+  it("a task cannot bypass a zone limit by naming another task's copy of the secret", async () => {
     const { manager, run } = await cluster()
     await manager.secrets.create({ name: 'db', from: 'kept:db', zone: 'api' })
     const { id } = await run('api', { db: 'kept:db' })
     await expect(run('web', { db: `${id}.1` })).rejects.toThrowCode('SECRET_WRONG_ZONE')
   })
 
-  it('refuse a task while its source cannot locate the path, and no task of another source', async () => {
+  it('a source that cannot resolve the path of a limited secret blocks only the tasks that use that source', async () => {
     const { clock, store, start } = await sourceBench()
     const [first, second] = [storingSource({ db: 'heron' }), storingSource({ db: 'stork' })]
     const limited = { id: 'db', name: 'db', value: Uint8Array.of(1), zones: ['api'], now: clock.now() }
@@ -115,7 +115,7 @@ describe('the limits of a secret', () => {
     expect(second.asked).toEqual(['db'])
   })
 
-  it('are widened by a second limited secret with the same path, but not by an unlimited one, and explain shows both', async () => {
+  it('a second secret with the same path allows another zone only if that secret names the zone', async () => {
     const { manager, run } = await cluster()
     await manager.secrets.create({ name: 'db', from: 'k8s:db', zone: 'api' })
     await manager.secrets.create({ name: 'open', from: 'k8s:alias' })
@@ -128,7 +128,7 @@ describe('the limits of a secret', () => {
     expect((await run('web', { db: 'k8s:db' })).secrets).toEqual([{ name: 'k8s:db', target: 'db' }])
   })
 
-  it('withhold new values from a task that named the source earlier, and explain names that task', async () => {
+  it('a task that read the source before the limit was set gets no new values', async () => {
     const { bed, manager, kept, run, setsOf } = await cluster()
     const early = await run('web', { db: 'kept:db' })
     await manager.secrets.create({ name: 'db', from: 'kept:db', zone: 'api' })
@@ -143,8 +143,8 @@ describe('the limits of a secret', () => {
   })
 })
 
-describe('files of one volume', () => {
-  it('reach a task as one consistent set, at its start and after the volume is swapped', async () => {
+describe('secret files from one volume', () => {
+  it('a task gets a consistent set of files, at its start and after the volume is updated', async () => {
     const { bed, manager, volume, run, setsOf } = await cluster()
     await manager.secrets.create({ name: 'cert', from: 'k8s:cert' })
     await manager.secrets.create({ name: 'key', from: 'k8s:key' })
@@ -163,8 +163,8 @@ describe('files of one volume', () => {
   })
 })
 
-describe('a task that gets one value of a group as a secret, and another directly from the source', () => {
-  it('starts with the new pair if the named secret changes while its own value is read', async () => {
+describe('a task with a certificate from a secret and the matching key from a source', () => {
+  it('the task starts with the new pair if the certificate changes while the key is being read', async () => {
     const { manager, pair, run, setsOf } = await cluster()
     await manager.secrets.create({ name: 'cert', from: 'pair:cert' })
     pair.afterRead = async () => {
@@ -174,7 +174,7 @@ describe('a task that gets one value of a group as a secret, and another directl
     expect(await setsOf(await run('api', { cert: 'cert', key: 'pair:key' }), 'new new')).toEqual(['new new'])
   })
 
-  it('gets the new pair in one step if it starts while a round reads the group', async () => {
+  it('the task gets the new pair in one update if it starts while the source is being polled', async () => {
     const { bed, manager, pair, run, setsOf } = await cluster()
     await manager.secrets.create({ name: 'cert', from: 'pair:cert' })
     const started = new Promise<{ readonly id: string }>((resolve) => {

@@ -20,8 +20,8 @@ async function following(names: readonly string[]) {
   return { ...bench, source, manager, setAll, stale }
 }
 
-describe('one poll of a source', () => {
-  it('reads each path once and commits all changes in one step', async () => {
+describe('polling of a secret source', () => {
+  it('reads each path once, and commits all changes together', async () => {
     const { clock, source, manager, create, setAll, steps } = await following(['cert', 'key'])
     await create(manager, 'copy', 'kept:cert')
     source.asked.length = 0
@@ -30,7 +30,7 @@ describe('one poll of a source', () => {
     expect([source.asked.sort(), steps]).toEqual([['cert', 'cert', 'key', 'key'], [['cert', 'copy', 'key']]])
   })
 
-  it('updates the other paths when some fail, and names each failure without a value', async () => {
+  it('if some paths fail, updates the other paths and reports each failure without a secret value', async () => {
     const { clock, source, manager, setAll, steps, stale } = await following(['a', 'b', 'c', 'd', 'e', 'f'])
     setAll('new')
     source.values['a'] = async () => await Promise.reject(new Error('heron'))
@@ -41,7 +41,7 @@ describe('one poll of a source', () => {
     expect(JSON.stringify(manager.stale())).not.toContain('heron')
   })
 
-  it('does not wait for paths that hang, and gives them up after ten seconds', async () => {
+  it('a path that hangs does not delay other paths, and times out after ten seconds', async () => {
     const hanging = Array.from({ length: 40 }, (_, at) => `hang${at}`)
     const { clock, source, setAll, has, stale } = await following([...hanging, 'well'])
     setAll(never)
@@ -52,7 +52,7 @@ describe('one poll of a source', () => {
     expect(stale()).toHaveLength(40)
   })
 
-  it('does not wait for another source', async () => {
+  it('a slow source does not delay another source', async () => {
     const { clock, start, create, has } = await sourceBench()
     const [slow, quick] = [storingSource({ db: 'old' }), storingSource({ db: 'old' })]
     const manager = start({ slow, quick })
@@ -64,7 +64,7 @@ describe('one poll of a source', () => {
     expect(has('two', 'new')).toBe(true)
   })
 
-  it('splits a change that is too large for one entry between groups, and never within one', async () => {
+  it('splits an oversized update into several log entries, and keeps each group of secrets in one entry', async () => {
     const { clock, start, create, steps, faults } = await sourceBench()
     let value = 'old'
     const manager = start({
@@ -82,7 +82,7 @@ describe('one poll of a source', () => {
     expect(steps.map(String).sort()).toEqual(['a1,a2', 'b1,b2', 'c1,c2'])
   })
 
-  it('reports a read-only log as the cause of a failure, and continues afterwards', async () => {
+  it('reports a read-only log as the cause of a failed update, and recovers when the log is writable', async () => {
     const { clock, faults, setAll, stale, has } = await following(['db'])
     setAll('new')
     faults.commit = async () => await Promise.reject(Object.assign(new Error('full'), { code: 'DISK_FULL' }))
@@ -93,7 +93,7 @@ describe('one poll of a source', () => {
     expect([stale(), has('db', 'new')]).toEqual([[], true])
   })
 
-  it('updates a secret when a new secret of its group shows that it is out of date', async () => {
+  it('creating a secret also updates the outdated secrets of the same group', async () => {
     const { start, create, has } = await sourceBench()
     let value = 'old'
     const readGroup = async (paths: readonly string[]) => await Promise.resolve(paths.map(() => secretOf(value)))
@@ -105,8 +105,8 @@ describe('one poll of a source', () => {
   })
 })
 
-describe('a source that asks for a pause', () => {
-  it('gets one request, none during its pause, and the rest right after it', async () => {
+describe('a source that asks the manager to retry later', () => {
+  it('the manager sends no request during the retry delay, and reads all paths right after the delay', async () => {
     const { clock, source, setAll, steps, stale } = await following(['a', 'b', 'c'])
     setAll(busy(5000))
     await clock.advance(ROUND_MS + 4999)
@@ -116,7 +116,7 @@ describe('a source that asks for a pause', () => {
     expect([steps, stale()]).toEqual([[['a', 'b', 'c']], []])
   })
 
-  it('is not asked for a new secret during a long pause, and its secrets are reported as stale', async () => {
+  it("during a long retry delay, the manager reads no new secret and reports the source's secrets as stale", async () => {
     const { clock, source, manager, create, setAll, stale, has } = await following(['a', 'b'])
     setAll(busy(100_000))
     await clock.advance(ROUND_MS)
@@ -129,7 +129,7 @@ describe('a source that asks for a pause', () => {
   })
 
   it.each([0, 1000, 45_000])(
-    'is still polled for its other paths while one path asks for pauses of %i ms',
+    'the manager still polls other paths while one path asks for retry delays of %i ms',
     async (ms) => {
       const { clock, source, has } = await following(['a', 'b'])
       Object.assign(source.values, { a: busy(ms), b: 'new' })
@@ -141,7 +141,7 @@ describe('a source that asks for a pause', () => {
 })
 
 describe('the list of stale secrets', () => {
-  it('keeps the start of a failure over a restart, and is empty after the source is back', async () => {
+  it('the start time of a failure is kept across a restart, and the list is empty after the source recovers', async () => {
     const { clock, source, manager, start, setAll, inspect, events } = await following(['db'])
     const { labels, updatedAt } = inspect('db') ?? {}
     source.values['db'] = ''
@@ -160,7 +160,7 @@ describe('the list of stale secrets', () => {
     expect([again.stale(), inspect('db')]).toEqual([[], expect.objectContaining({ labels, updatedAt })])
   })
 
-  it('shows the failure of one manager on the others at once', async () => {
+  it('a failure on one manager is visible on the other managers at once', async () => {
     const { clock, source, manager, start, setAll } = await following(['db'])
     await clock.advance(ROUND_MS / 2)
     const other = start({ kept: source })
@@ -170,7 +170,7 @@ describe('the list of stale secrets', () => {
     expect([other.stale(), other.stale().length]).toEqual([manager.stale(), 1])
   })
 
-  it('writes nothing more to the log while one manager fails to read a source and another succeeds', async () => {
+  it('the log does not keep growing while one manager fails to read a source and another succeeds', async () => {
     const { clock, manager, start, inspect } = await following(['db'])
     await clock.advance(ROUND_MS / 2)
     const without = start({})
@@ -183,7 +183,7 @@ describe('the list of stale secrets', () => {
 })
 
 describe('several managers', () => {
-  it('do not restore a former value from a copy of the source that lags behind', async () => {
+  it('a manager does not restore an old value from an outdated replica of the source', async () => {
     const { clock, start, setAll, steps, has } = await following(['db'])
     const late = storingSource({ db: 'old' })
     await clock.advance(ROUND_MS / 2)
@@ -196,7 +196,7 @@ describe('several managers', () => {
     expect([steps, has('db', 'new')]).toEqual([[['db']], true])
   })
 
-  it('do not overwrite a new value with a slow, older answer', async () => {
+  it('a manager does not overwrite a new value with an older answer that arrives late', async () => {
     const { clock, start, setAll, has } = await following(['db'])
     await clock.advance(ROUND_MS - 2000)
     const { signal } = new AbortController()

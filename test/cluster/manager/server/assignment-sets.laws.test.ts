@@ -79,7 +79,7 @@ function apply(
 }
 
 describe('the assignments of a node', () => {
-  it('are its unfinished tasks and exactly their secrets, after each change and after skipped states', async () => {
+  it('a node is always assigned exactly its unfinished tasks and their secrets', async () => {
     const secrets = Array.from({ length: 5 }, (_, at) => createSecretWithId(`s${at + 1}`, `name-${at + 1}`))
     const initial = decideCluster(emptyCluster, secrets).reduce(evolveCluster, emptyCluster)
     await fc.assert(

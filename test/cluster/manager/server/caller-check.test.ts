@@ -11,8 +11,8 @@ const judge = ({ secrets }: ClusterState): void => {
   if (listSecrets(secrets).length > 0) throw new Error('removed')
 }
 
-describe('a remote operator', () => {
-  it('is authorized against the state that the commit changes, not the state at the time of the request', async () => {
+describe('authorization of a remote operator', () => {
+  it('a commit is refused if the operator was removed after sending the request', async () => {
     const store = await openStore(memoryLog())
     const before = store.state()
     /** Another manager is faster each time, and this one has not heard of it. */
@@ -31,7 +31,7 @@ describe('a remote operator', () => {
     expect(listSecrets(store.state().secrets)).toHaveLength(1)
   })
 
-  it('is authorized again before a read, after the manager has caught up with the log', async () => {
+  it('a read is refused if the manager catches up with the log and finds that the operator was removed', async () => {
     const store = await openStore(memoryLog())
     let caughtUp = store.state()
     const lagging: ClusterStore = {
@@ -45,7 +45,7 @@ describe('a remote operator', () => {
     await expect(runWithCallerCheck(judge, upToDate)).rejects.toThrow('removed')
   })
 
-  it("is not required for the manager's own commits", async () => {
+  it("the manager's own commits need no operator authorization", async () => {
     const store = await openStore(memoryLog())
     const { commit, upToDate } = withCallerChecks(store)
     await commit(() => [createSecret('one')])

@@ -36,7 +36,7 @@ describe('a node with two thousand tasks', () => {
     full = after(full, runTask('elsewhere', 's1', nodeId(2)))
   })
 
-  it('is evicted by one small log entry, after which its tasks hold no secret', () => {
+  it('evicting the node takes one small log entry, and releases the secrets of all its tasks', () => {
     const events = decideCluster(full, evictionCommands(full, nodeId(1), 'removed by the operator', NOW))
     expect(encodePlainData(events).length).toBeLessThan(2_000)
     const left = events.reduce(evolveCluster, full)

@@ -60,8 +60,8 @@ async function trickle(socket: Socket, start: Buffer | string, rest = 'x'): Prom
   return heard
 }
 
-describe('the port for operators', () => {
-  it('has the time limits of the port for nodes by default', () => {
+describe('the operator port', () => {
+  it('has the same default timeouts as the node port', () => {
     const server = createOperatorPort(
       {},
       { identify: () => '', onRefused: () => undefined, onRequest: () => undefined },
@@ -70,7 +70,7 @@ describe('the port for operators', () => {
     expect([Reflect.get(server, symbol), server.requestTimeout]).toEqual([10_000, 60_000])
   })
 
-  it('closes a connection whose handshake is silent, stalled or very slow', async () => {
+  it('closes a connection whose TLS handshake never starts, stalls or is very slow', async () => {
     const { port } = await openPort({ handshakeMs: 100 })
     const hello = await clientHello()
     const [silent, stalled, slow] = [0, 1, 2].map(() => connect(port, '127.0.0.1'))
@@ -85,7 +85,7 @@ describe('the port for operators', () => {
   })
 
   it.each(['operator', 'stranger'] as const)(
-    'closes the connection of a silent or slow %s without a call',
+    'closes the connection if the %s does not send a complete first request in time',
     async (name) => {
       const { dial } = await openPort({ firstCallMs: 100 })
       expect(await heardUntilClosed(await dial(name))).toBe('')
@@ -98,7 +98,7 @@ describe('the port for operators', () => {
     expect(await trickle(await dial('operator'), `${REQUEST}content-length: 100000\r\n\r\n`)).toMatch(/^HTTP\/1.1 408/)
   })
 
-  it('takes a header of 1 MiB from an operator, and refuses any other caller after 16 KiB', async () => {
+  it('accepts a 1 MiB header from an operator, but at most 16 KiB from any other client', async () => {
     const { dial, refusals } = await openPort()
     const [operator, stranger] = [await dial('operator'), await dial('stranger')]
     operator.write(`${REQUEST}connection: close\r\nx: ${'y'.repeat(1024 * 1024)}\r\n\r\n`)
@@ -108,14 +108,14 @@ describe('the port for operators', () => {
     expect(refusals).toEqual(['OPERATOR_REFUSED'])
   })
 
-  it('tells a caller that is no operator why its large request is refused', async () => {
+  it('a client that is not an operator gets the reason why its large request was refused', async () => {
     const { dial } = await openPort()
     const stranger = await dial('stranger')
     stranger.write(`${REQUEST}x: ${'y'.repeat(1024 * 1024)}\r\n\r\n`)
     expect(await heardUntilClosed(stranger)).toMatch(/^HTTP\/1.1 403.*"code":"OPERATOR_REFUSED"/s)
   })
 
-  it('reports one refusal for a connection, however many requests it has sent', async () => {
+  it('reports a refused connection only once, however many requests the connection has sent', async () => {
     const { dial, refusals } = await openPort()
     const stranger = await dial('stranger')
     stranger.write(`${REQUEST}\r\n`.repeat(100))
@@ -123,7 +123,7 @@ describe('the port for operators', () => {
     expect(refusals).toEqual(['OPERATOR_REFUSED'])
   })
 
-  it('closes the oldest of 65 connections of one operator', async () => {
+  it("closes an operator's oldest connection when the operator opens a 65th", async () => {
     const { dial } = await openPort()
     const sockets: TLSSocket[] = []
     while (sockets.length < 65) sockets.push((await dial('operator')).resume())

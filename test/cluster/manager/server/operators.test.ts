@@ -105,7 +105,7 @@ describe('a remote operator', () => {
     alice = await operatorByHand('alice')
   })
 
-  it('creates a key file that only its owner can read, and never overwrites one', async () => {
+  it("the operator's key file is readable only by its owner, and an existing file is never overwritten", async () => {
     expect(statSync(alice).mode & 0o777).toBe(0o600)
     const before = readFileSync(alice, 'utf8')
     const again = await operate(['operator', 'request', '--identity', alice, '--json'])
@@ -113,7 +113,7 @@ describe('a remote operator', () => {
     expect(readFileSync(alice, 'utf8')).toBe(before)
   })
 
-  it('can run the same commands as a local operator', async () => {
+  it('a remote operator can run the same CLI commands as a local operator', async () => {
     const nodes = answerOf<readonly NodeAnswer[]>(await afar(alice, ['node', 'ls']))
     expect(nodes.map(({ id }) => id).sort()).toEqual([manager.nodeId, worker.nodeId].sort())
     const secret = answerOf<SecretAnswer>(await afar(alice, ['secret', 'create', 'from-afar'], 'value'))
@@ -125,13 +125,13 @@ describe('a remote operator', () => {
     expect(told['operator']).toBe(listed?.id)
   })
 
-  it('cannot write a file on the machine of the manager', async () => {
+  it("a remote operator cannot write a file on the manager's machine", async () => {
     const file = sandbox.path('from-afar.backup')
     expect(refusalCode(await afar(alice, ['backup', file]))).toBe('OPERATOR_REFUSED')
     expect(existsSync(file)).toBe(false)
   })
 
-  it('connects only to managers that the operators have signed, once a trust root was given', async () => {
+  it('with a trust root, the CLI connects only to a manager that the signed policy lists', async () => {
     const publisher = await createPublisher({ directory: sandbox.path('trust'), wrapper: clearWrapper })
     const sign = async (key: string): Promise<void> => {
       await publisher.setPolicy({ ...(await publisher.policy()), managers: [key] })
@@ -148,7 +148,7 @@ describe('a remote operator', () => {
     expect(answerOf<readonly NodeAnswer[]>(await afar(identity, list))).toHaveLength(2)
   })
 
-  it('cannot act as a node, and workers and managers cannot act as operators', async () => {
+  it('an operator cannot act as a node, and a node cannot act as an operator', async () => {
     const nodes = [
       await ofNode(join(worker.data, 'node.key'), 'of-worker'),
       await ofNode(join(manager.data, 'state', 'node.key'), 'of-manager'),
@@ -164,7 +164,7 @@ describe('a remote operator', () => {
     expect(refused['code']).toBe('PEER_PROFILE_INVALID')
   })
 
-  it('gets a further certificate under an existing name', async () => {
+  it('issuing a certificate for an existing operator name keeps one operator, and the old certificate still works', async () => {
     const { csr } = await request('alice-again')
     const issued = await manager.call<OperatorIdentityAnswer>('operator/issue', { name: 'alice', csr })
     const operators = await manager.call<readonly OperatorAnswer[]>('operator/ls')
@@ -173,7 +173,7 @@ describe('a remote operator', () => {
     expect(await call(alice, 'node/ls')).toHaveLength(2)
   })
 
-  it('is refused at once when removed, also after a restart of the manager; others are not', async () => {
+  it('a removed operator is refused at once and after a manager restart, and other operators are not affected', async () => {
     const bob = await operator('bob')
     answerOf(await afar(bob, ['operator', 'rm', 'alice']))
     await expect(call(alice, 'node/ls')).rejects.toThrowCode('PEER_EVICTED')
@@ -189,7 +189,7 @@ describe('a remote operator', () => {
     ])
   })
 
-  it('sends nothing to a manager that was evicted before the identity was issued', async () => {
+  it("the CLI sends nothing to a manager that the operator's identity file lists as evicted", async () => {
     const hal = await operatorByHand('hal')
     expect(await call(hal, 'node/ls')).toHaveLength(2)
     const text = readFileSync(hal, 'utf8')
@@ -206,7 +206,7 @@ describe('a remote operator', () => {
     expect(refusalCode(await afar(hal, ['node', 'ls']))).toBe('OPERATOR_IDENTITY_UNFIT')
   })
 
-  it("receives the manager's events live, and none after its removal", async () => {
+  it("an operator receives the manager's events live, until the operator is removed", async () => {
     const identity = readIdentityFile(await operator('ivy'), Date.now())
     const target = { address: parseAddress(endpoint), identity }
     const events = streamFromManager<Announced>(target, { path: 'events', query: { follow: '' } })
@@ -225,7 +225,7 @@ describe('a remote operator', () => {
     expect(seen).not.toContain('operator-call secret/ls')
   })
 
-  it('cannot finish a request that it began before its removal', async () => {
+  it('a request in progress fails if its operator is removed', async () => {
     const gus = readIdentityFile(await operator('gus'), Date.now())
     const body = JSON.stringify({ name: 'another-name', csr: (await request('another')).csr })
     const asked = requestOverTls({
@@ -243,7 +243,7 @@ describe('a remote operator', () => {
     expect(operators.map(({ name }) => name)).not.toContain('another-name')
   })
 
-  it('trusts only a manager of its cluster, and is refused by managers of other clusters', async () => {
+  it('an operator and a manager of different clusters refuse each other', async () => {
     const carol = await operator('carol')
     const other = await start('other')
     const theirs = await operator('dave', other)
@@ -275,7 +275,7 @@ describe('a remote operator', () => {
 })
 
 describe('an address that accepts connections and never answers', () => {
-  it('makes callManager time out with MANAGER_NOT_RUNNING', { timeout: 30_000 }, async () => {
+  it('callManager times out with MANAGER_NOT_RUNNING if the server never answers', { timeout: 30_000 }, async () => {
     const silent = createServer(() => undefined).listen(0, '127.0.0.1')
     await once(silent, 'listening')
     const address = { host: '127.0.0.1', port: (silent.address() as AddressInfo).port }
@@ -285,8 +285,8 @@ describe('an address that accepts connections and never answers', () => {
   })
 })
 
-describe('an identity file', () => {
-  it('is refused if it is invalid, and the error does not quote its content', async () => {
+describe("an operator's identity file", () => {
+  it('refuses an invalid identity file without quoting its content', async () => {
     const good = await operator('erin')
     const text = readFileSync(good, 'utf8')
     const key = text.slice(0, text.indexOf('-----BEGIN CERTIFICATE-----'))
@@ -314,7 +314,7 @@ describe('an identity file', () => {
     expect(readIdentityFile(good, Date.now()).trustBundle).toContain('BEGIN CERTIFICATE')
   })
 
-  it('is read with CRLF, comments or UTF-16, and through a symbolic link', async () => {
+  it('reads an identity file with CRLF, comments or UTF-16, and through a symbolic link', async () => {
     const good = await operator('fritz')
     const text = readFileSync(good, 'utf8')
     const identity = readIdentityFile(good, Date.now())
@@ -334,8 +334,8 @@ describe('an identity file', () => {
   })
 })
 
-describe('the endpoint for operators', () => {
-  it('is off by default, and refuses to listen on a public address', async () => {
+describe('the operator endpoint', () => {
+  it('the endpoint is off by default, and refuses to listen on a public address', async () => {
     const words = ['manager', '--data', sandbox.path('exposed'), '--listen', '127.0.0.1:0', '--json']
     expect(refusalCode(await run([...words, '--operator-listen', '0.0.0.0:0']))).toBe('ADDRESS_REFUSED')
     expect(existsSync(sandbox.path('exposed'))).toBe(false)
@@ -345,11 +345,11 @@ describe('the endpoint for operators', () => {
     ['a manager without an identity', { manager: '127.0.0.1:1' }],
     ['an identity without a manager', { identity: 'file' }],
     ['two managers', { manager: '127.0.0.1:1', identity: 'file', data: 'x' }],
-  ])('is not contacted by a command that names %s', async (_name, options) => {
+  ])('the CLI refuses options that name %s', async (_name, options) => {
     await expect(readTargetManager({ options, positionals: [], rest: [] })).rejects.toThrowCode('USAGE')
   })
 
-  it('issues no identity for longer than a day, without a name, or for an invalid request', async () => {
+  it('refuses to issue an operator certificate with an invalid lifetime, name or CSR', async () => {
     const { csr } = await request('frank')
     const body = { name: 'frank', csr, lifetimeMs: null }
     const issue = async (change: object): Promise<unknown> =>

@@ -59,8 +59,8 @@ function unsigned(request: EnrollRequest): EnrollRequest {
   }
 }
 
-describe('a manager that is asked for a first certificate', () => {
-  it('uses up no join token for a request without proof of its key', async () => {
+describe('a join request', () => {
+  it('a CSR with an invalid signature does not use up the join token', async () => {
     const { manager, request, uses, store } = await scene()
     const good = await request()
     await expect(manager.enroll(unsigned(good), call())).rejects.toThrowCode('CSR_SIGNATURE_INVALID')
@@ -71,7 +71,7 @@ describe('a manager that is asked for a first certificate', () => {
     expect(uses()).toBe(1)
   })
 
-  it('refuses a removed node that repeats its join request', async () => {
+  it('the manager refuses a removed node that repeats its join request', async () => {
     const { manager, request, store, now } = await scene()
     const mine = await request()
     const { nodeId } = await manager.enroll(mine, call())
@@ -82,7 +82,7 @@ describe('a manager that is asked for a first certificate', () => {
   })
 })
 
-describe('a worker that reports on a task', () => {
+describe('task status reports', () => {
   const report = (taskId: string): TaskStatusUpdate => ({
     taskId,
     state: 'complete',
@@ -93,7 +93,7 @@ describe('a worker that reports on a task', () => {
     pid: 0,
   })
 
-  it('can end only its own tasks, and cannot release the secrets of another node', async () => {
+  it("a worker cannot end another node's task or release that task's secrets", async () => {
     const { manager, request, store } = await scene()
     const { nodeId } = await manager.enroll(await request(), call())
     await store.commit(() => [createSecretWithId('secret', 'db'), ...runTask('task', 'secret', nodeId)])

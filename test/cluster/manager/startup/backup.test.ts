@@ -12,7 +12,7 @@ import { run, Sandbox } from '../../support/cluster-processes.ts'
 import { operate } from '../../support/operator-command.ts'
 
 describe('a backup of a manager', () => {
-  it('restores the same manager on another machine, under the same unlock key', { timeout: 60_000 }, async () => {
+  it('a backup restores the manager on another machine, with the same unlock key', { timeout: 60_000 }, async () => {
     await using sandbox = new Sandbox()
     const first = await sandbox.manager()
     const worker = await sandbox.worker(first, 'w1')
@@ -60,7 +60,7 @@ describe('a backup of a manager', () => {
     )
   })
 
-  it('sends eviction lists to nodes after a restore, also to nodes that know newer lists', {
+  it("after a restore, nodes accept the manager's eviction list even if they had received a newer list", {
     timeout: 60_000,
   }, async () => {
     await using sandbox = new Sandbox()
@@ -84,7 +84,7 @@ describe('a backup of a manager', () => {
     expect(later['evictions']).toBe(heard['evictions'])
   })
 
-  it('restores nothing if the file is damaged or is not a backup', async () => {
+  it('a restore creates nothing if the file is damaged or is not a backup', async () => {
     await using sandbox = new Sandbox()
     const file = sandbox.path('file')
     writeFileSync(file, 'no backup')

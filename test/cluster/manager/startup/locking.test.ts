@@ -40,8 +40,8 @@ async function startLocked(sandbox: Sandbox, data: string): Promise<Running> {
 const unlock = async (data: string, key: string): Promise<Outcome> =>
   await operate(['unlock', '--data', data, '--json'], key)
 
-describe.concurrent('a manager under autolock', () => {
-  it('refuses everything but status and unlock until it gets its key', async () => {
+describe.concurrent('a manager with autolock', () => {
+  it('a locked manager refuses every request except status and unlock', async () => {
     await using sandbox = new Sandbox()
     const manager = await sandbox.manager()
     const { data } = manager
@@ -98,7 +98,7 @@ describe.concurrent('a manager under autolock', () => {
     expect(await namesOf(data)).toEqual(['db'])
   })
 
-  it('is locked with the key that the command created, which is shown even if the answer is lost', async () => {
+  it("the CLI creates the unlock key, and prints the key even if the manager's answer is lost", async () => {
     await using sandbox = new Sandbox()
     const manager = await sandbox.manager()
     const { data } = manager
@@ -133,7 +133,7 @@ describe.concurrent('a manager under autolock', () => {
     expect(await namesOf(data)).toEqual(['db'])
   })
 
-  it('needs the new key after autolock rotate, and no key after autolock off, also after restarts', async () => {
+  it('a restart needs the new key after "autolock rotate", and no key after "autolock off"', async () => {
     await using sandbox = new Sandbox()
     const manager = await sandbox.manager()
     const { data } = manager
@@ -169,7 +169,7 @@ describe.concurrent('a manager under autolock', () => {
     expect(open.nodeId).toBe(manager.nodeId)
   })
 
-  it('loses no acknowledged write when autolock is turned on under load, and the old keys open nothing', async () => {
+  it('turning on autolock under load loses no acknowledged write, and makes the old keys useless', async () => {
     await using sandbox = new Sandbox()
     const manager = await sandbox.manager()
     const { data } = manager
@@ -197,7 +197,7 @@ describe.concurrent('a manager under autolock', () => {
 })
 
 describe.concurrent('a manager that is killed', () => {
-  it.each([0, 1, 2])('while it founds its cluster leaves nothing that stops the next start (%i)', async (round) => {
+  it.each([0, 1, 2])('a manager that is killed while it creates the cluster can start again (%i)', async (round) => {
     await using sandbox = new Sandbox()
     const data = sandbox.path('data')
     const args = ['manager', '--data', data, '--listen', '127.0.0.1:0']
@@ -225,7 +225,7 @@ describe.concurrent('a manager that is killed', () => {
     await create(data, 'works')
   })
 
-  it('while idle leaves a dead socket, which the next manager replaces', async () => {
+  it('a new manager replaces the stale socket that a killed manager left', async () => {
     await using sandbox = new Sandbox()
     const manager = await sandbox.manager()
     await create(manager.data, 'kept')
@@ -240,7 +240,7 @@ describe.concurrent('a manager that is killed', () => {
     expect(refusalCode(await manager.operate(['status']))).toBe('MANAGER_NOT_RUNNING')
   })
 
-  it('while it writes loses nothing that it acknowledged', async () => {
+  it('a manager that is killed during writes loses no acknowledged write', async () => {
     await using sandbox = new Sandbox()
     const manager = await sandbox.manager()
     const { data } = manager
@@ -265,7 +265,7 @@ describe.concurrent('a manager that is killed', () => {
 })
 
 describe('a state directory that was tampered with', () => {
-  it('is refused with a code, for each kind of tampering', async () => {
+  it('the manager refuses a tampered state directory with an error code', async () => {
     await using sandbox = new Sandbox()
     const manager = await sandbox.manager()
     await manager.process.kill('SIGTERM')

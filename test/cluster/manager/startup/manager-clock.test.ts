@@ -30,12 +30,12 @@ function scene(said: number) {
 }
 
 describe('the clock of a manager', () => {
-  it("is the machine's clock, also after the manager's certificate has expired", () => {
+  it("uses the system time, even after the manager's certificate has expired", () => {
     for (const said of [ISSUED_AT, ISSUED_AT + DAY_MS, ISSUED_AT + 1000 * DAY_MS])
       expect(scene(said).clock.now()).toBe(said)
   })
 
-  it("counts from the certificate's time while the machine's clock says 2000, until that clock is corrected", () => {
+  it("uses the certificate's issue time as a base while the system clock is wrongly set to the year 2000", () => {
     const { clock, world, told, pass } = scene(Date.UTC(2000, 0, 1))
     const { saidAt } = issuerClock(issued(ISSUED_AT))
     expect(clock.now()).toBe(Math.round(saidAt))
@@ -46,20 +46,20 @@ describe('the clock of a manager', () => {
     expect(told).toEqual(['clock-doubted', 'clock-believed'])
   })
 
-  it('never trusts a time before the release date', () => {
+  it("never trusts a system time that is earlier than the software's release date", () => {
     const { clock, pass } = scene(Date.UTC(2000, 0, 1))
     pass(1000 * CLOCK_CORRECTION_WAIT_MS)
     expect(clock.now()).toBeGreaterThan(ISSUED_AT)
   })
 
-  it("trusts the machine's clock after a minute if the cluster's own timestamps are in the future", () => {
+  it('trusts a system time from before the manager joined only after one minute', () => {
     const { clock, world, pass } = scene(MEMBER_SINCE - 30 * DAY_MS)
     expect(clock.now()).not.toBe(world.said)
     pass(CLOCK_CORRECTION_WAIT_MS + 1)
     expect(clock.now()).toBe(world.said)
   })
 
-  it("trusts the machine's clock at once after believe(), except for a time before the release date", () => {
+  it("after believe(), trusts the system time at once unless it is earlier than the software's release date", () => {
     const { clock, world } = scene(Date.UTC(2000, 0, 1))
     clock.believe()
     expect(clock.now()).toBeGreaterThan(ISSUED_AT)
@@ -67,7 +67,7 @@ describe('the clock of a manager', () => {
     expect(clock.now()).toBe(world.said)
   })
 
-  it("trusts the machine's clock at once if it is earlier than the certificate but later than the join", () => {
+  it("trusts a system time between the manager's join and the issue of its certificate at once", () => {
     const { clock, told } = scene(MEMBER_SINCE + DAY_MS)
     expect(clock.now()).toBe(MEMBER_SINCE + DAY_MS)
     expect(told).toEqual([])

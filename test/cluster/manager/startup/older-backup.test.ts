@@ -4,7 +4,7 @@ import type { BackupAnswer } from '../../../../packages/cluster/src/contract/ans
 import { parseDigest } from '../../../../packages/cluster/src/manager/startup/restore.ts'
 import { run, Sandbox } from '../../support/cluster-processes.ts'
 
-describe('a restore that is given the digest of the backup', () => {
+describe('a restore with an expected backup digest', () => {
   it('refuses an older backup, which would readmit a removed worker', {
     timeout: 60_000,
   }, async () => {
@@ -37,10 +37,7 @@ describe('a restore that is given the digest of the backup', () => {
     for (const digest of pasted) expect(parseDigest(digest), digest).toEqual(expected)
   })
 
-  it.each(['', 'ab', 'x'.repeat(64), `${'a'.repeat(64)}0`])(
-    'refuses a digest that was not copied whole: "%s"',
-    (digest) => {
-      expect(() => parseDigest(digest)).toThrow(expect.objectContaining({ code: 'USAGE' }))
-    },
-  )
+  it.each(['', 'ab', 'x'.repeat(64), `${'a'.repeat(64)}0`])('refuses an incomplete digest: "%s"', (digest) => {
+    expect(() => parseDigest(digest)).toThrow(expect.objectContaining({ code: 'USAGE' }))
+  })
 })

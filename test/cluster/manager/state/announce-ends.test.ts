@@ -49,7 +49,7 @@ const announcedAt = (change: Parameters<Parameters<ClusterStore['onChange']>[0]>
     },
   })
 
-it('the end of a task is announced even if the same write removes or forgets the task', async () => {
+it('the manager emits task-ended even if the same commit removes the task', async () => {
   const store = await storeWith({ part: 'tasks', command: { type: 'set-history', limit: 1 } }, run('a'), run('b'))
   const announced = announcedBy(store)
   await store.commit(() => [report('a', 'running')])
@@ -64,7 +64,7 @@ it('the end of a task is announced even if the same write removes or forgets the
   ])
 })
 
-it('a manager that catches up from a snapshot announces only what is new in it', async () => {
+it('a manager that catches up from a snapshot emits events only for changes that it has not seen', async () => {
   const store = await storeWith(run('old'), report('old', 'failed'), run('living'), admit(nodeId(3)))
   const before = await store.commit((state) => evictionCommands(state, nodeId(3), 'earlier', now))
   await store.commit(() => [run('new'), report('new', 'failed'), admit(TWO)])
@@ -75,7 +75,7 @@ it('a manager that catches up from a snapshot announces only what is new in it',
   ])
 })
 
-it('a task that a manager of release 0.2 removes with its node is announced as orphaned', async () => {
+it("a task is reported as orphaned when a manager of release 0.2 removes the task's node", async () => {
   const before = (await storeWith(run('living'), run('old'), report('old', 'failed'))).state()
   const eviction = { type: 'node-evicted', nodeId: parseNodeId(ONE), reason: 'gone', at: now, until: now + 1 } as const
   const events = [
@@ -89,7 +89,7 @@ it('a task that a manager of release 0.2 removes with its node is announced as o
   ])
 })
 
-it("leastwise-orchestrator prints a worker's ended tasks, and not a manager's ended tasks or removed nodes", () => {
+it('leastwise-orchestrator prints task-ended events of a worker, but no task-ended or node-removed events of a manager', () => {
   const events = [{ event: 'task-ended', taskId: 'a' }, ended, { event: 'node-removed', nodeId: ONE }]
   expect(events.map((event) => shouldPrintEvent(event, COMMAND_PROFILES['leastwise-orchestrator']))).toEqual([
     true,

@@ -156,7 +156,7 @@ const readEvents = (entry: Uint8Array): Parameters<typeof evolveCluster>[1][] =>
   decodePlainData(entry) as Parameters<typeof evolveCluster>[1][]
 
 describe('the state of a cluster', () => {
-  it('is the same after a replay of its journal', () => {
+  it('replaying the journal gives the same state', () => {
     fc.assert(
       fc.property(history, (batches) => {
         const { state, entries } = live(batches)
@@ -168,7 +168,7 @@ describe('the state of a cluster', () => {
     )
   })
 
-  it('is the same after a restore from a snapshot, and decides later commands the same way', () => {
+  it('a state restored from a snapshot equals the original, and handles later changes in the same way', () => {
     fc.assert(
       fc.property(history, history, (batches, more) => {
         const { state } = live(batches)
@@ -189,7 +189,7 @@ describe('the state of a cluster', () => {
     )
   })
 
-  it('is immutable: later events do not change an earlier state', () => {
+  it('later events do not mutate an earlier state object', () => {
     fc.assert(
       fc.property(history, (batches) => {
         let state = emptyCluster
@@ -208,7 +208,7 @@ describe('the state of a cluster', () => {
     )
   })
 
-  it('lets a later command of a batch build on an earlier one', () => {
+  it('a change in a batch can depend on an earlier change in the same batch', () => {
     const state = decideCluster(emptyCluster, [createSecretWithId('s1', 'a'), ...runTask('t1', 's1')]).reduce(
       evolveCluster,
       emptyCluster,
@@ -219,14 +219,14 @@ describe('the state of a cluster', () => {
     )
   })
 
-  it('applies all commands of a batch or none', () => {
+  it('a batch of changes is applied completely or not at all', () => {
     expect(() =>
       decideCluster(emptyCluster, [createSecretWithId('s1', 'a'), createSecretWithId('s2', 'a')]),
     ).toThrowCode('SECRET_EXISTS')
     expect(listSecrets(emptyCluster.secrets)).toEqual([])
   })
 
-  it('writes the root key into the journal, so the journal must be sealed', () => {
+  it('the journal contains the root key, so the journal must be encrypted', () => {
     const entry = Buffer.from(encodePlainData(decideCluster(emptyCluster, [found]))).toString()
     expect(entry).toContain(Buffer.from(cluster.rootKey).toString('base64'))
   })

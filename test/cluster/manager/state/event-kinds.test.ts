@@ -17,33 +17,36 @@ const unknown: readonly (readonly [string, unknown])[] = [
   ['nothing', null],
 ]
 
-describe('events of a log', () => {
-  it('are read with properties that a later release added', () => {
+describe('log events', () => {
+  it('an event can be read even if a later release has added properties to it', () => {
     const more = { ...known, event: { ...known.event, later: 1 }, alsoLater: true }
     expect(decodeEvents(encodePlainData([known, more]))).toEqual([known, more])
   })
 
-  it.each(unknown)('are all refused when one is %s that this release does not know', async (_, event) => {
-    const entry = encodePlainData([known, event])
-    expect(() => decodeEvents(entry)).toThrowCode('JOURNAL_UNREADABLE')
+  it.each(unknown)(
+    'a whole log entry is refused if it contains %s that this release does not know',
+    async (_, event) => {
+      const entry = encodePlainData([known, event])
+      expect(() => decodeEvents(entry)).toThrowCode('JOURNAL_UNREADABLE')
 
-    const log = memoryLog()
-    await log.append([entry])
-    await expect(openStore(log)).rejects.toThrowCode('JOURNAL_UNREADABLE')
-    const kept = memoryLog()
-    await kept.installSnapshot({ index: 1n, term: 1n, data: entry })
-    await expect(openStore(kept)).rejects.toThrowCode('JOURNAL_UNREADABLE')
+      const log = memoryLog()
+      await log.append([entry])
+      await expect(openStore(log)).rejects.toThrowCode('JOURNAL_UNREADABLE')
+      const kept = memoryLog()
+      await kept.installSnapshot({ index: 1n, term: 1n, data: entry })
+      await expect(openStore(kept)).rejects.toThrowCode('JOURNAL_UNREADABLE')
 
-    const shared = await testCluster().create()
-    await shared.append([entry])
-    const stop = new AbortController()
-    const opening = openSharedStore(shared, { signal: stop.signal, fail: () => undefined })
-    await expect(opening).rejects.toThrowCode('JOURNAL_UNREADABLE')
-    // Nothing was written by whoever could not read it.
-    expect([log.lastIndex, shared.lastIndex]).toEqual([1n, 1n])
-  })
+      const shared = await testCluster().create()
+      await shared.append([entry])
+      const stop = new AbortController()
+      const opening = openSharedStore(shared, { signal: stop.signal, fail: () => undefined })
+      await expect(opening).rejects.toThrowCode('JOURNAL_UNREADABLE')
+      // Nothing was written by whoever could not read it.
+      expect([log.lastIndex, shared.lastIndex]).toEqual([1n, 1n])
+    },
+  )
 
-  it('stop a running manager if a later release writes an unknown one to the shared log', async () => {
+  it('a running manager stops if a later release writes an unknown event to the shared log', async () => {
     const cluster = testCluster()
     const log = await cluster.create()
     const failures: unknown[] = []
@@ -55,7 +58,7 @@ describe('events of a log', () => {
     expect(log.lastIndex).toBe(1n)
   })
 
-  it('are classified by whether they revoke something', () => {
+  it('each event type is classified as a revocation or not', () => {
     const removed = { part: 'secrets', event: { type: 'secret-removed', id: 's1' } } as const
     const announced = { part: 'managers', event: { type: 'manager-announced', nodeId: 'n1', address: 'a:1' } } as const
     expect([hasRevokingEvent([announced]), hasRevokingEvent([announced, removed])]).toEqual([false, true])

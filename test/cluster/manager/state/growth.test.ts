@@ -24,8 +24,8 @@ async function storeWith(tasks: number): Promise<ClusterStore> {
   return store
 }
 
-describe('with many tasks', () => {
-  it('the end of a task wakes only the callers that wait for it', async () => {
+describe('a cluster with many tasks', () => {
+  it('the end of a task wakes only the callers that wait for that task', async () => {
     const count = 100
     const store = await storeWith(count)
     let looks = 0
@@ -51,7 +51,7 @@ describe('with many tasks', () => {
     expect(looks).toBeLessThanOrEqual(3 * count)
   })
 
-  it("following a secret's rotation does not scan all tasks for each report", async () => {
+  it('the progress of a secret rotation is not recomputed for every task report', async () => {
     const count = 300
     const store = await storeWith(count)
     const next: ClusterCommand = {
@@ -79,7 +79,7 @@ describe('with many tasks', () => {
   })
 })
 
-it('concurrent erasures share one new data key, and each value is erased permanently', async () => {
+it('concurrent erasures share data key rotations, and the last rotation covers all of them', async () => {
   const log = memoryLog()
   const began: number[] = []
   let asked = 0

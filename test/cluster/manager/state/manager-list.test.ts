@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest'
 import { MAX_MANAGERS, managersPart } from '../../../../packages/cluster/src/manager/state/parts/manager-list.ts'
 
 describe('the list of managers', () => {
-  it('accepts 64 managers and refuses the next, until one has left', () => {
+  it('accepts at most 64 managers, and accepts another one after a manager has left', () => {
     const announce = (number: number) =>
       ({ type: 'announce', nodeId: `m${number}`, address: `10.0.0.${number}:4242` }) as const
     let managers = managersPart.initial
@@ -16,7 +16,7 @@ describe('the list of managers', () => {
     expect(managersPart.decide(fewer, announce(65))).toHaveLength(1)
   })
 
-  it('refuses a URL while another manager runs a release that would pass it to every node', () => {
+  it("refuses a URL as a manager's address while another manager runs an older release", () => {
     const older = { type: 'manager-announced', nodeId: 'm1', address: 'a:1', reads: 2 } as const
     const managers = managersPart.evolve(managersPart.initial, older)
     const announce = { type: 'announce', address: 'https://app.example/leastwise' } as const
@@ -24,7 +24,7 @@ describe('the list of managers', () => {
     expect(managersPart.decide(managers, { ...announce, nodeId: 'm1' })).toHaveLength(1)
   })
 
-  it("records each manager's event generation, also when a snapshot of release 0.1 omitted it", () => {
+  it('records which event format each manager can read, even if a snapshot of release 0.1 omitted it', () => {
     const told = { type: 'announce', nodeId: 'm1', address: 'a:1' } as const
     const first = managersPart.decide(managersPart.initial, told).reduce(managersPart.evolve, managersPart.initial)
     expect([...managersPart.history(first)]).toEqual(managersPart.decide(managersPart.initial, told))

@@ -31,13 +31,13 @@ const update: ClusterCommand = {
   command: { type: 'update', id: 's1', value: new Uint8Array([7]), now: 1 },
 }
 
-describe('while a manager of release 0.1 is in the cluster', () => {
+describe('a cluster with a manager of release 0.1', () => {
   const mixed = evolveCluster(
     after(emptyCluster, announced(nodeId(1), '10.0.0.1:4242'), createSecretWithId('s1', 'db')),
     older,
   )
 
-  it('updating a secret and pinning a version are refused, and the error names that manager', () => {
+  it('refuses to update a secret or pin a version, and names the older manager in the error', () => {
     for (const commands of [[update], runTask('t1', 's1', nodeId(3), 1)]) {
       expect(() => decideCluster(mixed, commands)).toThrowCode('MANAGER_TOO_OLD')
       expect(() => decideCluster(mixed, commands)).toThrow(`${nodeId(2)} at 10.0.0.2:4242`)
@@ -50,7 +50,7 @@ describe('while a manager of release 0.1 is in the cluster', () => {
     ['service', { service: 'shop' }],
     ['spec', { command: [], spec: '{}' }],
     ['templates', { templates: { 'a.ini': ['b'] } }],
-  ])('a task is refused if the older manager would start it without its %s', (_, more) => {
+  ])('refuses a task with the field %s, which the older manager would ignore', (_, more) => {
     const command = {
       type: 'run',
       id: 't1',
@@ -63,7 +63,7 @@ describe('while a manager of release 0.1 is in the cluster', () => {
     expect(() => decideCluster(mixed, [{ part: 'tasks', command }])).toThrowCode('MANAGER_TOO_OLD')
   })
 
-  it('a secret with zones or services is refused, since that manager would give it to any task', () => {
+  it('refuses a secret with zone or service limits, which the older manager would ignore', () => {
     for (const reach of [{ zones: ['north'] }, { services: ['shop'] }]) {
       const command = { type: 'create', id: 's2', name: 'x', value: new Uint8Array([7]), labels: {}, now: 1 } as const
       const create = { part: 'secrets', command: { ...command, ...reach } } as const
@@ -71,18 +71,18 @@ describe('while a manager of release 0.1 is in the cluster', () => {
     }
   })
 
-  it('commands that release 0.1 knows still work', () => {
+  it('operations that release 0.1 supports still work', () => {
     expect(after(mixed, createSecretWithId('s2', 'other'), ...runTask('t1', 's1')).secrets).not.toBe(mixed.secrets)
   })
 
-  it('the refusals end when that manager is updated or removed', () => {
+  it('newer features are accepted after the older manager is upgraded or removed', () => {
     const gone: ClusterCommand = { part: 'managers', command: { type: 'withdraw', nodeId: nodeId(2) } }
     for (const command of [announced(nodeId(2), '10.0.0.2:4242'), gone])
       expect(decideCluster(after(mixed, command), [update])[0]).toMatchObject({ event: { type: 'value-updated' } })
   })
 })
 
-it('a manager announces its event generation again when another manager first announces its own', async () => {
+it('a manager announces again which event format it reads when a new manager announces itself', async () => {
   const store = await openStore(memoryLog())
   const own = { type: 'announce', nodeId: nodeId(1), address: 'a:1' } as const
   await store.commit(() => [{ part: 'managers', command: own }])
@@ -103,7 +103,7 @@ it('a manager announces its event generation again when another manager first an
   await expect(running).rejects.toThrow()
 })
 
-it('application state cannot get a version while a manager of release 0.2 is in the cluster', () => {
+it('refuses versioned application state while a manager of release 0.2 is in the cluster', () => {
   const mixed = evolveCluster(after(emptyCluster, announced(nodeId(1), '10.0.0.1:4242')), {
     part: 'managers',
     event: { type: 'manager-announced', nodeId: nodeId(2), address: '10.0.0.2:4242', reads: 2 },

@@ -9,7 +9,7 @@ import { createNewCluster } from '../../../../packages/cluster/src/manager/start
 import { createPresenceTracker } from '../../../../packages/cluster/src/manager/state/presence-board.ts'
 import { openStore } from '../../../../packages/cluster/src/manager/state/store.ts'
 
-it('the presence of an evicted node is forgotten, whether it was connected or not', async () => {
+it('the manager forgets the connection state of an evicted node, whether or not the node was connected', async () => {
   const now = Date.now()
   const store = await openStore(memoryLog())
   const { orders } = await createNewCluster(now)
@@ -42,7 +42,7 @@ it('the presence of an evicted node is forgotten, whether it was connected or no
   expect(presence.get(here)).toBeUndefined()
 })
 
-it('a disconnected node was last heard when its connection ended, or before its missed heartbeats', () => {
+it('the last-heard time of an offline node is the time of its disconnect, or of its last heartbeat', () => {
   let now = 1_000_000
   const presence = createPresenceTracker(() => now)
   expect(presence.seen('w1')).toEqual({ host: null, heardAt: null })

@@ -64,7 +64,7 @@ describe('the store', () => {
     expect(names(again.state())).toEqual(['a', 'b'])
   })
 
-  it('writes all events of a commit as one entry, and none for a commit without any', async () => {
+  it('writes all events of a commit as one log entry, and writes no entry for a commit without events', async () => {
     const log = memoryLog()
     const store = await openStore(log)
     await store.commit(() => [createSecret('a'), createSecret('b'), mintToken()])
@@ -73,7 +73,7 @@ describe('the store', () => {
     expect(log.lastIndex).toBe(1n)
   })
 
-  it('writes nothing when one of the commands is refused', async () => {
+  it('writes nothing if one change in a commit is refused', async () => {
     const log = memoryLog()
     const store = await openStore(log)
     await store.commit(() => [createSecret('a')])
@@ -88,7 +88,7 @@ describe('the store', () => {
     expect(log.lastIndex).toBe(1n)
   })
 
-  it('shows a change only when it is durable', async () => {
+  it('a change becomes visible only after it is written durably', async () => {
     const { log, hold } = faultyLog()
     const store = await openStore(log)
     const open = hold()
@@ -100,7 +100,7 @@ describe('the store', () => {
     expect(names(store.state())).toEqual(['a'])
   })
 
-  it('decides concurrent commits in order, each on the state that the previous ones produced', async () => {
+  it('concurrent commits run in order, and each one sees the result of the previous commits', async () => {
     const { log, hold, appends } = faultyLog()
     const store = await openStore(log)
     const open = hold()
@@ -136,7 +136,7 @@ describe('the store', () => {
     expect((await openStore(log)).state()).toEqual(store.state())
   })
 
-  it('makes a commit without events wait until the state that it saw is durable', async () => {
+  it('a commit without events resolves only after the earlier commits that it has seen are durable', async () => {
     const { log, hold } = faultyLog()
     const store = await openStore(log)
     const open = hold()
@@ -170,7 +170,7 @@ describe('a store whose log fails', () => {
     expect(names(store.state())).toEqual(['a'])
   })
 
-  it('reports the write failure, not a refusal that is based on a change that was lost', async () => {
+  it('a commit that conflicts with a failed write gets the write error, not a conflict error', async () => {
     const { log, breakDown, hold } = faultyLog()
     const store = await openStore(log)
     await store.commit(() => [createSecret('a')])
@@ -184,7 +184,7 @@ describe('a store whose log fails', () => {
       expect(commit).toMatchObject({ status: 'rejected', reason: { code: 'DISK_FULL' } })
   })
 
-  it('reports the failure once, with what the operator should do', async () => {
+  it('reports the log failure once, with advice for the operator', async () => {
     const { log, breakDown } = faultyLog()
     const heard: Error[] = []
     const store = await openStore(log, (error) => void heard.push(error))
@@ -216,7 +216,7 @@ describe('a store whose log fails', () => {
 })
 
 describe('the snapshots of a store', () => {
-  it('are written after a thousand entries, and replace the log before them', async () => {
+  it('a snapshot is written after 1,000 log entries, and replaces those entries', async () => {
     const log = memoryLog()
     const store = await openStore(log)
     await Promise.all(
@@ -234,7 +234,7 @@ describe('the snapshots of a store', () => {
     expect(log.snapshotAt?.index).toBe(1_000n)
   })
 
-  it('are written earlier after a few large entries, so that the disk does not fill up', async () => {
+  it('a snapshot is written after only a few entries if the entries are large', async () => {
     const log = memoryLog()
     const store = await openStore(log)
     const large = new Uint8Array(400_000)
@@ -260,7 +260,7 @@ describe('the snapshots of a store', () => {
     expect(names(store.state())).toEqual(['small'])
   })
 
-  it('include the requested index, also while commits are pending', async () => {
+  it('a snapshot includes all entries up to the requested index, even while commits are pending', async () => {
     const log = memoryLog()
     const store = await openStore(log)
     const commits = ['a', 'b', 'c'].map(async (name) => await store.commit(() => [createSecret(name)]))
@@ -271,7 +271,7 @@ describe('the snapshots of a store', () => {
     expect(names((await openStore(log)).state())).toEqual(['a', 'b', 'c'])
   })
 
-  it('stop the store when they cannot be saved, since the log would grow without limit', async () => {
+  it('the store stops if a snapshot cannot be saved', async () => {
     const inner = memoryLog()
     const log = Object.create(inner, {
       saveSnapshot: { value: async () => await Promise.reject(new RaftLogError('DISK_FULL', 'the disk is full')) },
@@ -292,8 +292,8 @@ describe('the snapshots of a store', () => {
   })
 })
 
-describe('watching a store', () => {
-  it('yields the current state, then the state after changes, and skips short-lived states', async () => {
+describe('store.watch', () => {
+  it('yields the current state, and then the newest state after each change or series of changes', async () => {
     const store = await openStore(memoryLog())
     const stop = new AbortController()
     const watch = store.watch({ signal: stop.signal })
@@ -309,7 +309,7 @@ describe('watching a store', () => {
     await expect(watch.next()).rejects.toThrow('enough')
   })
 
-  it('ends a wait with the reason of the signal', async () => {
+  it('a waiting watcher rejects with the reason of its abort signal', async () => {
     const store = await openStore(memoryLog())
     const stop = new AbortController()
     const watch = store.watch({ signal: stop.signal })
@@ -319,7 +319,7 @@ describe('watching a store', () => {
     await expect(waiting).rejects.toThrow('the stream was cut')
   })
 
-  it('reaches every watcher', async () => {
+  it('every watcher receives a change', async () => {
     const store = await openStore(memoryLog())
     const stop = new AbortController()
     const watches = Array.from({ length: 5 }, () => store.watch({ signal: stop.signal }))

@@ -99,8 +99,8 @@ const encodedBytes = (state: ClusterState): number =>
   encodePlainData([...snapshotEventsOf(state)].filter(({ part }) => part === 'secrets' || part === 'tasks')).length -
   '[]'.length
 
-describe('the counted size of secrets and tasks', () => {
-  it('is at least their encoded size after every command, and is the same after a snapshot', () => {
+describe('the size estimate for secrets and tasks', () => {
+  it('the estimate is never below the encoded size, and is the same after a restore from a snapshot', () => {
     fc.assert(
       fc.property(create, fc.array(batch, { maxLength: 20, size: 'max' }), (first, more) => {
         let state = emptyCluster

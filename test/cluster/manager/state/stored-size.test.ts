@@ -20,8 +20,8 @@ const secretOf = (id: string, value: Uint8Array, labels: Readonly<Record<string,
 })
 const remove = (id: string): ClusterCommand => ({ part: 'secrets', command: { type: 'remove', id } })
 
-describe('the size of secrets and tasks in a snapshot', () => {
-  it('never exceeds the counted size, and is zero after they are removed', () => {
+describe('the stored size of secrets and tasks', () => {
+  it('the size in a snapshot never exceeds the estimate, which returns to zero when everything is removed', () => {
     const word = fc.string({ unit: 'binary', maxLength: 60 }).map((text) => text.replaceAll('\0', '') || 'x')
     const label = fc.string({ maxLength: 60 }).map((text) => text.replaceAll(/\p{Cc}/gu, ''))
     const long = fc.tuple(word, fc.integer({ min: 1, max: 12 })).map(([text, times]) => text.repeat(times))
@@ -74,7 +74,7 @@ describe('the size of secrets and tasks in a snapshot', () => {
     )
   })
 
-  it.each(['templates', 'env'])('counts 60 KB in the %s of a task', (field) => {
+  it.each(['templates', 'env'])('the size estimate includes 60 KB of data in the %s field of a task', (field) => {
     const [grant, run] = runTask('t1', 's1') as [ClusterCommand, ClusterCommand & { part: 'tasks' }]
     const command = { ...run.command, [field]: { A: ['x'.repeat(60_000)] } }
     const state = after(emptyCluster, createSecretWithId('s1', 'one'), grant, { part: 'tasks', command })
@@ -82,7 +82,7 @@ describe('the size of secrets and tasks in a snapshot', () => {
     expect([...snapshotEventsOf(state)].reduce(evolveCluster, emptyCluster).storedBytes).toBe(state.storedBytes)
   })
 
-  it('counts the labels of a relabelled secret twice, as a snapshot holds them', () => {
+  it('the size estimate includes updated labels twice, because a snapshot stores them twice', () => {
     const labels = { note: 'x'.repeat(4000) }
     const state = after(emptyCluster, secretOf('s1', new Uint8Array(1)), {
       part: 'secrets',
@@ -92,7 +92,7 @@ describe('the size of secrets and tasks in a snapshot', () => {
     expect(after(state, remove('s1')).storedBytes).toBe(0)
   })
 
-  it('counts every version of a value, and the same after a snapshot', () => {
+  it('the size estimate includes every version of a secret, and is the same after a restore from a snapshot', () => {
     const change = (command: Readonly<Record<string, unknown>>): ClusterCommand =>
       ({ part: 'secrets', command: { id: 's1', now: 1.7e12, ...command } }) as ClusterCommand
     const changed = after(
@@ -110,7 +110,7 @@ describe('the size of secrets and tasks in a snapshot', () => {
     expect(after(changed, remove('s1')).storedBytes).toBe(0)
   })
 
-  it('is limited: additions are refused above the limit, and accepted again after a removal', () => {
+  it('refuses new data when the storage limit is reached, and accepts new data again after a removal', () => {
     const one = after(emptyCluster, createSecretWithId('s1', 'one'))
     const size = one.storedBytes
     const full = { ...one, storedBytes: MAX_STORED_BYTES - size }

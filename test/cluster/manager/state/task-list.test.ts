@@ -42,7 +42,7 @@ const report = (id: string, more: Partial<Extract<TaskCommand, { type: 'report' 
 })
 
 describe('the task list', () => {
-  it('stores a task as requested, in the state assigned', () => {
+  it('stores a new task with the requested fields, in the state "assigned"', () => {
     const tasks = after(tasksPart.initial, runOf('t1', { secrets: [secret('a'), secret('b')] }))
     expect(listTasks(tasks)).toEqual([
       {
@@ -64,16 +64,16 @@ describe('the task list', () => {
     ['a zero byte', ['sh', '-c', 'a\0b']],
     ['more than 64 KiB', ['sh', 'x'.repeat(64 * 1024)]],
     ['more than 64 KiB of wide characters', ['sh', 'é'.repeat(32 * 1024)]],
-  ])('refuses a command of %s', (_what, command) => {
+  ])('refuses a task with an invalid command line: %s', (_what, command) => {
     expect(() => tasksPart.decide(tasksPart.initial, runOf('t1', { command }))).toThrowCode('TASK_INVALID')
   })
 
-  it('accepts a command of exactly 64 KiB, and empty arguments', () => {
+  it('accepts a command line of exactly 64 KiB, and empty arguments', () => {
     expect(after(tasksPart.initial, runOf('t1', { command: ['sh', 'x'.repeat(64 * 1024 - 4)] })).byId.size).toBe(1)
     expect(after(tasksPart.initial, runOf('t1', { command: ['sh', '', ''] })).byId.size).toBe(1)
   })
 
-  it('refuses two secrets with one target, and an id that is taken', () => {
+  it('refuses a task with two secrets for the same file name, or with an id that is already used', () => {
     expect(() => tasksPart.decide(tasksPart.initial, runOf('t1', { secrets: [secret('a'), secret('a')] }))).toThrowCode(
       'TASK_INVALID',
     )
@@ -95,7 +95,7 @@ describe('the task list', () => {
     expect(() => tasksPart.decide(tasksPart.initial, { type: 'remove', id: 't1' })).toThrowCode('NOT_FOUND')
   })
 
-  it("records when a task started and ended, also after a snapshot, and counts each node's unfinished tasks", () => {
+  it('records the start and end time of a task, and counts the unfinished tasks of each node', () => {
     const tasks = after(
       tasksPart.initial,
       ...[runOf('t1'), runOf('t2'), runOf('t3', { nodeId: 'node-b' }), runOf('t4')],
@@ -117,14 +117,14 @@ describe('the task list', () => {
     expect(countActiveTasksOnNode(after(less, { type: 'forget-node', nodeId: 'node-b', now: 20 }), 'node-b')).toBe(0)
   })
 
-  it("accepts a node's reports only for its own tasks", () => {
+  it('accepts a status report only from the node that the task is assigned to', () => {
     const tasks = after(tasksPart.initial, runOf('t1'))
     expect(tasksPart.decide(tasks, report('t1', { nodeId: 'node-b' }))).toEqual([])
     expect(tasksPart.decide(tasks, report('t2'))).toEqual([])
   })
 
   it.each(['complete', 'shutdown', 'failed', 'rejected', 'remove', 'orphaned'] as const)(
-    'never revives a task that is %s',
+    'a task that is %s never becomes active again',
     (state) => {
       const ended = after(tasksPart.initial, runOf('t1'), report('t1', { state, exitCode: 1 }))
       expect(hasTaskEnded(findTask(ended, 't1')!)).toBe(true)
@@ -138,7 +138,7 @@ describe('the task list', () => {
     expect(tasksPart.decide(tasks, report('t1', { state: 'failed', exitCode: 3 }))).toHaveLength(1)
   })
 
-  it('records each state of a task once, however often its node repeats earlier states', () => {
+  it('records each state of a task once, however often the node repeats earlier states', () => {
     const [start, run] = [report('t1', { state: 'starting' }), report('t1')]
     const tasks = after(tasksPart.initial, runOf('t1'), start, run)
     expect(tasksPart.decide(tasks, start)).toEqual([])
@@ -152,14 +152,14 @@ describe('the task list', () => {
     expect(findTask(tasks, 't1')?.message).toBe('x'.repeat(512))
   })
 
-  describe('when a node is removed', () => {
+  describe('the tasks of a removed node', () => {
     const before = after(
       tasksPart.initial,
       ...[runOf('t1'), runOf('t2'), runOf('t3'), runOf('t4', { nodeId: 'node-b' })],
       ...[report('t1', { state: 'complete', message: 'paid' }), report('t2', { state: 'running' })],
     )
 
-    it('keeps the ended tasks, and marks the unfinished ones as orphaned', () => {
+    it('removing a node keeps its finished tasks, and marks its unfinished tasks as orphaned', () => {
       const tasks = after(before, { type: 'forget-node', nodeId: 'node-a', now: 20 })
       expect(findTask(tasks, 't1')).toBe(findTask(before, 't1'))
       expect(listTasks(tasks).slice(1)).toMatchObject([
@@ -170,20 +170,20 @@ describe('the task list', () => {
       expect(after(tasks, { type: 'forget-node', nodeId: 'node-a', now: 30 })).toEqual(tasks)
     })
 
-    it('forgets all its tasks when an earlier release has written the event', () => {
+    it('a node removal that an earlier release wrote to the log deletes all tasks of that node', () => {
       const tasks = tasksPart.evolve(before, { type: 'node-forgotten', nodeId: 'node-a' })
       expect(listTasks(tasks).map(({ id }) => id)).toEqual(['t4'])
     })
   })
 
-  it('records once that the worker of a running task is stopping', () => {
+  it('records only the first report that the worker of a running task is stopping', () => {
     const stops = report('t1', { state: 'running', message: 'the worker stops' })
     const tasks = after(tasksPart.initial, runOf('t1'), report('t1', { state: 'running' }), stops)
     expect(findTask(tasks, 't1')).toMatchObject({ state: 'running', message: 'the worker stops' })
     expect(tasksPart.decide(tasks, stops)).toEqual([])
   })
 
-  it('remembers the tasks that ended last, up to the history limit', () => {
+  it('keeps the most recently finished tasks, up to the history limit', () => {
     const ids = Array.from({ length: 6 }, (_, at) => `t${at}`)
     const ends = (id: string): TaskCommand => report(id, { state: 'complete' })
     const all = after(tasksPart.initial, { type: 'set-history', limit: 3 }, ...ids.map((id) => runOf(id)))
@@ -194,7 +194,7 @@ describe('the task list', () => {
     expect(listTasks(left).map(({ id }) => id)).toEqual(['t2', 't3', 't4'])
   })
 
-  it('accepts a history limit of 1 to 100,000, and drops tasks beyond a lowered limit a hundred at a time', () => {
+  it('the history limit is 1 to 100,000, and excess finished tasks are dropped in batches of 100', () => {
     for (const limit of [0, 100_001, 1.5])
       expect(() => tasksPart.decide(tasksPart.initial, { type: 'set-history', limit })).toThrowCode('USAGE')
     expect(after(tasksPart.initial, { type: 'set-history', limit: 100_000 }).history).toBe(100_000)
@@ -207,7 +207,7 @@ describe('the task list', () => {
     expect(findTask(fewer, 't0')?.state).toBe('complete')
   })
 
-  it('forgets the same tasks after it was restored from its shortest history', () => {
+  it('a task list that was restored from a snapshot drops the same finished tasks as the original', () => {
     const ids = ['t1', 't2', 't3', 't4']
     const [limit, ends] = [{ type: 'set-history', limit: 2 } as const, ids.slice(1).reverse()]
     const state = after(tasksPart.initial, limit, ...ids.map((id) => runOf(id)))
@@ -218,7 +218,7 @@ describe('the task list', () => {
     expect(tasksPart.decide(some, next)).toContainEqual({ type: 'ended-forgotten', ids: ['t4'] })
   })
 
-  it('is the same after a replay, and no state is changed in place', () => {
+  it('a replay gives the same task list, and no earlier state is mutated', () => {
     const ids = fc.constantFrom('t1', 't2', 't3')
     const nodes = fc.constantFrom('node-a', 'node-b')
     const command: fc.Arbitrary<TaskCommand> = fc.oneof(

@@ -45,7 +45,7 @@ const open = async (
   await openSharedStore(log, { signal: new AbortController().signal, fail: () => undefined, ...options })
 
 describe('an attacker who can write to the log', () => {
-  it('cannot add a root that the current root has not signed, and the managers keep running', async () => {
+  it('managers ignore a new root that the current root has not signed, and keep running', async () => {
     const twin = await crossed(next, ours, now)
     const strange: readonly ClusterEvent[] = [
       changeTo(his, his.certificate.pem),
@@ -69,7 +69,7 @@ describe('an attacker who can write to the log', () => {
     expect(bundle(store)).toBe(ours.certificate.pem + next.certificate.pem)
   })
 
-  it("cannot make a root from the cluster's imported intermediate, whose key is in the log", async () => {
+  it("managers do not accept the cluster's imported intermediate as a new root", async () => {
     const twin = (await crossed(next, ours, now)).pem
     const log = await testCluster().create()
     const brought = authority(ours).map((event) =>
@@ -83,7 +83,7 @@ describe('an attacker who can write to the log', () => {
     expect(bundle(store)).toBe(ours.certificate.pem)
   })
 
-  it('cannot add a root by a snapshot, neither for a starting manager nor for a lagging one', async () => {
+  it('a starting or lagging manager refuses a snapshot that contains an untrusted root', async () => {
     const cluster = testCluster()
     const log = await cluster.create()
     await log.append([encodePlainData(authority(ours))])

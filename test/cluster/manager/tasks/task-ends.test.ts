@@ -26,7 +26,7 @@ beforeAll(async () => {
 })
 afterAll(bed.close)
 
-describe("the result of a task's function", () => {
+describe('the result of a task handler', () => {
   type Work = (task: Parameters<TaskHandler>[0]) => unknown
   let work: Work
   let nodeId: string
@@ -63,16 +63,16 @@ describe("the result of a task's function", () => {
     ['NaN', () => ({ exitCode: Number.NaN }), { exitCode: 1 }],
     ['a bigint', () => ({ exitCode: 1n }), { exitCode: 1 }],
     ['a message that is no string', () => ({ message: {} }), { exitCode: 1 }],
-  ])('is a failure when it returns %s', async (_what, given, end) => {
+  ])('the task fails if the handler returns %s', async (_what, given, end) => {
     expect(await endOf(given)).toMatchObject({ state: 'failed', ...end })
   })
 
-  it('is complete when it returns a program that succeeded, or its own exit code', async () => {
+  it('the task completes if the handler returns a successful program result, or an object with an unrelated code field', async () => {
     for (const given of [async (task) => await task.spawn('true'), () => ({ code: 200 })] satisfies Work[])
       expect(await endOf(given)).toMatchObject({ state: 'complete', exitCode: 0 })
   })
 
-  it('is a failure of that task alone, whatever it throws', async () => {
+  it('whatever a handler throws, only its own task fails', async () => {
     const { proxy, revoke } = Proxy.revocable({}, {})
     revoke()
     const unreadable = Object.defineProperty(new Error(), 'message', { get: throwing(null) as () => never })
@@ -81,18 +81,18 @@ describe("the result of a task's function", () => {
     expect((await endOf(throwing('out of paper'))).message).toBe('the handler failed: out of paper')
   })
 
-  it('has a message of at most 512 characters, which is well-formed', async () => {
+  it('the result message is truncated to 512 characters, and is valid Unicode', async () => {
     expect((await endOf(() => ({ message: 'x'.repeat(5_000_000) }))).message).toBe('x'.repeat(512))
     expect((await endOf(() => ({ message: `${'x'.repeat(511)}😀` }))).message).toBe('x'.repeat(511))
     expect((await endOf(() => ({ message: 'a\ud800b' }))).message).toBe('a\ufffdb')
   })
 
-  it('cannot mark its node as stopping by its message', async () => {
+  it('a result with the message "the worker stops" does not change the node\'s state', async () => {
     for (const exitCode of [0, 1]) await endOf(() => ({ exitCode, message: 'the worker stops' }))
     expect(manager.nodes.list().find(({ id }) => id === nodeId)?.state).toBe('ready')
   })
 
-  it('shows no secret in a result, an error, its code or an event, and changes no other text', async () => {
+  it('secret values are masked in result messages, errors and events', async () => {
     expect((await endOf(() => ({ message: `as ${PASSWORD}, rows=127` }))).message).toBe('as ***, rows=127')
     expect((await endOf(throwing(Object.assign(new Error(PASSWORD), { code: PASSWORD })))).message).toBe('***: ***')
     // The cut at 512 characters would go through the secret.
@@ -101,8 +101,8 @@ describe("the result of a task's function", () => {
   })
 })
 
-describe('a node that is removed', () => {
-  it('keeps its finished tasks in the list, shows the others as orphaned, and rejects waits for them', async () => {
+describe('the tasks of a removed node', () => {
+  it('finished tasks stay listed, unfinished tasks become orphaned, and tasks.ended rejects for them', async () => {
     const node = await joined('retired')
     node.run(async ({ spec }, { signal }) => {
       if (spec === 'long') await once(signal, 'abort')
@@ -128,7 +128,7 @@ describe('a node that is removed', () => {
   })
 })
 
-it('a worker keeps results and masked errors on its disk, and reports them after its restart', async () => {
+it('a worker saves task results to disk with secrets masked, and reports them after a restart', async () => {
   const directory = tempDir()
   const place = { directory: join(directory, 'manager'), listen: LISTEN }
   await using first = await openManager(place)

@@ -85,13 +85,13 @@ const report = (state: 'complete' | 'failed'): TaskCommand => ({
 })
 const run: TaskCommand = { type: 'run', id: 'one-more', nodeId: nodeIdOf(5000), command: ['true'], secrets: [], now: 1 }
 
-describe('with ten tasks on each of ten thousand nodes', () => {
+describe('a cluster of 10,000 nodes with ten tasks each', () => {
   it.each([
     ['a report', report('complete')],
     ['one task more', run],
     ['one task less', { type: 'remove', id: 'task-5000-3' } as const],
     ['a node that is gone', { type: 'forget-node', nodeId: nodeIdOf(5000), now: 9 } as const],
-  ])('%s copies only the changed path of the state, and reads no task of another node', (_what, command) => {
+  ])('one change (%s) copies only a small part of the state, and reads no task of another node', (_what, command) => {
     looks = 0
     const after = decided(full, command)
     expect(looks).toBeLessThanOrEqual(2 * PER_NODE)
@@ -132,8 +132,8 @@ describe('with ten tasks on each of ten thousand nodes', () => {
   })
 })
 
-describe('with ten thousand tasks on one node', () => {
-  it('adding or removing one task sends only a few items, and a status report sends no message', async () => {
+describe('a node with 10,000 tasks', () => {
+  it('adding or removing one task sends the node only a small update, and a status report sends none', async () => {
     let seen = 0
     let tasks = tasksPart.initial
     for (let number = 0; number < 10_000; number += 1) {

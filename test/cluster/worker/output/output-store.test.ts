@@ -15,8 +15,8 @@ async function read(store: OutputStore, taskId: string, since = 0): Promise<read
 const textOf = (pieces: readonly TaskOutput[] | null): string =>
   (pieces ?? []).map(({ data }) => Buffer.from(data).toString()).join('')
 
-describe('the task output that a worker stores', () => {
-  it('is returned in order from any timestamp on, and each piece has a unique timestamp', async () => {
+describe('the task output buffer of a worker', () => {
+  it('returns output in order from a given timestamp, and gives each chunk a unique timestamp', async () => {
     const store = createOutputStore(() => 1000)
     const writer = store.open('task')
     for (let at = 0; at < 1000; at += 1) writer.write(at % 2 === 0 ? 'stdout' : 'stderr', Buffer.from(`${at}\n`))
@@ -30,7 +30,7 @@ describe('the task output that a worker stores', () => {
     expect(textOf(await read(store, 'task', (all?.[997]?.at ?? 0) + 0.001))).toBe('998\n999\n')
   })
 
-  it('is the last MiB of a task, and a reader is told when it has missed output', async () => {
+  it("keeps the last 1 MiB of a task's output, and tells a reader when output was dropped", async () => {
     const store = createOutputStore(() => 0)
     const writer = store.open('task')
     for (let at = 0; at < 64; at += 1) writer.write('stdout', Buffer.alloc(100_000, 65 + (at % 26)))
@@ -44,7 +44,7 @@ describe('the task output that a worker stores', () => {
     expect((await read(store, 'task', all[1]?.at))?.[0]).not.toHaveProperty('missed')
   })
 
-  it('is limited for all tasks together, and takes little memory for a task that prints little', async () => {
+  it('limits the total size for all tasks, and uses little memory for a task with little output', async () => {
     const store = createOutputStore(() => 0)
     for (let task = 0; task < 200; task += 1) {
       const writer = store.open(`task${task}`)
@@ -62,7 +62,7 @@ describe('the task output that a worker stores', () => {
     expect(textOf(await read(small, 'task0'))).toBe('done\n')
   })
 
-  it('is kept for an hour after the task has ended', async () => {
+  it("keeps a task's output for one hour after the task ends", async () => {
     let now = 0
     const store = createOutputStore(() => now)
     const writer = store.open('task')
@@ -77,7 +77,7 @@ describe('the task output that a worker stores', () => {
     expect(await read(store, 'never')).toBeNull()
   })
 
-  it('can be followed until the task ends or the reader stops', async () => {
+  it('a reader can follow the output until the task ends or the reader stops', async () => {
     const store = createOutputStore(() => 0)
     const writer = store.open('task')
     const stop = new AbortController()

@@ -34,8 +34,8 @@ function expected(text: string, secrets: readonly string[]): string {
   ).join('')
 }
 
-describe("secrets in a task's output", () => {
-  it('are masked at any position, also when they overlap or are split, and nothing else is masked', () => {
+describe('masking of secrets in task output', () => {
+  it('masks only the secrets, at any position, even if they overlap or are split across chunks', () => {
     const letters = fc.string({ unit: fc.constantFrom('a', 'b', 'c'), minLength: 1, maxLength: 5 })
     const text = fc.string({ unit: fc.constantFrom('a', 'b', 'c', '.'), maxLength: 60 })
     const sizes = fc.array(fc.nat(7), { maxLength: 12 })
@@ -47,12 +47,12 @@ describe("secrets in a task's output", () => {
     )
   })
 
-  it('are masked even without the line ending of their file', () => {
+  it('masks a secret that is printed without its trailing newline', () => {
     expect(shown('user=app password=hunter2;\n', [20], 'hunter2\n')).toBe('user=app password=***;\n')
     expect(shown(' \n', [], ' \n')).toBe(' \n')
   })
 
-  it('are masked completely when they are large, in any chunk size, and also when only a prefix over 4096 bytes matches', () => {
+  it('masks a large secret in chunks of any size, and also a prefix of it that is longer than 4,096 bytes', () => {
     const large = Buffer.from(Array.from({ length: 10_000 }, (_, at) => 33 + ((at * at) % 89)))
     const text = Buffer.concat([Buffer.from('<'), large, Buffer.from('>')])
     expect(shown(text, [5000], large)).toBe('<***>')
@@ -66,7 +66,7 @@ describe("secrets in a task's output", () => {
     expect(shown(Buffer.concat([large.subarray(0, 5000), Buffer.from('\n')]), [], large)).toBe('***\n')
   })
 
-  it('are masked in linear time, not quadratic time', () => {
+  it('masking takes linear time, not quadratic time', () => {
     const text = Buffer.alloc(4 * 1024 * 1024, 'a')
     const secret = Buffer.concat([Buffer.alloc(4000, 'a'), Buffer.from('b')])
     const before = performance.now()

@@ -42,7 +42,7 @@ describe.skipIf(missing !== null)(`a task's output${missing === null ? '' : ` (s
   const textsOf = (lines: readonly TaskLine[], stream?: TaskLine['stream']): readonly string[] =>
     lines.filter((line) => stream === undefined || line.stream === stream).map(({ text }) => text)
 
-  it('task output arrives line by line while the task runs, and can be read again after its end', async () => {
+  it('task output arrives line by line while the task runs, and can be read again after the task ends', async () => {
     const before = Date.now()
     const id = await start('echo one; sleep 0.3; echo two >&2; printf "no line end"')
     const followed = manager.tasks.output(id, { follow: true })[Symbol.asyncIterator]()
@@ -59,7 +59,7 @@ describe.skipIf(missing !== null)(`a task's output${missing === null ? '' : ` (s
     expect(await read(id, true)).toEqual(await read(id))
   })
 
-  it('task output contains no secret of the task, even if the secret is split', async () => {
+  it('a secret is masked in task output, even if the task prints it in several parts', async () => {
     await manager.secrets.create({ name: 'password', value: 'correct horse\n' })
     const script = [
       'cat "$LEASTWISE_SECRETS_DIR/p"',
@@ -72,13 +72,13 @@ describe.skipIf(missing !== null)(`a task's output${missing === null ? '' : ` (s
     expect(textsOf(lines, 'stderr')).toEqual(['***\n'])
   })
 
-  it('task output is captured when a command opens its output by path, as scripts do', async () => {
+  it('task output is captured when a program writes to /dev/stdout or /dev/stderr', async () => {
     const lines = await read(await start('echo one >/dev/stdout; echo two >/dev/stderr; echo three'), true)
     expect(textsOf(lines, 'stdout')).toEqual(['one\n', 'three\n'])
     expect(textsOf(lines, 'stderr')).toEqual(['two\n'])
   })
 
-  it("task output includes the output of programs that the task's function has started", async () => {
+  it('task output includes the output of programs that the task handler has started', async () => {
     const { id } = await manager.tasks.create({ nodeId: node.id, spec: 'echo from a program' })
     expect(await manager.tasks.ended(id)).toMatchObject({ message: 'from a program\n' })
     expect(textsOf(await read(id))).toEqual(['from a program\n'])
@@ -109,7 +109,7 @@ describe.skipIf(missing !== null)(`a task's output${missing === null ? '' : ` (s
     expect(missed).toBeGreaterThan(0)
   })
 
-  it('a read of task output fails with a code if the task is unknown, the output was dropped, or the worker is offline', async () => {
+  it('reading task output fails with an error code if the task is unknown, the output was dropped, or the worker is offline', async () => {
     await expect(read('nothing')).rejects.toMatchObject({ code: 'NOT_FOUND' })
     const other = await joined('other')
     const { id } = await manager.tasks.create({ nodeId: other.id, command: ['/bin/echo', 'hello'] })

@@ -31,7 +31,7 @@ async function deliveryRoot({ sign = null }: { readonly sign?: 'answers' | 'dead
 describe.skipIf(missing !== null)(
   `a worker that starts on a machine${missing === null ? '' : ` (skipped: ${missing})`}`,
   () => {
-    it('a worker wipes the files that dead workers left on tmpfs, but none of a worker that may be alive', async () => {
+    it('a worker wipes the tmpfs files of dead workers, but not of workers that may still be running', async () => {
       const [dead, living, older, own] = await Promise.all([
         deliveryRoot({ sign: 'dead' }),
         deliveryRoot({ sign: 'answers' }),
@@ -60,7 +60,7 @@ describe.skipIf(missing !== null)(
       expect(existsSync(`${own}.alive`)).toBe(false)
     })
 
-    it.runIf(isRoot)('a worker that is root also wipes the files that the workers of other users left', async () => {
+    it.runIf(isRoot)("a worker that runs as root also wipes the leftover files of other users' workers", async () => {
       const theirs = await deliveryRoot({ sign: 'dead' })
       chownSync(theirs, 65_534, 65_534)
       const leave = await wipeFilesOfDeadWorkers('/dev/shm/chosen-by-the-operator', () => undefined)

@@ -27,13 +27,13 @@ function holding() {
   return { values, events, held: values.find('db')?.value }
 }
 
-describe('the values that a node reads without a task', () => {
+describe('the granted secret values that a node holds', () => {
   it.each([
     ['an update', setOf('incremental', put(`${READER}.s1`, 3))],
     ['a removal', setOf('incremental', { action: 'remove', item: { kind: 'secret', id: `${READER}.s1` } })],
     ['a complete set without them', setOf('complete')],
     ['closing', null],
-  ])('are wiped by %s', (_title, set) => {
+  ])('wipes the old value from memory after %s', (_title, set) => {
     const { values, held } = holding()
     expect(held?.wiped).toBe(false)
     if (set === null) values.close()
@@ -41,7 +41,7 @@ describe('the values that a node reads without a task', () => {
     expect(held?.wiped).toBe(true)
   })
 
-  it('are not replaced by an older version or by a value for another reader, and reach no task', () => {
+  it('ignores an older version, and a value that is meant for another process', () => {
     const { values, events, held } = holding()
     const [older, foreign, ofTask] = [Uint8Array.of(7), Uint8Array.of(8), put('s1', 2)]
     const set = setOf(
@@ -56,7 +56,7 @@ describe('the values that a node reads without a task', () => {
     expect(events).toEqual([{ event: 'secret-refused', secretId: 's1', valueVersion: 1, reason: 'older' }])
   })
 
-  it('are refused by name if the manager does not know such requests', async () => {
+  it('secrets.get fails with MANAGER_TOO_OLD if the manager does not support grants', async () => {
     const reading = createNodeSecretReader({} as Worker, { clock: manualClock(), announce: () => undefined })
     const readers: string[] = []
     const waiting = reading.secrets.get('db')

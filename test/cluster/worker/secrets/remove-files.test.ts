@@ -34,8 +34,8 @@ async function place(...tasks: readonly string[]) {
   return { files, stuck, announced, mount, give }
 }
 
-describe('files that cannot be wiped', () => {
-  it('are announced, do not block the wipe of other tasks, and are removed as soon as possible', async () => {
+describe('secret files that cannot be wiped', () => {
+  it('a failed wipe is reported and retried, and does not block the wipe for other tasks', async () => {
     const { files, stuck, announced, mount } = await place('a', 'b', 'c')
     stuck.add('b')
     await files.removeAll()
@@ -47,7 +47,7 @@ describe('files that cannot be wiped', () => {
     await until('the next attempt', async () => (await mount.list()).length === 0)
   })
 
-  it("are not confused with the files of the task's next run", async () => {
+  it('a pending retry does not remove the new files of a task with the same id', async () => {
     const { files, stuck, announced, mount, give } = await place('a')
     stuck.add('a')
     await files.remove('a')
@@ -61,7 +61,7 @@ describe('files that cannot be wiped', () => {
     expect(announced).toHaveLength(2)
   })
 
-  it('get one more attempt when the node stops, and the remaining ones are counted', async () => {
+  it('a stopping node tries the wipe once more, and counts the tasks whose files remain', async () => {
     const { files, stuck, mount } = await place('a', 'b', 'c')
     for (const taskId of ['a', 'b']) stuck.add(taskId)
     await files.removeAll()
@@ -70,7 +70,7 @@ describe('files that cannot be wiped', () => {
     expect(await mount.list()).toEqual(['b'])
   })
 
-  it('are counted even while the mount cannot be read', async () => {
+  it('the remaining files are counted even if the mount cannot be read', async () => {
     const { files, stuck, mount, announced } = await place('a')
     stuck.add('a')
     await files.remove('a')

@@ -12,7 +12,7 @@ describe('a task whose secrets are limited to some zones and services', () => {
     return { ...change, item: { ...change.item, task: { ...change.item.task, serviceName } } }
   }
 
-  it('is refused by a node outside of them, even if its manager has assigned it', async () => {
+  it("a node outside the secret's zones or services refuses the task, even if the manager has assigned it", async () => {
     const { apply, endOf } = await startExecutor(undefined, { zone: 'inner' })
     await apply(
       secret(new TextEncoder().encode('a value')),

@@ -80,8 +80,8 @@ const TEMPLATE = { 'leastwise.templates': JSON.stringify({ 'a.json': ['["', { fi
 describe.each([
   ['in memory', inMemory],
   ['on a disk, to develop', onDisk],
-])('a new value for a running task, %s', (_, openPlace) => {
-  it('is in its files, and its program is notified', async () => {
+])('a secret update for a running task (files %s)', (_, openPlace) => {
+  it("the new value appears in the task's secret file, and the program gets a signal", async () => {
     const worker = await startWorker(openPlace)
     await worker.apply(value('one', 1), task('t1', ['sh', '-c', SHOWS], 'assigned', HUP))
     await worker.prints('<ONE>')
@@ -103,7 +103,7 @@ describe.each([
 })
 
 describe('a running task', () => {
-  it('finds the second value of a rotation beside the current one', async () => {
+  it('during a rotation, the task has files for both the old and the new value', async () => {
     const worker = await startWorker()
     await worker.apply(value('one', 1), task('t1', ['sh', '-c', SHOWS]))
     await worker.prints('<ONE>')
@@ -115,7 +115,7 @@ describe('a running task', () => {
     await worker.prints('<TWO>')
   })
 
-  it('keeps its value when a manager sends an older value, or a secret that no task was granted', async () => {
+  it('the task keeps its value if the manager sends an older version, or a secret that no task may read', async () => {
     const worker = await startWorker()
     await worker.apply(value('two', 2), task('t1', ['sh', '-c', SHOWS]))
     await worker.prints('<TWO>')
@@ -131,7 +131,7 @@ describe('a running task', () => {
     expect(worker.printed()).not.toContain('ONE')
   })
 
-  it('gets a later version even if its value is the same', async () => {
+  it('the task gets a newer version even if the value is the same', async () => {
     const worker = await startWorker()
     await worker.apply(value('one', 1), task('t1', ['sh', '-c', SHOWS]))
     await worker.prints('<ONE>')
@@ -140,7 +140,7 @@ describe('a running task', () => {
     expect(worker.reports).toContain('s1 2 held')
   })
 
-  it('is not ended by a signal that it does not handle', async () => {
+  it('a reload signal does not end a program that has no handler for that signal', async () => {
     const worker = await startWorker()
     const waits = 'while [ "$(cat "$LEASTWISE_SECRETS_DIR/db")" != end ]; do sleep 0.02; done'
     await worker.apply(value('one', 1), task('t1', ['sh', '-c', `echo ready; ${waits}`], 'assigned', HUP))
@@ -153,7 +153,7 @@ describe('a running task', () => {
     expect(worker.reports).not.toContain('s1 2 taken')
   })
 
-  it('reads the new value after its reload signal, by a relative path and by require', async () => {
+  it('after the reload signal, the program reads the new value by a relative path and by require', async () => {
     const worker = await startWorker()
     const script = `process.chdir(process.env.LEASTWISE_SECRETS_DIR)
       const path = process.env.LEASTWISE_SECRETS_DIR + '/a.json'
@@ -174,7 +174,7 @@ describe('a running task', () => {
     expect(worker.printed().split('\n')).toHaveLength(4)
   })
 
-  it('is reported as held back when its template refuses a value, and gets the next value', async () => {
+  it("a value that does not fit the task's template is reported as refused, and the next valid value is delivered", async () => {
     const worker = await startWorker()
     await worker.apply(
       value('one', 1),
@@ -191,7 +191,7 @@ describe('a running task', () => {
     await worker.prints('<["THREE"]THREE>')
   })
 
-  it('fails with a reason when its files are deleted and its namespace cannot see new ones', async (context) => {
+  it('the task fails if its secret files are deleted and cannot be restored in its mount namespace', async (context) => {
     const worker = await startWorker()
     context.skip(worker.place.capabilities.levels[0] !== 'namespace', 'this machine allows no namespaces')
     await worker.apply(value('one', 1), task('t1', ['sh', '-c', SHOWS]))
@@ -208,7 +208,7 @@ describe('a running task', () => {
     expect(await worker.place.mount.list()).toEqual([])
   })
 
-  it('is refused with a signal that no program can handle', async () => {
+  it('a task is refused if its reload signal is one that programs cannot handle', async () => {
     const worker = await startWorker()
     await worker.apply(value('one', 1), task('t1', ['true'], 'assigned', { 'leastwise.signal': 'KILL' }))
     const { state, error } = await worker.endOf('t1')
@@ -216,7 +216,7 @@ describe('a running task', () => {
   })
 })
 
-it('the next worker reports that the tasks of a killed worker hold no values, including removed tasks', async () => {
+it('after a crash, the restarted worker reports that the earlier tasks no longer hold any secret', async () => {
   const data = tempDir()
   const history = await openTaskHistory(data)
   await Promise.all([history.begin('removed'), history.begin('t1')])
@@ -229,8 +229,8 @@ it('the next worker reports that the tasks of a killed worker hold no values, in
   expect(await wiped()).toMatchObject([{ taskId: 't1', secretId: 'all', state: 'wiped' }])
 })
 
-describe('a handler', () => {
-  it('receives each new value in order, and the newest value when it asks', async () => {
+describe('a task handler that watches a secret', () => {
+  it('secrets.watch yields each new value in order, and task.secret returns the newest value', async () => {
     const seen: string[] = []
     const worker = await startWorker(inMemory, async ({ secret: newest, secrets }) => {
       for await (const one of secrets.watch('db')) {
@@ -250,7 +250,7 @@ describe('a handler', () => {
   })
 })
 
-describe('a function confirms a new version of a secret', () => {
+describe('confirmation of a new secret version by a task handler', () => {
   /** Starts a function that waits, so that the test can act in its place. */
   async function startFunction(labels: Readonly<Record<string, string>> = {}) {
     const tasks: HandledTask[] = []
@@ -270,7 +270,7 @@ describe('a function confirms a new version of a secret', () => {
     return { own: await until('the function', () => tasks[0] ?? null), update, isTaken }
   }
 
-  it('when it has read each file again that it had read before', async () => {
+  it('the version is confirmed when the handler has reread every file that it had read before', async () => {
     const { own, update, isTaken } = await startFunction()
     own.secret('db')
     own.secret('a.json')
@@ -281,14 +281,14 @@ describe('a function confirms a new version of a secret', () => {
     expect(await isTaken()).toBe(true)
   })
 
-  it('without reading when the value is the same', async () => {
+  it('the version is confirmed without a read if the value is unchanged', async () => {
     const { own, update, isTaken } = await startFunction()
     own.secret('db')
     await update('one')
     expect(await isTaken()).toBe(true)
   })
 
-  it('when each of its watch loops, also one over a template, asks for the next value', async () => {
+  it('the version is confirmed when every watch loop of the handler asks for the next value', async () => {
     const { own, update, isTaken } = await startFunction()
     const loops = ['db', 'a.json'].map((name) => own.secrets.watch(name))
     for (const loop of loops) await loop.next()
@@ -301,7 +301,7 @@ describe('a function confirms a new version of a secret', () => {
     expect(await isTaken()).toBe(true)
   })
 
-  it('but not when its watch loop fails at the new value', async () => {
+  it('the version is not confirmed if a watch loop exits at the new value', async () => {
     const { own, update, isTaken } = await startFunction()
     const loop = own.secrets.watch('db')
     await loop.next()
@@ -311,7 +311,7 @@ describe('a function confirms a new version of a secret', () => {
     expect(await isTaken()).toBe(false)
   })
 
-  it('when it has started a program with it, and no program with the former one runs', async () => {
+  it('the version is confirmed when a program has started with the new value and all older programs have ended', async () => {
     const { own, update, isTaken } = await startFunction()
     const stop = new AbortController()
     const older = own.spawn('sleep', ['1000'], { signal: stop.signal })
@@ -324,7 +324,7 @@ describe('a function confirms a new version of a secret', () => {
     expect(await isTaken()).toBe(true)
   })
 
-  it("when its program has received the task's signal", async () => {
+  it("the version is confirmed when the handler's program has received the reload signal", async () => {
     const { own, update, isTaken } = await startFunction(HUP)
     const program = own.spawn('sh', [
       '-c',

@@ -4,7 +4,7 @@ import { sharedValuesOf } from '../../../../packages/cluster/src/worker/secrets/
 
 const valueOf = (text: string): Secret => Secret.copyOf(Buffer.from(text))
 
-it('a worker stores a value that several tasks share only once, until the last of them ends', () => {
+it('a worker keeps one copy of a value that several tasks share, until the last of those tasks ends', () => {
   const worker = {}
   const [first, second] = [valueOf('one'), valueOf('one')]
   const shared = sharedValuesOf(worker).share('db', first)

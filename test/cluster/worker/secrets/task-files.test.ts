@@ -42,7 +42,7 @@ describe.skipIf(missing !== null)(
         (await manager.tasks.create({ nodeId: node.id, command: ['sh', '-c', script], secrets, ...more })).id,
       )
 
-    it('has configuration files with its secrets in them', async () => {
+    it('a task gets configuration files from templates, with its secrets filled in', async () => {
       const templates = {
         'app.json': '{"password": {{ mysql-root-password }}}',
         note: { text: '<{{ mysql-root-password }}>', format: 'none' },
@@ -56,7 +56,7 @@ describe.skipIf(missing !== null)(
       expect(await read('note')).toBe(`<${PASSWORD}\n>`)
     })
 
-    it('has a .env file for all its readers, or for a shell if the command sources it', async () => {
+    it('a .env value that needs shell quoting is accepted only if the task sources the file in a shell', async () => {
       await manager.secrets.create({ name: 'plain', value: "it's" })
       const templates = { '.env.production': 'A=1\nV="{{ p }}"' }
       const file = '"$LEASTWISE_SECRETS_DIR/.env.production"'
@@ -76,7 +76,7 @@ describe.skipIf(missing !== null)(
       ['. "$LEASTWISE_SECRETS_DIR/.env"; true --env-file', 'rejected'],
       ['cd "$LEASTWISE_SECRETS_DIR" && . ./.env', 'complete'],
       ['D="${LEASTWISE_SECRETS_DIR}"; . "$D"/.env', 'complete'],
-    ])('with the command %j and a value that only a shell can read, ends as %s', async (script, state) => {
+    ])('a task with the script %j and a .env value that only a shell can parse ends as %s', async (script, state) => {
       const { id } = await manager.tasks.create({
         ...{ nodeId: node.id, command: ['sh', '-c', script], secrets: { p: 'password' } },
         templates: { '.env': 'V="{{ p }}@$HOST"' },
@@ -84,7 +84,7 @@ describe.skipIf(missing !== null)(
       expect(await manager.tasks.ended(id)).toMatchObject({ state })
     })
 
-    it('gets a new value in these files while it runs', async () => {
+    it('a file from a template is updated when the secret changes while the task runs', async () => {
       await manager.secrets.create({ name: 'changing', value: 'heron' })
       const file = '"$LEASTWISE_SECRETS_DIR/app.json"'
       const script = `grep -q '"heron"' ${file} && echo ready && until grep -q '"crane"' ${file}; do sleep 0.1; done`
@@ -99,7 +99,7 @@ describe.skipIf(missing !== null)(
       expect(await manager.tasks.ended(id)).toMatchObject({ state: 'complete' })
     })
 
-    it('has variables that hold the path of a secret, or its value on request', async () => {
+    it('an environment variable of a task can hold the path or the value of a secret', async () => {
       const env = {
         MYSQL_ROOT_PASSWORD_FILE: '/run/secrets/mysql-root-password',
         MYSQL_DATABASE: 'shop=1',
@@ -110,7 +110,7 @@ describe.skipIf(missing !== null)(
       expect(await run(script, { env })).toBe(`${PASSWORD}\nshop=1 ${url}\n`)
     })
 
-    it('gets templates and variables from the command line, and task inspect shows their names', async () => {
+    it('task run accepts --template and --env, and task inspect shows their names', async () => {
       const template = join(directory, 'my.cnf')
       writeFileSync(template, '\ufeff[client]\r\nuser = {{ user }}\r\n')
       const ask = async (...args: readonly string[]) =>
@@ -170,11 +170,11 @@ describe.skipIf(missing !== null)(
         { templates: { 'a.json': `["${'x'.repeat(40_000)}"]`, 'b.json': `["${'x'.repeat(40_000)}"]` } },
         /65536 bytes with its templates/,
       ],
-    ])('refuses %s', async (_name, more, why) => {
+    ])('refuses a task with invalid variables or templates: %s', async (_name, more, why) => {
       await expect(run('true', more)).rejects.toThrow(why)
     })
 
-    it('does not start with a secret that no variable can hold', async () => {
+    it('a task is rejected if a secret value cannot be stored in its environment variable', async () => {
       const { id } = await manager.tasks.create({
         nodeId: node.id,
         command: ['true'],

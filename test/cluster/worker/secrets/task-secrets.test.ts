@@ -56,7 +56,7 @@ async function taskWith(first: Readonly<Record<string, string>>, templates: Text
   }
 }
 
-it('the output mask covers every encoding of the current and former values, but not the text of a template', async () => {
+it("output masking covers every encoding of current and former secret values, but not a template's own text", async () => {
   const { secrets, renew } = await taskWith(
     { db: 'a"b\'ü\n' },
     {
@@ -76,7 +76,7 @@ it('the output mask covers every encoding of the current and former values, but 
   expect(all.filter(({ wiped }) => !wiped)).toEqual([])
 })
 
-it('the output mask covers only the last 64 former values, each with its encodings', async () => {
+it('output masking covers only the last 64 former values of a secret', async () => {
   const { secrets, renew } = await taskWith({ db: '=1' }, { url: ['{{ db }}', 'url'] })
   for (let version = 2; version <= 70; version += 1) await renew(version, { db: `=${version}` })
   expect(secrets.printable).toHaveLength(2 * 65)
@@ -85,7 +85,7 @@ it('the output mask covers only the last 64 former values, each with its encodin
 
 const INI: Texts = { 'a.ini': ['[a]\nuser = {{ user }}\ndb = {{ db }}', 'ini'] }
 
-it('a value that a template refuses delays no other secret, even in the same template', async () => {
+it('a value that does not fit a template does not delay updates of other secrets in that template', async () => {
   const { secrets, renew, files, unfit } = await taskWith({ user: 'ann', db: 'one' }, INI)
   await renew(2, { user: 'bob', db: 'two\nlines' })
   expect(files()).toEqual({ user: 'bob', db: 'one', 'a.ini': '[a]\nuser = bob\ndb = one' })
@@ -96,21 +96,21 @@ it('a value that a template refuses delays no other secret, even in the same tem
   expect(unfit()).toEqual([])
 })
 
-it('a task does not get the offered value of a rotation if a template refuses it', async () => {
+it("a task does not get the next value of a rotation if the value does not fit the task's template", async () => {
   const { renew, files, unfit } = await taskWith({ user: 'ann', db: 'one' }, INI)
   await renew(2, { 'user.next': 'bob', 'db.next': 'two\nlines' })
   expect(Object.keys(files()).sort()).toEqual(['a.ini', 'db', 'user', 'user.next'])
   expect(unfit()).toEqual([expect.stringMatching(/^db 2 .*a\.ini/)])
 })
 
-it('a secret that was removed from the worker delays no other secret', async () => {
+it('a secret that was removed from the worker does not delay updates of other secrets', async () => {
   const { held, renew, files } = await taskWith({ user: 'ann', db: 'one' }, {})
   held.delete('db')
   await renew(2, { user: 'bob' })
   expect(files()).toEqual({ user: 'bob', db: 'one' })
 })
 
-it('on a full mount a task keeps all its files, and the missing versions are named', async () => {
+it('if the secrets mount is full, a task keeps its current files and the undelivered versions are reported', async () => {
   const { renew, files, unfit } = await taskWith({ user: 'ann', db: 'one' }, {})
   await expect(renew(2, { db: 'x'.repeat(2000) })).rejects.toMatchObject({ code: 'MOUNT_FULL' })
   expect(files()).toEqual({ user: 'ann', db: 'one' })

@@ -43,8 +43,8 @@ function heard(values: AsyncIterable<number>): readonly number[] {
   return seen
 }
 
-describe('many followers of one state', () => {
-  it('are woken only by changes that affect them, and each change is examined once', async () => {
+describe('many watchers of one state', () => {
+  it('a change wakes only the watchers that it affects, and is examined only once', async () => {
     const { follow, add, asked } = counting(['a', 'b', 'c'])
     const seen = ['a', 'b', 'c'].map((name) => heard(follow(name)))
     await turn()
@@ -60,7 +60,7 @@ describe('many followers of one state', () => {
     ])
   })
 
-  it('yield nothing when their look function returns null', async () => {
+  it('a watcher yields nothing for a change if its selector function returns null', async () => {
     const { follow, add } = counting(['a'])
     const seen = heard(
       follow('a', (after, before) => (before === null || after['a']! > before['a']! + 1 ? after['a']! : null)),
@@ -71,7 +71,7 @@ describe('many followers of one state', () => {
     expect(seen).toEqual([0, 3])
   })
 
-  it('see all changes since their last read, however late they read', async () => {
+  it('a slow watcher sees all changes since its last read', async () => {
     const { follow, add } = counting(['a', 'b'])
     const befores: (number | null)[] = []
     const slow = follow('a', (after, before) => {
@@ -85,7 +85,7 @@ describe('many followers of one state', () => {
     await slow.return?.()
   })
 
-  it('are unregistered even when they fail or are ended while they wait', async () => {
+  it('a watcher is unregistered when it fails or is ended while waiting', async () => {
     const { follow, sleepers, add } = counting(['a', 'b'])
     const ended = [follow('a'), follow('a')]
     const failing = follow('b', (_after, before) => {

@@ -21,7 +21,7 @@ it('a task that should no longer run is stopped and reported as shut down', asyn
   expect(await endOf('t1')).toMatchObject({ state: 'shutdown' })
 })
 
-it('a task waits until its desired state is running, and an ended task is not started', async () => {
+it('a worker starts a task only when the desired state is "running", and never starts a finished task', async () => {
   const { announced, told, apply, saw, endOf } = await startExecutor()
   await apply(
     value(),
@@ -36,7 +36,7 @@ it('a task waits until its desired state is running, and an ended task is not st
   expect(announced.filter(({ event }) => event === 'task-started')).toHaveLength(1)
 })
 
-it('a task with restrictions that this worker does not support is rejected, and the error names them', async () => {
+it('a worker rejects a task with unsupported restrictions, and names them in the error', async () => {
   const { apply, endOf } = await startExecutor()
   const change = wanted('t1', {})
   if (change.action !== 'update' || change.item.kind !== 'task') throw new Error('not a task')

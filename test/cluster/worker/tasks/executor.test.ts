@@ -8,7 +8,7 @@ import { tempDir } from '../../../support/temp-dir.ts'
 import { until } from '../../../support/until.ts'
 import { secret, startExecutor, task } from '../../support/executor-support.ts'
 
-it('a restarted worker runs a task whose start the stopped worker was still saving', async () => {
+it("a restarted worker runs a task if the previous process stopped while recording the task's start", async () => {
   const data = tempDir()
   const history = await openTaskHistory(data)
   let stopped: Promise<void> | null = null
@@ -32,7 +32,7 @@ const missing = tmpfsMissing()
 describe.skipIf(missing !== null)(
   `the assignments of a worker${missing === null ? '' : ` (skipped: ${missing})`}`,
   () => {
-    it('a worker leaves no secret in a message that it has received', async () => {
+    it('a worker zeroes the secret bytes in an assignment message after applying the message', async () => {
       const mount = openTmpfsMount(freshRoot())
       const history = await openTaskHistory(tempDir())
       const executor = createExecutor({

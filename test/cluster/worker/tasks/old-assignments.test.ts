@@ -7,7 +7,7 @@ import { secret, startExecutor, task } from '../../support/executor-support.ts'
 
 const { signal } = new AbortController()
 
-it('a worker starts no task from an ended session, and follows the next complete set', async () => {
+it('a worker starts no task that was assigned in an ended session, and uses the next complete assignment set', async () => {
   const { worker, announced, endOf, files } = await startExecutor()
   const apply = async (confirm: () => Promise<void>, ...tasks: readonly AssignmentChange[]): Promise<void> => {
     const changes = [secret(Buffer.from('plover')), ...tasks]
@@ -29,7 +29,7 @@ it('a worker starts no task from an ended session, and follows the next complete
   expect(await files.list()).toEqual([])
 })
 
-describe('the confirmation of assignments', () => {
+describe('the check that assignments are still current', () => {
   /** @param answerMs - How long each answer takes on the clock. */
   function checkWith(answerMs: (request: number) => number) {
     const state = { now: 0, requests: 0 }
@@ -43,7 +43,7 @@ describe('the confirmation of assignments', () => {
     return { state, check, receive }
   }
 
-  it('covers all earlier sets for one second, and no later set', async () => {
+  it('one confirmation from the manager is valid for one second, and only for assignments that arrived before it', async () => {
     const { state, check, receive } = checkWith(() => 1)
     const [first, second] = [receive(), receive()]
     for (const set of [first, second, second]) await check.confirmed(set, signal)
@@ -55,13 +55,13 @@ describe('the confirmation of assignments', () => {
     expect(state.requests).toBe(3)
   })
 
-  it('is requested again if the worker was suspended before it read the answer', async () => {
+  it('the worker asks again if it was suspended before it read the confirmation', async () => {
     const { state, check, receive } = checkWith((request) => (request === 1 ? 60_000 : 1))
     await check.confirmed(receive(), signal)
     expect(state.requests).toBe(2)
   })
 
-  it('succeeds even with a manager that is always slow', async () => {
+  it('the check succeeds even if the manager always answers slowly', async () => {
     const { state, check, receive } = checkWith(() => 3000)
     await check.confirmed(receive(), signal)
     expect(state.requests).toBeLessThanOrEqual(3)

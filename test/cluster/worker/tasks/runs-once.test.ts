@@ -16,8 +16,8 @@ function job() {
   }
 }
 
-describe('a task runs exactly once', () => {
-  it('when release 0.2 has stored an exit code for it that the protocol cannot carry', async () => {
+describe('at-most-once execution of tasks', () => {
+  it('a task is not run again if release 0.2 stored an out-of-range exit code for it', async () => {
     const { command, runs } = job()
     const data = tempDir()
     const lines = [
@@ -31,7 +31,7 @@ describe('a task runs exactly once', () => {
     expect(runs()).toBe(0)
   })
 
-  it('when it ended while no manager was connected, and the restarted worker reports its end', async () => {
+  it('a task that ended while no manager was connected is reported after a worker restart, and is not run again', async () => {
     const { command, runs } = job()
     const first = await startExecutor()
     await first.apply(secret(value()), task('t1', command))
@@ -45,7 +45,7 @@ describe('a task runs exactly once', () => {
     expect(await second.files.list()).toEqual([])
   })
 
-  it('when its worker was stopped while it ran, and the error says so', async () => {
+  it('a task is not run again if its worker was stopped while the task ran', async () => {
     const first = await startExecutor()
     await first.apply(secret(value()), task('t1', ['/bin/sleep', '1000']))
     await first.saw('task-started', 't1')
@@ -58,7 +58,7 @@ describe('a task runs exactly once', () => {
     expect(second.announced.filter(({ event }) => event === 'task-started')).toEqual([])
   })
 
-  it('when its worker died while it ran, and its end is reported as unknown', async () => {
+  it('a task is not run again if its worker crashed, and its result is reported as unknown', async () => {
     const { command, runs } = job()
     const first = await startExecutor()
     await first.apply(secret(value()), task('t1', ['/bin/sleep', '1000']))
@@ -78,7 +78,7 @@ describe('a task runs exactly once', () => {
     expect(runs()).toBe(0)
   })
 
-  it("when its worker's disk was restored to an earlier state, but the manager knows that the task started", async () => {
+  it("a task that the manager knows as started is not run again, even if the worker's disk was rolled back", async () => {
     const { command, runs } = job()
     const worker = await startExecutor()
     await worker.apply(secret(value()), task('t1', command, 'running'), task('t2', command, 'starting'))
@@ -90,7 +90,7 @@ describe('a task runs exactly once', () => {
     expect(runs()).toBe(0)
   })
 
-  it('when its worker stopped before it started, and the next worker starts it', async () => {
+  it('a task that had not started when its worker stopped is run by the restarted worker', async () => {
     const { command, runs } = job()
     const first = await startExecutor()
     const blocking = Array.from({ length: 20 }, (_, at) => task(`before-${at}`, ['/bin/true']))
@@ -106,7 +106,7 @@ describe('a task runs exactly once', () => {
 })
 
 describe('a worker that is given many tasks at once', () => {
-  it('handles the end of the first task before it starts the last', async () => {
+  it('the worker handles the end of the first task before it starts the last task', async () => {
     const worker = await startExecutor()
     const all = Array.from({ length: 20 }, (_, at) => task(`t${at}`, ['/bin/true']))
     await worker.apply(secret(value()), ...all)
@@ -115,7 +115,7 @@ describe('a worker that is given many tasks at once', () => {
     expect(order.indexOf('task-ended')).toBeLessThan(order.lastIndexOf('task-started'))
   })
 
-  it('can be stopped before it has started all of them', async () => {
+  it('the worker can be stopped before it has started all the tasks', async () => {
     const worker = await startExecutor()
     const all = Array.from({ length: 200 }, (_, at) => task(`t${at}`, ['/bin/sleep', '1000']))
     await worker.apply(secret(value()), ...all)

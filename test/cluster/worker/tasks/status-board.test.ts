@@ -15,8 +15,8 @@ const update = (taskId: string, state: TaskState): TaskStatusUpdate => ({
 const shown = (updates: readonly TaskStatusUpdate[] | undefined): readonly string[] =>
   (updates ?? []).map(({ taskId, state }) => `${taskId} ${state}`)
 
-describe('the status board of a worker', () => {
-  it('sends a new session the newest state of every task in one batch', async () => {
+describe('the task status store of a worker', () => {
+  it('sends the latest status of every task to a new session, in one batch', async () => {
     const board = createTaskStatusStore()
     board.post(update('a', 'preparing'))
     board.post(update('b', 'running'))
@@ -28,7 +28,7 @@ describe('the status board of a worker', () => {
     expect((await updates.next()).done).toBe(true)
   })
 
-  it('then sends each change once, and only the changes', async () => {
+  it('after the first batch, sends each status change exactly once', async () => {
     const board = createTaskStatusStore()
     const stop = new AbortController()
     const updates = board.updates({ signal: stop.signal })
@@ -43,7 +43,7 @@ describe('the status board of a worker', () => {
     stop.abort()
   })
 
-  it('resolves told() after its readers have processed all updates', async () => {
+  it('told() resolves after the readers have processed all status updates', async () => {
     const board = createTaskStatusStore()
     const stop = new AbortController()
     await board.told(stop)
@@ -62,7 +62,7 @@ describe('the status board of a worker', () => {
     expect((await more).done).toBe(true)
   })
 
-  it('sends all states again after a session was lost', async () => {
+  it('sends all task statuses again after a session is lost', async () => {
     const board = createTaskStatusStore()
     board.post(update('a', 'complete'))
     const first = new AbortController()
@@ -74,7 +74,7 @@ describe('the status board of a worker', () => {
     second.abort()
   })
 
-  it('sends nothing about a forgotten task', async () => {
+  it('sends no status for a task that was removed from the store', async () => {
     const board = createTaskStatusStore()
     board.post(update('a', 'running'))
     board.post(update('b', 'running'))
@@ -86,14 +86,14 @@ describe('the status board of a worker', () => {
     stop.abort()
   })
 
-  it('ends a wait when the session ends', async () => {
+  it('a pending read of updates ends when the session ends', async () => {
     const stop = new AbortController()
     const waiting = createTaskStatusStore().updates({ signal: stop.signal }).next()
     stop.abort()
     expect((await waiting).done).toBe(true)
   })
 
-  it('wakes a waiting session even if an older session also waits', async () => {
+  it('an update reaches a new session even while an older session is also waiting', async () => {
     const board = createTaskStatusStore()
     const stop = new AbortController()
     const first = board.updates({ signal: stop.signal }).next()
@@ -104,7 +104,7 @@ describe('the status board of a worker', () => {
     stop.abort()
   })
 
-  it('leaves no listener on the signal of a long session', async () => {
+  it('does not accumulate listeners on the abort signal of a long session', async () => {
     const board = createTaskStatusStore()
     const stop = new AbortController()
     let listeners = 0
@@ -122,7 +122,7 @@ describe('the status board of a worker', () => {
     expect(listeners).toBe(0)
   })
 
-  it('frees the memory of a forgotten task during a long session', async () => {
+  it('frees the memory of a removed task during a long session', async () => {
     const board = createTaskStatusStore()
     const stop = new AbortController()
     const updates = board.updates({ signal: stop.signal })

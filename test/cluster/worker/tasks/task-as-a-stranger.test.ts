@@ -74,7 +74,7 @@ const processesOf = (uid: number): readonly string[] =>
     }
   })
 
-describe.runIf(isRoot)('a task under a worker that runs as root', () => {
+describe.runIf(isRoot)('task isolation on a worker that runs as root', () => {
   let sandbox: Sandbox
   let manager: Manager
   beforeAll(async () => {
@@ -90,22 +90,17 @@ describe.runIf(isRoot)('a task under a worker that runs as root', () => {
   it.each([
     ['namespace', []],
     ['uid', WITHOUT_MOUNTS],
-  ] as const)(
-    'cannot read a file descriptor that was open when its worker was started (%s)',
-    async (level, through) => {
-      // As in the manual of flock(1). Node closes low numbers itself.
-      const open = ['bash', '-c', 'exec 200<"$0"; exec "$@"', sandbox.path('of-root')]
-      const worker = await sandbox.worker(manager, `files-${level}`, { through: [...open, ...through] })
-      expect((await worker.process.wait('delivery'))['isolation']).toBe(level)
-      // The worker keeps the file open, because the process that locked it relies on that.
-      expect(readlinkSync(`/proc/${worker.process.pid}/fd/200`)).toBe(sandbox.path('of-root'))
-      expect((await runTask(manager, worker, 'readlink /proc/$$/fd/200; id -u')).printed).toMatch(
-        /^\/dev\/null\n2\d{9}$/,
-      )
-    },
-  )
+  ] as const)('a task cannot read a file descriptor that the worker inherited (%s)', async (level, through) => {
+    // As in the manual of flock(1). Node closes low numbers itself.
+    const open = ['bash', '-c', 'exec 200<"$0"; exec "$@"', sandbox.path('of-root')]
+    const worker = await sandbox.worker(manager, `files-${level}`, { through: [...open, ...through] })
+    expect((await worker.process.wait('delivery'))['isolation']).toBe(level)
+    // The worker keeps the file open, because the process that locked it relies on that.
+    expect(readlinkSync(`/proc/${worker.process.pid}/fd/200`)).toBe(sandbox.path('of-root'))
+    expect((await runTask(manager, worker, 'readlink /proc/$$/fd/200; id -u')).printed).toMatch(/^\/dev\/null\n2\d{9}$/)
+  })
 
-  it('cannot read the kernel keyring of the process that started its worker', async ({ skip }) => {
+  it('a task cannot read the kernel keyring of the process that started the worker', async ({ skip }) => {
     skip(!['x64', 'arm64'].includes(process.arch), 'the numbers of the calls are not known here')
     const [add, keyctl] = KEY_CALLS
     const names = 'my ($t, $n, $v) = ("user", "leastwise-test", "x");'
@@ -117,7 +112,7 @@ describe.runIf(isRoot)('a task under a worker that runs as root', () => {
     expect((await runTask(manager, worker, search)).printed).toBe('none')
   })
 
-  it('leaves no process behind, and the next task runs as another user, on each worker', async () => {
+  it('a task leaves no process behind, and each task runs as a different user', async () => {
     const [one, two] = [
       await sandbox.worker(manager, 'one', { through: WITHOUT_MOUNTS }),
       await sandbox.worker(manager, 'two', { through: WITHOUT_MOUNTS }),
@@ -139,7 +134,7 @@ describe.runIf(isRoot)('a task under a worker that runs as root', () => {
     expect(new Set(users).size).toBe(3)
   })
 
-  it('cannot avoid being stopped by forking, and does not outlive a killed worker', async () => {
+  it('a task cannot escape a stop by forking, and ends when its worker is killed', async () => {
     const worker = await sandbox.worker(manager, 'outrun', { through: WITHOUT_MOUNTS })
     // Each process lives only for a moment. The chain stops by itself after some seconds.
     const chain = `perl -e 'my $end = time + 20; while (time < $end) { exit if fork }' >/dev/null 2>&1 </dev/null &`
@@ -161,7 +156,7 @@ describe.runIf(isRoot)('a task under a worker that runs as root', () => {
     await sandbox.worker(manager, 'outrun', { token: null })
   })
 
-  it('reads a secret that has its own owner, and no other user of the machine can', async () => {
+  it('a task can read a secret file with a custom owner, but other users of the machine cannot', async () => {
     const worker = await sandbox.worker(manager, 'owner')
     const { id } = await manager.call<TaskAnswer>('task/run', {
       node: worker.nodeId,
@@ -213,7 +208,7 @@ describe.skipIf(ordinary !== null)(
       await sandbox[Symbol.asyncDispose]()
     })
 
-    it("cannot read its worker's token and key, the files of a manager on the same machine, or another worker's secrets", async ({
+    it("a task cannot read the worker's token or key, a local manager's files, or another worker's secrets", async ({
       skip,
     }) => {
       skip(level !== 'namespace', 'ordinary users cannot make namespaces here')
@@ -237,7 +232,7 @@ describe.skipIf(ordinary !== null)(
       expect(printed).toBe(`open\n${USER}\n1`)
     })
 
-    it("cannot see its worker's directory inside a shared directory", async ({ skip }) => {
+    it("a task cannot see the worker's data directory, even inside a shared directory", async ({ skip }) => {
       skip(level !== 'namespace', 'ordinary users cannot make namespaces here')
       const home = sandbox.path('home')
       expect(existsSync(`${home}/two/node.key`)).toBe(true)
@@ -245,7 +240,7 @@ describe.skipIf(ordinary !== null)(
       expect(printed).toBe('1')
     })
 
-    it("can use the system's programs, its secrets, its own files and the shared directories", async ({ skip }) => {
+    it('a task can use system programs, its secrets, its own files and the shared directories', async ({ skip }) => {
       skip(level !== 'namespace', 'ordinary users cannot make namespaces here')
       const shared = sandbox.path('home/shared')
       const { printed } = await runTask(

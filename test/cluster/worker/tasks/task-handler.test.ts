@@ -17,7 +17,7 @@ import { afterAll, beforeAll, describe, expect, expectTypeOf, it, onTestFinished
 const LISTEN = '127.0.0.1:0'
 const secrets = { password: 'db-password', 'api-key': 'api-key' }
 
-describe('a function that runs tasks', () => {
+describe('task handlers', () => {
   const bed = createTestbed()
   const events: NodeEvent[] = []
   let manager: Awaited<ReturnType<typeof bed.openManager>>
@@ -39,7 +39,7 @@ describe('a function that runs tasks', () => {
     await manager.close()
   })
 
-  it('reads the secrets of its own task by the names of their files, until the task has ended', async () => {
+  it("a handler can read its task's secrets by file name until the task ends", async () => {
     await using node = await joined('reads')
     const kept: { task?: HandledTask; password?: Buffer } = {}
     node.run((task) => {
@@ -52,7 +52,7 @@ describe('a function that runs tasks', () => {
     await expect(kept.task?.spawn('true')).rejects.toMatchObject({ code: 'TASK_INVALID' })
   })
 
-  it('gets the names of its secrets in the error when it asks for an unknown one', async () => {
+  it("the error for an unknown secret name lists the task's secrets", async () => {
     await using node = await joined('asks')
     node.run((task) => {
       task.secret('of-others')
@@ -61,7 +61,7 @@ describe('a function that runs tasks', () => {
     expect(await messageOf(node)).toMatch(/^SECRET_NOT_GRANTED: .*it has none$/)
   })
 
-  it('has no secret files until it starts a program', async () => {
+  it('no secret file is written until the handler starts a program', async () => {
     await using node = await joined('files')
     const root = join(existsSync('/dev/shm') ? '/dev/shm' : tmpdir(), `leastwise-test-${node.id}`)
     node.run(async (task) => {
@@ -75,7 +75,7 @@ describe('a function that runs tasks', () => {
     expect(await messageOf(node, { secrets })).toBe('false 13 api-key\npassword\n')
   })
 
-  it('has its programs killed if it does not await them', async () => {
+  it('programs that the handler does not await are killed', async () => {
     await using node = await joined('leaves')
     let left: ReturnType<HandledTask['spawn']> | undefined
     node.run((task) => {
@@ -91,7 +91,7 @@ describe('a function that runs tasks', () => {
     expect(['SIGKILL', 'TASK_INVALID']).toContain(end)
   })
 
-  it('is stopped when its node closes, and its end is reported to the manager first', async () => {
+  it("closing a node stops the handler, and reports the task's end to the manager before disconnecting", async () => {
     const node = await joined('closes')
     const begun = new EventEmitter()
     node.run(async (_task, { signal }) => {
@@ -107,7 +107,7 @@ describe('a function that runs tasks', () => {
     })
   })
 
-  it('gets spawn errors that quote no input', async () => {
+  it('an error from spawn does not quote the arguments', async () => {
     await using node = await joined('quotes')
     const key = 'first\0half'
     node.run(async ({ spawn }) => {
@@ -119,7 +119,7 @@ describe('a function that runs tasks', () => {
     expect(await messageOf(node)).toBe('refused,refused,refused,refused,refused')
   })
 
-  it('fails when it returns a list with the end of a failed program', async () => {
+  it('the task fails if the handler returns an array that contains the result of a failed program', async () => {
     await using node = await joined('lists')
     node.run(async ({ spec, spawn }) => {
       const calls = (spec as string[]).map(async (script) => await spawn('sh', ['-c', script]))
@@ -131,7 +131,7 @@ describe('a function that runs tasks', () => {
     expect(await messageOf(node, { spec: ['exit 5'] })).toBe('exit code 5')
   })
 
-  it('is reported with the type of a thrown value that is not an error', async () => {
+  it("if a handler throws a value that is not an Error, the message names the value's type", async () => {
     await using node = await joined('throws')
     node.run(({ spec }) => {
       throw spec
@@ -140,7 +140,7 @@ describe('a function that runs tasks', () => {
     expect(await messageOf(node, { spec: 4711 })).toMatch(/it threw a value of type number instead of an Error$/)
   })
 
-  it('causes no leak warning with many concurrent tasks, programs and waits', async () => {
+  it('many concurrent tasks, programs and waits cause no listener leak warning', async () => {
     const warned: string[] = []
     const hear = ({ message }: Error): unknown => warned.push(message)
     process.on('warning', hear)
@@ -158,7 +158,7 @@ describe('a function that runs tasks', () => {
     expect(warned).toEqual([])
   })
 
-  it('causes one warning when it returns a value that is not a result', async () => {
+  it('a handler that returns an invalid result causes one warning', async () => {
     const warned: string[] = []
     const hear = ({ message }: Error): unknown => warned.push(message)
     process.on('warning', hear)
@@ -174,7 +174,7 @@ describe('a function that runs tasks', () => {
     expect(warned).toEqual([expect.stringContaining('{ exitCode, message } or nothing')])
   })
 
-  it('must be a function and can be set only once; a task that waits for it causes handler-missing', async () => {
+  it('node.run accepts exactly one handler function, and a task that arrives earlier emits handler-missing', async () => {
     await using node = await joined('late', { onEvent: (event: NodeEvent) => events.push(event) })
     expect(() => {
       ;(node.run as () => void)()
@@ -190,7 +190,7 @@ describe('a function that runs tasks', () => {
     }).toThrow(/has a handler already/)
   })
 
-  it('gets a typed spec if the program declares the type', async () => {
+  it('task.spec has the type that the application declares', async () => {
     interface Job {
       readonly url: string
     }
@@ -201,7 +201,7 @@ describe('a function that runs tasks', () => {
     expectTypeOf<Parameters<TaskHandler>[0]['spec']>().toBeUnknown()
   })
 
-  it.skipIf(!existsSync('/dev/shm'))('starts programs in the directory that was chosen for them', async () => {
+  it.skipIf(!existsSync('/dev/shm'))('spawn starts a program in the requested working directory', async () => {
     const directory = mkdtempSync(join(tmpdir(), 'lw-'))
     onTestFinished(() => {
       rmSync(directory, { recursive: true, force: true })

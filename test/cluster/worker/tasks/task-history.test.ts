@@ -30,7 +30,7 @@ describe('the task history of a worker', () => {
     expect(again.endOf('other')).toBeNull()
   })
 
-  it('opens when its last line is truncated', async () => {
+  it('opens a history file whose last line is truncated', async () => {
     const { history, data, path } = await open()
     await history.begin('a')
     await history.close()
@@ -47,7 +47,7 @@ describe('the task history of a worker', () => {
     ['has an end that no task can have', (text: string) => text.replace('["a"]', '["a",{"state":"lost"}]')],
     ['is of a later version', (text: string) => text.replace('"version":1', '"version":2')],
     ['is empty', () => ''],
-  ])('is refused when it %s', async (_, change) => {
+  ])('refuses a history file that %s', async (_, change) => {
     const { history, data, path } = await open()
     await history.begin('a')
     await history.begin('b')
@@ -56,7 +56,7 @@ describe('the task history of a worker', () => {
     await expect(openTaskHistory(data)).rejects.toMatchObject({ code: 'JOURNAL_UNREADABLE' })
   })
 
-  it('lets no task start that it cannot record, and continues when the disk works again', async () => {
+  it('no task starts while the history cannot be written, and tasks start again when the disk recovers', async () => {
     const { history, data } = await open()
     await history.close()
     rmSync(data, { recursive: true })

@@ -73,7 +73,7 @@ function cleanUpProgram() {
 }
 
 describe.each(STOPS)('a task that is stopped by %s', (_name, stop) => {
-  it('keeps its secret until its function has returned', async () => {
+  it("the task's secret stays available until the handler has returned", async () => {
     const cleanUp = new AbortController()
     let [key, isTold, seen]: [Buffer | null, boolean, string] = [null, false, '']
     const cluster = await openCluster(async (task, { signal }) => {
@@ -91,7 +91,7 @@ describe.each(STOPS)('a task that is stopped by %s', (_name, stop) => {
     expect([seen, key]).toEqual([`${PASSWORD} ${PASSWORD}`, Buffer.alloc(PASSWORD.length)])
   })
 
-  it.each(['command', 'spawned program'])('keeps the files of its %s until that has exited', async (kind) => {
+  it.each(['command', 'spawned program'])("the secret files stay until the task's %s has exited", async (kind) => {
     const program = cleanUpProgram()
     // The function passes its signal on, and returns before the program has exited.
     const cluster = await openCluster(async (task, { signal }) => {
@@ -109,7 +109,7 @@ describe.each(STOPS)('a task that is stopped by %s', (_name, stop) => {
     expect(cluster.taskOf(id)?.state).not.toBe('complete')
   })
 
-  it('is abandoned after ten seconds unless it has its own grace period', async () => {
+  it('the worker stops waiting for the handler after the default grace period of ten seconds', async () => {
     const signals: AbortSignal[] = []
     const cluster = await openCluster(async (_task, { signal }) => {
       signals.push(signal)
@@ -125,7 +125,7 @@ describe.each(STOPS)('a task that is stopped by %s', (_name, stop) => {
     expect(cluster.hasEnded(id)).toBe(true)
   })
 
-  it('is killed at once by an eviction during its grace period', async () => {
+  it('evicting the node kills the task at once, even during the grace period', async () => {
     const program = cleanUpProgram()
     const cluster = await openCluster()
     const id = await cluster.start({ command: ['sh', ...program.args], stopGraceMs: LONG_MS })
@@ -139,8 +139,8 @@ describe.each(STOPS)('a task that is stopped by %s', (_name, stop) => {
   })
 })
 
-describe('a task of a node that is closed', () => {
-  it('is complete only if its function has done the work', async () => {
+describe('the tasks of a closing node', () => {
+  it('a task is reported as complete only if its handler finished the work instead of aborting', async () => {
     const closing = new AbortController()
     const handlers: Readonly<Record<string, TaskHandler>> = {
       unaware: async () => {
@@ -175,7 +175,7 @@ describe('a task of a node that is closed', () => {
     ])
   })
 
-  it('is not reported as lost during its grace period, and the node gets no new task', async () => {
+  it('a task is not reported as lost during its grace period, and the node gets no new task', async () => {
     const done = new AbortController()
     const { bed, manager, node, start, taskOf } = await openCluster(
       async () => await once(done.signal, 'abort').then(() => ({ message: 'paid' })),
@@ -191,7 +191,7 @@ describe('a task of a node that is closed', () => {
     await closed
   })
 
-  it('gets only SIGKILL if its grace period is 0', async () => {
+  it('a task with a grace period of 0 is killed with SIGKILL at once', async () => {
     const { node, start, taskOf } = await openCluster()
     const id = await start({ command: ['sleep', '600'], stopGraceMs: 0 })
     await node.close()
@@ -199,7 +199,7 @@ describe('a task of a node that is closed', () => {
   })
 })
 
-it('a task that is removed while it waits for node.run does not begin', async () => {
+it('a task that is removed before node.run is called never starts', async () => {
   const { manager, node, startWaiting } = await openCluster()
   await manager.tasks.remove(await startWaiting('removed'))
   // A command does not wait for the handler, and arrives after the removal.
@@ -210,7 +210,7 @@ it('a task that is removed while it waits for node.run does not begin', async ()
   expect(begun).toEqual(['next'])
 })
 
-it('a task that waits for node.run is not running, and the next worker runs it', async () => {
+it('a task stays "assigned" until node.run is called, even across a restart of the node', async () => {
   const { bed, manager, node, taskOf, startWaiting } = await openCluster()
   const id = await startWaiting('kept')
   expect(taskOf(id)?.state).toBe('assigned')
@@ -220,7 +220,7 @@ it('a task that waits for node.run is not running, and the next worker runs it',
   expect(await manager.tasks.ended(id)).toMatchObject({ state: 'complete', message: `kept ${PASSWORD.length}` })
 })
 
-it('a grace period is a whole number of at most one hour', async () => {
+it("a task's grace period must be a whole number of milliseconds, and at most one hour", async () => {
   const { manager } = await openCluster()
   for (const stopGraceMs of [-1, 0.5, Number.POSITIVE_INFINITY])
     await expect(manager.tasks.create({ spec: {}, stopGraceMs })).rejects.toThrow(TypeError)
@@ -229,7 +229,7 @@ it('a grace period is a whole number of at most one hour', async () => {
   })
 })
 
-it('closing a testbed waits for no grace period', async () => {
+it('closing a testbed does not wait for the grace periods of tasks', async () => {
   const { bed, start, hasEnded } = await openCluster(forever)
   const id = await start({ spec: {}, stopGraceMs: LONG_MS })
   await bed.close()

@@ -102,7 +102,7 @@ async function look(name: string, ...secrets: readonly string[]): Promise<Look> 
 }
 
 describe.concurrent('a task', () => {
-  it('reads each value byte for byte, including zero bytes and line endings', async () => {
+  it('a task reads each secret byte for byte, including zero bytes and line endings', async () => {
     const values = {
       'with-newline': Buffer.from('a line\n'),
       'two-newlines': Buffer.from('\n\n'),
@@ -117,7 +117,7 @@ describe.concurrent('a task', () => {
     )
   })
 
-  it('owns its files, which no other user may read, and finds them under the requested names', async () => {
+  it('a task owns its secret files, which have the requested names and mode 0400 by default', async () => {
     await create('owned', 'x')
     const { uid, gid, files } = await look('owned', 'source=owned', 'source=owned,target=twice.txt,mode=0440')
     expect(Object.keys(files)).toEqual(['owned', 'twice.txt'])
@@ -126,7 +126,7 @@ describe.concurrent('a task', () => {
     if (isRoot) expect(uid).not.toBe(0)
   })
 
-  it.skipIf(!isRoot)('gets the requested owner, group and mode (needs a worker that is root)', async () => {
+  it.skipIf(!isRoot)('a secret file gets the requested owner, group and mode (needs root)', async () => {
     await create('given', 'x')
     const { files } = await look(
       'given',
@@ -137,7 +137,7 @@ describe.concurrent('a task', () => {
     expect(files['b']).toMatchObject({ uid: 4321, mode: 0o444, sha256: sha256(Buffer.from('x')) })
   })
 
-  it('inherits no environment variable from its worker', async () => {
+  it('a task inherits no environment variable from its worker', async () => {
     const { env } = await look('env')
     expect(env.filter((name) => !['PWD', 'SHLVL', '_', 'OLDPWD'].includes(name))).toEqual([
       'HOME',
@@ -152,17 +152,25 @@ describe.concurrent('a task', () => {
     ['complete', 'exit 0', { state: 'complete', exitCode: 0, message: 'complete' }],
     ['failed with its exit code', 'exit 7', { state: 'failed', exitCode: 7, message: 'exit code 7' }],
     ['failed with the highest exit code', 'exit 255', { state: 'failed', exitCode: 255 }],
-  ] as const)('that ends is %s, and its files are gone', async (what, script, expected) => {
-    const name = `end-${what.replaceAll(' ', '-')}`
-    await create(name, 'x')
-    const { id } = await start([`source=${name}`], 'sh', '-c', `test -r "$LEASTWISE_SECRETS_DIR/${name}" && ${script}`)
-    expect(await reach(id, 'complete', 'failed', 'rejected')).toMatchObject(expected)
-    expect(filesOf(id)).toEqual([])
-    expect(await usersOf(name)).toEqual([])
-    answerOf(await manager.operate(['secret', 'rm', name]))
-  })
+  ] as const)(
+    'a task that exits is reported as %s, and its secret files are removed',
+    async (what, script, expected) => {
+      const name = `end-${what.replaceAll(' ', '-')}`
+      await create(name, 'x')
+      const { id } = await start(
+        [`source=${name}`],
+        'sh',
+        '-c',
+        `test -r "$LEASTWISE_SECRETS_DIR/${name}" && ${script}`,
+      )
+      expect(await reach(id, 'complete', 'failed', 'rejected')).toMatchObject(expected)
+      expect(filesOf(id)).toEqual([])
+      expect(await usersOf(name)).toEqual([])
+      answerOf(await manager.operate(['secret', 'rm', name]))
+    },
+  )
 
-  it('that kills itself is failed, and its files are gone', async () => {
+  it('a task that kills itself is reported as failed, and its secret files are removed', async () => {
     await create('suicide', 'x')
     const { id } = await start(['source=suicide'], 'sh', '-c', 'kill -9 $$')
     const task = await reach(id, 'complete', 'failed', 'rejected')
@@ -171,7 +179,7 @@ describe.concurrent('a task', () => {
   })
 
   it.each(['no-such-command-anywhere', '/no/such/path', '/etc/passwd'])(
-    'whose command cannot be run (%s) does not succeed, and its files are gone',
+    'a task whose program cannot be run (%s) does not succeed, and its secret files are removed',
     async (command) => {
       const name = `unrunnable-${command.replaceAll('/', '-').replace(/^-/, '')}`
       await create(name, 'x')
@@ -185,7 +193,7 @@ describe.concurrent('a task', () => {
     },
   )
 
-  it('that is removed and ignores SIGTERM is killed after its grace period, with its children, and its files are gone', async () => {
+  it('a removed task that ignores SIGTERM is killed with its child processes after the grace period', async () => {
     await create('removed', 'x')
     const { id } = answerOf<TaskAnswer>(
       await manager.operate([
@@ -214,7 +222,7 @@ describe.concurrent('a task', () => {
     expect(await usersOf('removed')).toEqual([])
   })
 
-  it('keeps running when its worker reconnects, and is not started twice', async () => {
+  it('a task keeps running when its worker reconnects, and is not started twice', async () => {
     await using other = new Sandbox()
     const second = await other.manager()
     const runner = await other.worker(second, 'worker')
@@ -237,7 +245,7 @@ describe.concurrent('a task', () => {
     expect(runner.process.events.filter(({ event }) => event === 'task-started')).toHaveLength(1)
   })
 
-  it('has its files removed when its worker gets repeated stop signals', async () => {
+  it("a task's secret files are removed even if the worker gets several stop signals", async () => {
     const told = await sandbox.worker(manager, 'told')
     const { name } = await create('of-the-told', 'gone with its task')
     answerOf<TaskAnswer>(

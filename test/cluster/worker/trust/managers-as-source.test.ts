@@ -65,12 +65,12 @@ describe.skipIf(missing !== null)(
       rmSync(directory, { recursive: true, force: true })
     })
 
-    it('a node that reads signed metadata from its managers runs signed commands and no others', async () => {
+    it('a node that gets signed metadata from its managers runs only signed programs', async () => {
       expect(await outcome(HELLO)).toBe('complete: complete')
       expect(await outcome(['/bin/echo', 'bye'])).toContain('rejected: TASK_UNTRUSTED: NOT_SIGNED')
     })
 
-    it('a node with managers as its source works after a restart, and with the SHA-256 of the root', async () => {
+    it('a node that gets signed metadata from its managers can start with only the SHA-256 of the trust root', async () => {
       await node.close()
       const { trust, ...options } = optionsFor('node')
       const { root } = await publisher.status()
@@ -82,7 +82,7 @@ describe.skipIf(missing !== null)(
       ).close()
     })
 
-    it('a node accepts no older signed metadata from a manager', async () => {
+    it('a node refuses signed metadata that is older than the metadata it already has', async () => {
       cpSync(place('given'), place('older'), { recursive: true })
       await publisher.sign({ greet: null })
       bring()
@@ -94,7 +94,7 @@ describe.skipIf(missing !== null)(
       expect(await outcome(HELLO)).toBe('complete: complete')
     })
 
-    it('a node trusts no manager while metadata updates are withheld for too long, and reconnects when they arrive', async () => {
+    it('a node distrusts all managers if metadata updates are withheld too long, and reconnects when an update arrives', async () => {
       later = 15 * DAY_MS
       const { id } = await manager.tasks.create({ nodeId: node.id, command: HELLO })
       await until('it is away', () => !isReady())
@@ -117,7 +117,7 @@ describe.skipIf(missing !== null)(
       expect(manager.tokens.list().find((one) => one.id === id)).toMatchObject({ uses: 1 })
     })
 
-    it('a node does not start with an unsigned manager, even if that manager serves the metadata', async () => {
+    it('a node does not start with a manager that the signed policy does not list, even if that manager serves the metadata', async () => {
       const other = await openManager({ directory: place('other'), listen: '127.0.0.1:0', trustPublic: place('given') })
       const { token } = await other.tokens.create({ role: 'worker' })
       const refusals: string[] = []
@@ -171,7 +171,7 @@ it('in a testbed, a node starts as soon as a manager has all the signed metadata
   rmSync(home, { recursive: true })
 })
 
-it('a node starts although one manager withholds the metadata that another serves', async () => {
+it('a node starts if one manager serves the signed metadata, even though another manager withholds it', async () => {
   const home = mkdtempSync(join(tmpdir(), 'lw-'))
   const publisher = await createPublisher({ directory: join(home, 'trust'), wrapper: clearWrapper })
   await publisher.sign({ greet: { command: HELLO } })
@@ -203,8 +203,8 @@ it('a node starts although one manager withholds the metadata that another serve
   rmSync(home, { recursive: true })
 })
 
-describe('the directory from which a manager serves signed metadata', () => {
-  it('serves its JSON files, and no other file inside or outside it', async () => {
+describe("a manager's directory of signed metadata", () => {
+  it('the manager serves only the JSON files inside the directory', async () => {
     const home = mkdtempSync(join(tmpdir(), 'lw-'))
     const given = join(home, 'public')
     mkdirSync(join(given, 'directory.json'), { recursive: true })

@@ -76,7 +76,7 @@ describe.skipIf(missing !== null)(
       rmSync(directory, { recursive: true, force: true })
     })
 
-    it('a node does not join an unsigned manager, and does not spend its token there', async () => {
+    it('a node does not join a manager that the signed policy does not list, and keeps its token unused', async () => {
       const { token, id } = await thief.tokens.create({ role: 'worker' })
       const joining = openNode({ ...optionsFor('victim', [thief.address]), token })
       await expect(joining).rejects.toMatchObject({ code: 'MANAGER_UNSIGNED' })
@@ -99,7 +99,7 @@ describe.skipIf(missing !== null)(
       await (await openNode(right)).close()
     })
 
-    it('a node opens no session with an unsigned manager', async () => {
+    it('a node opens no session with a manager that the signed policy does not list', async () => {
       await node.close()
       ends.length = 0
       node = await openNode(optionsFor('node', [thief.address]))
@@ -110,7 +110,7 @@ describe.skipIf(missing !== null)(
       await until('it is back', isReady)
     })
 
-    it('a node disconnects from a manager that is no longer signed, and reconnects when it is signed again', async () => {
+    it('a node disconnects from a manager that is removed from the signed policy, and reconnects when it is listed again', async () => {
       const key = await manager.pinKey()
       await sign(['0'.repeat(64)])
       ends.length = 0
@@ -122,7 +122,7 @@ describe.skipIf(missing !== null)(
       expect(ends.filter((code) => code !== 'MANAGER_UNSIGNED').length).toBeLessThanOrEqual(1)
     })
 
-    it('a node accepts a signed manager that renewed with its pinned key, but not one that got another key', async () => {
+    it('a node accepts a manager that renews with the key in the signed policy, but not a manager with a new key', async () => {
       const serial = (): string | null | undefined => manager.nodes.list().find(({ id }) => id === manager.id)?.serial
       const [key, before] = [await manager.pinKey(), serial()]
       const shorter = { certLifetimeMs: 30 * DAY_MS, recoveryGraceMs: null, taskHistory: null }
@@ -135,7 +135,7 @@ describe.skipIf(missing !== null)(
       await sign([next])
     })
 
-    it('a node trusts no manager after the policy has expired, also while the source does not answer', async () => {
+    it('a node trusts no manager after the signed policy expires, even if the metadata source is unreachable', async () => {
       // The node refreshes its metadata before it answers, so it knows the last list.
       await manager.tasks.ended(await look())
       isSourceStuck = true

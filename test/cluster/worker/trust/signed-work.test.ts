@@ -61,12 +61,12 @@ describe.skipIf(missing !== null)(
       return `${state}: ${message}`
     }
 
-    it('the program of the node reads a granted secret without a signature', async () => {
+    it('reading a granted secret with node.secrets.get needs no signature', async () => {
       await manager.secrets.grant('tls-key', { nodeId: node.id })
       expect(String(await node.secrets.get('tls-key'))).toBe('value of tls-key')
     })
 
-    it('a node refuses all unsigned work from a manager before any secret is written to a file', async () => {
+    it('a node refuses every unsigned task before it writes any secret to a file', async () => {
       const script = ['/bin/sh', '-c', 'cat "$LEASTWISE_SECRETS_DIR/db-password"']
       await publisher.sign({
         greet: { command: ['/bin/echo', 'hello'] },
@@ -108,7 +108,7 @@ describe.skipIf(missing !== null)(
       }
     })
 
-    it('a node that requires signatures refuses a task for its handler, since a spec cannot be signed', async () => {
+    it('a node that requires signatures refuses a handler task, because a task spec cannot be signed', async () => {
       node.run(() => undefined)
       const { id } = await manager.tasks.create({ nodeId: node.id, spec: { any: 'JSON' } })
       expect(await manager.tasks.ended(id)).toMatchObject({ state: 'rejected' })
@@ -127,13 +127,13 @@ describe.skipIf(missing !== null)(
       expect(await outcome(command)).toContain('FILE_UNKNOWN')
     })
 
-    it('a node uses the metadata that it verified last while the source does not answer', async () => {
+    it('a node uses the last verified metadata while the metadata source is unreachable', async () => {
       source = { fetch: async () => await new Promise<never>(() => undefined) }
       const all = await Promise.all([outcome(['/bin/echo', 'hello']), outcome(['/bin/echo', 'never signed'])])
       expect(all).toEqual(['complete: complete', expect.stringContaining('NOT_SIGNED')])
     })
 
-    it('a node that lost its verified metadata refuses to start until its trust mark is removed, too', async () => {
+    it('a node that lost its verified metadata refuses to start until the file trust-begun is also removed', async () => {
       await node.close()
       source = directorySource(place('trust/public'))
       const seen = readFileSync(place('seen'))
@@ -147,7 +147,7 @@ describe.skipIf(missing !== null)(
       expect(await outcome(['/bin/echo', 'hello'])).toBe('complete: complete')
     })
 
-    it('a node keeps running a task whose signature has expired, and starts no new one', async () => {
+    it('when a signature expires, a node keeps the running task but starts no new task with that signature', async () => {
       const command = ['/bin/sleep', '1000']
       await publisher.sign({ long: { command } })
       const id = await start(command)
