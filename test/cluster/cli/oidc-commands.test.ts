@@ -1,6 +1,8 @@
+import { createPrivateKey } from 'node:crypto'
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { createUnlockKey, openManager, openNode, restoreManager } from '@leastwise/cluster'
+import { openManagerLink } from '@leastwise/swarm/node'
 import { expect, it } from 'vitest'
 import { tempDir } from '../../support/temp-dir.ts'
 import { until } from '../../support/until.ts'
@@ -10,7 +12,8 @@ it('the commands give a program its identity, publish and rotate the keys, and a
   const directory = tempDir()
   const [data, site] = [join(directory, 'manager'), join(directory, 'site')]
   const options = { listen: '127.0.0.1:0', trustDomain: 'prod.example', issuer: 'https://id.example' }
-  await using manager = await openManager({ directory: data, ...options })
+  const events: string[] = []
+  await using manager = await openManager({ directory: data, ...options, onEvent: ({ event }) => events.push(event) })
   const run = async (line: string, ...more: readonly string[]) =>
     await operate(withOptions([...line.split(' '), ...more], '--data', data), '', 'leastwise')
   const { token } = await manager.tokens.create({ role: 'worker' })
@@ -27,6 +30,27 @@ it('the commands give a program its identity, publish and rotate the keys, and a
   expect((await run(`task inspect ${task}`)).stdout).toContain('JWT for cloud as b.jwt, certificate as svid.pem')
   for (const wrong of ['--jwt vault', '--certificate a --certificate b', '--jwt a=b --jwt a=c', '--identity-uid root'])
     expect((await run(`task run --service shop ${wrong} -- true`)).code).toBe(2)
+
+  // The certificate of a task gives no right of a node.
+  let pem = ''
+  node.run((own) => {
+    pem = String(own.secret('svid.pem'))
+  })
+  const reading = { nodeId: node.id, service: 'shop', spec: {}, identity: { certificate: 'svid.pem' } }
+  await manager.tasks.ended((await manager.tasks.create(reading)).id)
+  const credentials = {
+    nodeId: node.id,
+    clusterId: manager.clusterId,
+    role: 'worker',
+    notBefore: 0,
+    notAfter: Infinity,
+    privateKey: createPrivateKey(pem).export({ format: 'der', type: 'pkcs8' }),
+    certificateChain: pem.slice(0, pem.indexOf('-----BEGIN PRIVATE')),
+    trustBundle: Buffer.from(manager.trustBundle),
+  } as const
+  using link = openManagerLink(manager.address, { kind: 'identity', credentials })
+  await expect(link.dispatcher.heartbeat({ sessionId: 'any' })).rejects.toThrow()
+  await until('the refusal', () => events.includes('connection-refused'))
 
   expect((await run('oidc rotate')).stderr).toContain('Before the next rotation')
   expect((await run('ca tasks')).stdout).toBe((await manager.ca.tasks()).pem)

@@ -114,6 +114,9 @@ describe('the identity of a task', () => {
   it('stays valid for a copy of the keys from before a rotation, and follows new keys at once', async () => {
     const { bed, manager, events, create, filesOf, keys, verify, reopen } = await cluster()
     const read = await filesOf(await create())
+    // These files are more than a worker asks for at once.
+    const jwt = Object.fromEntries(Array.from({ length: 12 }, (_, at) => [`${at}.jwt`, 'vault']))
+    const readMany = await filesOf(await create({ identity: { jwt } }))
     const [exported, before, oldJwt, oldPem] = [keys(), await manager.ca.tasks(), read('vault.jwt'), read('svid.pem')]
     const { sequence } = manager.ca.bundle()
     const signedBy = async (id: string) =>
@@ -137,6 +140,9 @@ describe('the identity of a task', () => {
 
     const fresh = await manager.oidc.rotate({ all: true })
     await signedBy(fresh.current)
+    await until('all files', () =>
+      Object.keys(jwt).every((name) => decodeProtectedHeader(readMany(name)).kid === fresh.current),
+    )
     await expect(verify(oldJwt)).rejects.toThrow('no applicable key')
     expect(events).toContainEqual(
       expect.objectContaining({ event: 'task-keys-changed', keyId: fresh.current, all: true }),

@@ -66,6 +66,8 @@ interface KeptTask {
 
 const FIRST_RETRY_PAUSE_MS = 500
 const MAX_RETRY_PAUSE_MS = 10_000
+/** After a rotation all files are due at once. Their requests must not delay the node's heartbeats. */
+const MAX_OPEN_REQUESTS = 8
 /** The suffix of the id under which a private key is masked. No file has that id. */
 const KEY_SUFFIX = '.key'
 
@@ -99,8 +101,26 @@ function withIdentityFiles({ reader, versions }: TaskValues, files: readonly Kep
   }
 }
 
+/** Returns a function that runs calls in the order of their arrival, and only a few at once. */
+function createRequestQueue(): <Result>(call: () => Promise<Result>) => Promise<Result> {
+  const waiting = new Set<() => void>()
+  let open = 0
+  return async (call) => {
+    if (open < MAX_OPEN_REQUESTS) open += 1
+    else await new Promise<void>((resolve) => waiting.add(resolve))
+    try {
+      return await call()
+    } finally {
+      const [next] = waiting
+      if (next === undefined) open -= 1
+      else if (waiting.delete(next)) next()
+    }
+  }
+}
+
 export function createIdentityKeeper({ clock, announce, onRenewed }: IdentityKeeperOptions): IdentityKeeper {
   const tasks = new Map<string, KeptTask>()
+  const inTurn = createRequestQueue()
   let ask: AskForTaskIdentity | null = null
 
   /** Renews one file until its task is closed. */
@@ -120,7 +140,10 @@ export function createIdentityKeeper({ clock, announce, onRenewed }: IdentityKee
       const [asked, { wantedKeyId }] = [ask, kept]
       kept.wantedKeyId = null
       try {
-        const credential = await requestCredential(asked, { taskId, file: kept.file }, { clock, signal })
+        const credential = await inTurn(async () => {
+          signal.throwIfAborted()
+          return await requestCredential(ask, { taskId, file: kept.file }, { clock, signal })
+        })
         wipeCredential(isOver() ? credential : kept.credential)
         if (isOver()) return
         Object.assign(kept, { credential, version: kept.version + 1, failure: null })

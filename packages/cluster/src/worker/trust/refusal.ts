@@ -89,8 +89,8 @@ function inferFormat(file: string, template: Template, command: readonly string[
 
 /** Returns the command line that signs exactly this work, with `DIR` and `NAME` to fill in. */
 function formatSigningLine(work: TaskWork): string {
-  // These three fields need no signature.
-  const { service: _service, stopGraceMs: _grace, timeoutMs: _limit, templates = [], variables = [], ...rest } = work
+  // These three fields need no signature. But the service decides as whom a task with an identity logs in.
+  const { service, stopGraceMs: _grace, timeoutMs: _limit, templates = [], variables = [], ...rest } = work
   const sources = [...templates].map(([file, template]) => {
     const format = inferFormat(file, template, work.command ?? [])
     return [file, format === undefined ? '' : { text: '', format }] as const
@@ -98,7 +98,13 @@ function formatSigningLine(work: TaskWork): string {
   const env = [...variables].map(
     ([name, value]) => [name, formatVariableValue(value, (text) => text.replaceAll('{{', '{{ "{{" }}'))] as const,
   )
-  const flags = formatSigningFlags({ ...rest, templates: Object.fromEntries(sources), env: Object.fromEntries(env) })
+  const ofIdentity = service === undefined || work.identity === undefined ? {} : { service }
+  const flags = formatSigningFlags({
+    ...rest,
+    ...ofIdentity,
+    templates: Object.fromEntries(sources),
+    env: Object.fromEntries(env),
+  })
   return `leastwise trust sign DIR NAME ${flags}`
 }
 

@@ -2,7 +2,7 @@ import { generateKeyPair, type JsonWebKey, randomBytes } from 'node:crypto'
 import { promisify } from 'node:util'
 import { selfSignedRoot, type TrustDomain } from '@leastwise/identity'
 import { createNodeKey, exportPrivateKey, systemRandom, systemVerifier } from '@leastwise/identity/node'
-import { longestIdentityLifetimeMs } from '../../../contract/tasks/task-identity.ts'
+import { longestIdentityLifetimeMs, parseTaskIdentity } from '../../../contract/tasks/task-identity.ts'
 import { ClusterError, errorCodeOf } from '../../../errors.ts'
 import { mapValues } from '../../../storage/shared-map.ts'
 import { sleepUntilWoken } from '../../../system/sleepers.ts'
@@ -10,7 +10,7 @@ import type { ManagerParts } from '../../ports/parts.ts'
 import type { ClusterState } from '../../state/cluster-state.ts'
 import type { NewTaskKeySet, TaskKeyRing, TaskKeysCommand } from '../../state/parts/identity/task-keys.ts'
 import { hasTaskEnded } from '../../state/parts/task-list.ts'
-import { requireTrustDomain } from './task-names.ts'
+import { requireIssuer, requireTrustDomain } from './task-names.ts'
 
 type KeyParts = Pick<ManagerParts, 'engine' | 'now' | 'store'>
 
@@ -93,7 +93,10 @@ export async function ensureTaskKeys(parts: KeyParts): Promise<TaskKeyRing> {
 
 /** Creates the first keys if the work has an identity. Withdrawn keys are replaced in the background. */
 export async function prepareTaskKeys(parts: KeyParts, work: { readonly identity?: unknown }): Promise<void> {
-  if (work.identity !== undefined && parts.store.state().taskKeys.sequence === 0) await ensureTaskKeys(parts)
+  if (work.identity === undefined || parts.store.state().taskKeys.sequence > 0) return
+  // An identity that will be refused creates no keys.
+  if (parseTaskIdentity(work.identity).jwt !== undefined) requireIssuer(parts.store.state())
+  await ensureTaskKeys(parts)
 }
 
 /** Refuses to drop the former keys while a file that they have signed may be valid. */
