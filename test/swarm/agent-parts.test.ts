@@ -121,7 +121,7 @@ describe('the manager pool', () => {
     expect(pool.replace([{ nodeId: 'y', address: 'b:1', weight: 1 }])).toBe(false)
   })
 
-  it('returns to its initial address when the advertised addresses do not answer', () => {
+  it('the manager pool falls back to its initial address when the advertised addresses do not answer', () => {
     const pool = createManagerPool(['nat:1'])
     pool.observe('nat:1', 'good')
     pool.replace([{ nodeId: 'y', address: 'inside:1', weight: 1 }])

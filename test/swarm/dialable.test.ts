@@ -27,7 +27,7 @@ describe('manager addresses', () => {
     ])
   })
 
-  it('only a node that connected by URL receives manager URLs', () => {
+  it("a node that connected by URL receives the managers' URLs, and a node that connected directly receives their TCP addresses", () => {
     const managers = [peer('a:1'), peer('https://b/c'), peer('d:1')] as const
     expect(withDialableAddresses(managers, 'a:1')).toEqual([peer('a:1'), peer('d:1')])
     expect(withDialableAddresses(managers, 'https://a/c')).toEqual([peer('https://a/c'), peer('https://b/c')])

@@ -81,7 +81,7 @@ describe('decoding a task', () => {
     expect(unsupported).toEqual(['read_only', 'capability_drop', 'field 99', 'resources'])
   })
 
-  it('does not list the empty fields that Docker’s manager writes as unsupported', () => {
+  it('empty fields that Docker’s manager writes are not reported as unsupported', () => {
     const unsupported = reread(({ spec }) => {
       spec!.runtime.value!.$unknown = [bytes(15), bytes(23), bytes(10, 1)]
       spec!.$unknown = [bytes(2, 0x0a, 0, 0x12, 0), bytes(4, 0x08, 2), bytes(5, 1)]

@@ -37,7 +37,7 @@ const several = (count: number, address?: string): Connection[] =>
 const openOf = (connections: readonly Connection[]): number => connections.filter(({ isOpen }) => isOpen).length
 
 describe('unauthenticated connections', () => {
-  it('when an address exceeds its limit, its connection of median age is closed', () => {
+  it('when an IP address exceeds its connection limit, the server closes a connection of median age, not the oldest or the newest', () => {
     const places = createConnectionSlots(LIMITS)
     const others = several(4, '10.0.0.2')
     const own = several(6)
@@ -46,7 +46,7 @@ describe('unauthenticated connections', () => {
     expect(openOf(others)).toBe(4)
   })
 
-  it('at the total limit, a connection is closed at the address that has the most connections', () => {
+  it('at the total connection limit, the server closes a connection from the IP address that has the most connections', () => {
     const places = createConnectionSlots({ ...LIMITS, maxConnectionsPerAddress: MAX_UNKNOWN_PEERS })
     const crowd = several(MAX_UNKNOWN_PEERS - 2)
     const few = several(2, '10.0.0.2')

@@ -205,7 +205,7 @@ describe('errors when opening a tunnel', () => {
     expect(error.message).not.toContain('forged')
   })
 
-  it('the error says so if the WebSocket server is not a manager', async () => {
+  it('the error explains that a WebSocket server is not a manager', async () => {
     const server = createServer()
     const own = new WebSocketServer({ server })
     onTestFinished(() => {
@@ -214,7 +214,7 @@ describe('errors when opening a tunnel', () => {
     expect((await failureAt(`http://${await listenForTest(server)}`)).message).toContain('is not that of a manager')
   })
 
-  it('the error says so if the server does not speak HTTP', async () => {
+  it('the error explains that a server does not speak HTTP', async () => {
     const host = await listenForTest(createTcpServer((socket) => socket.end('SSH-2.0-server\r\n')))
     for (const scheme of ['http', 'https'])
       expect((await failureAt(`${scheme}://${host}`)).message).toContain('speaks another protocol')
@@ -251,7 +251,7 @@ describe('a tunnel through a forward proxy', () => {
     ['corp.example', 'https://notcorp.example/a', false],
     ['app.corp.example', 'https://corp.example/a', false],
     ['0.0.0.1', 'https://127.0.0.1/a', false],
-  ])('with NO_PROXY=%s is bypassed for %s: %s', async (names, url, isDirect) => {
+  ])('NO_PROXY=%s decides whether a tunnel to %s bypasses the proxy (expected: %s)', async (names, url, isDirect) => {
     setProxyVariables({ ALL_PROXY: 'http://127.0.0.1:9', NO_PROXY: names })
     expect((await forwardProxyFor(url, new AbortController().signal)) === null).toBe(isDirect)
   })

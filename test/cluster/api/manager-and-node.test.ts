@@ -164,7 +164,7 @@ describe.skipIf(!existsSync('/dev/shm'))('an embedded node', () => {
       expect(readdirSync(join('/dev/shm', root))).toEqual([])
   })
 
-  it('a node copes with task handlers that throw, return nothing, print too much or never return', async () => {
+  it('a node keeps working when task handlers throw, return nothing, print too much or never return', async () => {
     const node = await joined('odd')
     const handlers: Readonly<Record<string, TaskHandler>> = {
       throws: () => {

@@ -39,7 +39,7 @@ it.each(['127.0.0.1:0', 'manager.example:0', '0.0.0.0:4242', '[::]:4242', '[::ff
   },
 )
 
-it('a cluster that was created while the clock was two days ahead accepts nodes after a root rotation', async () => {
+it('if a cluster was created with a clock two days ahead, nodes can join only after a root rotation', async () => {
   const { now } = Date
   const ahead = vi.spyOn(Date, 'now').mockImplementation(() => now() + 2 * 86_400_000)
   await (await open('manager')).close()

@@ -145,7 +145,7 @@ describe('a manager behind an HTTP URL', () => {
     expect(pickConnectionLimits({ url, maxConnectionsPerAddress: 9 })).toEqual({ maxConnectionsPerAddress: 9 })
   })
 
-  it('rejects invalid address options, and an invalid server for http.attach', async () => {
+  it('openManager and openNode reject invalid addresses, and http.attach rejects an invalid server', async () => {
     const { at, server, url, manager } = await startApplication()
     const directory = at('second')
     await expect(openManager({ directory })).rejects.toThrow(/listen is undefined.*or give url/)

@@ -8,7 +8,7 @@ import { tempDir } from '../../support/temp-dir.ts'
 import { until } from '../../support/until.ts'
 import { operate, withOptions } from '../support/operator-command.ts'
 
-it('the commands give a program its identity, publish and rotate the keys, and a backup restores them', async () => {
+it('the CLI gives a task a JWT and a certificate, and rotates and exports signing keys that a backup can restore', async () => {
   const directory = tempDir()
   const [data, site] = [join(directory, 'manager'), join(directory, 'site')]
   const options = { listen: '127.0.0.1:0', trustDomain: 'prod.example', issuer: 'https://id.example' }

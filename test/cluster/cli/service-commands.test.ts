@@ -20,7 +20,7 @@ function runShop(node: Node): () => readonly unknown[] {
 }
 
 describe('the service commands', () => {
-  it('create, change, list and remove a service', async () => {
+  it('the CLI creates, updates, lists and removes a service', async () => {
     const directory = tempDir()
     const data = join(directory, 'manager')
     await using manager = await openManager({ directory: data, listen: '127.0.0.1:0' })
@@ -63,7 +63,7 @@ describe('the service commands', () => {
     expect((await run('rm shop')).stderr).toContain('NOT_FOUND')
   })
 
-  it('find a service as it was in a backup after a restore, with exactly its copies', async () => {
+  it('after a restore, a service runs with the version and the number of copies from the backup', async () => {
     const directory = tempDir()
     const [file, unlockKey] = [join(directory, 'backup'), createUnlockKey()]
     const manager = await openManager({ directory: join(directory, 'manager'), listen: '127.0.0.1:0' })

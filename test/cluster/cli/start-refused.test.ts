@@ -265,7 +265,7 @@ describe.concurrent('a full disk', () => {
 })
 
 describe.concurrent('a worker that cannot start', () => {
-  it('leaves nothing on tmpfs if a file is unreadable', async () => {
+  it('a worker that fails on an unreadable key file leaves no files on tmpfs', async () => {
     await using sandbox = new Sandbox()
     const manager = await sandbox.manager()
     const { data, nodeId, process } = await sandbox.worker(manager, 'worker')
@@ -275,7 +275,7 @@ describe.concurrent('a worker that cannot start', () => {
     expect(deliveryRoots(nodeId)).toEqual([])
   })
 
-  it('reports a missing token or an unreadable token file', async () => {
+  it('a worker fails with TOKEN_NEEDED if it has no join token or cannot read the token file', async () => {
     await using sandbox = new Sandbox()
     expect(refusalCode(await run(workerAt(sandbox.path('data'))))).toBe('TOKEN_NEEDED')
     const outcome = await run(workerAt(sandbox.path('data'), '--token-file', sandbox.path('missing')))
@@ -284,7 +284,7 @@ describe.concurrent('a worker that cannot start', () => {
     expect(readdirSync(sandbox.directory)).toEqual([])
   })
 
-  it('reports a malformed token without printing the token', async () => {
+  it('a worker reports a malformed join token without printing the token', async () => {
     await using sandbox = new Sandbox()
     const mark = `markedtokensecret00000000`
     for (const token of [

@@ -61,7 +61,7 @@ describe.skipIf(missing !== null)(`an operator${missing === null ? '' : ` (skipp
     await expect(manager.tasks.create(handled)).rejects.toMatchObject({ code: 'TASK_INVALID' })
   })
 
-  it('task run --timeout stops a program, and --key gives the same task again', async () => {
+  it('task run --timeout stops a program at its time limit, and a repeated --key returns the existing task', async () => {
     const options = ['--timeout', '1s', '--key', 'nightly']
     const id = await run('sleep 600', ...options)
     const again = await ask(['task', 'run', '--zone', 'jobs', '--wait', ...options, '--', '/bin/sh', '-c', 'sleep 600'])
@@ -71,7 +71,7 @@ describe.skipIf(missing !== null)(`an operator${missing === null ? '' : ` (skipp
     expect(refusalCode(await askForData(['task', 'run', ...options, '--', 'true']))).toBe('TASK_KEY_IN_USE')
   })
 
-  it('task run --handler calls a function, and node inspect shows it with a drain until node undrain', async () => {
+  it('task run --handler runs a named handler, and node drain blocks new tasks until node undrain', async () => {
     const human = async (...args: readonly string[]) =>
       (await operate([...args, '--data', join(directory, 'manager')], '', 'leastwise')).stdout
     node.run<{ readonly code: number }>('exit', ({ spec }) => ({ exitCode: spec.code }))

@@ -223,7 +223,7 @@ it('reasonFor describes each way in which a task can wait or end', () => {
 it.each([
   ['an engine that never closes the stream', 1],
   ['a node that sends nothing for some seconds', 0],
-])("a task's output is followed to its end on %s", async (_node, followedLines) => {
+])("following a task's output returns all lines and then ends, even with %s", async (_node, followedLines) => {
   const task = { id: 't1', nodeId: 'n1' }
   const tasks = [
     { type: 'run', ...task, command: ['true'], secrets: [], now: 1 } as const,

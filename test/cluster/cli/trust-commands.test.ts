@@ -61,7 +61,7 @@ describe('the CLI commands for signing', () => {
     expect(shown).toMatch(/^build +3 +20.* 1 +1$/m)
   })
 
-  it('warn before the root ends, refuse to publish after that, and name what a rotation signs again', async () => {
+  it('the CLI warns before the trust root expires, refuses to publish after the expiry, and lists the work that a key rotation signs again', async () => {
     const madeAgo = async (days: number): Promise<string> => {
       const directory = tempDir()
       await createPublisher({ directory, wrapper: clearWrapper, now: () => Date.now() - days * 86_400_000 })

@@ -25,7 +25,7 @@ async function initTrust(): Promise<string> {
 }
 
 describe('trust sign and trust ls', () => {
-  it('sign the flags of task run, and list them', async () => {
+  it('trust sign accepts the flags of task run, and trust ls lists the signed work with those flags', async () => {
     const [directory, { host }] = [await initTrust(), await startRegistry({ 10: manifestOf(10) })]
     expect(await trust('ls', directory)).toBe('Nothing is signed.\n')
     const template = join(tempDir(), 'shop.env')
@@ -73,7 +73,7 @@ describe('trust sign and trust ls', () => {
     expect(await listed(directory)).toHaveLength(2)
   })
 
-  it('refuse work that no task can have, and publish nothing', async () => {
+  it('trust sign refuses an invalid task definition, and publishes nothing', async () => {
     const directory = await initTrust()
     for (const [code, line] of [
       ['USAGE', '--secret db'],
@@ -93,50 +93,53 @@ describe('trust sign and trust ls', () => {
   })
 })
 
-it.skipIf(tmpfsMissing() !== null)('the line in a refusal signs the task, and a revocation holds it back', async () => {
-  const [directory, home] = [await initTrust(), tempDir()]
-  const manager = await openManager({ directory: join(home, 'manager'), listen: '127.0.0.1:0' })
-  onTestFinished(manager.close)
-  const { token } = await manager.tokens.create({ role: 'worker' })
-  const parts = systemTrust({ file: join(home, 'seen'), source: directorySource(join(directory, 'public')) })
-  const root = readFileSync(join(directory, 'public/root.json'))
-  const node = await openNode({
-    directory: join(home, 'node'),
-    managers: [manager.address],
-    token,
-    trust: { root, ...parts },
-  })
-  onTestFinished(node.close)
-  await manager.secrets.create({ name: 'password', value: 'one' })
-  const signAsRefusalSays = async (name: string, id: string): Promise<void> => {
-    const { state, message } = await manager.tasks.ended(id)
-    expect(state).toBe('rejected')
-    const [, flags = ''] = message.split('to sign it: leastwise trust sign DIR NAME ')
-    await trust('sign', directory, name, ...splitAsShell(flags.replace('source=shop.env', `source=${home}/shop.env`)))
-  }
+it.skipIf(tmpfsMissing() !== null)(
+  'a refused task runs after the suggested "trust sign" command, and gets no new secret values after "trust revoke"',
+  async () => {
+    const [directory, home] = [await initTrust(), tempDir()]
+    const manager = await openManager({ directory: join(home, 'manager'), listen: '127.0.0.1:0' })
+    onTestFinished(manager.close)
+    const { token } = await manager.tokens.create({ role: 'worker' })
+    const parts = systemTrust({ file: join(home, 'seen'), source: directorySource(join(directory, 'public')) })
+    const root = readFileSync(join(directory, 'public/root.json'))
+    const node = await openNode({
+      directory: join(home, 'node'),
+      managers: [manager.address],
+      token,
+      trust: { root, ...parts },
+    })
+    onTestFinished(node.close)
+    await manager.secrets.create({ name: 'password', value: 'one' })
+    const signAsRefusalSays = async (name: string, id: string): Promise<void> => {
+      const { state, message } = await manager.tasks.ended(id)
+      expect(state).toBe('rejected')
+      const [, flags = ''] = message.split('to sign it: leastwise trust sign DIR NAME ')
+      await trust('sign', directory, name, ...splitAsShell(flags.replace('source=shop.env', `source=${home}/shop.env`)))
+    }
 
-  writeFileSync(join(home, 'shop.env'), 'A={{ db }}\n')
-  const program = {
-    nodeId: node.id,
-    command: ['/bin/sh', '-c', '. "$LEASTWISE_SECRETS_DIR/shop.env"\ntest "$A $B" = \'one {{one\''],
-    secrets: { db: { name: 'password', mode: 0o440 } },
-    templates: { 'shop.env': 'A={{ db }}\n' },
-    env: { B: '{{ "{{" }}{{db}}' },
-    secretSignal: 'USR2',
-  }
-  await signAsRefusalSays('shop', (await manager.tasks.create(program)).id)
-  expect(await manager.tasks.ended((await manager.tasks.create(program)).id)).toMatchObject({ state: 'complete' })
+    writeFileSync(join(home, 'shop.env'), 'A={{ db }}\n')
+    const program = {
+      nodeId: node.id,
+      command: ['/bin/sh', '-c', '. "$LEASTWISE_SECRETS_DIR/shop.env"\ntest "$A $B" = \'one {{one\''],
+      secrets: { db: { name: 'password', mode: 0o440 } },
+      templates: { 'shop.env': 'A={{ db }}\n' },
+      env: { B: '{{ "{{" }}{{db}}' },
+      secretSignal: 'USR2',
+    }
+    await signAsRefusalSays('shop', (await manager.tasks.create(program)).id)
+    expect(await manager.tasks.ended((await manager.tasks.create(program)).id)).toMatchObject({ state: 'complete' })
 
-  const seen: string[] = []
-  node.run('bill', async (task) => {
-    for await (const value of task.secrets.watch('key')) seen.push(String(value))
-  })
-  const call = { handler: 'bill', secrets: { key: 'password' } }
-  await signAsRefusalSays('bill', (await manager.tasks.create(call, { readyWithinMs: 30_000 })).id)
-  await manager.tasks.create(call)
-  await until('the first value', () => seen.length > 0)
-  await trust('revoke', directory, 'bill')
-  await manager.secrets.update('password', 'two')
-  await until('the report', async () => JSON.stringify(await manager.status()).includes('is not signed any more'))
-  expect(seen).toEqual(['one'])
-})
+    const seen: string[] = []
+    node.run('bill', async (task) => {
+      for await (const value of task.secrets.watch('key')) seen.push(String(value))
+    })
+    const call = { handler: 'bill', secrets: { key: 'password' } }
+    await signAsRefusalSays('bill', (await manager.tasks.create(call, { readyWithinMs: 30_000 })).id)
+    await manager.tasks.create(call)
+    await until('the first value', () => seen.length > 0)
+    await trust('revoke', directory, 'bill')
+    await manager.secrets.update('password', 'two')
+    await until('the report', async () => JSON.stringify(await manager.status()).includes('is not signed any more'))
+    expect(seen).toEqual(['one'])
+  },
+)

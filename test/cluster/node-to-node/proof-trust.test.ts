@@ -125,8 +125,8 @@ describe('the validity period of a request proof', () => {
   })
 })
 
-describe('the node that signs a request proof', () => {
-  it("an eviction immediately invalidates the node's proofs and aborts peer.signal", async () => {
+describe('request proofs after changes in the cluster', () => {
+  it("evicting a node immediately invalidates that node's proofs and aborts peer.signal", async () => {
     const { manager, agent, verdicts, signals } = await openCluster()
     const [late, accepted] = [await proveRequest(agent), (await proveRequest(agent))()]
     const unasked = await manager.http.peerOf(accepted)
@@ -181,7 +181,7 @@ describe('the node that signs a request proof', () => {
     ])
   })
 
-  it('a renewal does not invalidate a recent proof, and peer.signal aborts only when the old certificate expires', async () => {
+  it('a certificate renewal does not invalidate a recent proof, and peer.signal aborts only when the old certificate expires', async () => {
     const { testbed, agent, verdicts, signals, renew } = await openCluster({ issueFrom: 'intermediate' })
     const [crossing, open] = [await proveRequest(agent), await signals()]
     const [leaf = ''] = await chainOf(agent)
@@ -242,7 +242,7 @@ describe('the node that signs a request proof', () => {
     await expect.poll(async () => await verdicts(former)).toEqual(['PEER_UNTRUSTED', 'PEER_UNTRUSTED'])
   })
 
-  it("rejects a proof with the certificate of a node's former role, of an operator, or of another cluster", async () => {
+  it("a verifier rejects a proof whose certificate belongs to a node's former role, to an operator, or to another cluster", async () => {
     const { manager, agent, forge } = await openOnDisk()
     const stranger = (await openCluster()).agent
     expect(await verdictOf(manager, (await proveRequest(stranger))())).toBe('PEER_UNTRUSTED')
@@ -271,7 +271,7 @@ describe('the format of a request proof', () => {
     expect(proof).toMatch(/^eyJ0eXAiOiJkcG9wK2p3dCIs[\w.-]+$/)
   })
 
-  it('rejects a proof with a wrong key, algorithm or type, or with an unknown header field', async () => {
+  it('a verifier rejects a proof with a wrong key, algorithm or type, or with an unknown header field', async () => {
     const { manager, agent, sample, forge } = await openOnDisk()
     const { x5c = [] } = decodeProtectedHeader(sample)
     const other = generateKeyPairSync('ec', { namedCurve: 'P-256' }).privateKey

@@ -91,7 +91,7 @@ describe('services between nodes over HTTP/2', () => {
       })
     })
 
-  it("a gRPC service gets the client's identity, and serves only clients that admit accepts", async () => {
+  it("a gRPC service gets the client's identity, and serves only clients that the admit callback accepts", async () => {
     const { target, refusals, callers } = await serveGrpc()
     const peer = { nodeId: web.id, role: 'worker', zone: 'web' }
     expect(await ask(clientOf(web, target))).toEqual(peer)

@@ -123,7 +123,7 @@ describe.skipIf(!existsSync('/dev/shm'))('services between the nodes of a cluste
     expect(heard).toEqual(['/'])
   })
 
-  it('a server accepts a client only after tls.serve is called, and only if admit returns true', async () => {
+  it('a server accepts a client only after tls.serve is called, and only if the admit callback returns true', async () => {
     const forgotten = await serve(null)
     const warned = once(process, 'warning')
     await expect(ask(web, forgotten.port)).rejects.toThrow()
@@ -170,7 +170,7 @@ describe.skipIf(!existsSync('/dev/shm'))('services between the nodes of a cluste
     ])
   })
 
-  it('a client without a certificate is accepted only if admit allows null, and a node of another cluster is always refused', async () => {
+  it('the admit callback can accept a client without a certificate, but never a node of another cluster', async () => {
     const anybody = await serve(() => true)
     const trust = { ca: manager.trustBundle, servername: 'swarm-worker', host: '127.0.0.1' }
     const stranger = async (port: number) =>

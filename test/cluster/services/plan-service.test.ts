@@ -28,13 +28,13 @@ function plan(replicas: number, actual: Partial<ActualService>, revision = 1) {
 }
 
 describe('planService', () => {
-  it('starts a copy on the node with the fewest copies, and then with the fewest tasks', () => {
+  it('a new copy starts on the node with the fewest copies, and a tie goes to the node with the fewest tasks', () => {
     expect(plan(4, { nodes: [node('a', { tasks: 9 }), node('b'), node('c', { tasks: 1 })] }).said).toBe(
       'start 1b, start 2c, start 3a, start 4b',
     )
   })
 
-  it('uses no node that is away, drained, full or unable', () => {
+  it("no copy starts on a node that is offline, drained, full, or unable to run the service's revision", () => {
     const nodes = [
       node('a', { state: 'away' }),
       node('b', { isDrained: true }),
@@ -44,12 +44,12 @@ describe('planService', () => {
     expect(plan(3, { nodes })).toMatchObject({ said: 'start 1c', lacksNode: true })
   })
 
-  it('lets a second copy wait for an expected node', () => {
+  it('a second copy waits for a node that is expected soon, instead of starting on the node of the first copy', () => {
     const nodes = [node('a', { revisions: [], isExpected: true }), node('b')]
     expect(plan(2, { nodes })).toMatchObject({ said: 'start 1b', lacksNode: false })
   })
 
-  it('restarts a failed copy at once, and then doubles the pause up to five minutes', () => {
+  it('a failed copy restarts at once, and further failures double the restart delay up to five minutes', () => {
     const pauses = [1, 2, 3, 4, 11, 12].map((failures) => {
       const failed = copy(1, 'a', { state: 'waiting', endedAt: NOW, failedOn: Array<string>(failures).fill('a') })
       return (plan(1, { copies: [failed] }).wakeAt ?? NOW) - NOW
@@ -57,38 +57,38 @@ describe('planService', () => {
     expect(pauses).toEqual([0, 1000, 2000, 4000, 300_000, 300_000])
   })
 
-  it('counts failures anew after a task that ran for five minutes, and does not wait for a wrong clock', () => {
+  it("a copy's failure count resets after five minutes of running, and an end time in the future does not delay a restart", () => {
     const failed = copy(1, 'a', { state: 'failed', startedAt: NOW - 300_000, endedAt: NOW, failedOn: ['a', 'a'] })
     expect(plan(1, { copies: [failed] }).steps).toMatchObject([{ type: 'wait', copy: { failedOn: ['a'] } }])
     expect(plan(1, { copies: [{ ...failed, state: 'waiting', endedAt: NOW + 3_600_000 }] }).said).toBe('start 1a')
   })
 
-  it('restarts a copy on its node, until it has failed there three times', () => {
+  it('a failed copy restarts on the same node, and moves to another node after three failures there', () => {
     const nodes = [node('a'), node('b', { tasks: 5 })]
     const after = (failedOn: string[]) =>
       plan(1, { nodes, copies: [copy(1, 'b', { state: 'waiting', failedOn })] }).said
     expect([after(['b', 'b']), after(['b', 'b', 'b'])]).toEqual(['start 1b', 'start 1a'])
   })
 
-  it('abandons the copy of a lost node only if another node can take it', () => {
+  it('a copy on a lost node is given up only if another node can run a replacement', () => {
     const copies = [copy(1, 'a')]
     expect(plan(1, { copies, nodes: [node('a', { state: 'away' }), node('b')] }).said).toBe('')
     expect(plan(1, { copies, nodes: [node('a', { state: 'lost' })] }).said).toBe('')
     expect(plan(1, { copies, nodes: [node('a', { state: 'lost' }), node('b')] }).said).toBe('abandon 1a')
   })
 
-  it('stops the copies of a drained node one by one', () => {
+  it('the copies on a drained node are stopped one at a time', () => {
     const nodes = [node('a', { isDrained: true }), node('b')]
     expect(plan(2, { nodes, copies: [copy(1, 'a'), copy(2, 'a')] }).said).toBe('stop 1a')
     expect(plan(2, { nodes, copies: [copy(1, 'b', { state: 'starting' }), copy(2, 'a')] }).said).toBe('')
   })
 
-  it('scales down by the copies that do not run, and then on the fullest node', () => {
+  it('scaling down first removes copies that are not running, and then copies on the node with the most copies', () => {
     const copies = [copy(1, 'a', { state: 'waiting' }), copy(2, 'a'), copy(3, 'a'), copy(4, 'b')]
     expect(plan(2, { copies }).said).toBe('stop 3a, forget 1a')
   })
 
-  it('stops the next outdated copy when the new one has run for monitorMs, and only if a node can take its successor', () => {
+  it('an update stops the next old copy only after the last new copy has run for monitorMs, and only if a node can run the replacement', () => {
     const young = { update: 'running', copies: [copy(1, 'a', { revision: 2, startedAt: NOW }), copy(2, 'b')] } as const
     expect(plan(2, young, 2)).toMatchObject({ said: '', wakeAt: NOW + MONITOR_MS })
     const later = { ...young, now: NOW + MONITOR_MS }
@@ -98,7 +98,7 @@ describe('planService', () => {
     expect(plan(2, { ...later, nodes: unable }, 2)).toMatchObject({ said: '', lacksNode: true })
   })
 
-  it('stops an update when a new copy fails, and then restarts each copy with the revision that it has', () => {
+  it('an update stops when a new copy fails, and each copy then keeps its current revision when it restarts', () => {
     const copies = [copy(1, 'a', { revision: 2, state: 'failed' }), copy(2, 'b')]
     expect(plan(2, { update: 'running', copies }, 2).said).toBe('stop-update 1a')
     const waiting = copies.map((one) => ({ ...one, state: 'waiting' as const }))
@@ -109,7 +109,7 @@ describe('planService', () => {
     expect(plan(2, { update: 'stopped', copies: [copy(1, 'a', { revision: 2 }), copy(2, 'b')] }, 2).said).toBe('')
   })
 
-  it('leads a host from any state to exactly the wanted copies, and changes none of its arguments', () => {
+  it('repeated planning reaches exactly the desired copies from any state, and never mutates the arguments', () => {
     const states = fc.constantFrom('failed', 'running', 'starting', 'stopped', 'stopping', 'waiting' as const)
     const anyCopy = fc.record({
       state: states,

@@ -45,7 +45,7 @@ async function serve(node: Node): Promise<(caller: Node) => Promise<string>> {
 }
 
 describe('a node with multiProcess', () => {
-  it('runs a named function in the process that holds the session, also after a takeover', async () => {
+  it("a named handler runs in the node's main process, and in the second process after the main process closes", async () => {
     await using manager = await startManager()
     const options = { ...(await nodeOptions(manager)), multiProcess: true }
     await using holder = await openNode(options)
@@ -136,7 +136,7 @@ describe('a node with multiProcess', () => {
     }
   })
 
-  it('stops waiting for a holder that does not answer after waitForDirectoryMs', async () => {
+  it("openNode fails after waitForDirectoryMs if the node's main process does not answer", async () => {
     const directory = tempDir()
     const silent = createSocketServer((socket) => socket.resume())
     await once(silent.listen(workerSocketPath(directory)), 'listening')
@@ -148,7 +148,7 @@ describe('a node with multiProcess', () => {
     await expect(opening).rejects.toThrow('does not answer')
   })
 
-  it('stops waiting for a secret from a holder that does not answer, and cancels the request', async () => {
+  it('secrets.get in a second process times out and cancels its request if the main process does not answer', async () => {
     const sleep = vi.fn((_ms: number) => Promise.resolve())
     const { connect, secrets } = createSecretClient(new AbortController().signal, { now: Date.now, sleep })
     const sent: string[] = []

@@ -111,7 +111,7 @@ describe('a manager that issues from its own intermediate CA', () => {
     ])
   })
 
-  it('signs the certificates of managers and operators with the root', async () => {
+  it('a worker that is promoted to manager gets a certificate signed by the root, not by the intermediate', async () => {
     const promoted = await sandbox.worker(manager, 'promoted')
     await manager.call('node/promote', { node: promoted.nodeId })
     await until('it is a manager', async () => (await credentialsIn(promoted.data)).chain.length === 1)

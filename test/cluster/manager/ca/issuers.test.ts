@@ -443,7 +443,7 @@ describe('a request for an intermediate', () => {
 })
 
 describe('a manager without the root key', () => {
-  it('waits until a manager with the root key signs a manager certificate', async () => {
+  it('a manager without the root key gets its renewed certificate only when another manager with the root key signs it', async () => {
     const { store, nodeId, identity, holder, signal, admit } = await scene()
     // As if the key were in a token of another manager.
     const without = createIssuing({

@@ -50,7 +50,7 @@ describe("the manager's key file", () => {
     })
   })
 
-  it('one write locks both the identity and the data keys', async () => {
+  it('turning on autolock encrypts the identity and the data keys in a single write of the key file', async () => {
     const { keys, stored } = await open()
     await keys.keyStore.save(RING, clearWrapper)
     await keys.withIdentity(second, async () => {
@@ -62,7 +62,7 @@ describe("the manager's key file", () => {
     expect(keys.identity().certificateChain).toBe(second.certificateChain)
   })
 
-  it('the key file stays locked when the identity is renewed', async () => {
+  it('the key file stays encrypted with the unlock key when the identity is renewed', async () => {
     const { keys, stored } = await open()
     await keys.keyStore.save(RING, locked)
     await keys.saveIdentity(second)
@@ -73,7 +73,7 @@ describe("the manager's key file", () => {
     })
   })
 
-  it('opens without an unlock key after the lock is removed', async () => {
+  it('the key file can be read without an unlock key after autolock is turned off', async () => {
     const { keys, stored } = await open()
     await keys.keyStore.save(RING, locked)
     await keys.keyStore.save(RING, clearWrapper)
@@ -81,7 +81,7 @@ describe("the manager's key file", () => {
     expect(await stored(clearWrapper)).toMatchObject({ certificateChain: first.certificateChain })
   })
 
-  it('keeps the old identity if an identity change fails before anything is saved', async () => {
+  it('the key file keeps the old identity if an identity change fails before anything is saved', async () => {
     const { keys, stored } = await open()
     await expect(
       keys.withIdentity(second, async () => {
@@ -117,7 +117,7 @@ describe("the manager's key file", () => {
     })
   })
 
-  it('keeps its previous content after a failed write, and accepts the next write', async () => {
+  it('the key file keeps its content after a failed write, and the next write succeeds', async () => {
     const { keys, stored } = await open()
     const mismatched = { ...second, privateKey: third.privateKey }
     await expect(keys.saveIdentity(mismatched)).rejects.toThrowCode('KEY_FILE_KEY_MISMATCH')

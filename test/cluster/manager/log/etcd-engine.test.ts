@@ -130,7 +130,7 @@ describe("replacing a manager's encryption key for the shared log", () => {
 })
 
 describe('removing a manager from the shared log', () => {
-  it("also removes a key that the removed manager had added under another manager's node id", async () => {
+  it("removing a manager from the log removes its keys, including a key that it added under another manager's node id", async () => {
     const here = await setting()
     const { cluster, log, store, nodeId, engine } = here
     const other = await createNewCluster(Date.now())
@@ -217,7 +217,7 @@ describe('a manager whose disk is full', () => {
 })
 
 describe('the leading manager', () => {
-  it('removes log members that are not managers, but not a manager that joined during the check', async () => {
+  it('the leader removes log members that are not managers, but keeps a manager that joins during the cleanup', async () => {
     const here = await setting()
     const { log, store, engine, nodeId } = here
     const boxKey = (): Uint8Array => createMemberKey(systemRandom).publicKey
@@ -242,7 +242,7 @@ describe('the leading manager', () => {
 })
 
 describe('removing members of the log', () => {
-  it('succeeds if another manager has already removed the members, and fails if the calling manager was removed', async () => {
+  it('removing log members succeeds if they are already removed, and fails if the calling manager was itself removed', async () => {
     const cluster = testCluster()
     const first = await cluster.create('m1')
     for (const id of ['m2', 'm3'])

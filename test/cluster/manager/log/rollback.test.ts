@@ -48,7 +48,7 @@ it.each([
   ['as long as', 1],
   ['longer than', 2],
 ])(
-  'a running replica stops if its log has forked and is %s the log that the rollback anchor recorded',
+  'a running replica stops if its log has forked, when that log is %s the log recorded in the rollback anchor',
   async (_, ownFrames) => {
     const { first, second, rollbackAnchor } = await forkedReplicas()
     await first.store.commit(() => [createSecret('before')])

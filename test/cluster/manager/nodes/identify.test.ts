@@ -168,7 +168,7 @@ describe('a node whose issuing intermediate was revoked', () => {
     standing.authorizeConnection(again)
   })
 
-  it('the node is treated as anonymous if it presents an older certificate than its latest one', async () => {
+  it('a node with a revoked intermediate is treated as anonymous unless it presents its latest certificate', async () => {
     const { first, second, order, enter, evict } = await scene()
     order(...second.orders)
     evict()

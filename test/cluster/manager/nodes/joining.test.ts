@@ -161,7 +161,7 @@ describe('join token rotation', () => {
 })
 
 describe('a worker that has joined', () => {
-  it('keeps its identity over a restart without a token', async () => {
+  it('a worker keeps its identity when it restarts without a token', async () => {
     const { token } = await tokenOf('create', 'worker')
     const worker = await sandbox.worker(manager, 'restarted', { token })
     expect((await worker.process.kill('SIGTERM')).code).toBe(0)
@@ -226,7 +226,7 @@ describe('a worker that has joined', () => {
     )
   })
 
-  it('refuses a key file that others can read, and starts no task', async () => {
+  it('a worker does not start if other users can read its key file', async () => {
     mkdirSync(sandbox.path('unsafe'), { mode: 0o700 })
     writeFileSync(sandbox.path('unsafe/node.key'), 'x', { mode: 0o644 })
     const outcome = await run(['worker', '--data', sandbox.path('unsafe'), '--join', manager.address, '--json'])

@@ -65,40 +65,45 @@ async function managerOnSharedLog() {
 it.each([
   ['fail', () => Promise.reject(new Error('cut off'))],
   ['hang', () => new Promise<void>(() => undefined)],
-])('a manager refuses all nodes after a day without its log, until it reads again: reads %s', async (_, read) => {
-  const { manager, log, pass, refusals } = await managerOnSharedLog()
-  const { token } = await manager.tokens.create({ role: 'worker' })
-  await using node = await openNode({ directory: join(tempDir(), 'node'), managers: [manager.address], token })
-  const server = createServer(manager.tls.serverOptions(), (_request, response) => response.end())
-  manager.tls.serve(server, { admit: (peer) => peer !== null })
-  await once(server.listen(0, '127.0.0.1'), 'listening')
-  onTestFinished(() => {
-    server.close().closeAllConnections()
-  })
-  const url = `https://127.0.0.1:${(server.address() as AddressInfo).port}/`
-  const isServed = async (): Promise<boolean> =>
-    await once(get(url, { agent: node.tls.agent({ role: 'manager' }, { keepAlive: false }) }), 'response').then(
-      () => true,
-      () => false,
-    )
-  const prove = async () =>
-    await manager.http.peerOf(new Request(ORIGIN, { headers: await node.http.headers({ method: 'GET', url: ORIGIN }) }))
-  const isReady = (): boolean => manager.nodes.list({ id: node.id })[0]?.state === 'ready'
-  await until('a session', isReady)
+])(
+  'a manager refuses all nodes when its log reads %s for a day, and accepts nodes again after a successful read',
+  async (_, read) => {
+    const { manager, log, pass, refusals } = await managerOnSharedLog()
+    const { token } = await manager.tokens.create({ role: 'worker' })
+    await using node = await openNode({ directory: join(tempDir(), 'node'), managers: [manager.address], token })
+    const server = createServer(manager.tls.serverOptions(), (_request, response) => response.end())
+    manager.tls.serve(server, { admit: (peer) => peer !== null })
+    await once(server.listen(0, '127.0.0.1'), 'listening')
+    onTestFinished(() => {
+      server.close().closeAllConnections()
+    })
+    const url = `https://127.0.0.1:${(server.address() as AddressInfo).port}/`
+    const isServed = async (): Promise<boolean> =>
+      await once(get(url, { agent: node.tls.agent({ role: 'manager' }, { keepAlive: false }) }), 'response').then(
+        () => true,
+        () => false,
+      )
+    const prove = async () =>
+      await manager.http.peerOf(
+        new Request(ORIGIN, { headers: await node.http.headers({ method: 'GET', url: ORIGIN }) }),
+      )
+    const isReady = (): boolean => manager.nodes.list({ id: node.id })[0]?.state === 'ready'
+    await until('a session', isReady)
 
-  log.read = read
-  await pass(DAY_MS)
-  const peer = await prove()
-  const signal = peer?.signal
-  expect([signal?.aborted, await isServed(), isReady()]).toEqual([false, true, true])
+    log.read = read
+    await pass(DAY_MS)
+    const peer = await prove()
+    const signal = peer?.signal
+    expect([signal?.aborted, await isServed(), isReady()]).toEqual([false, true, true])
 
-  await pass(LOG_READ_INTERVAL_MS)
-  expect([signal?.aborted, await prove(), await isServed()]).toEqual([true, null, false])
-  await until('a refused session', () => refusals.has('connection-refused EVICTIONS_STALE'))
-  expect([isReady(), refusals.has('peer-refused EVICTIONS_STALE')]).toEqual([false, true])
+    await pass(LOG_READ_INTERVAL_MS)
+    expect([signal?.aborted, await prove(), await isServed()]).toEqual([true, null, false])
+    await until('a refused session', () => refusals.has('connection-refused EVICTIONS_STALE'))
+    expect([isReady(), refusals.has('peer-refused EVICTIONS_STALE')]).toEqual([false, true])
 
-  log.read = () => Promise.resolve()
-  await pass(LOG_READ_INTERVAL_MS)
-  expect([(await prove())?.nodeId, await isServed()]).toEqual([node.id, true])
-  await until('a new session', isReady)
-})
+    log.read = () => Promise.resolve()
+    await pass(LOG_READ_INTERVAL_MS)
+    expect([(await prove())?.nodeId, await isServed()]).toEqual([node.id, true])
+    await until('a new session', isReady)
+  },
+)

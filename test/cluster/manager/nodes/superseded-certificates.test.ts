@@ -82,7 +82,7 @@ describe("a connection that uses a node's previous certificate", () => {
     expect([...open]).toEqual([])
   })
 
-  it('the connection is closed at once if the node is evicted, changes its role, or revokes the old key', async () => {
+  it('a connection with an old certificate is closed at once if the node is evicted, changes its role, or revokes the old key', async () => {
     const { now, open, commit, join, renew } = await start()
     const [evicted, promoted, exposed] = [await join(), await join(), await join()]
     await renew(evicted)
@@ -96,7 +96,7 @@ describe("a connection that uses a node's previous certificate", () => {
     expect([...open]).toEqual([])
   })
 
-  it('a connection that was opened to renew after a role change also stays open for 30 seconds', async () => {
+  it('after a role change, the connection on which a node renews its certificate stays open for 30 seconds after the renewal', async () => {
     const { clock, now, standing, open, commit, join, renew } = await start()
     const renewing = { ...(await join()) }
     await commit({ type: 'set-role', nodeId: renewing.nodeId, role: 'manager', now })
@@ -112,7 +112,7 @@ describe("a connection that uses a node's previous certificate", () => {
     expect([...open]).toEqual([])
   })
 
-  it('a service closes the connection gracefully only if it was opened before the renewal', async () => {
+  it('a service closes a connection with an old certificate gracefully if it was opened before the renewal, and refuses a later one', async () => {
     const { members, standing, join, renew } = await start()
     const former = await join()
     const before = members()

@@ -29,7 +29,7 @@ async function fleet(bed: Testbed, more: Partial<NewToken> = {}) {
 }
 
 describe('a join token for temporary nodes', () => {
-  it('a token without an expiry or a use limit still works after two years, and its nodes are listed with its id', async () => {
+  it("a join token without an expiry or a use limit works after two years, and nodes can be listed by the token's id", async () => {
     await using bed = createTestbed()
     const { manager, made, open } = await fleet(bed)
     const terms = { id: made.id, expiresAt: null, maxUses: null, removeAfterMs: AWAY_MS }
@@ -43,7 +43,7 @@ describe('a join token for temporary nodes', () => {
     expect(manager.nodes.list({ role: 'worker' }).filter((one) => 'removeAfterMs' in one)).toHaveLength(1)
   })
 
-  it('expires when a root rotation has ended it, but not after an aborted rotation', async () => {
+  it('a join token without an expiry stops working after a completed root rotation, but not after an aborted rotation', async () => {
     await using bed = createTestbed()
     const { manager, open } = await fleet(bed)
     const states = (): readonly string[] => manager.tokens.list().map(({ state }) => state)
@@ -65,7 +65,7 @@ describe('a join token for temporary nodes', () => {
     await open('afterwards', token)
   })
 
-  it('refuses the manager role for temporary nodes, and a removeAfterMs that is out of range', async () => {
+  it('a temporary node cannot get the manager role, and removeAfterMs must be within its allowed range', async () => {
     await using bed = createTestbed()
     const { manager, open } = await fleet(bed)
     await expect(manager.tokens.create({ role: 'manager', removeAfterMs: AWAY_MS })).rejects.toThrowCode('USAGE')
@@ -78,8 +78,8 @@ describe('a join token for temporary nodes', () => {
   })
 })
 
-describe('a temporary node', () => {
-  it('removes a temporary node that is offline for removeAfterMs, and keeps connected and permanent nodes', async () => {
+describe('removal of temporary nodes', () => {
+  it('the manager removes a temporary node that is offline for removeAfterMs, and keeps connected and permanent nodes', async () => {
     await using bed = createTestbed()
     const { manager, open, removals } = await fleet(bed)
     const [stays, goes] = [await open('stays'), await open('goes')]
@@ -100,7 +100,7 @@ describe('a temporary node', () => {
     expect((await open('goes')).id).not.toBe(goes.id)
   })
 
-  it('does not remove a temporary node whose certificate expired during a manager outage', async () => {
+  it('the manager keeps a temporary node whose certificate expired during a manager outage', async () => {
     await using bed = createTestbed()
     const { manager, openManager, open } = await fleet(bed)
     const [back, gone] = [await open('back'), await open('gone')]
@@ -115,7 +115,7 @@ describe('a temporary node', () => {
     expect(workersOf(next)).toEqual([back.id])
   })
 
-  it('does not remove a temporary node while its stopping tasks are in their grace period', async () => {
+  it("the manager keeps a temporary node while the node's stopping tasks are in their grace period", async () => {
     await using bed = createTestbed()
     const { manager, open } = await fleet(bed)
     const node = await open('a')
@@ -135,7 +135,7 @@ describe('a temporary node', () => {
     expect(workersOf(manager)).toEqual([])
   })
 
-  it('that is the only worker behind a URL stays for a day of being cut off, or until another node joins', async () => {
+  it('if the only worker of a manager behind a URL goes offline, the manager keeps that worker for a day or until another node joins', async () => {
     await using bed = createTestbed()
     const manager = await bed.openManager({ directory: 'manager', url: 'https://app.example/leastwise' })
     const terms = { role: 'worker', uses: Infinity, lifetimeMs: Infinity, removeAfterMs: AWAY_MS } as const
@@ -154,7 +154,7 @@ describe('a temporary node', () => {
     expect(workersOf(manager)).toEqual([])
   })
 
-  it('does not remove temporary nodes when all nodes lose their connections at the same time', async () => {
+  it('the manager keeps temporary nodes when all nodes lose their connections at the same time', async () => {
     await using bed = createTestbed()
     const { manager, open } = await fleet(bed)
     const nodes = [await open('a'), await open('b')]

@@ -75,7 +75,7 @@ describe('condition-began and condition-ended events', () => {
     expect(await news()).toEqual([{ event: 'condition-ended', kind: 'secret-expired', ...db }])
   })
 
-  it('reports a secret that cannot be updated from its source once, even if the cause changes', async () => {
+  it('a secret that cannot be updated from its source is reported only once, even if the cause changes', async () => {
     const { outer, board, news } = await scene('etcd')
     outer.stale = [{ secretId: 's1', code: 'SOURCE_FAILED', cause: 'no answer', since: 5 }]
     expect(await news()).toEqual([

@@ -97,7 +97,7 @@ describe('secret grants to zones and nodes', () => {
     await manager.secrets.remove('smtp')
   })
 
-  it('say when a revocation has found no grant', async () => {
+  it('secrets.revoke returns nothingRevoked if no grant matches', async () => {
     const { secrets } = (await cluster()).manager
     const answers = [
       await secrets.revoke('smtp', { zone: 'agent' }),
@@ -130,7 +130,7 @@ describe('secret grants to zones and nodes', () => {
     await manager.secrets.grant('zoned', { zone: 'web' })
   })
 
-  it('an expired value is refused to a node that has not read it yet, but other nodes keep their copy', async () => {
+  it('a node cannot read an expired secret value, unless the node had read the value before the expiry', async () => {
     const { testbed, manager, join } = await cluster()
     const [early, late] = [await join('a'), await join('b')]
     await manager.secrets.update('smtp', 'value two', { expiresInMs: 60_000 })

@@ -36,7 +36,7 @@ describe('parsing of .env files', () => {
     )
   })
 
-  it('may have a quoted value on the line after its name, as for dotenv', async () => {
+  it("a quoted value may start on the line after the variable's name, as in dotenv", async () => {
     const text = 'A=\n"abc"\nB=2'
     expect([await valuesIn(Buffer.from(text)), parse(text)['A']]).toEqual([{ A: 'abc', B: '2' }, 'abc'])
   })

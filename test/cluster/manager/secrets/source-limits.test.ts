@@ -72,7 +72,7 @@ describe('zone and service limits of a secret from a source', () => {
     await setsOf(await run('web', { db: 'above:plain/db' }), 'stork')
   })
 
-  it('decide the node of a task that names the path and no zone', async () => {
+  it('a task that names a source path but no zone is placed in the zone to which that path is limited', async () => {
     const { manager, run } = await cluster()
     await manager.secrets.create({ name: 'db', from: 'k8s:db', zone: 'api' })
     const { nodeId } = await run('api', { db: 'db' })
@@ -115,7 +115,7 @@ describe('zone and service limits of a secret from a source', () => {
     expect(second.asked).toEqual(['db'])
   })
 
-  it('a second secret with the same path allows another zone only if that secret names the zone', async () => {
+  it('a source path that is limited to one zone becomes available in another zone only if a second secret names that zone', async () => {
     const { manager, run } = await cluster()
     await manager.secrets.create({ name: 'db', from: 'k8s:db', zone: 'api' })
     await manager.secrets.create({ name: 'open', from: 'k8s:alias' })
@@ -128,7 +128,7 @@ describe('zone and service limits of a secret from a source', () => {
     expect((await run('web', { db: 'k8s:db' })).secrets).toEqual([{ name: 'k8s:db', target: 'db' }])
   })
 
-  it('a task that read the source before the limit was set gets no new values', async () => {
+  it("a task outside a secret's zone gets no new values from the source, even if the task started before the zone limit was set", async () => {
     const { bed, manager, kept, run, setsOf } = await cluster()
     const early = await run('web', { db: 'kept:db' })
     await manager.secrets.create({ name: 'db', from: 'kept:db', zone: 'api' })

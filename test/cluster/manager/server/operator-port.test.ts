@@ -123,7 +123,7 @@ describe('the operator port', () => {
     expect(refusals).toEqual(['OPERATOR_REFUSED'])
   })
 
-  it("closes an operator's oldest connection when the operator opens a 65th", async () => {
+  it("the manager closes an operator's oldest connection when the operator exceeds 64 connections", async () => {
     const { dial } = await openPort()
     const sockets: TLSSocket[] = []
     while (sockets.length < 65) sockets.push((await dial('operator')).resume())

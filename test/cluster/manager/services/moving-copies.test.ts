@@ -3,8 +3,8 @@ import { openServiceBed } from './service-bed.ts'
 
 const API = { a: 'api', b: 'api', c: 'api' }
 
-describe('the copies of a service', () => {
-  it('are spread over their zone, and move from a removed and from a drained node', async () => {
+describe('placement and restart of service copies', () => {
+  it('a service spreads its copies over the nodes of its zone, and moves copies away from removed or drained nodes', async () => {
     await using cluster = await openServiceBed({ ...API, w: 'web' })
     await cluster.apply({ zone: 'api' })
     await cluster.settled()
@@ -21,7 +21,7 @@ describe('the copies of a service', () => {
     await expect(cluster.manager.services.settled('shop')).rejects.toThrowCode('NOT_FOUND')
   })
 
-  it('start elsewhere when their node is lost, and the old copy stops when that node is back', async () => {
+  it('a service replaces a copy on a lost node, and the old copy stops when that node reconnects', async () => {
     await using cluster = await openServiceBed({ a: 'api', b: 'api' })
     await cluster.apply({ replicas: 2, lostAfterMs: 60_000 })
     await cluster.settled()
@@ -39,7 +39,7 @@ describe('the copies of a service', () => {
     expect(cluster.places()).toBe('bb')
   })
 
-  it('stay where they are after a restart of the manager or an outage, although one node is back first', async () => {
+  it('service copies stay on their nodes after a manager restart or a network outage, even if one node reconnects before the others', async () => {
     await using cluster = await openServiceBed(API)
     await cluster.apply({ lostAfterMs: 1000 })
     await cluster.settled()
@@ -56,7 +56,7 @@ describe('the copies of a service', () => {
     }
   })
 
-  it('start again after a restart of their worker, and after their task was removed', async () => {
+  it("a service starts a copy again after the worker restarts, or after the copy's task is removed", async () => {
     await using cluster = await openServiceBed({ a: 'api' })
     await cluster.apply({ replicas: 1 })
     await cluster.settled()
@@ -68,7 +68,7 @@ describe('the copies of a service', () => {
     expect(cluster.runs.map(({ isRunning }) => isRunning)).toEqual([false, false, true])
   })
 
-  it('say why they have no node, and start when one comes or has room', async () => {
+  it('a service reports why no node can run its copies, and starts them when a node joins or has free capacity', async () => {
     await using cluster = await openServiceBed({ w: 'web' })
     const { manager } = cluster
     expect(await cluster.apply({ zone: 'api', replicas: 2 })).toMatchObject({
@@ -87,7 +87,7 @@ describe('the copies of a service', () => {
     expect([cluster.places(), (await manager.status()).conditions]).toEqual(['aa', []])
   })
 
-  it('that keep failing start once in five minutes, and leave three ended tasks each', async () => {
+  it('a service restarts a repeatedly failing copy with delays of up to five minutes, and keeps only the last three ended tasks', async () => {
     await using cluster = await openServiceBed({ a: 'api' })
     await cluster.apply({ replicas: 1, spec: 'broken' })
     await cluster.pass(1_800_000, 60_000)
@@ -104,8 +104,8 @@ describe('the copies of a service', () => {
   })
 })
 
-describe('a change of a service', () => {
-  it('replaces no copy if the work is the same, in whatever order it is written', async () => {
+describe('service updates', () => {
+  it('applying the same service definition with its keys in a different order restarts no copy', async () => {
     await using cluster = await openServiceBed(API)
     for (const name of ['db', 'key']) await cluster.manager.secrets.create({ name, value: name })
     const first = await cluster.apply({ spec: { x: 1, y: 2 }, secrets: { db: 'db', key: 'key' } })
@@ -119,7 +119,7 @@ describe('a change of a service', () => {
     expect([cluster.places(), cluster.runs.length, cluster.manager.tasks.list().length]).toEqual(['abc', 5, 3])
   })
 
-  it('replaces the copies one by one, each on its node', async () => {
+  it('a service update replaces the copies one at a time, and each new copy runs on the same node as the old one', async () => {
     await using cluster = await openServiceBed(API)
     await cluster.apply({ spec: 1 })
     await cluster.settled()
@@ -139,7 +139,7 @@ describe('a change of a service', () => {
     expect([...seen].filter((specs) => specs !== '111')).toEqual(['112', '122', '222'])
   })
 
-  it('stops at a copy that fails, keeps the others in their version, and can be taken back', async () => {
+  it('a service update stops when a new copy fails, and the other copies keep the old version until the update is reverted', async () => {
     await using cluster = await openServiceBed(API)
     await cluster.apply({ spec: 1 })
     await cluster.settled()
@@ -161,7 +161,7 @@ describe('a change of a service', () => {
     expect(cluster.running().map(({ spec }) => spec)).toEqual([1, 1, 1])
   })
 
-  it('stops no copy while no node can run the new work', async () => {
+  it('a service update stops no running copy while no node can run the new version', async () => {
     await using cluster = await openServiceBed(API)
     await cluster.apply()
     await cluster.settled()
@@ -173,7 +173,7 @@ describe('a change of a service', () => {
     ])
   })
 
-  it('is refused as a whole if a field is wrong', async () => {
+  it('services.apply refuses a definition with an invalid field, and stores nothing', async () => {
     await using cluster = await openServiceBed({})
     for (const wrong of [{ name: 'Shop' }, { replicas: 1001 }, { monitorMs: 3_600_001 }])
       await expect(cluster.apply(wrong)).rejects.toThrowCode('USAGE')

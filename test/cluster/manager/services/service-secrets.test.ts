@@ -4,8 +4,8 @@ import { openServiceBed } from './service-bed.ts'
 
 const secrets = { db: 'db' }
 
-describe('a secret of a service', () => {
-  it('must exist and allow the service and its zone', async () => {
+describe('secrets of services', () => {
+  it('a service is refused if its secret does not exist, or is limited to another zone or service', async () => {
     await using cluster = await openServiceBed({})
     await expect(cluster.apply({ secrets })).rejects.toThrowCode('NOT_FOUND')
     await cluster.manager.secrets.create({ name: 'db', value: 'one', zone: 'api', service: 'shop' })
@@ -16,7 +16,7 @@ describe('a secret of a service', () => {
     )
   })
 
-  it('keeps the copies in its zone, even if no node is left there', async () => {
+  it('a service with a zone-limited secret starts no copy outside that zone, even if the zone has no nodes left', async () => {
     await using cluster = await openServiceBed({ a: 'api', w: 'web' })
     const { manager } = cluster
     await manager.secrets.create({ name: 'db', value: 'one', zone: 'api' })
@@ -31,7 +31,7 @@ describe('a secret of a service', () => {
     })
   })
 
-  it('cannot be removed or replaced, and names the service as a reader, also while no copy runs', async () => {
+  it('a secret that a service uses cannot be removed or replaced, even while no copy of the service runs', async () => {
     await using cluster = await openServiceBed({})
     const { manager } = cluster
     await manager.secrets.create({ name: 'db', value: 'one' })
@@ -46,7 +46,7 @@ describe('a secret of a service', () => {
     await manager.secrets.remove('db')
   })
 
-  it('stays in the blast radius of a lost node until its next value, which the abandoned copy does not get', async () => {
+  it("a service's secret stays in the blast radius of a lost node until the secret is updated, and that node does not get the new value", async () => {
     await using cluster = await openServiceBed({ a: 'api', b: 'api' })
     const { manager } = cluster
     const { id } = cluster.nodes['a']!
@@ -66,7 +66,7 @@ describe('a secret of a service', () => {
     expect(manager.secrets.receipts().filter(({ nodeId, version }) => nodeId === id && version === 2)).toEqual([])
   })
 
-  it('restarts the copies only if the service asks for that, and a rotation then finishes', async () => {
+  it('a secret update or rotation restarts the copies of a service only if restartOnSecretChange is set', async () => {
     await using cluster = await openServiceBed({ a: 'api', b: 'api' })
     const { manager } = cluster
     const values = (): readonly unknown[] => cluster.running().map(({ value }) => value)
@@ -84,7 +84,7 @@ describe('a secret of a service', () => {
     expect([values(), cluster.runs.length]).toEqual([['three', 'three', 'three'], 9])
   })
 
-  it('that has expired keeps a copy from starting, with the reason, until it has a new value', async () => {
+  it('a service with an expired secret reports the reason, and starts no copy until the secret has a new value', async () => {
     await using cluster = await openServiceBed({ a: 'api' })
     const { manager } = cluster
     await manager.secrets.create({ name: 'db', value: 'one' })
@@ -98,7 +98,7 @@ describe('a secret of a service', () => {
     expect(cluster.runs).toMatchObject([{ value: 'three' }])
   })
 
-  it('from a source is leased for each copy once the source answers, and is revoked with the service', async () => {
+  it('each service copy gets its own lease of a dynamic secret, and removing the service revokes the leases', async () => {
     let source = leasingSource()
     await using cluster = await openServiceBed({ a: 'api' }, (now) => ({
       sources: { vault: (source = leasingSource(now)) },

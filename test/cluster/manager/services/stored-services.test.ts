@@ -20,8 +20,8 @@ const stored = JSON.parse(readFileSync(file, 'utf8')) as { entries: readonly str
 const replay = (entries: readonly string[]) =>
   entries.reduce((state, entry) => applyEntry(state, Buffer.from(entry)).state, emptyCluster)
 
-describe('services in the log', () => {
-  it('are read as release 0.3 stored them, from the log and from a snapshot, and leave nothing when removed', async () => {
+describe('stored services', () => {
+  it('a service that release 0.3 stored can be read from the log and from a snapshot, and can be removed completely', async () => {
     const same = await parseServiceRequest({ name: 'shop', replicas: 2, zone: 'api', command: ['shop', '2'] })
     for (const state of [replay(stored.entries), decodeClusterSnapshot(Buffer.from(stored.snapshot))]) {
       const shop = requireService(state, 'shop')
@@ -46,7 +46,7 @@ describe('services in the log', () => {
     }
   })
 
-  it('are refused beside a manager of release 0.2', async () => {
+  it('creating a service is refused while a manager of release 0.2 is in the cluster', async () => {
     const event = { type: 'manager-announced', nodeId: 'old', address: 'old:4242', reads: 2 } as const
     const mixed = evolveCluster(emptyCluster, { part: 'managers', event })
     const commands = serviceDefinitionCommands(mixed, await parseServiceRequest({ name: 'shop', command: ['shop'] }), 0)

@@ -52,7 +52,7 @@ describe('the clock of a manager', () => {
     expect(clock.now()).toBeGreaterThan(ISSUED_AT)
   })
 
-  it('trusts a system time from before the manager joined only after one minute', () => {
+  it("the manager's clock waits one minute before it trusts a system time that is earlier than the manager's join", () => {
     const { clock, world, pass } = scene(MEMBER_SINCE - 30 * DAY_MS)
     expect(clock.now()).not.toBe(world.said)
     pass(CLOCK_CORRECTION_WAIT_MS + 1)
@@ -67,7 +67,7 @@ describe('the clock of a manager', () => {
     expect(clock.now()).toBe(world.said)
   })
 
-  it("trusts a system time between the manager's join and the issue of its certificate at once", () => {
+  it("the manager's clock immediately trusts a system time that is after the manager's join but before its certificate was issued", () => {
     const { clock, told } = scene(MEMBER_SINCE + DAY_MS)
     expect(clock.now()).toBe(MEMBER_SINCE + DAY_MS)
     expect(told).toEqual([])

@@ -10,7 +10,7 @@ const given = (state: SecretCatalogueState): readonly string[] =>
     ({ id, value }) => `${id}=${value.expose((bytes) => Buffer.from(bytes).toString())}`,
   )
 
-it('reads the stored form of an updated secret from the log and from a snapshot', () => {
+it('an updated secret can be read from stored log entries and from a stored snapshot', () => {
   const log = stored.entries.reduce((state, entry) => applyEntry(state, bytesOf(entry)).state, emptyCluster)
   const snapshot = decodeClusterSnapshot(bytesOf(stored.snapshot))
   for (const { secrets, managers } of [log, snapshot]) {

@@ -176,7 +176,7 @@ describe('the task list', () => {
     })
   })
 
-  it('records only the first report that the worker of a running task is stopping', () => {
+  it('the task list records the report "the worker stops" only once for a running task', () => {
     const stops = report('t1', { state: 'running', message: 'the worker stops' })
     const tasks = after(tasksPart.initial, runOf('t1'), report('t1', { state: 'running' }), stops)
     expect(findTask(tasks, 't1')).toMatchObject({ state: 'running', message: 'the worker stops' })

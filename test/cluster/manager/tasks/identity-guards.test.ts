@@ -30,10 +30,10 @@ async function openSample() {
   return { log, store, time, ask }
 }
 
-describe('a request for the identity of a task', () => {
+describe('requests for task identities', () => {
   const NOT_GRANTED = { refusal: 'IDENTITY_NOT_GRANTED' }
 
-  it('is answered only for a file of an active task of the calling node, and writes nothing', async () => {
+  it('the manager issues an identity only for a declared file of an active task on the calling node, and writes nothing to the log', async () => {
     const { log, store, ask } = await openSample()
     const { lastIndex } = log
     expect(await ask(1)).toHaveProperty('credential')
@@ -60,7 +60,7 @@ describe('a request for the identity of a task', () => {
     expect(await other.ask(1)).toEqual(NOT_GRANTED)
   })
 
-  it('needs a certificate request that its own key has signed', async () => {
+  it('the manager issues a task certificate only for a CSR with a valid signature', async () => {
     const { ask } = await openSample()
     const { der } = await createCsr(createNodeKey())
     expect(await ask(1, 'svid.pem', der)).toHaveProperty('credential')
@@ -69,7 +69,7 @@ describe('a request for the identity of a task', () => {
     expect(await ask(1, 'svid.pem', changed)).toEqual({ refusal: 'CSR_SIGNATURE_INVALID' })
   })
 
-  it('is refused if it comes too often, also after the clock was set back', async () => {
+  it('the manager rate-limits identity requests, even after its clock is set back', async () => {
     const { time, ask } = await openSample()
     const countAnswers = async (): Promise<number> => {
       const answers = await Promise.all(Array.from({ length: 30 }, async () => await ask(1)))
@@ -83,7 +83,7 @@ describe('a request for the identity of a task', () => {
     expect(await countAnswers()).toBe(2)
   })
 
-  it('gets nothing from withdrawn keys, and no new key is stored while a removed manager can read the log', async () => {
+  it('the manager issues no identity with withdrawn signing keys, and stores no new key while a removed manager can read the log', async () => {
     const { store, ask } = await openSample()
     await store.commit(() => [{ part: 'taskKeys', command: { type: 'withdraw' } }])
     expect(await ask(1)).toEqual({ refusal: 'TASK_KEYS_WITHDRAWN' })
@@ -93,7 +93,7 @@ describe('a request for the identity of a task', () => {
   })
 })
 
-it('a worker accepts from its manager only a JWT for the audience, and only a certificate for its own key', async () => {
+it('a worker refuses a JWT for the wrong audience, and a task certificate for a key that the worker did not create', async () => {
   const { ask } = await openSample()
   const { signal } = new AbortController()
   const request = async (audience: string | null, answer: Awaited<ReturnType<AskForTaskIdentity>>) => {
@@ -116,7 +116,7 @@ it('a worker accepts from its manager only a JWT for the audience, and only a ce
     await expect(request(audience, answer)).rejects.toThrowCode('TASK_INVALID')
 })
 
-it('stored keys and identities open from the log and from a snapshot', async () => {
+it('stored task identities and their signing keys can be read from the log and from a snapshot', async () => {
   const log = stored.entries.reduce((state, entry) => applyEntry(state, Buffer.from(entry)).state, emptyCluster)
   for (const state of [log, decodeClusterSnapshot(Buffer.from(stored.snapshot))]) {
     expect(findTask(state.tasks, 't1')?.identity).toEqual({ jwt: { 'vault.jwt': 'vault' }, certificate: 'svid.pem' })

@@ -39,8 +39,8 @@ function createJobs() {
   return { started, handler, running, finish }
 }
 
-describe('a function with a name', () => {
-  it('gets its tasks, on the node that has registered it during its session', async () => {
+describe('named task handlers', () => {
+  it('a task that names a handler runs on the node that has registered that handler', async () => {
     const { manager, join } = await cluster()
     const [a, b] = await Promise.all([join('a'), join('b')])
     a.run('bill', ({ spec }) => ({ message: `bill ${JSON.stringify(spec)}` }))
@@ -58,7 +58,7 @@ describe('a function with a name', () => {
     await expect(manager.tasks.create({ handler: 'mail', nodeId: a.id }, AT_ONCE)).rejects.toThrowCode('NO_NODE_READY')
   })
 
-  it('is known again after a restart of the manager', async () => {
+  it('a restarted manager learns about a handler that a node registered while the manager was down', async () => {
     const { bed, manager, open, join } = await cluster()
     const node = await join('a')
     await manager.close()
@@ -69,7 +69,7 @@ describe('a function with a name', () => {
     expect(await again.tasks.ended(id)).toMatchObject({ message: 'done' })
   })
 
-  it('gets a task that has reached the reopened node before it, and no other function does', async () => {
+  it('a task that arrives before its named handler is registered waits for that handler, and does not run in the default handler', async () => {
     const { bed, manager, join, hasFunction } = await cluster()
     const first = await join('a')
     first.run('bill', () => undefined)
@@ -86,7 +86,7 @@ describe('a function with a name', () => {
     expect(await manager.tasks.ended(id)).toMatchObject({ message: 'bill' })
   })
 
-  it('is refused with an invalid name, a second time, and beyond the limit of names', async () => {
+  it('node.run refuses an invalid handler name, a duplicate name, and too many names', async () => {
     const { manager, join, hasFunction } = await cluster()
     const node = await join('a')
     const register = (name: string) => () => {
@@ -106,8 +106,8 @@ describe('a function with a name', () => {
   })
 })
 
-describe('a task with only a spec', () => {
-  it('waits on a node for the first call of node.run', async () => {
+describe('tasks with a spec and no handler name', () => {
+  it('a task with only a spec waits on its node until node.run is called', async () => {
     const { manager, join } = await cluster()
     const node = await join('a')
     const { id } = await manager.tasks.create({ spec: {} })
@@ -115,7 +115,7 @@ describe('a task with only a spec', () => {
     expect(await manager.tasks.ended(id)).toMatchObject({ message: 'done' })
   })
 
-  it('avoids a node without a function right after node.run, and while the other node is drained', async () => {
+  it('a task with only a spec is not assigned to a node without a handler, even if the only node with a handler is drained', async () => {
     const { manager, join } = await cluster()
     const [, runner] = (await Promise.all([join('a'), join('b')])).sort((a, b) => (a.id < b.id ? -1 : 1))
     runner.run(createJobs().handler)
@@ -126,7 +126,7 @@ describe('a task with only a spec', () => {
   })
 })
 
-it('a task goes only to a node that may have its secrets, whichever functions other nodes claim', async () => {
+it("a task is assigned only to a node that may read the task's secrets, even if another node offers the task's handler", async () => {
   const { manager, join } = await cluster()
   await manager.secrets.create({ name: 'db', value: 'heron', zone: 'api' })
   const [web, jobs] = [await join('web', { zone: 'web' }), createJobs()]
@@ -143,7 +143,7 @@ it('a task goes only to a node that may have its secrets, whichever functions ot
   expect(jobs.started).toEqual([])
 })
 
-it('a drained node finishes its tasks and gets no new ones, also after a restart, until it is undrained', async () => {
+it('a drained node finishes its tasks and gets no new tasks until it is undrained, even after a manager restart', async () => {
   const { bed, manager, open, join } = await cluster()
   const [node, jobs] = [await join('a'), createJobs()]
   node.run('job', jobs.handler)
@@ -164,8 +164,8 @@ it('a drained node finishes its tasks and gets no new ones, also after a restart
   await jobs.running(await waiting)
 })
 
-describe('a node with maxTasks', () => {
-  it('gets no more tasks than that, and the next one when a task has ended', async () => {
+describe('the maxTasks limit of a node', () => {
+  it('a node gets at most maxTasks tasks at a time, and gets the next task when one ends', async () => {
     const { manager, join, hasFunction } = await cluster()
     const [node, jobs] = [await join('a', { maxTasks: 2 }), createJobs()]
     node.run('job', jobs.handler)
@@ -182,7 +182,7 @@ describe('a node with maxTasks', () => {
     await expect(join('b', { maxTasks: 0 })).rejects.toThrow('maxTasks')
   })
 
-  it('serves waiting calls in their order, also after an earlier call was aborted or has timed out', async () => {
+  it('tasks.create calls that wait for a full node are served in order, even if another waiting call is aborted or times out', async () => {
     const { manager, join, hasFunction } = await cluster()
     const [node, jobs] = [await join('a', { maxTasks: 1 }), createJobs()]
     node.run('job', jobs.handler)
@@ -201,7 +201,7 @@ describe('a node with maxTasks', () => {
     expect(jobs.started.map((id) => manager.tasks.inspect(id).spec)).toEqual([undefined, 1, 2, 3])
   })
 
-  it('runs tasks that name it in turn, skips removed ones, and counts their time limit from their start', async () => {
+  it('tasks that are queued on a full node run in order unless they are removed, and queue time does not count toward timeoutMs', async () => {
     const { bed, manager, join } = await cluster()
     const [node, jobs] = [await join('a', { maxTasks: 1 }), createJobs()]
     node.run(jobs.handler)
@@ -219,8 +219,8 @@ describe('a node with maxTasks', () => {
   })
 })
 
-describe('the time limit of a task', () => {
-  it('stops a function and wipes its secret while the manager is away', async () => {
+describe('task time limits', () => {
+  it("a worker stops a handler at the task's time limit and wipes the task's secret, even while the manager is down", async () => {
     const { bed, manager, open, join } = await cluster()
     await manager.secrets.create({ name: 'db', value: 'heron' })
     const [node, jobs] = [await join('a'), createJobs()]
@@ -242,7 +242,7 @@ describe('the time limit of a task', () => {
     expect(await again.tasks.ended(task.id)).toMatchObject({ state: 'failed', exitCode: null, message })
   })
 
-  it('fails a function that returns a result after it, and one that never returns', async () => {
+  it('a task fails if its handler returns after the time limit, or never returns', async () => {
     const { manager, join } = await cluster()
     const node = await join('a')
     node.run('late', async (_task, { signal }) => {
@@ -260,8 +260,8 @@ describe('the time limit of a task', () => {
   })
 })
 
-describe('the key of a task', () => {
-  it('gives one task for calls at once, after its end and after a restart, and is free after its removal', async () => {
+describe('idempotency keys of tasks', () => {
+  it('tasks.create returns the same task for the same key until that task is removed, even after a manager restart', async () => {
     const { manager, open, join, hasFunction } = await cluster()
     await manager.secrets.create({ name: 'db', value: 'heron' })
     const [node, jobs] = [await join('a', { maxTasks: 1 }), createJobs()]
@@ -285,7 +285,7 @@ describe('the key of a task', () => {
     expect((await again.tasks.create({ key: task.key, nodeId: node.id, spec: 1 })).id).not.toBe(id)
   })
 
-  it('is refused for a task that differs in any field, and if it is not printable', async () => {
+  it('tasks.create refuses an invalid key, and a key that is already used for a different task definition', async () => {
     const { manager, join } = await cluster()
     const node = await join('a', { zone: 'api' })
     const task = { key: 'k', spec: 1 }

@@ -39,8 +39,8 @@ async function storeWithWorkers(...numbers: readonly number[]) {
   return store
 }
 
-describe('the abilities that a node claims', () => {
-  it('are parsed from any string, and hold only valid names', () => {
+describe('the capabilities that a node reports', () => {
+  it('parseAbilities accepts any string, and drops invalid handler names', () => {
     const word = fc.oneof(fc.constantFrom('worker', 'functions', 'programs', '=', '=bill', 'max=3'), fc.string())
     fc.assert(
       fc.property(fc.array(word), (words) => {
@@ -54,7 +54,7 @@ describe('the abilities that a node claims', () => {
     })
   })
 
-  it('reach other managers, also beside many nodes with very long claims', () => {
+  it("a node's capabilities reach the other managers, even if many other nodes report very long handler lists", () => {
     const honest = parseAbilities('worker functions =bill max=4')
     const names = (node: number) => Array.from({ length: 60 }, (_, at) => `${node}-${at}`.padEnd(64, 'x'))
     const all = [...Array.from({ length: 300 }, (_, node) => ({ ...honest, handlers: names(node) })), honest]
@@ -66,8 +66,8 @@ describe('the abilities that a node claims', () => {
   })
 })
 
-describe('a worker of an earlier release', () => {
-  it('is chosen for commands and specs, and for no task with a field that it would ignore', async () => {
+describe('workers of an earlier release', () => {
+  it('an older worker gets tasks with a command or a spec, but no task with a field that the worker would ignore', async () => {
     const state = (await storeWithWorkers(1, 2)).state()
     const presence = createPresenceTracker()
     for (const [at, abilities] of [STOCK_ENGINE, OLDER_WORKER].entries()) {
@@ -87,7 +87,7 @@ describe('a worker of an earlier release', () => {
     expect(name(1, { image: 'mariadb', timeoutMs: 1000 })).toThrowCode('NO_NODE_READY')
   })
 
-  it('gets no task with an identity, and neither does a stock engine', async () => {
+  it('a task with an identity is not assigned to an older worker or to a Docker engine', async () => {
     const state = (await storeWithWorkers(1)).state()
     const identity = { certificate: 'svid.pem' }
     for (const [abilities, work] of [
@@ -107,25 +107,28 @@ describe('a worker of an earlier release', () => {
     }
   })
 
-  it.each(NEW_WORK)('gets neither the task %j that has waited for it, nor its secret', async (work) => {
-    const store = await storeWithWorkers(1)
-    const create = async (id: string, request: Parameters<typeof parseTask>[0]) => {
-      const task = { ...(await parseTask(request)), id, nodeId: idOf(1), now: NOW }
-      await store.commit((state) => taskCreationCommands(state, task))
-    }
-    await create('new', { ...work, secrets: ['source=db'] })
-    await create('plain', { command: ['true'] })
-    const withholding = withholdUnknownFields({ store, now: () => NOW }, OLDER_WORKER)
-    const sets = followAssignmentSets(store, idOf(1), undefined, withholding)
-    expect((await sets.next()).value?.changes).toMatchObject([{ item: { task: { id: 'plain' } } }])
-    await until('the rejection', () => findTask(store.state().tasks, 'new')?.state === 'rejected')
-    await create('next', { command: ['true'] })
-    expect((await sets.next()).value?.changes).toMatchObject([{ item: { task: { id: 'next' } } }])
-    await sets.return?.()
-  })
+  it.each(NEW_WORK)(
+    "an older worker receives neither the unsupported pending task %j nor that task's secret",
+    async (work) => {
+      const store = await storeWithWorkers(1)
+      const create = async (id: string, request: Parameters<typeof parseTask>[0]) => {
+        const task = { ...(await parseTask(request)), id, nodeId: idOf(1), now: NOW }
+        await store.commit((state) => taskCreationCommands(state, task))
+      }
+      await create('new', { ...work, secrets: ['source=db'] })
+      await create('plain', { command: ['true'] })
+      const withholding = withholdUnknownFields({ store, now: () => NOW }, OLDER_WORKER)
+      const sets = followAssignmentSets(store, idOf(1), undefined, withholding)
+      expect((await sets.next()).value?.changes).toMatchObject([{ item: { task: { id: 'plain' } } }])
+      await until('the rejection', () => findTask(store.state().tasks, 'new')?.state === 'rejected')
+      await create('next', { command: ['true'] })
+      expect((await sets.next()).value?.changes).toMatchObject([{ item: { task: { id: 'next' } } }])
+      await sets.return?.()
+    },
+  )
 })
 
-it('drains and the new fields of a task are refused beside a manager of release 0.2', async () => {
+it('draining a node and using newer task fields are refused while a manager of release 0.2 is in the cluster', async () => {
   const older = { type: 'manager-announced', nodeId: idOf(9), address: '10.0.0.2:4242', reads: 2 } as const
   const state = evolveCluster((await storeWithWorkers(1)).state(), { part: 'managers', event: older })
   const run = { type: 'run', id: 't1', nodeId: idOf(1), command: [], secrets: [], now: NOW } as const
@@ -139,14 +142,14 @@ it('drains and the new fields of a task are refused beside a manager of release 
   expect(() => decideCluster(state, [drain])).toThrowCode('MANAGER_TOO_OLD')
 })
 
-it('the drain of a node ends with its removal', async () => {
+it('removing a drained node deletes its drain record', async () => {
   const store = await storeWithWorkers(1)
   await store.commit(() => [{ part: 'drains', command: { type: 'drain', nodeId: idOf(1) } }])
   expect(store.state().drains.size).toBe(1)
   expect((await store.commit((state) => evictionCommands(state, idOf(1), 'test', NOW))).drains.size).toBe(0)
 })
 
-it('stored drains and tasks open from the log and from a snapshot, and a key still matches its request', async () => {
+it('stored drain records and tasks can be read from the log and from a snapshot, and a stored task key still matches its request', async () => {
   const log = stored.entries.reduce((state, entry) => applyEntry(state, Buffer.from(entry)).state, emptyCluster)
   const key = parseTaskKey(stored.request, await parseTask(stored.request))
   for (const { drains, tasks } of [log, decodeClusterSnapshot(Buffer.from(stored.snapshot))]) {

@@ -48,8 +48,8 @@ const splitCertificates = (pem: string): X509Certificate[] =>
 const isIssuedBy = (pem: string, authorities: string): boolean =>
   splitCertificates(authorities).some(({ publicKey }) => new X509Certificate(pem).verify(publicKey))
 
-describe('the identity of a task', () => {
-  it('is a JWT-SVID and an X509-SVID with the claims of the records, from keys apart from the root', async () => {
+describe('task identities', () => {
+  it("a task gets a JWT-SVID and an X509-SVID that name its zone and service, and are not signed by the cluster's root", async () => {
     const { manager, node, create, filesOf, verify } = await cluster()
     const task = await create({ templates: { 'login.json': '{"jwt":"{{ vault.jwt }}"}' } })
     expect(task.identity).toEqual(identity)
@@ -86,7 +86,7 @@ describe('the identity of a task', () => {
     )
   })
 
-  it('is renewed after half of its lifetime, and when the manager is back', async () => {
+  it("a task's identity is renewed after half of its lifetime, and an expired identity is renewed when the node reconnects", async () => {
     const { bed, node, events, create, filesOf, verify } = await cluster()
     const read = await filesOf(await create())
     const [jwt, pem] = [read('vault.jwt'), read('svid.pem')]
@@ -111,7 +111,7 @@ describe('the identity of a task', () => {
     await verify((await filesOf(waiting))('vault.jwt'))
   })
 
-  it('stays valid for a copy of the keys from before a rotation, and follows new keys at once', async () => {
+  it('a task gets a new identity right after a signing key rotation, and the keys exported before the rotation can verify it', async () => {
     const { bed, manager, events, create, filesOf, keys, verify, reopen } = await cluster()
     const read = await filesOf(await create())
     // These files are more than a worker asks for at once.
@@ -155,7 +155,7 @@ describe('the identity of a task', () => {
     expect((decodeJwt(read('vault.jwt')).exp ?? 0) * 1000).toBeGreaterThan(bed.now() + 5 * MINUTE_MS)
   })
 
-  it('is masked in messages, and is given to the copies of a service', async () => {
+  it("a task's certificate and private key are masked in result messages, and each service copy gets a certificate", async () => {
     const { manager, node } = await cluster({ trustDomain: 'prod.example' })
     node.run('print', (task) => {
       const pem = String(task.secret('svid.pem'))
@@ -178,7 +178,7 @@ describe('the identity of a task', () => {
     )
   })
 
-  it('is refused if the cluster cannot issue it, or if it is invalid', async () => {
+  it('tasks.create refuses an invalid identity option, and any identity if the cluster is not configured to issue one', async () => {
     const plain = await cluster({})
     await expect(plain.create()).rejects.toThrowCode('IDENTITY_NOT_CONFIGURED')
     await expect(plain.manager.ca.tasks()).rejects.toThrowCode('IDENTITY_NOT_CONFIGURED')
@@ -219,7 +219,7 @@ describe('the identity of a task', () => {
 })
 
 describe('OIDC discovery', () => {
-  it('serves a stock verifier, and leaves other paths to other listeners', async () => {
+  it("a standard JWT library can verify a task's JWT through OIDC discovery, and other paths reach the application's listeners", async () => {
     const server = createServer().listen(0, '127.0.0.1')
     await once(server, 'listening')
     onTestFinished(() => void server.close())

@@ -61,8 +61,8 @@ async function startWorker(options: Partial<ContainerOptions> = {}, more: Parame
   return { ...worker, engine, clock, warnings, run, refusalOf, tickUntil }
 }
 
-describe.skipIf(tmpfsMissing() !== null)('a task with an image', () => {
-  it('runs by digest, with its secret mounted read-only from a directory that other users cannot enter', async () => {
+describe.skipIf(tmpfsMissing() !== null)('container tasks', () => {
+  it('a container starts from the image digest, and its secrets are mounted read-only from a directory that other users cannot enter', async () => {
     const { run, engine, endOf } = await startWorker()
     const container = await run(imageTask('t', { command: ['serve'], args: ['--fast'], env: ['A=b'] }))
     expect(container.config).toMatchObject({
@@ -81,7 +81,7 @@ describe.skipIf(tmpfsMissing() !== null)('a task with an image', () => {
     expect(engine.requests.at(-1)).toMatch(/^DELETE .*\?force=1&v=1/)
   })
 
-  it('finds its JWT beside its secrets, and gets the next one after five minutes', async () => {
+  it('a container gets its JWT as a file in the secrets directory, and the JWT is renewed after five minutes', async () => {
     const { run, worker, clock } = await startWorker()
     const issued: string[] = []
     worker.onSession?.(
@@ -99,13 +99,13 @@ describe.skipIf(tmpfsMissing() !== null)('a task with an image', () => {
     await until('the next JWT', () => readFileSync(file, 'utf8') === issued[1])
   })
 
-  it('keeps the mode that the task gives a secret file', async () => {
+  it("a container's secret file has the mode that the task requests", async () => {
     const { run } = await startWorker()
     const secrets = [{ secretId: 's1', secretName: 'db', target: 'db', uid: '', gid: '', mode: 0o600 }]
     expect(statSync(join((await run(imageTask('t', { secrets }))).secrets, 'db')).mode & 0o777).toBe(0o600)
   })
 
-  it('gives the engine no secret, and switches off its log, health checks and core dumps', async () => {
+  it('the worker sends no secret value to the container engine, and disables container logs, health checks and core dumps', async () => {
     const { run, engine } = await startWorker()
     const labels = { 'leastwise.templates': JSON.stringify({ 'a.conf': ['pw=', { file: 'db', as: 'none' }] }) }
     const container = await run(imageTask('t', { labels }))
@@ -117,7 +117,7 @@ describe.skipIf(tmpfsMissing() !== null)('a task with an image', () => {
     })
   })
 
-  it('is refused with a secret in a variable', async () => {
+  it('a container task is rejected if it has a secret in an environment variable', async () => {
     const { refusalOf, engine } = await startWorker()
     const labels = { 'leastwise.env': JSON.stringify({ PW: [{ file: 'db', as: 'none' }] }) }
     expect(await refusalOf(imageTask('t', { labels }))).toMatch(/^TASK_INVALID: .*writes variables to its disk/)
@@ -130,13 +130,13 @@ describe.skipIf(tmpfsMissing() !== null)('a task with an image', () => {
     ['user', { user: '0' }, {}],
     ['networks', {}, { networks: [{ id: 'host', name: 'host', driver: 'host' }] }],
     ['no valid name', { image: '../../containers/other/kill?signal=9&' }, {}],
-  ])('is refused when a manager asks for more: %s', async (reason, container, more) => {
+  ])('a worker rejects a container task with a forbidden or invalid setting: %s', async (reason, container, more) => {
     const { refusalOf, engine } = await startWorker()
     expect(await refusalOf(imageTask('t', container, more))).toMatch(new RegExp(`^TASK_INVALID: .*${reason}`))
     expect(engine.requests.filter((request) => !request.startsWith('GET /containers/json'))).toEqual([])
   })
 
-  it('gets its labels, network and ports from the worker alone', async () => {
+  it("only the worker, not the manager, sets a container's labels, network and ports", async () => {
     const ports = ['db=127.0.0.1:3307:3306', 'db=[::1]:3307:3306', 'dns=53:53/udp']
     const { run } = await startWorker({ network: 'inner', ports })
     const labels = { 'leastwise.node': 'another', 'traefik.enable': 'true' }
@@ -148,7 +148,7 @@ describe.skipIf(tmpfsMissing() !== null)('a task with an image', () => {
     })
   })
 
-  it('has its output masked, also when a frame ends inside a secret', async () => {
+  it('a secret is masked in container output, even if the secret is split across two frames', async () => {
     const { run, endOf, worker } = await startWorker()
     const container = await run(imageTask('t'))
     container.print(1, `it is ${VALUE.slice(0, 5)}`)
@@ -166,7 +166,7 @@ describe.skipIf(tmpfsMissing() !== null)('a task with an image', () => {
     expect(printed).toEqual({ stdout: 'it is ***\n', stderr: 'a warning\n' })
   })
 
-  it('gets a new value in its file, and then its signal', async () => {
+  it('after a secret update, a container gets the new value in its secret file and then the reload signal', async () => {
     const { run, apply } = await startWorker()
     const container = await run(imageTask('t', { labels: { 'leastwise.signal': 'SIGHUP' } }))
     expect(container.config.HostConfig).toMatchObject({ Init: false })
@@ -176,7 +176,7 @@ describe.skipIf(tmpfsMissing() !== null)('a task with an image', () => {
     expect(container.signals).toEqual(['SIGHUP'])
   })
 
-  it('gets the stop signal of its image, and SIGKILL after its grace period', async () => {
+  it("a removed task's container gets the image's stop signal, and then SIGKILL after the grace period", async () => {
     const { run, apply, engine, clock, saw } = await startWorker()
     engine.images.set(`${NAME}@${DIGEST}`, { StopSignal: 'SIGQUIT', Entrypoint: ['/init'] })
     const container = await run(imageTask('t', { stopGraceMs: 30_000 }))
@@ -190,18 +190,18 @@ describe.skipIf(tmpfsMissing() !== null)('a task with an image', () => {
     expect([container.signals, existsSync(container.secrets)]).toEqual([['SIGQUIT', 'SIGKILL'], false])
   })
 
-  it('is rejected with the reason of the engine if it cannot start', async () => {
+  it("a task is rejected with the container engine's error message if its container cannot start", async () => {
     const { refusalOf, engine } = await startWorker()
     engine.startError = 'port is already allocated'
     expect(await refusalOf(imageTask('t'))).toMatch(/^CONTAINER_REFUSED: .*port is already allocated/)
   })
 
-  it('is rejected if its pull fails', async () => {
+  it('a container task is rejected if its image cannot be pulled', async () => {
     const { refusalOf } = await startWorker()
     expect(await refusalOf(imageTask('t', { image: `${NAME}:2` }))).toMatch(/^IMAGE_UNAVAILABLE: .*manifest unknown/)
   })
 
-  it('runs the local image of a tag that cannot be pulled, with a warning', async () => {
+  it('if an image tag cannot be pulled, the worker runs the local image and emits a warning', async () => {
     const { run, engine, warnings } = await startWorker()
     engine.images.set('docker.io/library/local:latest', {})
     const { config } = await run(imageTask('t', { image: 'local' }))
@@ -209,7 +209,7 @@ describe.skipIf(tmpfsMissing() !== null)('a task with an image', () => {
     expect(warnings.join()).toContain('IMAGE_UNAVAILABLE')
   })
 
-  it('delays no other task while its pull hangs, and is rejected after two minutes without progress', async () => {
+  it('a hanging image pull delays no other task, and its own task is rejected after two minutes without progress', async () => {
     const { apply, run, engine, clock, endOf, told } = await startWorker()
     await apply(password(), imageTask('slow', { image: 'registry.test/hangs' }))
     await run(imageTask('t'))
@@ -221,7 +221,7 @@ describe.skipIf(tmpfsMissing() !== null)('a task with an image', () => {
     await until('the pull is cancelled', () => pull.response.destroyed)
   })
 
-  it('cancels its pull when it is removed', async () => {
+  it('removing a task cancels the pull of its image', async () => {
     const { apply, engine } = await startWorker()
     await apply(password(), imageTask('t', { image: 'registry.test/hangs' }))
     const pull = await until('the pull', () => engine.pulls[0] ?? null)
@@ -230,7 +230,7 @@ describe.skipIf(tmpfsMissing() !== null)('a task with an image', () => {
     expect(engine.containers.size).toBe(0)
   })
 
-  it('is pulled with the login of its own registry, and with no other', async () => {
+  it('registry credentials are used only to pull images from the registry that they belong to', async () => {
     const registryAuth = join(tempDir(), 'config.json')
     const auths = { 'https://registry.test/v2/': { auth: btoa('shop:pass:word') } }
     writeFileSync(registryAuth, JSON.stringify({ auths }), { mode: 0o600 })
@@ -242,13 +242,13 @@ describe.skipIf(tmpfsMissing() !== null)('a task with an image', () => {
     expect(engine.pulls.map((pull) => pull.login)).toEqual([login, null])
   })
 
-  it('is rejected while the engine is away', async () => {
+  it('a container task is rejected while the container engine is unreachable', async () => {
     const { refusalOf, engine } = await startWorker()
     await engine.goAway()
     expect(await refusalOf(imageTask('t'))).toMatch(/^CONTAINER_ENGINE_UNREACHABLE/)
   })
 
-  it('is followed again when its container survives a restart of the engine', async () => {
+  it('the worker reattaches to a container that keeps running during a restart of the container engine', async () => {
     const { run, engine, warnings, tickUntil, endOf } = await startWorker()
     const container = await run(imageTask('t'))
     await engine.goAway()
@@ -263,22 +263,25 @@ describe.skipIf(tmpfsMissing() !== null)('a task with an image', () => {
   it.each([
     [0, null],
     [143, 143],
-  ])('fails when its container exits with %i during a restart of the engine', async (code, exitCode) => {
-    const { run, engine, tickUntil, endOf, told } = await startWorker()
-    const container = await run(imageTask('t'))
-    await engine.goAway()
-    container.exit(code)
-    await engine.listen()
-    await tickUntil('the end', () => told.at(-1)?.state === 'failed')
-    expect(await endOf('t')).toMatchObject({
-      exitCode,
-      error: 'its container ended while the container engine was away',
-    })
-    await until('the removal', () => engine.containers.size === 0)
-  })
+  ])(
+    'a task fails if its container exits with code %i during a restart of the container engine',
+    async (code, exitCode) => {
+      const { run, engine, tickUntil, endOf, told } = await startWorker()
+      const container = await run(imageTask('t'))
+      await engine.goAway()
+      container.exit(code)
+      await engine.listen()
+      await tickUntil('the end', () => told.at(-1)?.state === 'failed')
+      expect(await endOf('t')).toMatchObject({
+        exitCode,
+        error: 'its container ended while the container engine was away',
+      })
+      await until('the removal', () => engine.containers.size === 0)
+    },
+  )
 
   it.each(['it is removed', 'a minute passes'])(
-    'loses its secrets when the engine is away and %s, and its container when the engine returns',
+    "a task's secrets are wiped if the container engine is down and %s, and the container is removed when the engine is back",
     async (cause) => {
       const { run, engine, tickUntil, apply, saw } = await startWorker()
       const container = await run(imageTask('t'))

@@ -52,8 +52,8 @@ function addContainer(engine: MockEngine, name: string, node: string, task = 'ta
   return container
 }
 
-describe.skipIf(tmpfsMissing() !== null)('a node with a container engine', () => {
-  it('gets the tasks with an image, and the manager refuses a secret in a variable', async () => {
+describe.skipIf(tmpfsMissing() !== null)('nodes with a container engine', () => {
+  it('the manager assigns a container task only to a node with a container engine, and refuses secrets in environment variables', async () => {
     const { manager, open, engine } = await startCluster()
     await open('plain', {})
     await expect(manager.tasks.create({ image: IMAGE })).rejects.toThrowCode('NO_NODE_READY')
@@ -67,7 +67,7 @@ describe.skipIf(tmpfsMissing() !== null)('a node with a container engine', () =>
     expect(await manager.tasks.ended(id)).toMatchObject({ state: 'complete' })
   })
 
-  it('kills its containers and wipes their secrets when it is evicted, and leaves those of another node', async () => {
+  it('an evicted node kills its own containers and wipes their secrets, but does not touch the containers of another node', async () => {
     const { manager, open, run, engine } = await startCluster()
     const stays = await run((await open('other')).id)
     const node = await open('node')
@@ -78,7 +78,7 @@ describe.skipIf(tmpfsMissing() !== null)('a node with a container engine', () =>
     expect([[...engine.containers.values()], stays.isRunning]).toEqual([[stays], true])
   })
 
-  it('removes the containers of its earlier run and of an earlier boot, and no others that have such labels', async () => {
+  it('a starting node removes containers left from its previous run or from before a reboot, but keeps other containers with similar labels', async () => {
     const { open, engine } = await startCluster()
     const node = await open('node')
     await node.close()
@@ -90,7 +90,7 @@ describe.skipIf(tmpfsMissing() !== null)('a node with a container engine', () =>
     expect([...engine.containers.keys()]).toEqual(['from-a-committed-image', 'leastwise-elsewhere-run'])
   })
 
-  it('fails before it joins if the engine or an option is wrong', async () => {
+  it('openNode fails before joining if the container engine is unreachable or a container option is invalid', async () => {
     const { directory, engine, optionsOf } = await startCluster()
     const options = await optionsOf('node')
     const { socket } = engine
@@ -110,7 +110,7 @@ describe.skipIf(tmpfsMissing() !== null)('a node with a container engine', () =>
     expect(existsSync(options.directory)).toBe(false)
   })
 
-  it('takes its containers along when its process is killed, and the next worker removes what is left', async () => {
+  it('the containers of a killed worker are removed, and the next worker removes any leftover containers and secret files', async () => {
     await using sandbox = new Sandbox()
     const { manager, engine, optionsOf, run, open } = await startCluster()
     const { token = '' } = await optionsOf('unused')
@@ -131,13 +131,13 @@ describe.skipIf(tmpfsMissing() !== null)('a node with a container engine', () =>
   })
 })
 
-it('a testbed refuses the option containers', async () => {
+it('a testbed node refuses the "containers" option', async () => {
   await using testbed = createTestbed()
   const options = { directory: 'node', managers: ['127.0.0.1:1'], containers: '/nowhere.sock' }
   await expect(testbed.openNode(options)).rejects.toThrow('containers')
 })
 
-it('the output of a container is split the same wherever its chunks end', async () => {
+it('container output is split correctly into stdout and stderr, wherever the chunk boundaries are', async () => {
   const frames = Buffer.from('\x01\0\0\0\0\0\0\x03one\x02\0\0\0\0\0\0\0\x02\0\0\0\0\0\0\x03two\x01\0\0\0\0\0\0\x01!')
   for (let at = 0; at <= frames.length; at += 1) {
     const [stdout, stderr] = [new PassThrough(), new PassThrough()]

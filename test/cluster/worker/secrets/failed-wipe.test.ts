@@ -3,7 +3,7 @@ import { until } from '../../../support/until.ts'
 import { secret, startExecutor, task } from '../../support/executor-support.ts'
 
 describe('a worker', () => {
-  it("keeps running if a removed task's secret files cannot be wiped, and wipes them later", async () => {
+  it("a worker keeps running if a removed task's secret files cannot be wiped, and wipes the files later", async () => {
     const { apply, files, stuck, saw } = await startExecutor()
     await apply(secret(new Uint8Array([1])), task('t1', ['/bin/sleep', '1000']), task('t2', ['/bin/sleep', '1000']))
     await saw('task-started', 't2')
@@ -17,7 +17,7 @@ describe('a worker', () => {
     stuck.clear()
     await until('the wipe', async () => (await files.list()).join() === 't2')
   })
-  it("restores a running task's secret files if they are deleted, and removes them when the task ends", async () => {
+  it("a worker restores a running task's deleted secret files, and removes the files when the task ends", async () => {
     const { apply, files, saw } = await startExecutor()
     await apply(secret(new Uint8Array([1])), task('t1', ['/bin/sleep', '1000']))
     await saw('task-started', 't1')

@@ -60,12 +60,15 @@ describe.skipIf(missing !== null)(
       expect(existsSync(`${own}.alive`)).toBe(false)
     })
 
-    it.runIf(isRoot)("a worker that runs as root also wipes the leftover files of other users' workers", async () => {
-      const theirs = await deliveryRoot({ sign: 'dead' })
-      chownSync(theirs, 65_534, 65_534)
-      const leave = await wipeFilesOfDeadWorkers('/dev/shm/chosen-by-the-operator', () => undefined)
-      expect(existsSync(theirs)).toBe(false)
-      leave()
-    })
+    it.runIf(isRoot)(
+      'a worker that runs as root wipes the leftover files of dead workers that ran as other users',
+      async () => {
+        const theirs = await deliveryRoot({ sign: 'dead' })
+        chownSync(theirs, 65_534, 65_534)
+        const leave = await wipeFilesOfDeadWorkers('/dev/shm/chosen-by-the-operator', () => undefined)
+        expect(existsSync(theirs)).toBe(false)
+        leave()
+      },
+    )
   },
 )

@@ -131,7 +131,7 @@ describe('a running task', () => {
     expect(worker.printed()).not.toContain('ONE')
   })
 
-  it('the task gets a newer version even if the value is the same', async () => {
+  it('a task gets a new version of a secret even if the value is unchanged', async () => {
     const worker = await startWorker()
     await worker.apply(value('one', 1), task('t1', ['sh', '-c', SHOWS]))
     await worker.prints('<ONE>')
@@ -281,7 +281,7 @@ describe('confirmation of a new secret version by a task handler', () => {
     expect(await isTaken()).toBe(true)
   })
 
-  it('the version is confirmed without a read if the value is unchanged', async () => {
+  it('a new secret version with an unchanged value is confirmed even if the handler does not read it', async () => {
     const { own, update, isTaken } = await startFunction()
     own.secret('db')
     await update('one')
@@ -301,7 +301,7 @@ describe('confirmation of a new secret version by a task handler', () => {
     expect(await isTaken()).toBe(true)
   })
 
-  it('the version is not confirmed if a watch loop exits at the new value', async () => {
+  it('a new secret version is not confirmed if the handler exits its watch loop on receiving the new value', async () => {
     const { own, update, isTaken } = await startFunction()
     const loop = own.secrets.watch('db')
     await loop.next()

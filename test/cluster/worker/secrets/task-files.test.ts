@@ -76,13 +76,16 @@ describe.skipIf(missing !== null)(
       ['. "$LEASTWISE_SECRETS_DIR/.env"; true --env-file', 'rejected'],
       ['cd "$LEASTWISE_SECRETS_DIR" && . ./.env', 'complete'],
       ['D="${LEASTWISE_SECRETS_DIR}"; . "$D"/.env', 'complete'],
-    ])('a task with the script %j and a .env value that only a shell can parse ends as %s', async (script, state) => {
-      const { id } = await manager.tasks.create({
-        ...{ nodeId: node.id, command: ['sh', '-c', script], secrets: { p: 'password' } },
-        templates: { '.env': 'V="{{ p }}@$HOST"' },
-      })
-      expect(await manager.tasks.ended(id)).toMatchObject({ state })
-    })
+    ])(
+      'if a .env value can be parsed only by a shell, a task with the script %j ends in the state %s',
+      async (script, state) => {
+        const { id } = await manager.tasks.create({
+          ...{ nodeId: node.id, command: ['sh', '-c', script], secrets: { p: 'password' } },
+          templates: { '.env': 'V="{{ p }}@$HOST"' },
+        })
+        expect(await manager.tasks.ended(id)).toMatchObject({ state })
+      },
+    )
 
     it('a file from a template is updated when the secret changes while the task runs', async () => {
       await manager.secrets.create({ name: 'changing', value: 'heron' })

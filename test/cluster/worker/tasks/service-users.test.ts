@@ -11,8 +11,8 @@ import { openSignedWork, wireTask } from '../../support/signed-work-support.ts'
 
 const STORED_USER = 2_000_312_345
 
-describe('the user of a service', () => {
-  it('is read as release 0.3 stored it, and is drawn for no other service or task', async () => {
+describe('the Unix user of a service', () => {
+  it('a service keeps the user id that release 0.3 stored, and no other service or task gets that id', async () => {
     const directory = tempDir()
     copyFileSync(
       new URL('../../../vectors/cluster/service-users.json', import.meta.url),
@@ -28,7 +28,7 @@ describe('the user of a service', () => {
   })
 
   it.each(['', 'null', '{"version":2,"users":{}}', '{"version":1,"users":{"shop":0}}'])(
-    'is refused if its file is %j, while single tasks still get a user',
+    'if service-users.json contains %j, a service gets no user id, but a standalone task still gets one',
     async (text) => {
       const directory = tempDir()
       writeFileSync(join(directory, 'service-users.json'), text)
@@ -37,7 +37,7 @@ describe('the user of a service', () => {
     },
   )
 
-  it('is not given to other signed work that a manager calls a copy of the service', async () => {
+  it("signed work does not get a service's user id unless it was signed for that service, even if the manager says it belongs to the service", async () => {
     const { publisher, admission } = await openSignedWork()
     const signed = (name: string, more = {}) => ({ [name]: { command: [name], ...more } })
     const service = { service: 'db' }
@@ -53,7 +53,7 @@ describe('the user of a service', () => {
   })
 
   it.runIf(isRoot)(
-    'is shared by its copies, outlives the end of one and a restart of the worker, and no task gets it',
+    'all copies of a service run as the same user, even after a worker restart, and a standalone task runs as a different user',
     async () => {
       await using sandbox = new Sandbox()
       const manager = await sandbox.manager()

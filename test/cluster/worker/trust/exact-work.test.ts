@@ -18,8 +18,8 @@ const command = ['/opt/shop', '--serve']
 const templates = (all: Readonly<Record<string, Template>>) => ({ [TEMPLATES_LABEL]: JSON.stringify(all) })
 const variables = (all: Readonly<Record<string, Template>>) => ({ [ENV_LABEL]: JSON.stringify(all) })
 
-describe('work that is signed with exact fields', () => {
-  it('runs only with each field as it was signed', async () => {
+describe('signatures with exact fields', () => {
+  it('a signed task is admitted only if every field has the signed value', async () => {
     const { publisher, outcome } = await openSignedWork()
     await publisher.sign({
       shop: {
@@ -118,7 +118,7 @@ describe('work that is signed with exact fields', () => {
     for (const change of unsignable) expect(await ask(change)).toMatch(/^NOT_SIGNED: .* cannot be signed$/)
   })
 
-  it('is found among several signatures of one command', async () => {
+  it('if a command has several signatures, a task is admitted only when it matches one signature completely', async () => {
     const { publisher, outcome } = await openSignedWork()
     const work = (name: string) => ({ command, templates: { 'a.sh': `NAME=${name}` }, env: { NAME: name } })
     await publisher.sign({ one: work('one'), two: work('two'), broken: { command, templates: { 'a.sh': '{{' } } })
@@ -128,7 +128,7 @@ describe('work that is signed with exact fields', () => {
     expect(await ask('one', 'two')).toContain('FIELD_DIFFERS')
   })
 
-  it('stays within the permissions of its rule', async () => {
+  it('a signed task is refused if it uses a secret that the policy rule does not permit', async () => {
     const { publisher, outcome } = await openSignedWork()
     await publisher.setPolicy({ rules: [{ signers: ['targets'], may: { secrets: ['db-*'] } }] })
     await publisher.sign({ shop: { command, secrets: { 'db-key': 'tls-key' } } })
@@ -138,8 +138,8 @@ describe('work that is signed with exact fields', () => {
   })
 })
 
-describe('work that is signed with permissions', () => {
-  it('keeps its secrets, owners, modes, variables and SIGHUP, but gets no template and no other signal', async () => {
+describe('signatures with permissions', () => {
+  it('a task that is signed with permissions may use the permitted secrets and variables and SIGHUP, but no template or other signal', async () => {
     const { publisher, outcome } = await openSignedWork()
     const may = { secrets: ['db-*'], environment: ['MODE=*', 'PASSWORD={{ db-a }}'], templates: ['*'] }
     await publisher.sign({ shop: { command, may }, exact: { command: ['/opt/exact'], env: { A: '1' }, may } })
@@ -158,8 +158,8 @@ describe('work that is signed with permissions', () => {
   })
 })
 
-describe('a signed function', () => {
-  it('gets only its own secrets, with any spec', async () => {
+describe('signed task handlers', () => {
+  it('a signed handler accepts any spec, but gets only the secrets that its signature allows', async () => {
     const { publisher, outcome } = await openSignedWork()
     await publisher.sign({
       bill: { handler: 'bill', secrets: { key: 'stripe' } },
@@ -178,8 +178,8 @@ describe('a signed function', () => {
   })
 })
 
-describe('the line in a refusal', () => {
-  it('names the format of a template where its file name does not', async () => {
+describe('the "trust sign" command that a refusal suggests', () => {
+  it("the suggested command includes a template's format only if the file name does not imply that format", async () => {
     const { outcome } = await openSignedWork()
     const cases: readonly (readonly [file: string, text: string, TemplateFormat, shown: boolean])[] = [
       ['a.json', '{"a":"{{ db }}"}', 'json', false],
@@ -202,7 +202,7 @@ describe('the line in a refusal', () => {
     }
   })
 
-  it('never names a path as a template, and is never truncated', async () => {
+  it("no command is suggested if a template's name is a path, and a long command is never shown truncated", async () => {
     const { outcome, admission } = await openSignedWork()
     expect(await outcome(wireTask({ command, labels: templates({ '/etc/shadow': ['x'] }) }))).not.toContain(
       'trust sign',
@@ -214,7 +214,7 @@ describe('the line in a refusal', () => {
     })
   })
 
-  it('gives each word to a shell unchanged, on one line', () => {
+  it('the suggested command is quoted on one line, so that a shell reads each argument unchanged', () => {
     const words = ['', 'a b', "it's", '$(exit 1)', '`id`', '"\\', '*', '~', '#', '=ls', '!!', 'a;b', 'é', '{a,b}']
     const unprintable = ["a\n'; exit 1; '", '\u001b[2J1', '\\\t', '\u202eabc']
     const run = (shell: string, given: readonly string[]): readonly string[] =>
@@ -228,7 +228,7 @@ describe('the line in a refusal', () => {
   })
 })
 
-it('signed work gets only the audiences and the certificate that were signed or permitted', async () => {
+it('a signed task gets only the JWT audiences and the certificate that its signature names or permits', async () => {
   const { publisher, outcome } = await openSignedWork()
   const exact = { jwt: { 'vault.jwt': 'vault' }, certificate: 'svid.pem' }
   await publisher.sign({

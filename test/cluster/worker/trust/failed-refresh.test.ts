@@ -10,8 +10,8 @@ import { until } from '../../../support/until.ts'
 
 const POLL_MS = 5 * 60_000
 
-describe('a worker that cannot refresh its signed metadata', () => {
-  it('announces that once, and is a condition of its manager until a refresh succeeds', async () => {
+describe('failed refreshes of signed metadata', () => {
+  it('a worker reports a failing metadata refresh once, and the manager shows the condition trust-stale until a refresh succeeds', async () => {
     const directory = tempDir()
     await createPublisher({ directory, wrapper: clearWrapper })
     const published = directorySource(join(directory, 'public'))

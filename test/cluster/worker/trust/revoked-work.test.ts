@@ -34,8 +34,8 @@ async function startSignedTask() {
   return { ...signed, ...executor, clock, filesOfTask }
 }
 
-describe('a running task', () => {
-  it('gets no new values after its signature is revoked, and gets them when it is signed again', async () => {
+describe("revocation of a running task's signature", () => {
+  it('a running task gets no new secret values after its signature is revoked, until the task is signed again', async () => {
     const { publisher, apply, saw, announced, filesOfTask, clock } = await startSignedTask()
     await publisher.sign({ shop: null })
     // The second change is a new value under the number of the old one.
@@ -54,7 +54,7 @@ describe('a running task', () => {
     })
   })
 
-  it('gets new values while the metadata has only expired', async () => {
+  it('a running task still gets new secret values if the signed metadata has expired but the signature is not revoked', async () => {
     const { apply, saw, filesOfTask, time } = await startSignedTask()
     time.laterMs = 15 * DAY_MS
     await apply(value('two', 2))
@@ -62,7 +62,7 @@ describe('a running task', () => {
     expect(filesOfTask()).toEqual({ db: 'two' })
   })
 
-  it('keeps its admitted form when the manager changes it under the same id', async () => {
+  it('a running task keeps its original definition if the manager sends a changed definition with the same task id', async () => {
     const { apply, saw, filesOfTask, announced } = await startSignedTask()
     const changed = wireTask({
       command: ['true'],
@@ -75,7 +75,7 @@ describe('a running task', () => {
     expect(announced.filter(({ event }) => event === 'task-started')).toHaveLength(1)
   })
 
-  it('is not revoked by an old signature or by files that were replaced after its start', async () => {
+  it('a running task stays trusted if its signature becomes too old, or if its signed files are replaced after the start', async () => {
     const { publisher, admission, time } = await openSignedWork()
     const script = join(tempDir(), 'script')
     writeFileSync(script, 'one')
@@ -89,7 +89,7 @@ describe('a running task', () => {
   })
 })
 
-it('a task does not start if its manager delays the start until after the revocation', async () => {
+it('a task does not start if its signature is revoked while the manager delays the start', async () => {
   const { publisher, admission, time } = await openSignedWork()
   await publisher.sign({ shop: work })
   const { worker, endOf, files } = await startExecutor(tempDir(), { admission })

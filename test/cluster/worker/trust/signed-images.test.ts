@@ -24,8 +24,8 @@ async function signMariadb() {
   return { ...signed, registry, name, work, ask, ten: `${name}@sha256:${sha256Of(TEN)}` }
 }
 
-describe('an image that the operators have signed', () => {
-  it('is admitted by the digest that its tag had at the signing', async () => {
+describe('images signed by operators', () => {
+  it('a signed image tag is admitted with the digest that the tag had when it was signed', async () => {
     const { ask, name, ten, registry, outcome } = await signMariadb()
     for (const image of [`${name}:10`, ten, `${name}:10@sha256:${sha256Of(TEN)}`]) expect(await ask(image)).toBe(ten)
     registry.requests.length = 0
@@ -40,7 +40,7 @@ describe('an image that the operators have signed', () => {
     expect(registry.requests).toEqual([])
   })
 
-  it('is refused when its tag has moved, until the new digest is signed', async () => {
+  it('a signed image tag is refused after it moves to another digest, until the new digest is signed', async () => {
     const { ask, name, ten, registry, publisher, work } = await signMariadb()
     registry.manifests.set('10', ELEVEN)
     expect(await ask(`${name}:10`)).toMatch(
@@ -51,7 +51,7 @@ describe('an image that the operators have signed', () => {
     expect(await ask(`${name}:10`)).toBe(`${name}@sha256:${sha256Of(ELEVEN)}`)
   })
 
-  it('runs by its signed digest while the registry is down', async () => {
+  it('a signed image is admitted with its signed digest while the registry is down', async () => {
     const { ask, name, ten, registry, publisher, work } = await signMariadb()
     await expect(publisher.sign({ other: { image: `${name}:12` } })).rejects.toMatchObject({ code: 'NAME_INVALID' })
     registry.state.isDown = true
@@ -59,7 +59,7 @@ describe('an image that the operators have signed', () => {
     await expect(publisher.sign({ other: work })).rejects.toMatchObject({ code: 'SOURCE_UNREACHABLE' })
   })
 
-  it('has to satisfy the rule for its image, under whichever name it is signed', async () => {
+  it('the policy rule for an image applies regardless of the name under which the image was signed', async () => {
     const { ask, name, ten, publisher, work } = await signMariadb()
     await publisher.delegate('audit', ['mysql'])
     await publisher.setPolicy({
@@ -70,7 +70,7 @@ describe('an image that the operators have signed', () => {
     expect(await ask(`${name}:10`)).toBe(ten)
   })
 
-  it('is resolved with the login of its registry', async () => {
+  it('a signed image tag is resolved to a digest with the credentials for its registry', async () => {
     const registry = await startRegistry({ 10: TEN })
     registry.state.login = 'ci:secret'
     const credentials = { username: 'ci', password: 'secret' }
@@ -84,11 +84,11 @@ describe('an image that the operators have signed', () => {
   })
 })
 
-describe('an image that cosign has signed', () => {
+describe('images signed with cosign', () => {
   const { p256 } = cosign.keys
   const digest = sha256Of(cosign.manifests['text']!)
 
-  it('is admitted with the permissions of its rule, and gets no new values once its signature is gone', async () => {
+  it('an image with a cosign signature gets the permissions of its policy rule, and gets no new secret values after the signature is deleted', async () => {
     const registry = await startRegistry(cosign.manifests, cosign.blobs)
     const { publisher, outcome, admission } = await openSignedWork()
     const name = `${registry.host}/shop/app`
@@ -110,7 +110,7 @@ describe('an image that cosign has signed', () => {
     await expect(admitted.checkRenewal()).rejects.toMatchObject({ code: 'TASK_UNTRUSTED' })
   })
 
-  it('counts beside a role for named work, and a role outside the rule cannot name it', async () => {
+  it('a policy rule can require both a cosign key and a role as signers, and ignores signatures of roles that it does not list', async () => {
     const registry = await startRegistry(cosign.manifests, cosign.blobs)
     const { publisher, outcome } = await openSignedWork()
     const name = `${registry.host}/shop/app`

@@ -108,7 +108,7 @@ describe.skipIf(missing !== null)(
       }
     })
 
-    it('a node that requires signatures refuses a handler task, because a task spec cannot be signed', async () => {
+    it('a node that requires signatures refuses a task with only a spec, because a spec cannot be signed', async () => {
       node.run(() => undefined)
       const { id } = await manager.tasks.create({ nodeId: node.id, spec: { any: 'JSON' } })
       expect(await manager.tasks.ended(id)).toMatchObject({ state: 'rejected' })
