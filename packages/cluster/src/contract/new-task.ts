@@ -21,6 +21,9 @@ export interface SecretFile extends Partial<PinnedSecret> {
  * That worker can run the task, may have its secrets, is not drained, and is below its limit of tasks. A task waits on a
  * named node that is away or at its limit.
  *
+ * Handlers, keys and time limits need managers of release 0.3. Older workers get no task with a handler or a time
+ * limit.
+ *
  * In a `.env` template, the worker chooses the quotes, so that `node --env-file`, `dotenv` and a shell read the same
  * value. Write `PASSWORD={{ db }}` or `PASSWORD="{{ db }}"`: both give the same.
  *
@@ -101,6 +104,9 @@ export interface NewTask {
    * A shell or `npm start` around the program is paused until the program has ended, so it starts no further command.
    * The task has the program's exit code; a worker that is root needs `CAP_SYS_PTRACE` to read it there. Signed work
    * can have any grace period, unless its signature has one.
+   *
+   * During an upgrade, a worker of release 0.2 kills at once, and a manager of release 0.2 gives every task two
+   * seconds.
    */
   readonly stopGraceMs?: number
   /**

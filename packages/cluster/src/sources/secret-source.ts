@@ -88,6 +88,7 @@ export interface LeasingSource extends SourceOffers {
  *
  * How the zones and services of a secret apply to its source:
  *
+ * - The restrictions also hold for a task that reaches the file by `./db`, a symbolic link or another source.
  * - If several restricted secrets read one path, one of them must allow the task.
  * - Another secret that reads the same path has its own restrictions.
  * - A task that named the path before the restriction existed keeps its value and gets no new one.

@@ -71,7 +71,8 @@ const secretPathOf = (path: string): string => path.slice(0, Math.max(path.lastI
  * The manager renews a `token` at the start, and then at half of its lifetime. It does the same with a `tokenFile`, and
  * takes a new token from that file within a second. Without either, a Vault Agent on the same machine supplies the
  * token. Renewal needs the path `auth/token/renew-self`, which Vault's `default` policy allows. No renewal goes beyond
- * a token's maximum lifetime.
+ * a token's maximum lifetime. So use a periodic token (`vault token create -period=24h -policy=…`), or let an agent
+ * write new tokens into the file.
  *
  * After status 429, or 503 with `Retry-After`, the manager sends that source nothing until the time is over, for an
  * hour at most. After a 429 without the header it pauses for 1, 2 and then 4 seconds. A request waits up to 10 seconds

@@ -12,6 +12,13 @@ export interface NodeTrust extends Omit<TrustParts, 'source'> {
   /**
    * The source of the signed metadata. The default is the node's managers, which then need the option `trustPublic`.
    * The source does not have to be trusted.
+   *
+   * Managers answer a node only after it has joined. Until the node has verified what the operators have signed, it
+   * runs nothing and takes no secret. If that fails at the first start, the node ends with `MANAGER_UNSIGNED`, and the
+   * next start needs no other token.
+   *
+   * A manager that was taken over can use up the token of a node that joins there. Remove the node's data directory,
+   * and let it join another manager with a new token.
    */
   readonly source?: TrustParts['source']
   /**

@@ -12,6 +12,14 @@ import { sleepUntilWoken } from '../system/sleepers.ts'
  *   nonce that no other sender uses. So derive a key for each sender, by HKDF with its node ID.
  * - **Docker engines** get keys in their own form. The engines discover each other at the addresses of the managers,
  *   port 7946. If no engine runs there, overlay networks do not connect.
+ *
+ * @example
+ * ```js no-run is a part of a program
+ * for await (const { current, keys } of node.networkKeys()) {
+ *   tunnel.encryptWith(current.number, current.key) // send the number with each message
+ *   tunnel.decryptWith(keys) // a Map: keys.get(number)
+ * }
+ * ```
  */
 export interface NetworkKeys {
   /** The key for encrypting. Send its number with each message, so that the receiver finds the key. */

@@ -145,8 +145,10 @@ function evolve(state: Federation, event: FederationEvent): Federation {
  * const domains = federatedRoots({ trustDomain, roots }, events.reduce(evolve, initial))
  * ```
  *
- * Take the first bundle over a channel that you trust. A bundle does not say whose it is. Fetch later bundles yourself,
- * and pass them with `type: 'refresh'`.
+ * Take the first bundle over a channel that you trust. A bundle does not say whose it is. Its keys for JWT-SVIDs are
+ * ignored. If two trust domains share a root, its owner can speak for both.
+ *
+ * **Always call `svidOf`** for a connection, because TLS cannot keep trust domains apart.
  *
  * @param own - The trust domain of the cluster itself.
  */

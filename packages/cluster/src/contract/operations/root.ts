@@ -7,7 +7,7 @@ import type { CallOperation, NoFields, ReadOperation, StreamOperation } from '..
 export interface RootRotation {
   /**
    * Set this if others know the key of the old root. When the old root stops being trusted, its connections are then
-   * closed at once instead of drained.
+   * closed at once instead of drained. Managers and nodes of release 0.2 close them in every rotation.
    */
   readonly exposed?: boolean
   /** Removes the nodes that have not renewed after this time. Without it, the rotation waits for them. */

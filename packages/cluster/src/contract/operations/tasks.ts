@@ -207,7 +207,7 @@ export interface TaskMethods<Where extends Place = 'here'> {
   /**
    * Resolves when the task has ended, even if it has failed. While the task's node is disconnected, the manager cannot
    * know whether the task has ended. With `lostAfterMs`, the call stops waiting after the node has been disconnected
-   * for that long.
+   * for that long. For a worker that is stopping, it allows for the task's grace period.
    *
    * @throws ClusterError `NODE_LOST` after `lostAfterMs`. The task may still run on that node: remove it before you
    * start another one for the same work.
@@ -218,6 +218,9 @@ export interface TaskMethods<Where extends Place = 'here'> {
   /**
    * Yields the task's output, line by line; with `follow` until the task ends. Its secrets are masked. The node keeps
    * the last MiB of output, until an hour after the task has ended.
+   *
+   * The mask knows the present and former values, and each form that a template or variable gave them. It also covers
+   * the result and the error of a function.
    *
    * @throws SwarmError `OUTPUT_FORGOTTEN` when it is not kept any more, `OUTPUT_UNREACHABLE` when the node does not
    * answer.

@@ -38,12 +38,17 @@ async function resolve(registry: ImageRegistry, { tag, sha256 }: ImageReference)
  * - **Attestations, such as lists of parts:** never.
  * - **Certificates of Sigstore's CA:** not yet.
  *
- * An image for several platforms needs a signature of its index.
+ * An image for several platforms needs a signature of its index. Credentials go only to their `host`.
+ *
+ * Import this function from `leastwise/trust/node/images`, and pass its result to {@link admit}. Run the image by the
+ * digest in the verdict, because a tag can change.
  *
  * @example
  * ```js no-run needs a registry
  * const credentials = [{ host: 'registry.example', username: 'ci', password }]
  * const signatures = await imageSignatures(trust.repository(), 'registry.example/shop/app:1', { credentials })
+ * const task = { image: 'registry.example/shop/app:1', command: [], wants, signatures }
+ * const verdict = admit(trust.repository(), task, { zone: null }, Date.now())
  * ```
  *
  * @param repository - What the node verified last.
