@@ -228,6 +228,7 @@ describePeer('containers on a real engine', needs('root', ...PEERS, 'ip', 'nsent
     }
     await expect(manager.tasks.create(task)).rejects.toThrowCode('NO_NODE_READY')
     await expect(manager.tasks.create({ ...task, nodeId, secretSignal: 'HUP' })).rejects.toThrow('secretSignal')
+    await expect(manager.tasks.create({ nodeId, command: ['/bin/true'] })).rejects.toThrow('runs only images')
     const { id } = await manager.tasks.create({ ...task, nodeId })
     await until('the task runs', WAIT_MS, async () => {
       const { state, message } = await manager.tasks.inspect(id)

@@ -27,6 +27,8 @@ export interface KeyReader {
 
 /** Where metadata comes from. It is trusted with nothing. */
 export interface MetadataSource {
+  /** The server's host and port, for error messages. */
+  readonly host?: string
   /**
    * The file of that name, or `null` when there is none. A file of more than `maxBytes` is cut off right behind them, so that the caller sees that
    * it is too long. Rejects when the source cannot be asked.

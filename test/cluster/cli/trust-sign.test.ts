@@ -68,7 +68,7 @@ describe('trust sign and trust ls', () => {
     ])
     const shown = await trust('ls', directory)
     expect(shown).toMatch(/^NAME +ROLE +SIGNED +WORK\nbill +targets +20.* --handler bill --secret source=key\n/)
-    expect(shown).toContain(`${exact.replace(template, 'shop.env')} ${others}'tls-*' -- /opt/shop 'a b'\n`)
+    expect(shown).toContain(`${exact.replace(template, 'PATH,target=shop.env')} ${others}'tls-*' -- /opt/shop 'a b'\n`)
     await trust('revoke', directory, 'shop')
     expect(await listed(directory)).toHaveLength(2)
   })
@@ -84,7 +84,7 @@ describe('trust sign and trust ls', () => {
       ['TASK_INVALID', "--secret db --env 'A={{ other }}' -- /bin/true"],
       ['TASK_INVALID', '--secret source=a,target=x --secret source=b,target=x -- /bin/true'],
       ['REFERENCE_INVALID', '--secret source=a,mod=0444 -- /bin/true'],
-      ['NAME_INVALID', '--image UPPER:1'],
+      ['TASK_INVALID', '--image UPPER:1'],
     ] as const)
       expect(refusalCode(await operate(['trust', 'sign', directory, 'x', '--json', ...splitAsShell(line)])), line).toBe(
         code,
@@ -113,8 +113,8 @@ it.skipIf(tmpfsMissing() !== null)(
     const signAsRefusalSays = async (name: string, id: string): Promise<void> => {
       const { state, message } = await manager.tasks.ended(id)
       expect(state).toBe('rejected')
-      const [, flags = ''] = message.split('to sign it: leastwise trust sign DIR NAME ')
-      await trust('sign', directory, name, ...splitAsShell(flags.replace('source=shop.env', `source=${home}/shop.env`)))
+      const [, flags = ''] = message.split(': leastwise trust sign DIR NAME ')
+      await trust('sign', directory, name, ...splitAsShell(flags.replace('source=PATH', `source=${home}/shop.env`)))
     }
 
     writeFileSync(join(home, 'shop.env'), 'A={{ db }}\n')

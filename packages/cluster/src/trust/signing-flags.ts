@@ -40,10 +40,13 @@ function toSecretFlag([file, given]: readonly [string, Fields['secrets'][string]
   return ['secret', joinParts({ source: name, target: file === name ? undefined : file, uid, gid, mode: octal })]
 }
 
-/** The flag names a file of the operator. So a pasted line never signs a text that the operator has not seen. */
+/**
+ * The operator fills in `PATH`, since a task has only the name of its own file. So a pasted line never signs a text
+ * that the operator has not seen.
+ */
 const toTemplateFlag = ([file, given]: readonly [string, Fields['templates'][string]]): Flag => [
   'template',
-  joinParts({ source: file, format: typeof given === 'string' ? undefined : given.format }),
+  joinParts({ source: 'PATH', target: file, format: typeof given === 'string' ? undefined : given.format }),
 ]
 
 const inSeconds = (ms: number): string => `${ms / 1000}s`

@@ -67,6 +67,10 @@ export interface Denial {
   readonly code: DenialCode
   /** What it is about: `secrets: db-password`, the path of a file, the name of work; `null` if it is the task itself. */
   readonly subject: string | null
+  /** The roles and keys of the rule whose signature is missing, as the policy has them. */
+  readonly missing?: readonly string[]
+  /** Set if no signature of a role can remove this reason. The policy has to change, or a key has to sign. */
+  readonly unsignable?: true
 }
 
 /** Whether a task may run. */
@@ -169,23 +173,36 @@ function judgeByRule(candidate: Candidate, rule: Rule, { task, node, now, reposi
   const digest = signed[0]?.sha256 ?? task.signatures?.sha256
   const keys =
     task.signatures?.sha256 === digest ? pems.filter((pem) => task.signatures?.keys.includes(pem) === true) : []
-  if (found.length === 0 && keys.length === 0) return deny('NOT_SIGNED', name)
   const needed = rule.atLeast ?? rule.signers.length
-  if (signed.length + keys.length < needed) return deny('SIGNERS_MISSING', name)
-  if (sha256 !== null && digest !== sha256) return deny('NOT_SIGNED', name)
+  const roles = rule.signers.filter((signer) => !isPem(signer))
+  // A signature over an image alone is one over the command that lies in it, and over no other.
+  const isOwn = task.image !== null && task.handler === undefined && task.command.length === 0
+  const usableKeys = isOwn ? pems.filter((pem) => task.signatures?.keys.includes(pem) === true) : []
+  const canSign = roles.length > 0 && roles.length + usableKeys.length >= needed
+  const reason = (code: DenialCode, subject: string | null, isSignable = true): Denial => ({
+    code,
+    subject,
+    ...(canSign && isSignable ? {} : { unsignable: true }),
+  })
+  const lack = (code: DenialCode, present: readonly string[]): Verdict => {
+    const missing = rule.signers.filter((signer) => !present.includes(signer))
+    return { allowed: false, reasons: [{ ...reason(code, name), missing }] }
+  }
+  const signers = [...signed.map(({ role }) => role), ...keys]
+  if (found.length === 0 && keys.length === 0) return lack('NOT_SIGNED', [])
+  if (signers.length < needed) return lack('SIGNERS_MISSING', signers)
+  if (sha256 !== null && digest !== sha256) return lack('NOT_SIGNED', [])
 
   const said = signed.map(statementOf)
   if (said.includes('malformed')) return deny('METADATA_MALFORMED', name)
   const statements = said.filter((each) => each !== null && each !== 'malformed')
   const isSaid = statements.every((each) => workKey(each) === workKeyOf(task) && isAboutImage(each, candidate, task))
-  // A signature over an image alone is one over the command that lies in it, and over no other.
-  const isOwn = task.image !== null && task.handler === undefined && task.command.length === 0
   const vouching = [
     ...signed.filter((target) => isOwn || statementOf(target) !== null).map(({ role }) => role),
     ...(isOwn ? keys : []),
   ]
-  if (!isSaid || vouching.length === 0) return deny('NOT_SIGNED', name)
-  if (vouching.length < needed) return deny('SIGNERS_MISSING', name)
+  if (!isSaid || vouching.length === 0) return lack('NOT_SIGNED', keys)
+  if (vouching.length < needed) return lack('SIGNERS_MISSING', [...vouching, ...keys])
 
   const reasons: Denial[] = []
   const { zones, may } = rule
@@ -194,14 +211,18 @@ function judgeByRule(candidate: Candidate, rule: Rule, { task, node, now, reposi
   const isComplete = statements.length === vouching.length
   const signedAt = isComplete ? Math.min(...statements.map((each) => each.signed)) : 0
   if (maxAgeMs !== undefined && !(now - signedAt <= maxAgeMs))
-    reasons.push({ code: 'SIGNED_TOO_LONG_AGO', subject: name })
+    reasons.push(reason('SIGNED_TOO_LONG_AGO', name, !vouching.some(isPem)))
   if (maxAgeMs !== undefined && signedAt > now + CLOCK_TOLERANCE_MS)
     reasons.push({ code: 'SIGNED_IN_FUTURE', subject: name })
   if (zones !== undefined && (node.zone === null || !zones.includes(node.zone)))
-    reasons.push({ code: 'OTHER_ZONE', subject: node.zone })
-  const { different, excess } = compareTask(task, statements, isComplete ? may : (may ?? {}))
-  for (const subject of different) reasons.push({ code: 'FIELD_DIFFERS', subject })
-  for (const subject of excess) reasons.push({ code: 'NOT_PERMITTED', subject })
+    reasons.push(reason('OTHER_ZONE', node.zone, false))
+  // A key cannot sign rights, so the roles decide about them. A key does not stand in for a role that could have signed.
+  const rolesDecide =
+    statements.length === signed.length && statements.length >= Math.max(1, Math.min(needed, roles.length))
+  const { different, excess, overLimit } = compareTask(task, statements, isComplete || rolesDecide ? may : (may ?? {}))
+  const forbidden = new Set(may === undefined ? [] : overLimit)
+  for (const subject of different) reasons.push(reason('FIELD_DIFFERS', subject))
+  for (const subject of excess) reasons.push(reason('NOT_PERMITTED', subject, !forbidden.has(subject)))
   for (const statement of statements) reasons.push(...wrongFiles(task.files ?? {}, statement))
   if (reasons.length > 0) return { allowed: false, reasons }
   return {

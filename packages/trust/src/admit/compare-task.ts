@@ -8,6 +8,8 @@ export interface Departures {
   readonly different: readonly string[]
   /** The task's rights and settings that are neither signed nor permitted. */
   readonly excess: readonly string[]
+  /** The part of `excess` that is beyond the limit. */
+  readonly overLimit: readonly string[]
 }
 
 const isReloadSignal = ({ subject, value }: Setting): boolean => subject === 'secretSignal' && value === 'SIGHUP'
@@ -41,6 +43,6 @@ export function compareTask(
       else if (!isReloadSignal(setting) || !allowsReload(statement)) excess.add(setting.subject)
     }
   }
-  for (const each of [{ wants }, ...settings]) checkWants(each.wants, limit)
-  return { different: [...different], excess: [...excess] }
+  const overLimit = limit === undefined ? [] : [{ wants }, ...settings].flatMap((one) => excessOf(one.wants ?? {}, limit))
+  return { different: [...different], excess: [...new Set([...excess, ...overLimit])], overLimit }
 }

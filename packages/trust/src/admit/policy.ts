@@ -57,7 +57,8 @@ export interface Rule {
   /**
    * What the work may have at most. Without it, what its signers say.
    *
-   * A signature of an image's digest alone permits nothing, so the rule has to.
+   * A signature of an image's digest alone permits nothing, so the rule has to. If the rule names keys and roles, the
+   * roles decide, once all of them or `atLeast` of them have signed.
    */
   readonly may?: Permissions
 }

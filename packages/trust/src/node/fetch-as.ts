@@ -1,6 +1,7 @@
 import { isIP } from 'node:net'
 import { unescape } from 'node:querystring'
 import { TrustError } from '../errors.ts'
+import { AnswerError } from '../failure-cause.ts'
 import { readAnswer } from './bounded-answer.ts'
 
 /** What a registry or a Notary server knows a user by. */
@@ -134,6 +135,6 @@ export function fetchAs(server: URL, credentials: Credentials | undefined): Fetc
 
 /** Returns the error for a status that is not expected. It quotes nothing of the answer, which may repeat a password. */
 export const statusError = (status: number): Error =>
-  new Error(
+  new AnswerError(
     `server answers with status ${status}${status === 401 ? '; check the credentials, with their host and tokenHost' : ''}`,
   )

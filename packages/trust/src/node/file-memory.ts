@@ -1,4 +1,5 @@
 import { TrustError } from '../errors.ts'
+import { formatCause } from '../failure-cause.ts'
 import type { TrustMemory } from '../ports.ts'
 import { readBounded } from './bounded-read.ts'
 import { replaceFile } from './replace-file.ts'
@@ -7,7 +8,7 @@ import { replaceFile } from './replace-file.ts'
 const MAX_MEMORY_BYTES = 256 * 1024 * 1024
 
 const failed = (cause: unknown): TrustError =>
-  new TrustError('STATE_FAILED', 'the file of what was seen cannot be read or written; see the cause', { cause })
+  new TrustError('STATE_FAILED', `the file of what was seen cannot be read or written${formatCause(cause)}`, { cause })
 
 /**
  * Keeps what a node has seen of a repository in one file of mode 0600. Its directory must exist, and no other user may

@@ -14,7 +14,7 @@ import {
   withTargets,
 } from '../publish/bodies.ts'
 import { checkPatterns, checkRoleFileName } from '../publish/checks.ts'
-import { findWarnings, refusedWorkWarnings, resigningWarning } from '../publish/warnings.ts'
+import { findWarnings, refusedWorkWarnings, replacedDigestWarnings, resigningWarning } from '../publish/warnings.ts'
 import { decodeSeen, encodeSeen } from '../verify/seen.ts'
 import { type Draft, draftId, readDraft, writeDraft } from './draft.ts'
 import {
@@ -54,8 +54,8 @@ export interface PublisherOptions {
   /** The present, in ms since 1970; the machine's clock unless it is given. */
   readonly now?: () => number
   /**
-   * Called after a publication with each of the `warnings` of the status, and for new work that the policy does not
-   * accept. `rotate` also names the work that the new key signs again.
+   * Called after a publication with each of the `warnings` of the status, for new work that the policy does not
+   * accept, and for an image whose digest was replaced. `rotate` also names the work that the new key signs again.
    */
   readonly onWarning?: (message: string) => void
 }
@@ -164,6 +164,7 @@ export function workshop(options: PublisherOptions): Workshop {
     if (onWarning !== undefined) {
       for (const warning of findWarnings(done.top, rolesOf(done), desk.now)) onWarning(warning)
       for (const warning of refusedWorkWarnings(done.top, published?.top ?? done.top, desk.now)) onWarning(warning)
+      for (const warning of replacedDigestWarnings(done.top, published?.top ?? done.top)) onWarning(warning)
     }
     return { draft: new Map(), facts: null }
   }

@@ -42,6 +42,7 @@ export function httpSource(base: string | URL, { signal, credentials }: HttpSour
   const server = splitCredentials(base, credentials)
   const fetch = fetchAs(server.url, server.credentials)
   return {
+    host: server.url.host,
     fetch: async (name, maxBytes) => {
       signal?.throwIfAborted()
       const over = new AbortController()

@@ -21,5 +21,10 @@ export function systemTrust({
   dialect = 'tuf',
   ...source
 }: Omit<SystemTrustOptions, 'source'>): Omit<TrustParts, 'source'> {
+  // JavaScript callers can pass any value.
+  const { source: given } = source as { readonly source?: Partial<MetadataSource> | null }
+  if (given !== undefined && typeof given?.fetch !== 'function')
+    throw new TypeError('systemTrust: source has to be directorySource(PATH) or httpSource(URL)')
+  if (typeof (file as unknown) !== 'string') throw new TypeError('systemTrust: file has to be a path')
   return { dialect, digest: systemDigest, keys: systemKeys, memory: fileMemory(file), now: Date.now, ...source }
 }

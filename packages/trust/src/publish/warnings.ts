@@ -53,14 +53,33 @@ export function resigningWarning(role: string, { targets, delegations }: Targets
   return `the new key of ${role} signs again: ${listNames(names)}; if the former key has leaked, check trust ls, and remove unwanted work with trust revoke`
 }
 
-/** Returns the rules that work has to satisfy, and whether keys can sign it in a registry. */
-function rulesOf(repository: Repository, name: string, target: Target): { rules: readonly Rule[]; isImage: boolean } {
+function isImage(target: Target): boolean {
+  const statement = statementOf(target)
+  return statement === null || (statement !== 'malformed' && statement.kind === 'image')
+}
+
+/** Returns a warning for each image whose name is now signed with another digest. */
+export function* replacedDigestWarnings(top: Role, before: Role): Generator<string> {
+  const earlier = new Map([...rolesBelow(before)].map(({ name, metadata }) => [name, metadata.targets]))
+  for (const { name: role, metadata } of rolesBelow(top)) {
+    for (const [name, target] of metadata.targets) {
+      const former = earlier.get(role)?.get(name)
+      if (former === undefined || former.sha256 === target.sha256 || name === POLICY_NAME) continue
+      if (isImage(former) && isImage(target))
+        yield `the new digest of ${name} replaces sha256:${former.sha256}; restart the containers that run the former one, since this signature gives them no new values`
+    }
+  }
+}
+
+/** Returns the rules that work has to satisfy, and whether keys can sign it. A key cannot sign a command. */
+function rulesOf(repository: Repository, name: string, target: Target): { rules: readonly Rule[]; keysCount: boolean } {
   const statement = statementOf(target)
   const said = statement === 'malformed' ? null : statement
-  if (said !== null && said.kind !== 'image') return { rules: [ruleFor(repository, name) ?? []].flat(), isImage: false }
+  if (said !== null && said.kind !== 'image') return { rules: [ruleFor(repository, name) ?? []].flat(), keysCount: false }
+  const keysCount = (said?.command.length ?? 0) === 0
   const [named, own] = [parseImage(said?.image ?? ''), parseImage(canonicalTargetName(name) ?? '')]
-  if (named !== null) return { rules: namedImageRules(repository, { name, image: named }), isImage: true }
-  return { rules: own === null ? [] : imageRules(repository, own), isImage: true }
+  if (named !== null) return { rules: namedImageRules(repository, { name, image: named }), keysCount }
+  return { rules: own === null ? [] : imageRules(repository, own), keysCount }
 }
 
 /** Returns warnings for the changed work that the policy does not accept. A new policy is tried on all work. */
@@ -70,23 +89,31 @@ export function refusedWorkWarnings(top: Role, before: Role, now: number): reado
   const lists = new Map([...rolesBelow(top)].map(({ name, metadata }) => [name, metadata.targets]))
   const isChanged = (role: string, name: string): boolean =>
     lists.get(role)?.get(name)?.sha256 !== earlier.get(role)?.get(name)?.sha256
-  const [unruled, unsigned] = [new Set<string>(), new Set<string>()]
+  const [unruled, unsigned, ignored, missing] = [new Set<string>(), new Set<string>(), new Set<string>(), new Set<string>()]
   const isNewPolicy = isChanged(top.name, POLICY_NAME)
   for (const [role, targets] of lists) {
     for (const [name, target] of targets) {
       if ((role === top.name && name === POLICY_NAME) || !(isNewPolicy || isChanged(role, name))) continue
-      const { rules, isImage } = rulesOf(repository, name, target)
+      const { rules, keysCount } = rulesOf(repository, name, target)
       const counts = (signer: string): boolean =>
-        isPem(signer) ? isImage : lists.get(signer)?.get(name)?.sha256 === target.sha256
+        isPem(signer) ? keysCount : lists.get(signer)?.get(name)?.sha256 === target.sha256
       if (rules.length === 0) unruled.add(name)
-      if (rules.some(({ signers, atLeast = signers.length }) => signers.filter(counts).length < atLeast))
+      for (const { signers, atLeast = signers.length } of rules) {
+        if (signers.every(isPem)) ignored.add(name)
+        if (signers.filter(counts).length >= atLeast) continue
         unsigned.add(name)
+        for (const signer of signers.filter((each) => !counts(each)))
+          missing.add(isPem(signer) ? 'a key, which cannot sign a command' : signer)
+      }
     }
   }
   const warn = (names: ReadonlySet<string>, why: string): readonly string[] =>
     names.size === 0 ? [] : [`nodes refuse ${listNames([...names])} (${why})`]
   return [
     ...warn(unruled, 'NO_RULE: the policy has no rule with such a name'),
-    ...warn(unsigned, 'SIGNERS_MISSING: the policy asks for further signers'),
+    ...warn(unsigned, `SIGNERS_MISSING: the policy asks for further signers: ${listNames([...missing])}`),
+    ...(ignored.size === 0
+      ? []
+      : [`this signature does not let ${listNames([...ignored])} run, since the policy's rule names only keys; sign the image with such a key, or add the role to the rule`]),
   ]
 }

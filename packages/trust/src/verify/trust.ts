@@ -2,6 +2,7 @@ import { formatHex } from '@leastwise/base'
 import type { Digest } from '@leastwise/identity'
 import { type DialectName, dialectOf } from '../dialect/dialect-of.ts'
 import { TrustError } from '../errors.ts'
+import { formatCause } from '../failure-cause.ts'
 import { CLOCK_TOLERANCE_MS, MAX_ROOT_BYTES, MAX_ROOT_STEPS, MAX_TIMESTAMP_BYTES } from '../limits.ts'
 import type { Dialect, FileFacts } from '../metadata.ts'
 import type { KeyReader, MetadataSource, TrustMemory } from '../ports.ts'
@@ -132,7 +133,8 @@ const coded = (source: MetadataSource): MetadataSource => ({
       return await source.fetch(name, maxBytes)
     } catch (error) {
       if (error instanceof TrustError) throw error
-      throw new TrustError('SOURCE_UNREACHABLE', 'source of metadata cannot be asked; see the cause', { cause: error })
+      const message = `${source.host ?? 'the source'} cannot be asked for metadata${formatCause(error)}`
+      throw new TrustError('SOURCE_UNREACHABLE', message, { cause: error })
     }
   },
 })

@@ -197,7 +197,7 @@ describe('the "trust sign" command that a refusal suggests', () => {
     ]
     for (const [file, text, format, shown] of cases) {
       const labels = templates({ [file]: await parseTemplate(text, format) })
-      const flag = `--template source=${file}${shown ? `,format=${format}` : ''} --`
+      const flag = `--template source=PATH,target=${file}${shown ? `,format=${format}` : ''} --`
       expect(await outcome(wireTask({ command, labels }))).toContain(flag)
     }
   })

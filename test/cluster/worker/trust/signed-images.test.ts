@@ -1,5 +1,6 @@
 import { readFileSync } from 'node:fs'
 import type { ContainerSpec } from '@leastwise/swarm'
+import type { Rule } from '@leastwise/trust'
 import { describe, expect, it } from 'vitest'
 import { TEMPLATES_LABEL } from '../../../../packages/cluster/src/contract/labels.ts'
 import { manifestOf, sha256Of, startRegistry } from '../../../support/image-registry.ts'
@@ -66,8 +67,31 @@ describe('images signed by operators', () => {
       rules: [{ names: [`${name}:*`], signers: ['targets', 'audit'] }, { signers: ['targets'] }],
     })
     for (const image of [`${name}:10`, ten]) expect(await ask(image)).toContain('SIGNERS_MISSING')
+    expect(await ask(`${name}:10`)).toContain('missing signers: audit; to sign it: leastwise trust sign DIR NAME --role=audit ')
     await publisher.sign({ mysql: work }, 'audit')
     expect(await ask(`${name}:10`)).toBe(ten)
+  })
+
+  it('a refusal suggests no signing command if the zones or the permissions of the rule forbid the task', async () => {
+    const { ask, name, publisher } = await signMariadb()
+    await publisher.setPolicy({ rules: [{ signers: ['targets'], zones: ['db'] }] })
+    expect(await ask(`${name}:10`)).toBe('OTHER_ZONE: the policy allows it in certain zones only')
+    await publisher.setPolicy({ rules: [{ signers: ['targets'], may: { secrets: ['other'] } }] })
+    expect(await ask(`${name}:10`)).toMatch(/^NOT_PERMITTED: .*rule has to permit it, in "may"$/)
+  })
+
+  it('signing a tag with a new digest warns of the replacement, and a running container is told to restart', async () => {
+    const [registry, warnings] = [await startRegistry({ 10: TEN }), [] as string[]]
+    const { publisher, admission } = await openSignedWork(undefined, { onWarning: (one) => void warnings.push(one) })
+    const image = `${registry.host}/mariadb:10`
+    await publisher.sign({ mysql: { image } })
+    const running = await admission(wireTask({ image }))
+    registry.manifests.set('10', ELEVEN)
+    await publisher.sign({ mysql: { image } })
+    expect(warnings).toEqual([expect.stringContaining(`the new digest of mysql replaces sha256:${sha256Of(TEN)}`)])
+    await expect(running.checkRenewal()).rejects.toThrow(/signed with another digest, so restart it$/)
+    await publisher.sign({ mysql: null })
+    await expect(running.checkRenewal()).rejects.toThrow('sign it again')
   })
 
   it('a signed image tag is resolved to a digest with the credentials for its registry', async () => {
@@ -108,6 +132,40 @@ describe('images signed with cosign', () => {
     registry.state.isDown = false
     registry.manifests.delete(`sha256-${digest}.sig`)
     await expect(admitted.checkRenewal()).rejects.toMatchObject({ code: 'TASK_UNTRUSTED' })
+  })
+
+  it('the roles of a rule decide about secrets beside a cosign key, and the key does not stand in for a role', async () => {
+    const registry = await startRegistry(cosign.manifests, cosign.blobs)
+    const { publisher, outcome } = await openSignedWork()
+    const name = `${registry.host}/shop/app`
+    const image = `${name}:text`
+    const setRule = async (rule: Rule) =>
+      await publisher.setPolicy({ rules: [{ names: [name], ...rule }, { signers: ['targets'] }] })
+    await setRule({ signers: [p256, 'targets'] })
+    await publisher.sign({ app: { image, secrets: { 'root-password': 'password' } } })
+    expect(await outcome(wireTask({ image, secrets }))).toBe(`${name}@sha256:${digest}`)
+    expect(await outcome(wireTask({ image, secrets: [...secrets, secretFile('a', 'a')] }))).toContain('NOT_PERMITTED')
+    await setRule({ signers: [p256, 'targets'], may: {} })
+    expect(await outcome(wireTask({ image, secrets }))).toContain('NOT_PERMITTED')
+    await publisher.delegate('audit', ['app'])
+    await setRule({ signers: [p256, 'targets', 'audit'], atLeast: 2 })
+    expect(await outcome(wireTask({ image, secrets }))).toContain('NOT_PERMITTED')
+  })
+
+  it('under a rule with only a key, a refusal names the key and no signing command, and signing warns', async () => {
+    const [registry, warnings] = [await startRegistry(cosign.manifests, cosign.blobs), [] as string[]]
+    const { publisher, outcome } = await openSignedWork(undefined, { onWarning: (one) => void warnings.push(one) })
+    const name = `${registry.host}/shop/app`
+    await publisher.setPolicy({ rules: [{ names: [name], signers: [p256] }, { signers: ['targets'] }] })
+    const task = wireTask({ image: `${name}:unsigned` })
+    const missing = /; missing signers: the key that ends in \S{12}$/
+    expect(await outcome(task)).toMatch(missing)
+    await publisher.sign({ app: { image: `${name}:unsigned` } })
+    expect(warnings).toEqual([expect.stringContaining('does not let app run')])
+    expect(await outcome(task)).toMatch(missing)
+    expect(await outcome(wireTask({ image: `${name}:text`, command: ['sh'] }))).toMatch(/cannot sign a command$/)
+    registry.state.login = 'ci:secret'
+    expect(await outcome(task)).toContain(`${registry.host} cannot be asked for signatures (server answers with status 401`)
   })
 
   it('a policy rule can require both a cosign key and a role as signers, and ignores signatures of roles that it does not list', async () => {

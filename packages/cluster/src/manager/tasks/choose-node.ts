@@ -32,7 +32,7 @@ function describeWork({ handler, identity, image, spec, timeoutMs }: WorkKind): 
   const work =
     spec === undefined
       ? 'programs; let a worker join that can'
-      : 'a spec without a handler; register a function with node.run(fn)'
+      : "a spec without a handler; that needs node.run(fn) on a node without content trust. With content trust, a function needs a name: use node.run('NAME', fn) and the handler NAME"
   if (identity !== undefined) return `${work}. An identity needs a worker of release 0.3 or later`
   return timeoutMs === undefined ? work : `${work}. A time limit needs a worker of release 0.3 or later`
 }
@@ -89,7 +89,7 @@ export function chooseNode(state: ClusterState, needs: TaskNeeds, presence: Node
 }
 
 /**
- * Validates the node that a task names. The task may wait for a node that is away or full. The node itself rejects a
+ * Validates the node that a task names. The task may wait for a node that is away or full. A worker itself rejects a
  * command or a `spec` that it cannot run.
  *
  * @throws ClusterError `NO_NODE_READY` if the node is drained, or is known to lack an ability.
@@ -98,9 +98,10 @@ export function checkNamedNode(state: ClusterState, presence: NodeFacts, nodeId:
   if (isDrained(state.drains, nodeId))
     throw noNodeError(`the node ${nodeId} is drained; choose another one, or end the drain with node undrain`)
   const abilities = presence.abilitiesOf(nodeId)
+  if (abilities?.kind === 'engine' && (work.image === undefined || !canRun(abilities, work)))
+    throw noNodeError(`${ENGINE_LIMITS}; change the task, or choose another node`)
   if (abilities === null || (work.handler ?? work.image ?? work.timeoutMs ?? work.identity) === undefined) return
   if (canRun(abilities, work)) return
-  if (abilities.kind === 'engine') throw noNodeError(`${ENGINE_LIMITS}; change the task, or choose another node`)
   if (abilities.kind === 'older')
     throw noNodeError(`the node ${nodeId} runs a release without handlers, images, time limits and identity; update it`)
   throw noNodeError(`the node ${nodeId} cannot run ${describeWork(work)}`)

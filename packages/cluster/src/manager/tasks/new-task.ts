@@ -19,16 +19,17 @@ export interface ParsedTask extends TaskWork, Pick<TaskRecord, 'service'> {
   readonly references: readonly SourcedReference[]
 }
 
-/** The node parses the reference. This pattern only refuses strings that cannot be one. */
-const IMAGE_PATTERN = /^[!-~]{1,512}$/
+/** Parses the reference as a node would. The parser is loaded only for a task with an image. */
+const isImageReference = async (image: string): Promise<boolean> =>
+  (await import('@leastwise/trust')).parseImage(image) !== null
 
 /** Validates the work and the service of a request. The state of the cluster is not needed for that. */
 export async function parseTask(request: Omit<TaskRequest, 'key' | 'nodeId' | 'zone'>): Promise<ParsedTask> {
   const { command = [], secrets = [], handler, image, secretSignal, service, spec, stopGraceMs, timeoutMs } = request
   if (handler !== undefined && !isHandlerName(handler))
     throw new ClusterError('TASK_INVALID', `the name of a handler has ${HANDLER_NAME_RULE}; correct it`)
-  if (image !== undefined && !IMAGE_PATTERN.test(image))
-    throw new ClusterError('TASK_INVALID', 'the image is not a reference; write REGISTRY/NAME:TAG')
+  if (image !== undefined && !(await isImageReference(image)))
+    throw new ClusterError('TASK_INVALID', 'the image is not a reference; write REGISTRY/NAME:TAG, with NAME in lower case')
   const references = secrets.map(parseSourcedReference)
   const files = references.map(({ target }) => target)
   const identity = request.identity === undefined ? undefined : parseTaskIdentity(request.identity)

@@ -12,7 +12,7 @@ import { startContainerKeeper } from './container-keeper.ts'
 import { type ContainerOptions, parseContainerOptions } from './container-options.ts'
 import { createEngineApi } from './engine-api.ts'
 import { pullImage } from './pull-image.ts'
-import { type RegistryLogin, readRegistryLogins, registryHostOf } from './registry-logins.ts'
+import { findRegistryLogin, type RegistryLogin, readRegistryLogins } from './registry-logins.ts'
 import { createContainerOwner, createContainerRemover, isOrphaned, listWorkerContainers } from './remove-containers.ts'
 import { type RunningContainer, runContainer } from './run-container.ts'
 
@@ -66,7 +66,7 @@ export async function connectContainerEngine(
   const loginFor = (image: string): RegistryLogin | undefined =>
     registryAuth === null
       ? undefined
-      : readRegistryLogins(registryAuth).get(registryHostOf(parseImage(image)?.name ?? ''))
+      : findRegistryLogin(registryAuth, parseImage(image)?.name ?? '')
   if (registryAuth !== null) readRegistryLogins(registryAuth)
   const api = createEngineApi(socket, clock)
   const earlier = await listWorkerContainers(api, signal)

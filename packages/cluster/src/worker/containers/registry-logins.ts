@@ -22,24 +22,46 @@ function parseLogin(entry: unknown): RegistryLogin | null {
   return username === undefined || password === undefined ? null : { username, password }
 }
 
+/** The message omits a user and a password in the entry's name. */
+const noPasswordError = (host: string): ClusterError =>
+  new ClusterError(
+    'USAGE',
+    `${FILE_NAME} has no user and password for ${JSON.stringify(host.slice(host.lastIndexOf('@') + 1))}; run docker login without a credential helper, or remove that entry`,
+  )
+
+/** Returns the logins by the host of their registry. An entry without a password is null. */
+function readEntries(path: string): ReadonlyMap<string, RegistryLogin | null> {
+  const auths = fieldOf(parseJsonOrNull(decodeText(readSecretFile(path, FILE_NAME))), 'auths')
+  if (typeof auths !== 'object' || auths === null)
+    throw new ClusterError('USAGE', `${FILE_NAME} has no "auths"; write it by docker login without a credential helper`)
+  const entries = new Map<string, RegistryLogin | null>()
+  for (const [key, entry] of Object.entries(auths)) {
+    const host = registryHostOf(key)
+    entries.set(host, parseLogin(entry) ?? entries.get(host) ?? null)
+  }
+  return entries
+}
+
 /**
- * Reads the logins in a `config.json` of Docker, by the host of their registry.
+ * Reads the logins in a `config.json` of Docker, by the host of their registry. It skips entries without a password.
  *
- * @throws ClusterError `USAGE` if the file is unreadable, open to all users, or has an entry without a password.
+ * @throws ClusterError `USAGE` if the file is unreadable, open to all users, or has only entries without a password.
  */
 export function readRegistryLogins(path: string): ReadonlyMap<string, RegistryLogin> {
-  const auths = fieldOf(parseJsonOrNull(decodeText(readSecretFile(path, FILE_NAME))), 'auths')
-  const invalid = (): ClusterError =>
-    new ClusterError(
-      'USAGE',
-      `${FILE_NAME} needs a user and a password in each entry of "auths"; write it by docker login without a credential helper`,
-    )
-  if (typeof auths !== 'object' || auths === null) throw invalid()
-  return new Map(
-    Object.entries(auths).map(([key, entry]) => {
-      const login = parseLogin(entry)
-      if (login === null) throw invalid()
-      return [registryHostOf(key), login]
-    }),
-  )
+  const entries = [...readEntries(path)]
+  const logins = new Map(entries.flatMap(([host, login]) => (login === null ? [] : [[host, login] as const])))
+  if (logins.size === 0 && entries[0] !== undefined) throw noPasswordError(entries[0][0])
+  return logins
+}
+
+/**
+ * Returns the login for the registry of a canonical image name, if the file has one.
+ *
+ * @throws ClusterError `USAGE` if the file is unreadable or open to all users, or if that entry has no password.
+ */
+export function findRegistryLogin(path: string, name: string): RegistryLogin | undefined {
+  const host = registryHostOf(name)
+  const login = readEntries(path).get(host)
+  if (login === null) throw noPasswordError(host)
+  return login
 }

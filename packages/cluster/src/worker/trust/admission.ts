@@ -148,6 +148,12 @@ export function createAdmission(policy: SignedPolicy, loginFor?: LoginFor): Admi
     return { work: pinned, image: `${name}@sha256:${sha256}` }
   }
 
+  /** Whether a new task would run another digest. The signatures in the facts belong to the running digest. */
+  const isReplaced = async (asked: TaskWork, running: string | null, { signatures: _, ...facts }: Facts) => {
+    const verdict = running === null ? null : await judge(asked, facts).catch(() => null)
+    return verdict?.allowed === true && running?.endsWith(`@sha256:${verdict.sha256}`) === false
+  }
+
   return async (task, signal) => {
     const asked = readTaskWork(task)
     await refresh()
@@ -173,10 +179,10 @@ export function createAdmission(policy: SignedPolicy, loginFor?: LoginFor): Admi
         // The task runs the files that it started with, even if a deployment has replaced them since.
         const verdict = await judge(work, facts, { isRunning: true })
         if (verdict.allowed) return
-        throw new ClusterError(
-          'TASK_UNTRUSTED',
-          `the task is not signed any more, so it gets no new values; sign it again, or remove it: ${formatReasons(verdict.reasons, work)}`,
-        )
+        const remedy = (await isReplaced(asked, image, facts))
+          ? 'its tag is now signed with another digest, so restart it'
+          : `sign it again, or remove it: ${formatReasons(verdict.reasons, work)}`
+        throw new ClusterError('TASK_UNTRUSTED', `the task is not signed any more, so it gets no new values; ${remedy}`)
       },
     }
   }

@@ -3,12 +3,12 @@ import type { Denial } from '@leastwise/trust'
 import { MAX_MESSAGE_CHARS } from '../../contract/task-message.ts'
 import { detectTemplateFormat } from '../../contract/tasks/task-templates.ts'
 import { ClusterError } from '../../errors.ts'
-import { formatSigningFlags } from '../../trust/signing-flags.ts'
+import { formatSigningFlags, quoteForShell } from '../../trust/signing-flags.ts'
 import { formatVariableValue } from './signed-texts.ts'
 import type { TaskWork } from './task-fields.ts'
 
 /** A reason against a task. */
-export interface Reason extends Pick<Denial, 'subject'> {
+export interface Reason extends Omit<Denial, 'code'> {
   readonly code: Denial['code'] | 'TAG_MOVED'
 }
 
@@ -49,6 +49,7 @@ const SIGNABLE_CODES: ReadonlySet<Reason['code']> = new Set([
 ])
 
 const MAX_SUBJECTS = 4
+const KEY_END_CHARS = 12
 /** A manager keeps this much of the message, after the error's code. */
 const KEPT_CHARS = MAX_MESSAGE_CHARS - 'TASK_UNTRUSTED: '.length
 
@@ -57,18 +58,34 @@ function describeUnsigned({ handler, image }: TaskWork): string {
   return image === undefined ? 'this command with these arguments' : 'this image with this command'
 }
 
-/** Lists each code once, with its first subjects. */
-export function formatReasons(reasons: readonly Reason[], work: TaskWork): string {
+/** The names that do not match at all say nothing if another name nearly does. */
+function selectSpecific(reasons: readonly Reason[]): readonly Reason[] {
+  const specific = reasons.filter(({ code }) => code !== 'NOT_SIGNED' && code !== 'NO_RULE')
+  return specific.length > 0 ? specific : reasons
+}
+
+const isKey = (signer: string): boolean => signer.includes('-----BEGIN ')
+
+/** Names a key by the last characters of its PEM text. */
+const formatSigner = (signer: string): string =>
+  isKey(signer) ? `the key that ends in ${signer.replaceAll(/-----[^-]*-----|\s/g, '').slice(-KEY_END_CHARS)}` : signer
+
+const listMissingSigners = (reasons: readonly Reason[]): readonly string[] => [
+  ...new Set(reasons.flatMap(({ missing = [] }) => missing)),
+]
+
+/** Lists each code once, with its first subjects and the missing signers. */
+export function formatReasons(all: readonly Reason[], work: TaskWork): string {
+  const reasons = selectSpecific(all)
   const format = (code: Reason['code']): string => {
     const subjects = [...new Set(reasons.flatMap((one) => (one.code === code ? (one.subject ?? []) : [])))]
     const shown = subjects.length > MAX_SUBJECTS ? [...subjects.slice(0, MAX_SUBJECTS), 'and more'] : subjects
     const text = code === 'NOT_SIGNED' ? `the operators have not signed ${describeUnsigned(work)}` : REASON_TEXTS[code]
     return `${code}: ${text ?? 'the signed metadata is not valid now'}${shown.map((one) => ` (${one})`).join('')}`
   }
-  const codes = [...new Set(reasons.map(({ code }) => code))]
-  // The names that do not match at all say nothing if another name nearly does.
-  const specific = codes.filter((code) => code !== 'NOT_SIGNED' && code !== 'NO_RULE')
-  return (specific.length > 0 ? specific : codes).map(format).join('; ')
+  const texts = [...new Set(reasons.map(({ code }) => code))].map(format)
+  const missing = listMissingSigners(reasons).slice(0, MAX_SUBJECTS).map(formatSigner)
+  return [...texts, ...(missing.length === 0 ? [] : [`missing signers: ${missing.join(', ')}`])].join('; ')
 }
 
 /** Returns the format that a template was parsed in; undefined if its file name gives the same result. */
@@ -88,7 +105,7 @@ function inferFormat(file: string, template: Template, command: readonly string[
 }
 
 /** Returns the command line that signs exactly this work, with `DIR` and `NAME` to fill in. */
-function formatSigningLine(work: TaskWork): string {
+function formatSigningLine(work: TaskWork, missing: readonly string[]): string {
   // These three fields need no signature. But the service decides as whom a task with an identity logs in.
   const { service, stopGraceMs: _grace, timeoutMs: _limit, templates = [], variables = [], ...rest } = work
   const sources = [...templates].map(([file, template]) => {
@@ -105,12 +122,22 @@ function formatSigningLine(work: TaskWork): string {
     templates: Object.fromEntries(sources),
     env: Object.fromEntries(env),
   })
-  return `leastwise trust sign DIR NAME ${flags}`
+  const role = missing.includes('targets') ? undefined : missing.find((signer) => !isKey(signer))
+  return `leastwise trust sign DIR NAME ${role === undefined ? '' : `${quoteForShell(`--role=${role}`)} `}${flags}`
 }
 
 /** A path in place of a file name would make the operator's command read and publish any file. */
 const hasPlainFileNames = ({ templates = new Map() }: TaskWork): boolean =>
   [...templates.keys()].every((file: string) => !/[/,]/.test(file))
+
+/** Says why `trust sign` cannot help. Returns an empty string if the reasons say that themselves. */
+function explainUnsignable(reasons: readonly Reason[], { command = [] }: TaskWork): string {
+  if (reasons.some(({ code }) => code === 'NOT_PERMITTED')) return `; the policy's rule has to permit it, in "may"`
+  if (command.length > 0 && reasons.some(({ missing }) => missing !== undefined))
+    return "; the policy's rule needs a key, and a key cannot sign a command"
+  if (reasons.some(({ code }) => code === 'SIGNED_TOO_LONG_AGO')) return '; the signature of a key has no date'
+  return ''
+}
 
 /**
  * Returns the error for a task that may not run. If a signature would help, its message ends with the line that signs
@@ -120,10 +147,14 @@ const hasPlainFileNames = ({ templates = new Map() }: TaskWork): boolean =>
  */
 export function refusalOf(work: TaskWork, reasons: readonly Reason[], failure: string): ClusterError {
   const why = `${formatReasons(reasons, work)}${failure}`
-  if (!reasons.some(({ code }) => SIGNABLE_CODES.has(code)) || !hasPlainFileNames(work))
+  const specific = selectSpecific(reasons)
+  const unsignable = specific.filter((reason) => reason.unsignable === true)
+  if (unsignable.length > 0) return new ClusterError('TASK_UNTRUSTED', `${why}${explainUnsignable(unsignable, work)}`)
+  if (!specific.some(({ code }) => SIGNABLE_CODES.has(code)) || !hasPlainFileNames(work))
     return new ClusterError('TASK_UNTRUSTED', why)
-  const line = formatSigningLine(work)
-  const whole = `${why}; to sign it: ${line}`
+  const line = formatSigningLine(work, listMissingSigners(specific))
+  const paths = (work.templates?.size ?? 0) === 0 ? '' : ", with the path of each template's file as PATH"
+  const whole = `${why}; to sign it${paths}: ${line}`
   // A line that a manager has truncated could sign other work.
   const pointer = `${why}; to sign it, give trust sign the flags of the task, or see the worker's event task-rejected`
   return new UnsignedWorkError(whole.length <= KEPT_CHARS ? whole : pointer, line)

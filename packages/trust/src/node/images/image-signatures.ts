@@ -3,6 +3,7 @@ import { type ImageReference } from '../../admit/image-reference.ts'
 import { isPem, type Rule } from '../../admit/policy.ts'
 import { namesRegistry, possibleImageRules } from '../../admit/rules.ts'
 import { TrustError } from '../../errors.ts'
+import { formatCause } from '../../failure-cause.ts'
 import type { Repository } from '../../verify/repository.ts'
 import { httpSource } from '../sources.ts'
 import { type ImageKey, openImageKey } from './image-key.ts'
@@ -68,6 +69,7 @@ export async function imageSignatures(
   if (!rules.some(({ signers }) => signers.some(isPem))) return null
   const keys = keysOf(rules, now())
   const { name } = reference
+  const host = name.slice(0, name.indexOf('/'))
   const signal = signalOf(search)
   const askNotary = async (server: string | undefined): Promise<NotarySigned | null> => {
     if (server === undefined) return null
@@ -82,7 +84,7 @@ export async function imageSignatures(
   try {
     const signed = await askNotary(rules.find(({ notary }) => notary !== undefined)?.notary)
     const isChosen = rules.some((rule) => namesRegistry(rule, name))
-    const registry = registryOf(name, credentialsFor(name.slice(0, name.indexOf('/')), credentials, isChosen), signal)
+    const registry = registryOf(name, credentialsFor(host, credentials, isChosen), signal)
     const found = signed ?? (await resolve(registry, reference))
     if (found === null) return null
     const known = signed?.keys ?? []
@@ -96,7 +98,7 @@ export async function imageSignatures(
     return { ...found, keys: [...known, ...more].map(({ pem }) => pem) }
   } catch (error) {
     if (error instanceof TrustError) throw error
-    throw new TrustError('SOURCE_UNREACHABLE', 'registry cannot be asked for signatures; see the cause', {
+    throw new TrustError('SOURCE_UNREACHABLE', `the registry ${host} cannot be asked for signatures${formatCause(error)}`, {
       cause: error,
     })
   }

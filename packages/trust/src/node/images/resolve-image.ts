@@ -1,5 +1,6 @@
 import { canonicalHost, type ImageReference, parseImage } from '../../admit/image-reference.ts'
 import { TrustError } from '../../errors.ts'
+import { formatCause } from '../../failure-cause.ts'
 import type { Credentials } from '../fetch-as.ts'
 import { digestOf, parseFields, registryOf } from './registry.ts'
 
@@ -52,12 +53,13 @@ export async function resolveImage(
   search: ImageSearch = {},
 ): Promise<ImageReference & { readonly sha256: string; readonly length: number }> {
   const { name, tag, sha256 } = requireImage(image)
-  const credentials = credentialsFor(name.slice(0, name.indexOf('/')), search.credentials, false)
+  const host = name.slice(0, name.indexOf('/'))
+  const credentials = credentialsFor(host, search.credentials, false)
   const manifest = await registryOf(name, credentials, signalOf(search))
     .manifest(sha256 === null ? (tag ?? '') : `sha256:${sha256}`)
     .catch((cause: unknown) => {
       if (cause instanceof TrustError) throw cause
-      const message = 'the registry of the image cannot be asked; check its name, and the login if it needs one'
+      const message = `the registry ${host} cannot be asked${formatCause(cause)}; check its name, and the login if it needs one`
       throw new TrustError('SOURCE_UNREACHABLE', message, { cause })
     })
   if (manifest === null)
