@@ -66,12 +66,14 @@ async function resolveTargetManager(
     if (trust !== undefined) throw new TypeError('connectManager: trust needs the path of an identity file')
     return { address: where, identity }
   }
-  const [{ openIdentity }, { isNodeTrust }] = await Promise.all([
+  const [{ openIdentity }, { findTrustProblem }] = await Promise.all([
     import('./signed-identity.ts'),
     import('../trust/node-trust.ts'),
   ])
-  if (trust !== undefined && (!isNodeTrust(trust) || trust.source === undefined))
-    throw new TypeError('connectManager: trust has to be { root, ...systemTrust({ file, source }) }')
+  const problem = trust === undefined ? null : findTrustProblem(trust)
+  if (problem !== null) throw new TypeError(`connectManager: ${problem}`)
+  if (trust !== undefined && trust.source === undefined)
+    throw new TypeError('connectManager: trust.source is missing; give systemTrust a source')
   return { address: where, identity: await openIdentity(identity, trust === undefined ? null : () => trust, signal) }
 }
 

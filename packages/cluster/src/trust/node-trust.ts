@@ -198,9 +198,17 @@ async function openPolicy(
 
 const isMetadataSource = (source: Partial<MetadataSource> | null): boolean => typeof source?.fetch === 'function'
 
-/** Validates `trust` before the node joins and uses up its token. JavaScript callers can pass any value. */
-export const isNodeTrust = (trust: Partial<NodeTrust> | null): boolean => {
-  const { root, memory, source } = trust ?? {}
-  const isRoot = root instanceof Uint8Array || (typeof root === 'string' && isFingerprint(root))
-  return isRoot && typeof memory?.load === 'function' && (source === undefined || isMetadataSource(source))
+/** Returns what is wrong with the option `trust`, or null. JavaScript callers can pass any value. */
+export function findTrustProblem(trust: Partial<NodeTrust> | null): string | null {
+  const whole = 'trust has to be { root, ...systemTrust({ file, source }) }'
+  if (typeof trust !== 'object' || trust === null) return whole
+  const { root, memory, source } = trust
+  if (!(root instanceof Uint8Array || (typeof root === 'string' && isFingerprint(root))))
+    return 'trust.root has to be the bytes of root.json, or their SHA-256 in hex'
+  if (typeof memory?.load !== 'function') return `trust.memory is missing or invalid; ${whole}`
+  if (source === undefined || isMetadataSource(source)) return null
+  return 'trust.source has to be directorySource(PATH) or httpSource(URL)'
 }
+
+/** Validates `trust` before the node joins and uses up its token. */
+export const isNodeTrust = (trust: Partial<NodeTrust> | null): boolean => findTrustProblem(trust) === null

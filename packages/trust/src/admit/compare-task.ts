@@ -43,6 +43,7 @@ export function compareTask(
       else if (!isReloadSignal(setting) || !allowsReload(statement)) excess.add(setting.subject)
     }
   }
-  const overLimit = limit === undefined ? [] : [{ wants }, ...settings].flatMap((one) => excessOf(one.wants ?? {}, limit))
+  const overLimit =
+    limit === undefined ? [] : [{ wants }, ...settings].flatMap((one) => excessOf(one.wants ?? {}, limit))
   return { different: [...different], excess: [...new Set([...excess, ...overLimit])], overLimit }
 }

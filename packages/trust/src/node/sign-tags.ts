@@ -113,9 +113,12 @@ async function upload(lists: ReadonlyMap<string, Uint8Array<ArrayBuffer>>, signi
     const text = Buffer.from(await readAnswer(answer, MAX_ANSWER_BYTES)).toString()
     // Only the code of the server's error is repeated. Its text may quote the credentials.
     const code = /"code":\s*"([A-Z_]{1,40})"/.exec(text)?.[1]
-    if (!answer.ok) throw new AnswerError(`${statusError(answer.status).message}${code === undefined ? '' : ` (${code})`}`)
+    if (!answer.ok)
+      throw new AnswerError(`${statusError(answer.status).message}${code === undefined ? '' : ` (${code})`}`)
   } catch (error) {
-    throw new TrustError('SOURCE_UNREACHABLE', `the server did not take the signatures${formatCause(error)}`, { cause: error })
+    throw new TrustError('SOURCE_UNREACHABLE', `the server did not take the signatures${formatCause(error)}`, {
+      cause: error,
+    })
   }
 }
 

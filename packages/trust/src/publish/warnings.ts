@@ -75,7 +75,8 @@ export function* replacedDigestWarnings(top: Role, before: Role): Generator<stri
 function rulesOf(repository: Repository, name: string, target: Target): { rules: readonly Rule[]; keysCount: boolean } {
   const statement = statementOf(target)
   const said = statement === 'malformed' ? null : statement
-  if (said !== null && said.kind !== 'image') return { rules: [ruleFor(repository, name) ?? []].flat(), keysCount: false }
+  if (said !== null && said.kind !== 'image')
+    return { rules: [ruleFor(repository, name) ?? []].flat(), keysCount: false }
   const keysCount = (said?.command.length ?? 0) === 0
   const [named, own] = [parseImage(said?.image ?? ''), parseImage(canonicalTargetName(name) ?? '')]
   if (named !== null) return { rules: namedImageRules(repository, { name, image: named }), keysCount }
@@ -89,7 +90,12 @@ export function refusedWorkWarnings(top: Role, before: Role, now: number): reado
   const lists = new Map([...rolesBelow(top)].map(({ name, metadata }) => [name, metadata.targets]))
   const isChanged = (role: string, name: string): boolean =>
     lists.get(role)?.get(name)?.sha256 !== earlier.get(role)?.get(name)?.sha256
-  const [unruled, unsigned, ignored, missing] = [new Set<string>(), new Set<string>(), new Set<string>(), new Set<string>()]
+  const [unruled, unsigned, ignored, missing] = [
+    new Set<string>(),
+    new Set<string>(),
+    new Set<string>(),
+    new Set<string>(),
+  ]
   const isNewPolicy = isChanged(top.name, POLICY_NAME)
   for (const [role, targets] of lists) {
     for (const [name, target] of targets) {
@@ -114,6 +120,8 @@ export function refusedWorkWarnings(top: Role, before: Role, now: number): reado
     ...warn(unsigned, `SIGNERS_MISSING: the policy asks for further signers: ${listNames([...missing])}`),
     ...(ignored.size === 0
       ? []
-      : [`this signature does not let ${listNames([...ignored])} run, since the policy's rule names only keys; sign the image with such a key, or add the role to the rule`]),
+      : [
+          `this signature does not let ${listNames([...ignored])} run, since the policy's rule names only keys; sign the image with such a key, or add the role to the rule`,
+        ]),
   ]
 }

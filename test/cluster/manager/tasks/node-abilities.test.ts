@@ -87,6 +87,21 @@ describe('workers of an earlier release', () => {
     expect(name(1, { image: 'mariadb', timeoutMs: 1000 })).toThrowCode('NO_NODE_READY')
   })
 
+  it('a Docker engine gets neither a task without an image nor its secrets', async () => {
+    const store = await storeWithWorkers(1)
+    const presence = createPresenceTracker()
+    presence.set(idOf(1), 'ready')
+    presence.described(idOf(1), STOCK_ENGINE)
+    expect(() => {
+      checkNamedNode(store.state(), presence, idOf(1), {})
+    }).toThrow('runs only images')
+    const withholding = withholdUnknownFields({ store, now: () => NOW }, STOCK_ENGINE)
+    expect([{}, { image: 'mariadb' }].map((work) => withholding?.applies(work as never))).toEqual([true, false])
+    expect(() =>
+      chooseNode(store.state(), taskNeedsOf(store.state(), { spec: '1', references: [] }), presence),
+    ).toThrow('With content trust, a function needs a name')
+  })
+
   it('a task with an identity is not assigned to an older worker or to a Docker engine', async () => {
     const state = (await storeWithWorkers(1)).state()
     const identity = { certificate: 'svid.pem' }

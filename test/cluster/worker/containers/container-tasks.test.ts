@@ -234,13 +234,16 @@ describe.skipIf(tmpfsMissing() !== null)('container tasks', () => {
     const registryAuth = join(tempDir(), 'config.json')
     const auths = { 'https://registry.test/v2/': { auth: btoa('shop:pass:word') }, 'helper.test': {} }
     writeFileSync(registryAuth, JSON.stringify({ auths }), { mode: 0o600 })
-    const { run, engine, refusalOf } = await startWorker({ registryAuth })
+    const { run, engine } = await startWorker({ registryAuth })
     engine.registry.set('registry.test.example/app:1', DIGEST)
     await run(imageTask('t'))
     await run(imageTask('other', { image: 'registry.test.example/app:1' }), 'other')
     const login = { username: 'shop', password: 'pass:word', serveraddress: 'registry.test' }
     expect(engine.pulls.map((pull) => pull.login)).toEqual([login, null])
-    expect(await refusalOf(imageTask('third', { image: 'helper.test/app:1' }), 'third')).toContain('no user and password for "helper.test"')
+    const other = await startWorker({ registryAuth })
+    expect(await other.refusalOf(imageTask('t', { image: 'helper.test/app:1' }))).toContain(
+      'no user and password for "helper.test"',
+    )
   })
 
   it('a container task is rejected while the container engine is unreachable', async () => {

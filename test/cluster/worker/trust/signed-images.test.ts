@@ -67,7 +67,9 @@ describe('images signed by operators', () => {
       rules: [{ names: [`${name}:*`], signers: ['targets', 'audit'] }, { signers: ['targets'] }],
     })
     for (const image of [`${name}:10`, ten]) expect(await ask(image)).toContain('SIGNERS_MISSING')
-    expect(await ask(`${name}:10`)).toContain('missing signers: audit; to sign it: leastwise trust sign DIR NAME --role=audit ')
+    expect(await ask(`${name}:10`)).toContain(
+      'missing signers: audit; to sign it: leastwise trust sign DIR NAME --role=audit ',
+    )
     await publisher.sign({ mysql: work }, 'audit')
     expect(await ask(`${name}:10`)).toBe(ten)
   })
@@ -165,7 +167,9 @@ describe('images signed with cosign', () => {
     expect(await outcome(task)).toMatch(missing)
     expect(await outcome(wireTask({ image: `${name}:text`, command: ['sh'] }))).toMatch(/cannot sign a command$/)
     registry.state.login = 'ci:secret'
-    expect(await outcome(task)).toContain(`${registry.host} cannot be asked for signatures (server answers with status 401`)
+    expect(await outcome(task)).toContain(
+      `${registry.host} cannot be asked for signatures (server answers with status 401`,
+    )
   })
 
   it('a policy rule can require both a cosign key and a role as signers, and ignores signatures of roles that it does not list', async () => {

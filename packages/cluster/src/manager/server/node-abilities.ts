@@ -28,7 +28,7 @@ export function withholdUnknownFields(
     ? `TASK_INVALID: ${ENGINE_LIMITS}; change the task, or choose another node`
     : WITHHELD_MESSAGE
   return {
-    applies: (task) => wouldIgnoreFields(abilities, task),
+    applies: (task) => wouldIgnoreFields(abilities, task) || (isEngine && task.image === undefined),
     onWithheld: (task) => {
       const { id, nodeId } = task
       const end = { state: hasTaskStarted(task) ? 'failed' : 'rejected', exitCode: null } as const

@@ -29,7 +29,10 @@ export async function parseTask(request: Omit<TaskRequest, 'key' | 'nodeId' | 'z
   if (handler !== undefined && !isHandlerName(handler))
     throw new ClusterError('TASK_INVALID', `the name of a handler has ${HANDLER_NAME_RULE}; correct it`)
   if (image !== undefined && !(await isImageReference(image)))
-    throw new ClusterError('TASK_INVALID', 'the image is not a reference; write REGISTRY/NAME:TAG, with NAME in lower case')
+    throw new ClusterError(
+      'TASK_INVALID',
+      'the image is not a reference; write REGISTRY/NAME:TAG, with NAME in lower case',
+    )
   const references = secrets.map(parseSourcedReference)
   const files = references.map(({ target }) => target)
   const identity = request.identity === undefined ? undefined : parseTaskIdentity(request.identity)

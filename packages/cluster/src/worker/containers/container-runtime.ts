@@ -64,9 +64,7 @@ export async function connectContainerEngine(
   const settings = parseContainerOptions(options)
   const { socket, registryAuth } = settings
   const loginFor = (image: string): RegistryLogin | undefined =>
-    registryAuth === null
-      ? undefined
-      : findRegistryLogin(registryAuth, parseImage(image)?.name ?? '')
+    registryAuth === null ? undefined : findRegistryLogin(registryAuth, parseImage(image)?.name ?? '')
   if (registryAuth !== null) readRegistryLogins(registryAuth)
   const api = createEngineApi(socket, clock)
   const earlier = await listWorkerContainers(api, signal)

@@ -98,8 +98,12 @@ export async function imageSignatures(
     return { ...found, keys: [...known, ...more].map(({ pem }) => pem) }
   } catch (error) {
     if (error instanceof TrustError) throw error
-    throw new TrustError('SOURCE_UNREACHABLE', `the registry ${host} cannot be asked for signatures${formatCause(error)}`, {
-      cause: error,
-    })
+    throw new TrustError(
+      'SOURCE_UNREACHABLE',
+      `the registry ${host} cannot be asked for signatures${formatCause(error)}`,
+      {
+        cause: error,
+      },
+    )
   }
 }
