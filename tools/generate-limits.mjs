@@ -6,6 +6,7 @@ import { root, show, table, writePage } from './page.mjs'
 const SECTIONS = [
   'Secrets and tasks',
   'Members',
+  'Join rules',
   'Certificates',
   'The log',
   'A log of your own',

@@ -26,10 +26,10 @@ describe('the resource quota of a peer', () => {
   it('each anonymous connection has its own small quota', () => {
     const shares = createPeerQuotas(64)
     const [one, other] = [shares.enter(null), shares.enter(null)]
-    expect(one.hold(16_384)).toBe(true)
+    expect(one.hold(18_432)).toBe(true)
     expect(one.hold(1)).toBe(false)
     expect(other.hold(1)).toBe(true)
-    one.release(16_384)
+    one.release(18_432)
     expect(one.hold(1)).toBe(true)
     expect(Array.from({ length: 5 }, () => one.begin())).toEqual([...Array.from({ length: 4 }, () => true), false])
     one.end()

@@ -74,6 +74,14 @@ export const CLUSTER_ERROR_CODES = [
   'INTERNAL',
   // The data directory is damaged, or a later release wrote it. Cause: A fault of the disk, or this machine was downgraded to an older release. Remedy: Restore a backup, or use the later release.
   'JOURNAL_UNREADABLE',
+  // The worker has no JWT that it may send. Cause: The file or the function fails, the JWT is too large or for another
+  // audience, or tasks could read the file. Remedy: Follow the message.
+  'JOIN_JWT_UNUSABLE',
+  // A join rule of this name exists. Cause: It has another issuer, other claims or another zone. Remedy: Remove it, or
+  // choose another name.
+  'JOIN_RULE_EXISTS',
+  // No join rule has this name. Cause: It was removed, or the name is wrong. Remedy: Look at `join-rule ls`.
+  'JOIN_RULE_UNKNOWN',
   // The manager is locked. Cause: It was restarted with autolock on. Remedy: Run `leastwise unlock`.
   'LOCKED',
   // No manager runs with this data directory, or the program has closed it. Cause: It was not started, or `--data` is wrong. Remedy: Start it, or correct `--data`.

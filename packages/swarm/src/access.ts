@@ -36,6 +36,9 @@ export const ACCESS_TABLE: Readonly<Record<string, Access>> = {
   'leastwise.v1.Metadata/Fetch': ANY_NODE_ACCESS,
   'leastwise.v1.Recovery/Challenge': 'anonymous',
   'leastwise.v1.Recovery/Recover': 'anonymous',
+  'leastwise.v1.RuleJoin/Identify': 'anonymous',
+  'leastwise.v1.RuleJoin/Join': 'anonymous',
+  'leastwise.v1.RuleJoin/Renew': WORKERS_ONLY,
   'leastwise.v1.SecretReports/Ask': ANY_NODE_ACCESS,
   'leastwise.v1.SecretReports/Report': ANY_NODE_ACCESS,
   'leastwise.v1.TaskIdentities/Issue': WORKERS_ONLY,
@@ -51,6 +54,7 @@ export const RENEWAL_METHODS: ReadonlySet<string> = new Set([
   'docker.swarmkit.v1.NodeCA/NodeCertificateStatus',
   'docker.swarmkit.v1.Dispatcher/Session',
   'docker.swarmkit.v1.Dispatcher/Heartbeat',
+  'leastwise.v1.RuleJoin/Renew',
 ])
 
 /** The rules for callers that have a certificate. */

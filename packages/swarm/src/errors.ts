@@ -21,6 +21,9 @@ export const SWARM_ERROR_CODES = [
   // The join token is only for nodes in FIPS mode. Cause: The Docker cluster requires FIPS. Remedy: Start Node with
   // `--force-fips`, or join another cluster.
   'FIPS_REQUIRED',
+  // The manager does not accept the JWT of a join or a renewal. It gives the caller no reason. Cause: The manager's
+  // event `join-refused` has the reason. Remedy: Correct the JWT or the join rule.
+  'JOIN_JWT_REJECTED',
   // The manager does not accept the join token. It gives an anonymous caller no reason. Cause: The token is unknown,
   // expired, used up or revoked. Remedy: Make a new token. `token ls` shows the state of each.
   'JOIN_TOKEN_REJECTED',

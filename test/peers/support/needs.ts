@@ -34,7 +34,7 @@ const PACKAGES = {
 } as const
 
 /** Those that Debian has not; conda-forge has them. */
-const ELSEWHERE = ['cosign', 'vault'] as const
+const ELSEWHERE = ['cosign', 'kube-apiserver', 'vault'] as const
 
 export type Program = keyof typeof PACKAGES | (typeof ELSEWHERE)[number]
 export type Need = Program | 'root'

@@ -66,7 +66,7 @@ describe.each(['a member', 'a stranger'] as const)('HTTP/2 limits for %s', (call
     expect(farewellOf(peer)).toBe('ENHANCE_YOUR_CALM')
   })
 
-  const share = caller === 'a stranger' ? 16_384 : 8 * MIB
+  const share = caller === 'a stranger' ? 18_432 : 8 * MIB
   it(`has ${share} bytes for all of its requests, and gets them back when a call ends`, async () => {
     const manager = await openManager(caller)
     const peer = await greetedPeer(manager.port, manager.options)

@@ -1,4 +1,5 @@
 import type { AgentEvent, TaskState } from '@leastwise/swarm'
+import type { JoinRefusalReason } from './answers/join-rules.ts'
 import type { Condition } from './condition.ts'
 
 /**
@@ -72,6 +73,17 @@ export type ManagerAnnouncement =
       readonly service?: string
       readonly state: TaskState
       readonly exitCode: number | null
+    }
+  /**
+   * A JWT was refused, at a join or at the renewal of `nodeId`. `rule` is null if no rule has the given name. Each reason
+   * is reported once in 10 seconds for each rule.
+   */
+  | {
+      readonly event: 'join-refused'
+      readonly rule: string | null
+      readonly reason: JoinRefusalReason
+      readonly message: string
+      readonly nodeId?: string
     }
   /** Two machines use the identity of this node. It waits until an operator approves or removes it. */
   | { readonly event: 'identity-duplicated'; readonly nodeId: string }

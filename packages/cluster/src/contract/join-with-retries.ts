@@ -1,5 +1,6 @@
 import type { NodeCredentials } from '@leastwise/swarm'
 import { createPendingKey, type JoinOptions, joinCluster } from '@leastwise/swarm/node'
+import { TokenError } from '@leastwise/tokens'
 import { errorCodeOf } from '../errors.ts'
 
 const JOIN_RETRY_PAUSE_MS = 2000
@@ -11,6 +12,20 @@ export interface JoinWaitOptions {
   readonly findManagers?: (() => readonly string[]) | undefined
 }
 
+/** A node that joins by a rule has no token, so a wrong digest needs another message. */
+async function joinOnce(options: JoinOptions): Promise<NodeCredentials> {
+  try {
+    return await joinCluster(options)
+  } catch (cause) {
+    if (options.byRule === undefined || errorCodeOf(cause) !== 'CA_DIGEST_MISMATCH') throw cause
+    throw new TokenError(
+      'CA_DIGEST_MISMATCH',
+      'the digest is that of another cluster, or the root was replaced; check the address, or copy the digest from join-rule ls',
+      { cause },
+    )
+  }
+}
+
 /**
  * Joins as `joinCluster` does. While no manager can be reached, it tries all addresses again until `waitForManagerMs`
  * has passed. All attempts use the same key, so a retry after a lost answer does not count as a second use of the
@@ -20,12 +35,12 @@ export async function joinWithRetries(
   options: JoinOptions,
   { waitForManagerMs = 0, findManagers }: JoinWaitOptions,
 ): Promise<NodeCredentials> {
-  if (waitForManagerMs === 0) return await joinCluster(options)
+  if (waitForManagerMs === 0) return await joinOnce(options)
   const { clock, signal, pendingKey = await createPendingKey() } = options
   const until = clock.now() + waitForManagerMs
   for (let { addresses } = options; ; ) {
     try {
-      return await joinCluster({ ...options, addresses, pendingKey })
+      return await joinOnce({ ...options, addresses, pendingKey })
     } catch (error) {
       if (errorCodeOf(error) !== 'MANAGER_UNREACHABLE' || clock.now() >= until) throw error
     }

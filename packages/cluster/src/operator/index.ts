@@ -1,5 +1,6 @@
 export type { BundleAnswer, CaAnswer, CrlAnswer, IssuerAnswer, RootAnswer } from '../contract/answers/ca.ts'
 export type { OverviewAnswer, StatusAnswer, Warning } from '../contract/answers/health.ts'
+export type { JoinRuleAnswer } from '../contract/answers/join-rules.ts'
 export type { AutolockAnswer, BackupAnswer, UnpinningAnswer } from '../contract/answers/keys.ts'
 export type {
   ApprovedAnswer,

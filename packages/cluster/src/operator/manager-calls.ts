@@ -2,6 +2,7 @@ import type { Clock } from '@leastwise/identity'
 import type { OperationCaller, Place } from '../contract/caller.ts'
 import { type CaMethods, createCaCalls } from '../contract/operations/ca.ts'
 import { createHealthCalls, type HealthMethods } from '../contract/operations/health.ts'
+import { createJoinRuleCalls, type JoinRuleMethods } from '../contract/operations/join-rules.ts'
 import { createKeyCalls, type KeyMethods } from '../contract/operations/keys.ts'
 import { createNodeCalls, type NodeMethods } from '../contract/operations/nodes.ts'
 import { createOidcCalls, type OidcMethods } from '../contract/operations/oidc.ts'
@@ -25,6 +26,7 @@ export interface ManagerMethods<Where extends Place = 'here'> extends HealthMeth
   readonly tasks: TaskMethods<Where>
   readonly services: ServiceMethods<Where>
   readonly tokens: TokenMethods<Where>
+  readonly joinRules: JoinRuleMethods<Where>
   readonly nodes: NodeMethods<Where>
   readonly operators: OperatorMethods<Where>
   readonly ca: CaMethods<Where>
@@ -53,6 +55,7 @@ export const createManagerCalls = <Where extends Place>(
     apply: async (service) => await caller.call(applyService, {}, withSecretReferences('services.apply', service)),
   },
   tokens: createTokenCalls(caller),
+  joinRules: createJoinRuleCalls(caller),
   nodes: createNodeCalls(caller),
   operators: createOperatorCalls(caller),
   ca: createCaCalls(caller),

@@ -40,7 +40,7 @@ const OTHERS_EXECUTE_BIT = 0o001
  * Whether users other than the owner and the group can access a file. This depends on the file's mode and on the modes
  * of all directories above it.
  */
-function isOpenToOthers(path: string): boolean {
+export function isOpenToOthers(path: string): boolean {
   // On systems without user ids, such as Windows, modes have no meaning.
   if (process.getuid === undefined) return false
   const file = realpathSync(path)

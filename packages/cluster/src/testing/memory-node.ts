@@ -10,6 +10,7 @@ import { certificateSerialOf } from '../system/credentials.ts'
 import type { SignedPolicy } from '../trust/node-trust.ts'
 import { restrictLinksToSignedManagers } from '../trust/signed-managers.ts'
 import type { NodeSettings, NodeStorage, OpenTrustPolicy } from '../worker/node-settings.ts'
+import { createRuleJoin, hasExpiredForGood } from '../worker/rule-join.ts'
 import type { DeliveryPlace } from '../worker/secrets/delivery-place.ts'
 import { NO_ISOLATION_CAPABILITIES, openTaskDirectories } from '../worker/secrets/disk-mount.ts'
 import { type TaskEnd, type TaskHistory, UNKNOWN_TASK_END } from '../worker/tasks/task-history.ts'
@@ -62,17 +63,20 @@ function createDeliveryPlace(nodeId: string): DeliveryPlace {
 /** Opens a node's state in memory. At the first start the node joins. */
 export async function openNodeMemory(
   memory: NodeMemory,
-  { managers, token, announce, signal, openLink, waitForManagerMs, findManagers }: NodeSettings,
+  { managers, token, announce, signal, openLink, waitForManagerMs, findManagers, join: byRule }: NodeSettings,
   { clock, beginTrust }: { readonly clock: TestClock; readonly beginTrust: OpenTrustPolicy },
 ): Promise<NodeStorage> {
   const [first, ...others] = managers
   const addresses = [formatAddress(first), ...others.map(formatAddress)] as const
+  if (memory.credentials !== null && hasExpiredForGood(memory.credentials, byRule, clock))
+    Object.assign(memory, createEmptyNodeMemory(), { hasTrust: memory.hasTrust })
   const isNew = memory.credentials === null
   const joined = async (by: SignedPolicy | null): Promise<NodeCredentials> => {
     memory.credentials ??= await joinWithRetries(
       {
         addresses,
         token: token(),
+        ...(byRule === undefined ? {} : { byRule: createRuleJoin(byRule, clock) }),
         clock,
         random: systemRandom,
         signal,

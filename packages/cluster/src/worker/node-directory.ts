@@ -23,6 +23,7 @@ import { restrictLinksToSignedManagers } from '../trust/signed-managers.ts'
 import { openTrustMark } from '../trust/trust-mark.ts'
 import { deleteEvictionsFile, openEvictions } from './evictions.ts'
 import type { NodeSettings, NodeStorage, OpenTrustPolicy } from './node-settings.ts'
+import { createRuleJoin, hasExpiredForGood } from './rule-join.ts'
 import { openDeliveryPlace, openMount } from './secrets/mount.ts'
 import { deleteTaskHistory, openTaskHistory } from './tasks/task-history.ts'
 
@@ -58,6 +59,13 @@ interface StoredIdentity {
   readonly forget: () => void
 }
 
+/** Deletes the files that belong to a node's identity, except for its key. */
+async function deleteNodeState(dataDirectory: string): Promise<void> {
+  await deleteTaskHistory(dataDirectory)
+  deleteEvictionsFile(dataDirectory)
+  rmSync(join(dataDirectory, 'recovery.key'), { force: true })
+}
+
 async function loadOrJoin(
   settings: NodeSettings,
   dataDirectory: string,
@@ -73,13 +81,16 @@ async function loadOrJoin(
     rmSync(path, { force: true })
   }
   const kept = await loadCredentials(file)
-  if (kept !== null) return { credentials: kept, save, forget }
+  if (kept !== null && !hasExpiredForGood(kept, settings.join, systemClock)) return { credentials: kept, save, forget }
   const token = ask()
+  const byRule = settings.join === undefined ? {} : { byRule: createRuleJoin(settings.join, systemClock) }
+  if (kept !== null) await deleteNodeState(dataDirectory)
   // The key is saved so that the manager recognizes the node at the next attempt. The request may be waiting for a CA
   // that is unavailable, and a retry must not use a single-use token a second time.
   const joiningPath = join(dataDirectory, 'joining.key')
   const joining = await openNodeKeyFile(joiningPath)
-  const key = (await loadRecoveryKey(joining)) ?? (await createPendingKey())
+  const earlierKey = await loadRecoveryKey(joining)
+  const key = earlierKey ?? (await createPendingKey())
   await saveRecoveryKey(joining, key)
   let isSent = false
   const pendingKey = {
@@ -93,6 +104,7 @@ async function loadOrJoin(
     {
       addresses: formatManagerAddresses(managers),
       token,
+      ...byRule,
       pendingKey,
       clock: systemClock,
       random: systemRandom,
@@ -105,7 +117,10 @@ async function loadOrJoin(
     settings,
   ).catch((error: unknown) => {
     const mayWait = isSent && (signal.aborted || errorCodeOf(error) === 'MANAGER_REFUSED')
-    if (!mayWait) rmSync(joiningPath, { force: true })
+    // A pod gets one node. If an earlier request was granted, only this key can join until that node is removed.
+    const mayBeGranted =
+      'byRule' in byRule && (earlierKey !== null || (isSent && errorCodeOf(error) !== 'JOIN_JWT_REJECTED'))
+    if (!mayWait && !mayBeGranted) rmSync(joiningPath, { force: true })
     throw error
   })
   await save(credentials)
@@ -207,9 +222,7 @@ export async function openNodeDirectory(settings: NodeSettings, beginTrust: Open
         await history.close()
         if (end === 'evicted') {
           forget()
-          await deleteTaskHistory(home.path)
-          deleteEvictionsFile(home.path)
-          rmSync(recoveryPath, { force: true })
+          await deleteNodeState(home.path)
         }
         await place.mount.remove()
         leave()

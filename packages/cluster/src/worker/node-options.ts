@@ -3,6 +3,7 @@ import { parseOrigins } from '../node-to-node/proofs/proof-url.ts'
 import { validateOptions } from '../system/options.ts'
 import { isNodeTrust, type NodeTrust } from '../trust/node-trust.ts'
 import type { ContainerOptions } from './containers/container-options.ts'
+import { type RuleJoinOptions, validateRuleJoinOptions } from './rule-join.ts'
 import type { dangerouslyWriteSecretsToDisk } from './secrets/disk-mount.ts'
 
 /**
@@ -37,6 +38,8 @@ export interface NodeOptions {
   readonly managers: readonly string[] | (() => readonly string[])
   /** The join token. It is needed only at the first start. */
   readonly token?: string
+  /** Joins by a JWT of the platform, in place of `token`. */
+  readonly join?: RuleJoinOptions
   /**
    * Lets several processes of one user and machine open this directory, such as the workers of `node:cluster` or pm2.
    * Give each the same options, and call `run` in each. One process, the holder, keeps the session, renews the
@@ -99,6 +102,7 @@ export interface NodeOptions {
 const NODE_OPTION_TYPES = {
   containers: 'anything?',
   directory: 'the path of a directory',
+  join: 'an object?',
   managers: 'anything',
   maxTasks: 'a whole number from 1 up?',
   multiProcess: 'true or false?',
@@ -118,7 +122,9 @@ const NODE_NAME_PATTERN = /^\P{C}{1,253}$/u
 
 /** Validates the names and types of the options that a program passes to `openNode`, and returns them. */
 export function validateNodeOptions(options: NodeOptions): NodeOptions {
-  const { name, trust } = validateOptions('openNode', options, NODE_OPTION_TYPES)
+  const { name, trust, join, token } = validateOptions('openNode', options, NODE_OPTION_TYPES)
+  if (join !== undefined && token !== undefined) throw new TypeError('openNode: give either join or token')
+  if (join !== undefined) validateRuleJoinOptions(join)
   if (name !== undefined && !NODE_NAME_PATTERN.test(name))
     throw new TypeError('openNode: name has 1 to 253 printable characters')
   if (trust !== undefined && !isNodeTrust(trust))

@@ -5,6 +5,7 @@ import type { Clock, ClockSkew, EvictionView, HeldEvictions } from '@leastwise/i
 import type { AgentOptions, NodeCredentials } from '@leastwise/swarm'
 import type { LinkOptions, PendingKey, RunAgentOptions } from '@leastwise/swarm/node'
 import type { AnnounceNode } from '../contract/events.ts'
+import { tokenOfPublicHalf } from '../contract/joining/rule-join.ts'
 import { ClusterError } from '../errors.ts'
 import type { NodeHttp } from '../node-to-node/proofs/proof-types.ts'
 import type { ServiceTls } from '../node-to-node/service-types.ts'
@@ -113,7 +114,7 @@ export interface NodeStorage
 
 /** Parses a node's options and fills in the defaults. The command, `openNode` and the testbed all use it. */
 export function resolveNodeOptions(options: NodeOptions): Omit<NodeSettings, 'announce' | 'signal'> {
-  const { directory, managers, token, name, share = [], trust, ...given } = options
+  const { directory, managers, token, name, share = [], trust, join, ...given } = options
   const addresses = (): readonly [Address, ...Address[]] => {
     const given: unknown = typeof managers === 'function' ? managers() : managers
     const [first, ...others] = Array.isArray(given) ? given.map(String).map(parseAddress) : []
@@ -126,7 +127,11 @@ export function resolveNodeOptions(options: NodeOptions): Omit<NodeSettings, 'an
     directory,
     managers: addresses(),
     ...(typeof managers === 'function' ? { findManagers: () => addresses().map(formatAddress) } : {}),
+    ...(join === undefined
+      ? {}
+      : { join: join.jwtFile === undefined ? { ...join } : { ...join, jwtFile: resolve(join.jwtFile) } }),
     token: () => {
+      if (join !== undefined) return tokenOfPublicHalf(join.cluster)
       if (token === undefined)
         throw new ClusterError('TOKEN_NEEDED', 'this node has not joined yet; give it a join token')
       return extractCredential('join token', token)

@@ -1,6 +1,6 @@
 import { hostname } from 'node:os'
 import { systemClock, systemRandom } from '@leastwise/identity/node'
-import { type NodeDescription, SwarmError } from '@leastwise/swarm'
+import { type NodeCredentials, type NodeDescription, SwarmError } from '@leastwise/swarm'
 import { runAgent } from '@leastwise/swarm/node'
 import { checkUnusedToken } from '../contract/unused-token.ts'
 import { ClusterError } from '../errors.ts'
@@ -16,10 +16,12 @@ import { createAbilityLabels } from './ability-labels.ts'
 import { toNodeAnnouncement } from './agent-announcement.ts'
 import { connectContainers } from './containers/prepare-container.ts'
 import { createDepartureAnnouncer } from './departure.ts'
+import { listJwtDirectories } from './jwt-file.ts'
 import { createManagerTime } from './manager-time.ts'
 import { openNodeDirectory } from './node-directory.ts'
 import type { NodeSettings } from './node-settings.ts'
 import { createNodeTls } from './node-tls.ts'
+import { createRuleJoin } from './rule-join.ts'
 import { createNodeSecretReader } from './secrets/node-secrets.ts'
 import { zoneOfNode } from './secrets/secret-reach.ts'
 import { createExecutor } from './tasks/executor.ts'
@@ -42,6 +44,27 @@ const describeThisNode = (labels: NodeDescription['labels'], name = hostname()):
   tls: null,
 })
 
+/** Compares the token with the identity that the node already has. A token of another cluster aborts `refused`. */
+const checkGivenToken = async (
+  { announce, clock = systemClock, managers, openLink, token }: NodeSettings,
+  { clusterId, trustBundle }: NodeCredentials,
+  signal: AbortSignal,
+  refused: AbortController,
+): Promise<() => void> =>
+  await checkUnusedToken({
+    announce,
+    clock,
+    signal,
+    clusterId,
+    trustBundle,
+    token: () => token('optional'),
+    addresses: managers.map(formatAddress),
+    ...(openLink === undefined ? {} : { openLink }),
+    refuse: (error) => {
+      refused.abort(error)
+    },
+  })
+
 /**
  * Runs a node until the signal fires or the node is evicted. A node without an identity joins first.
  *
@@ -60,6 +83,8 @@ export async function runNode(settings: NodeSettings): Promise<'evicted' | 'stop
   }
   try {
     const life = AbortSignal.any([signal, over.signal])
+    const { join } = settings
+    if (join?.jwtFile !== undefined) listJwtDirectories(join.jwtFile, share)
     const openContainers = await connectContainers(settings.containers, { announce, clock, signal })
     const refreshes = createRefreshReport(announce)
     const home = await openHome({ ...settings, token: useToken }, async (path, mark, managers) => {
@@ -79,6 +104,7 @@ export async function runNode(settings: NodeSettings): Promise<'evicted' | 'stop
       ...(handlers === undefined ? {} : { handlers }),
       ...(policy === null ? {} : { admission: createAdmission(policy, containers?.loginFor) }),
       dataDirectory: home.path,
+      jwtFile: join?.jwtFile,
       nodeId: credentials.nodeId,
       zone: zoneOfNode(credentials.certificateChain),
       history,
@@ -88,7 +114,10 @@ export async function runNode(settings: NodeSettings): Promise<'evicted' | 'stop
     })
     const reading = createNodeSecretReader(executor.worker, { clock, announce })
     let evicted = false
+    const byRule = join === undefined || credentials.temporary !== true ? null : createRuleJoin(join, clock)
     const departure = createDepartureAnnouncer(credentials, clock.now)
+    // Other processes may still use a node with `multiProcess`.
+    const leavesByRule = (): boolean => byRule !== null && settings.multiProcess !== true && settings.signal.aborted
     // The session stays open after the tasks have ended. So the manager learns how they ended, and the node learns of
     // an eviction.
     const session = new AbortController()
@@ -101,7 +130,7 @@ export async function runNode(settings: NodeSettings): Promise<'evicted' | 'stop
       void Promise.all([told, reading.close(closedError())])
         .catch(() => undefined)
         .then(async () => {
-          if (!evicted) await departure.announce(settings.leaves?.() === true)
+          if (!evicted) await departure.announce(settings.leaves?.() === true || leavesByRule())
           session.abort(signal.reason)
         })
     }
@@ -112,21 +141,7 @@ export async function runNode(settings: NodeSettings): Promise<'evicted' | 'stop
     const own = createNodeTls(credentials, { evictions, announce, policy, time, origins })
     let endService = (): void => undefined
     try {
-      const reportToken = token.isUsed
-        ? null
-        : await checkUnusedToken({
-            announce,
-            clock,
-            signal: life,
-            clusterId: credentials.clusterId,
-            trustBundle: credentials.trustBundle,
-            token: () => settings.token('optional'),
-            addresses: settings.managers.map(formatAddress),
-            ...(openLink === undefined ? {} : { openLink }),
-            refuse: (error) => {
-              refused.abort(error)
-            },
-          })
+      const reportToken = token.isUsed ? null : await checkGivenToken(settings, credentials, life, refused)
       refused.signal.throwIfAborted()
       if (serveAt !== null) endService = await serveNodes(serveAt, { tls: own.tls, announce })
       joined?.({ credentials, evictions, http: own.http, secrets: reading.secrets, tls: own.tls })
@@ -151,6 +166,7 @@ export async function runNode(settings: NodeSettings): Promise<'evicted' | 'stop
           observer?.onClockSkew(skew)
         },
         onDeparture: departure.onDeparture,
+        ...(byRule === null ? {} : { renewalJwt: byRule.jwt }),
         ...restrictLinksToSignedManagers(policy, openLink),
         clock,
         random: systemRandom,
@@ -184,6 +200,7 @@ export async function runNode(settings: NodeSettings): Promise<'evicted' | 'stop
       await home.leave(evicted ? 'evicted' : 'stopped')
       announce({ event: 'wiped', ...left })
     }
+    if (leavesByRule() && settings.leaves?.() !== true) return 'stopped'
     if (evicted) return 'evicted'
     refused.signal.throwIfAborted()
     await departure.hasLeft()

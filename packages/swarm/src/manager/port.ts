@@ -185,6 +185,19 @@ export interface SwarmManager {
   /** Recovers expired identities. Without it, a node whose certificate has expired must join again with a token. */
   readonly recovery?: RecoveryPort
   /**
+   * Admits and renews workers by a JWT of their platform. No field is verified yet. Both calls must be idempotent for the
+   * same CSR, and reject with `JOIN_JWT_REJECTED`. Docker engines do not use it.
+   */
+  readonly ruleJoin?: {
+    readonly clusterId: () => string
+    readonly join: (request: {
+      readonly rule: string
+      readonly jwt: string
+      readonly csr: Uint8Array
+    }) => Promise<{ readonly nodeId: string }>
+    readonly renew: (request: RenewRequest & { readonly jwt: string }) => Promise<{ readonly nodeId: string }>
+  }
+  /**
    * Handles nodes that stop or leave. Without it, a node cannot remove itself. The id is always that of the caller.
    * Docker engines do not use it.
    */

@@ -13,7 +13,7 @@ import type { RecoveryPort } from './port.ts'
 // - 4 | The node fetches the certificate as after joining.
 
 /** Validates that a bytes field is present and within its limit, and returns a copy. */
-function validateBytesField(bytes: Uint8Array, maxBytes: number, what: string): Uint8Array {
+export function validateBytesField(bytes: Uint8Array, maxBytes: number, what: string): Uint8Array {
   if (bytes.length === 0) throw malformedFieldError('caller', what)
   if (bytes.length > maxBytes)
     throw new SwarmError('REQUEST_TOO_LARGE', `${what} has more than ${maxBytes} bytes, send a plain one`)

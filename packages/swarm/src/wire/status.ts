@@ -27,6 +27,7 @@ const INVALID_CSR_STATUS = [Code.InvalidArgument, 'certificate request is not us
 /** The gRPC status and message that a caller receives for each error code. */
 const STATUS_BY_ERROR_CODE: Readonly<Record<string, readonly [Code, string]>> = {
   JOIN_TOKEN_REJECTED: [Code.InvalidArgument, INVALID_TOKEN_MESSAGE],
+  JOIN_JWT_REJECTED: permissionDeniedStatus('JWT is not accepted'),
   ROLE_NOT_GRANTED: permissionDeniedStatus('the join token does not grant the requested role'),
   CSR_MALFORMED: INVALID_CSR_STATUS,
   CSR_TOO_LARGE: INVALID_CSR_STATUS,

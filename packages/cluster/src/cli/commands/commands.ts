@@ -4,6 +4,7 @@ import { serviceCommands } from '../services/service-commands.ts'
 import { backupCommands } from './backup-commands.ts'
 import { clusterCommands, statusCommand } from './cluster-commands.ts'
 import { eventCommands } from './event-commands.ts'
+import { joinRuleCommands } from './join-rule-commands.ts'
 import { nodeCommands } from './node-commands.ts'
 import { oidcCommands } from './oidc-commands.ts'
 import { identityCommands } from './operator-commands.ts'
@@ -24,6 +25,7 @@ export const operatorCommands = (profile: CommandProfile): readonly OperatorComm
   ...eventCommands,
   ...backupCommands,
   ...tokenCommands,
+  ...joinRuleCommands,
   ...nodeCommands,
   ...identityCommands,
   ...rootCommands,

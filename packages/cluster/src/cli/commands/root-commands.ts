@@ -45,6 +45,10 @@ export const rootCommands: readonly OperatorCommand[] = [
       })
     },
     show: formatRootStatus,
+    notice: ({ joinRules }, { command }) =>
+      joinRules === undefined
+        ? null
+        : `The new root changes the digest with which workers join by ${joinRules.join(', ')}. When the root is replaced, give them the new --cluster from ${command} join-rule ls; the old one works as long as the old join tokens.`,
   }),
   defineCommand(readRoot, {
     name: 'root status',

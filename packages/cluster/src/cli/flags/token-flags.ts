@@ -2,10 +2,22 @@ import { readFileSync, statSync } from 'node:fs'
 import { ClusterError } from '../../errors.ts'
 import { describeReadError } from '../../system/read-file.ts'
 import { decodeText, extractCredential } from '../../system/typed-text.ts'
+import type { NodeOptions } from '../../worker/node-options.ts'
 import { type ParsedArguments, readStringOption } from './command.ts'
 
 /** The size limit for a token file. A token has 86 characters, but the file may have other text around it. */
 const MAX_TOKEN_FILE_BYTES = 64 * 1024
+
+/** Returns the option `join` from `--rule`, `--cluster` and `--jwt-file`. */
+export function readRuleJoinFlags(given: ParsedArguments): Pick<NodeOptions, 'join'> {
+  const [rule, cluster, jwtFile] = ['rule', 'cluster', 'jwt-file'].map((flag) => readStringOption(given, flag))
+  if ((rule ?? cluster ?? jwtFile) === undefined) return {}
+  if (rule === undefined || cluster === undefined || jwtFile === undefined || jwtFile === '')
+    throw new ClusterError('USAGE', 'a join by a rule needs --rule NAME, --cluster DIGEST and --jwt-file FILE')
+  if ((readStringOption(given, 'token') ?? readStringOption(given, 'token-file')) !== undefined)
+    throw new ClusterError('USAGE', 'a worker joins by a rule or with a token; leave one of them out')
+  return { join: { rule, cluster, jwtFile } }
+}
 
 /**
  * Returns the join token from `--token`, or from the file that `--token-file` names.

@@ -43,7 +43,10 @@ export interface IssuerAnswer {
 export type RootAnswer = Pick<
   RotationPlan,
   'abort' | 'affected' | 'blockers' | 'converged' | 'etaMs' | 'pacePerSecond' | 'phase' | 'remaining' | 'stragglers'
->
+> & {
+  /** The names of the join rules, if there are any. Their workers need the digest of the new root to join. */
+  readonly joinRules?: readonly string[]
+}
 
 export interface CrlAnswer {
   readonly pem: string

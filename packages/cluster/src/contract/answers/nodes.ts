@@ -15,6 +15,8 @@ export interface NodeAnswer {
    * release 0.3.
    */
   readonly tokenId?: string
+  /** The rule by which the node has joined, and the `sub` of its JWT. */
+  readonly joinRule?: { readonly name: string; readonly subject: string }
   /** Present only for a temporary node. The node is removed after it has been disconnected for this long. */
   readonly removeAfterMs?: number
   /** Present if an operator has drained the node. */

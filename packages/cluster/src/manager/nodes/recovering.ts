@@ -1,10 +1,11 @@
 import { createRecoveryChallenges, parseClusterId, planRecovery, proveRecovery } from '@leastwise/identity'
 import { systemDigest, systemRandom, systemVerifier } from '@leastwise/identity/node'
-import type { RecoveryPort } from '@leastwise/swarm'
+import { type RecoveryPort, SwarmError } from '@leastwise/swarm'
 import { hashPublicKey } from '@leastwise/tokens'
 import type { ManagerParts } from '../ports/parts.ts'
 import type { ClusterCommand } from '../state/cluster-state.ts'
 import { requireFoundedAuthority } from '../state/founded-cluster.ts'
+import { ruleNodeOf } from '../state/parts/identity/join-rules.ts'
 import { checkIdentityNotDuplicated } from './two-holders.ts'
 
 export type RecoveryPortOptions = Pick<ManagerParts, 'issuing' | 'now' | 'store'>
@@ -24,6 +25,8 @@ export function createRecoveryPort({ store, issuing, now }: RecoveryPortOptions)
       const outcome: { refusal: Error | null } = { refusal: null }
       await store.commit((latest): readonly ClusterCommand[] => {
         checkIdentityNotDuplicated(latest, proven.nodeId)
+        if (ruleNodeOf(latest.joinRules, proven.nodeId) !== null)
+          throw new SwarmError('JOIN_JWT_REJECTED', 'a node of a join rule cannot recover; let it join again')
         const plan = planRecovery(proven, { ...latest, publicKeyHash, now: now() })
         outcome.refusal = plan.refusal
         return [

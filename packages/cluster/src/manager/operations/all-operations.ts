@@ -5,6 +5,7 @@ import type { OperationHandler } from './handler.ts'
 import { healthOperations } from './health-operations.ts'
 import { lockOperations } from './lock-operations.ts'
 import { nodeOperations } from './node-operations.ts'
+import { joinRuleOperations } from './nodes/join-rule-operations.ts'
 import type { OperationContext } from './operation-context.ts'
 import { operatorOperations } from './operator-operations.ts'
 import { secretAccessOperations } from './reach-operations.ts'
@@ -28,6 +29,7 @@ const HANDLER_FACTORIES: readonly ((context: OperationContext, signal: AbortSign
     backupOperations,
     caOperations,
     healthOperations,
+    joinRuleOperations,
     lockOperations,
     nodeOperations,
     operatorOperations,

@@ -2,6 +2,7 @@ import type { NodeRecord } from '@leastwise/identity'
 import type { NodeAnswer, NodeDetails } from '../../contract/answers/nodes.ts'
 import { hasDuplicatedIdentity } from '../nodes/two-holders.ts'
 import { isDrained } from '../state/parts/drains.ts'
+import { ruleNodeOf } from '../state/parts/identity/join-rules.ts'
 import { countActiveTasksOnNode } from '../state/parts/task-list.ts'
 import type { OperationContext } from './operation-context.ts'
 
@@ -15,6 +16,7 @@ export function nodeStateOf({ nodeId: self, presence, store }: NodeAnswerContext
 /** Converts a node's record to its description for operators. */
 export function toNodeAnswer(context: NodeAnswerContext, node: NodeRecord): NodeAnswer {
   const { nodeId, role, status, serial, notAfter, admittedAt, zone, tokenId, removeAfterMs } = node
+  const joined = ruleNodeOf(context.store.state().joinRules, nodeId)
   return {
     id: nodeId,
     role,
@@ -26,6 +28,7 @@ export function toNodeAnswer(context: NodeAnswerContext, node: NodeRecord): Node
     thisManager: nodeId === context.nodeId,
     ...(zone === undefined ? {} : { zone }),
     ...(tokenId === undefined ? {} : { tokenId }),
+    ...(joined === null ? {} : { joinRule: { name: joined.rule, subject: joined.subject } }),
     ...(removeAfterMs === undefined ? {} : { removeAfterMs }),
     ...(isDrained(context.store.state().drains, nodeId) ? { drained: true } : {}),
     ...context.presence.seen(nodeId),

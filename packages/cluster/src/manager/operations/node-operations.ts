@@ -42,6 +42,7 @@ export async function removeNodeAndDisconnect(
   const open = connectionsOf(id)
   await store.commit((state) => [
     ...exposedRootCommands(state, id, engine, now()),
+    { part: 'joinRules', command: { type: 'ban', nodeId: id } },
     ...evictionCommands(state, id, 'removed by the operator', now()),
   ])
   // `recheck` may count too few connections, because the membership watcher may have closed them already.

@@ -2,6 +2,7 @@ import { DEFAULT_ROTATION_POLICY, planRotation } from '@leastwise/identity'
 import type { RootAnswer } from '../../contract/answers/ca.ts'
 import { abortRootRotation, awaitRootRotation, readRoot, rotateRoot } from '../../contract/operations/root.ts'
 import { ClusterError } from '../../errors.ts'
+import { mapValues } from '../../storage/shared-map.ts'
 import { listRotationMembers } from '../ca/root/rotation-driver.ts'
 import { startRotation } from '../ca/root/start-rotation.ts'
 import { requireFoundedAuthority } from '../state/founded-cluster.ts'
@@ -22,7 +23,10 @@ export function rootStatus({ nodeId, store, presence, now, rootSigner, issuing }
 /** The operator's commands for the root. The manager's rotation driver does the remaining work. */
 export function rootOperations(context: OperationContext, signal: AbortSignal): readonly OperationHandler[] {
   const { store, now, rootSigner } = context
-  const status = (): RootAnswer => rootStatus(context)
+  const status = (): RootAnswer => {
+    const joinRules = [...mapValues(store.state().joinRules.rules)].map(({ name }) => name).sort()
+    return { ...rootStatus(context), ...(joinRules.length === 0 ? {} : { joinRules }) }
+  }
   return [
     defineHandler(readRoot, status),
     defineHandler(rotateRoot, async ({ exposed = false, evictAfterMs, tokenOverlapMs, certificates, privateKey }) => {

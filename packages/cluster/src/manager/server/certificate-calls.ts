@@ -28,6 +28,7 @@ import { checkIdentityNotDuplicated } from '../nodes/two-holders.ts'
 import type { ManagerParts } from '../ports/parts.ts'
 import type { ClusterState } from '../state/cluster-state.ts'
 import { requireFoundedAuthority } from '../state/founded-cluster.ts'
+import { ruleNodeOf } from '../state/parts/identity/join-rules.ts'
 
 const encodeUtf8 = (text: string): Uint8Array => new TextEncoder().encode(text)
 const decodeUtf8 = (bytes: Uint8Array): string => new TextDecoder('utf-8').decode(bytes)
@@ -129,6 +130,8 @@ export function createCertificateCalls({
       const asked = { nodeId: caller.nodeId, csr: csrText, publicKeyHash, by: caller, now: now() }
       await store.commit((state) => {
         checkIdentityNotDuplicated(state, caller.nodeId)
+        if (ruleNodeOf(state.joinRules, caller.nodeId) !== null)
+          throw new SwarmError('JOIN_JWT_REJECTED', 'a node of a join rule renews only with a JWT; give it one')
         return [{ part: 'membership', command: { type: 'renew', ...asked } }]
       })
       await issuing.issueOrRetry(caller.nodeId, request)

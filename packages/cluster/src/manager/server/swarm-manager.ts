@@ -14,6 +14,7 @@ import { READER_LABEL } from '../../contract/grantee.ts'
 import { WORKER_STOPPING_MESSAGE } from '../../contract/task-message.ts'
 import type { Follower } from '../../storage/follow.ts'
 import { shouldDrainFormerRoots } from '../ca/root/exposed-root.ts'
+import { createRuleJoinPort } from '../nodes/join-rules/rule-join-port.ts'
 import { createRecoveryPort } from '../nodes/recovering.ts'
 import { createDeparturePort, recordNodeReturn } from '../nodes/temporary/departure.ts'
 import { checkIdentityNotDuplicated, duplicatedIdentityCommands, hasDuplicatedIdentity } from '../nodes/two-holders.ts'
@@ -227,6 +228,8 @@ export function createSwarmManager(options: SwarmManagerOptions): SwarmManager {
     rival,
 
     recovery: createRecoveryPort({ store, issuing, now }),
+
+    ruleJoin: createRuleJoinPort(options),
 
     departure: createDeparturePort({ store, now }),
 

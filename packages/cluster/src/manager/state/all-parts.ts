@@ -4,6 +4,7 @@ import { grantsPart } from './parts/grant-book.ts'
 import { hostStatesPart } from './parts/host-state.ts'
 import { authorityPart } from './parts/identity/authority.ts'
 import { evictionsPart } from './parts/identity/evictions.ts'
+import { joinRulesPart } from './parts/identity/join-rules.ts'
 import { membershipPart } from './parts/identity/membership.ts'
 import { operatorsPart } from './parts/identity/operators.ts'
 import { recoveriesPart } from './parts/identity/recoveries.ts'
@@ -44,4 +45,5 @@ export const STATE_PARTS = {
   drains: drainsPart,
   services: servicesPart,
   taskKeys: taskKeysPart,
+  joinRules: joinRulesPart,
 } as const

@@ -19,6 +19,7 @@ import { requiredGenerationOf } from './event-kinds.ts'
 import { TEMPORARY_NODES_GENERATION } from './parts/absences.ts'
 import { withoutDrain } from './parts/drains.ts'
 import { indexEntriesOf } from './parts/grant-book.ts'
+import { JOIN_RULES_GENERATION, withoutRuleNode } from './parts/identity/join-rules.ts'
 import type { ListedManager } from './parts/manager-list.ts'
 import { afterTaskEvent, RECEIPTS_GENERATION } from './parts/receipt-book.ts'
 import { servicesOfSecret } from './parts/service-list.ts'
@@ -73,6 +74,9 @@ function decideSingleCommand(state: ClusterState, input: ClusterCommand): readon
   // A manager of an older release may join later, and cannot read absences. They are then tracked only in memory, and
   // absent nodes can still be removed.
   if (input.part === 'absences' && findOlderManager(state, TEMPORARY_NODES_GENERATION) !== null) return []
+  // Such a manager must not block the hourly cleanup either.
+  if (input.part === 'joinRules' && input.command.type === 'forget-ended')
+    return findOlderManager(state, JOIN_RULES_GENERATION) === null ? decidePart(state, input) : []
   if (input.part === 'membership') return decideMembership(state, input.command, input.now ?? 0)
   if (input.part === 'operators') return decideOperators(state, input.command)
   if (input.part === 'secrets' && input.command.type === 'remove')
@@ -109,7 +113,11 @@ function applyEvent(state: ClusterState, change: ClusterEvent): ClusterState {
   if (change.event.type === 'secret-removed' || change.event.type === 'version-retired')
     return { ...after, lastDrop: change }
   if (change.part === 'membership' && change.event.type === 'node-evicted')
-    return { ...after, drains: withoutDrain(after.drains, change.event.nodeId) }
+    return {
+      ...after,
+      drains: withoutDrain(after.drains, change.event.nodeId),
+      joinRules: withoutRuleNode(after.joinRules, change.event.nodeId),
+    }
   if (change.part !== 'tasks') return after
   const taskIdsOfNode = (): readonly string[] =>
     change.event.type === 'node-forgotten'

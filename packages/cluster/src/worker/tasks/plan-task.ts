@@ -7,6 +7,7 @@ import { containerFileMode, isContainerTask } from '../../contract/container-tas
 import { ENV_LABEL, TEMPLATES_LABEL } from '../../contract/labels.ts'
 import { ClusterError } from '../../errors.ts'
 import { identityReferencesOf } from '../identities/identity-files.ts'
+import { checkJwtFileIsPrivate, listJwtDirectories } from '../jwt-file.ts'
 import type { DeliveryMount } from '../secrets/delivery-place.ts'
 import { rewriteSecretPaths } from '../secrets/task-environment.ts'
 import type { ProgramCwdAndEnv } from './handler-programs.ts'
@@ -17,6 +18,8 @@ export interface PlanOptions {
   readonly mount: DeliveryMount
   readonly capabilities: IsolationCapabilities
   readonly dataDirectory: string
+  /** The file with the JWT by which the node has joined. Tasks must not read it. */
+  readonly jwtFile?: string | undefined
   /** Directories that tasks may use when they do not run as separate users. */
   readonly share: readonly string[]
   readonly nodeId: string
@@ -78,6 +81,9 @@ export function planTask(task: Task, options: PlanOptions, reader: SecretReader,
     args: readonly string[],
     { env = {}, cwd }: ProgramCwdAndEnv = {},
   ): IsolationPlan => {
+    // The directory may have been renamed, so its current path is used.
+    const home = realpathSync(options.dataDirectory)
+    const { jwtFile } = options
     const request = {
       deliveryRoot: mount.root,
       taskId: id,
@@ -86,12 +92,12 @@ export function planTask(task: Task, options: PlanOptions, reader: SecretReader,
       args,
       ...(cwd === undefined ? {} : { cwd: resolveDirectory(cwd) }),
       env: { PATH: TASK_PATH_VARIABLE, HOME: '/', ...env, LEASTWISE_TASK_ID: id, LEASTWISE_NODE_ID: options.nodeId },
-      // The directory may have been renamed, so its current path is used.
-      hide: [realpathSync(options.dataDirectory)],
+      hide: [home, ...(jwtFile === undefined ? [] : listJwtDirectories(jwtFile, options.share, home))],
       share: options.share,
       ...(user === null ? {} : { user, sharesUser: runsAs?.isShared === true }),
     }
-    const { secretsDirectory } = planIsolation(capabilities, request)
+    const { secretsDirectory, level } = planIsolation(capabilities, request)
+    if (level === 'uid' && jwtFile !== undefined) checkJwtFileIsPrivate(jwtFile)
     return planIsolation(capabilities, { ...request, env: rewriteSecretPaths(secretsDirectory, request.env) })
   }
   return { files, templates, variables, planProgram }

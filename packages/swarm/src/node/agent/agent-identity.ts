@@ -8,6 +8,7 @@ import type { AgentEvent, NodeCredentials } from '../../agent/events.ts'
 import { raceJobs } from '../../agent/first-of.ts'
 import { KNOWN_MANAGER_TIMEOUT_MS } from '../../agent/session-timeout.ts'
 import { buildTlsReport, isSameReport } from '../../agent/tls-report.ts'
+import { SwarmError } from '../../errors.ts'
 import { errorCodeOf, eventCodeOf } from '../../wire/status.ts'
 import { fetchCrossSignedRoots, findOwnCrossSignedRoots, isUntrustedManager } from '../server/bridges.ts'
 import { obtainCredentials } from './certificate-request.ts'
@@ -117,6 +118,24 @@ export interface AgentRenewal {
   readonly expiryEnded: Trigger
 }
 
+/**
+ * Gives the handshake its own timeout. The timeout of a call is too short for both a handshake and the answer of a busy
+ * manager.
+ */
+async function waitForHandshake(
+  link: ManagerLink,
+  clock: RunAgentOptions['clock'],
+  signal: AbortSignal,
+): Promise<void> {
+  using handshakeWait = linkSignals(signal)
+  await awaitUnlessAborted(
+    Promise.race([link.open?.(), clock.sleep(KNOWN_MANAGER_TIMEOUT_MS, handshakeWait)]),
+    signal,
+  ).finally(() => {
+    handshakeWait.abort(new DOMException('the wait for the handshake is over', 'AbortError'))
+  })
+}
+
 /** Renews the certificate when it is due or when a manager asks for it, and recovers an expired one. */
 export function createRenewal(
   options: RunAgentOptions,
@@ -152,21 +171,15 @@ export function createRenewal(
       nextKey.hold()
       return nodeId
     }
+    const jwt = await options.renewalJwt?.(clusterId, { signal })
     const again = nextKey.wasAsked()
     const key = await nextKey.take()
     using link = linkTo(address(), current())
-    // The handshake gets its own timeout. The timeout of a call is too short for both a handshake and the answer of a
-    // busy manager.
-    using handshakeWait = linkSignals(signal)
-    await awaitUnlessAborted(
-      Promise.race([link.open?.(), clock.sleep(KNOWN_MANAGER_TIMEOUT_MS, handshakeWait)]),
-      signal,
-    ).finally(() => {
-      handshakeWait.abort(new DOMException('the wait for the handshake is over', 'AbortError'))
-    })
+    await waitForHandshake(link, clock, signal)
     return await obtainCredentials(link, {
       reopen: () => linkTo(address(), current()),
       key,
+      ...(jwt === undefined ? {} : { proof: { jwt } }),
       ...(again ? { fetchInstead } : {}),
       trustBundle: current().trustBundle,
       expected: { nodeId, clusterId, role: null },
@@ -177,6 +190,8 @@ export function createRenewal(
   }
 
   const recoverIdentity = async (signal: AbortSignal): Promise<NodeCredentials> => {
+    if (options.renewalJwt !== undefined)
+      throw new SwarmError('NODE_EVICTED', 'the certificate of this node has expired; let it join again')
     const began = current()
     const key = await nextKey.take()
     nextKey.hold()
@@ -223,12 +238,13 @@ export function createRenewal(
   }
 
   let isUnreachable = false
+  let isFailing = false
   /**
    * A node with an expired certificate can do no work. So it retries soon, however long its manager has been
-   * unreachable.
+   * unreachable. So does a node that renews with a JWT, because it ends when its certificate expires.
    */
   const wake: Trigger['wake'] = async ({ signal }) => {
-    if (!isUnreachable || !expired()) {
+    if (options.renewalJwt === undefined ? !isUnreachable || !expired() : !isFailing) {
       await rotation.wake({ signal })
       return
     }
@@ -253,6 +269,7 @@ export function createRenewal(
       issuerClock,
       onState: ({ nextRenewalAt, lastError, clockSkew: measured }) => {
         if (nextRenewalAt === null) return
+        isFailing = lastError !== null
         isUnreachable = errorCodeOf(lastError) === 'MANAGER_UNREACHABLE'
         if (measured !== null && measured !== clockSkew) {
           clockSkew = measured

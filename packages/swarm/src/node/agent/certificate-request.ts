@@ -4,6 +4,7 @@ import { awaitUnlessAborted } from '../../abortable.ts'
 import { acceptCertificate } from '../../agent/acceptance.ts'
 import type { NodeCredentials } from '../../agent/events.ts'
 import { type IssuingManager, obtainCertificate } from '../../agent/obtain.ts'
+import { SwarmError } from '../../errors.ts'
 import type { Availability, NodeRole } from '../../node-description.ts'
 import type { Clock, RandomSource } from '../../ports.ts'
 import { availabilityCodec, issuanceStateCodec, roleCodec } from '../../wire/enum-codecs.ts'
@@ -49,6 +50,8 @@ export interface CertifyOptions {
   readonly reopen?: () => ManagerLink
   /** The join token. It is omitted for a renewal, which is authenticated by the connection's certificate. */
   readonly token?: string
+  /** Replaces the token. A join also names its rule. */
+  readonly proof?: { readonly jwt: string; readonly rule?: string }
   /** Whether the node may get new tasks. The default is `active`. */
   readonly availability?: Availability
   readonly trustBundle: Uint8Array
@@ -68,11 +71,20 @@ export interface CertifyOptions {
  * manager sees an anonymous caller without a token. If it is still accepted, the manager sees a key that was used
  * before.
  */
-const ALREADY_GRANTED_CODES: ReadonlySet<string> = new Set(['JOIN_TOKEN_REJECTED', 'NODE_KEY_REUSED'])
+const ALREADY_GRANTED_CODES: ReadonlySet<string> = new Set([
+  'CALLER_ANONYMOUS',
+  'JOIN_TOKEN_REJECTED',
+  'NODE_KEY_REUSED',
+])
+
+export function requireRuleJoin({ ruleJoin }: ManagerLink): NonNullable<ManagerLink['ruleJoin']> {
+  if (ruleJoin !== undefined) return ruleJoin
+  throw new SwarmError('MANAGER_REFUSED', 'this connection has no calls for join rules; use openManagerLink')
+}
 
 function createIssuingManager(
   link: ManagerLink,
-  { key, token = '', expected, availability = 'active', issue, fetchInstead, reopen }: CertifyOptions,
+  { key, token = '', proof, expected, availability = 'active', issue, fetchInstead, reopen }: CertifyOptions,
 ): IssuingManager {
   let isSilent = false
   return {
@@ -84,7 +96,11 @@ function createIssuingManager(
         role: roleCodec.encode(expected.role ?? 'worker'),
         availability: availabilityCodec.encode(availability),
       }
-      const asking = runUnaryCall(signal, async (options) => await link.nodeCa.issueNodeCertificate(request, options))
+      const asking = runUnaryCall(signal, async (options): Promise<{ readonly nodeId: string }> => {
+        if (proof === undefined) return await link.nodeCa.issueNodeCertificate(request, options)
+        const method = proof.rule === undefined ? 'renew' : 'join'
+        return await requireRuleJoin(link)[method]({ ...proof, csr: key.csr }, options)
+      })
       const answer = await asking.catch((error: unknown) => {
         if (fetchInstead === undefined || !ALREADY_GRANTED_CODES.has(errorCodeOf(error) ?? '')) throw error
         return { nodeId: fetchInstead() }

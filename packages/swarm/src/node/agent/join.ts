@@ -1,6 +1,7 @@
 import { getFips } from 'node:crypto'
-import type { TrustBundle } from '@leastwise/identity'
+import { parseClusterId, type TrustBundle } from '@leastwise/identity'
 import { parseJoinToken } from '@leastwise/tokens'
+import { awaitUnlessAborted } from '../../abortable.ts'
 import type { NodeCredentials } from '../../agent/events.ts'
 import { SwarmError } from '../../errors.ts'
 import type { Availability, NodeRole } from '../../node-description.ts'
@@ -8,8 +9,8 @@ import type { Clock, RandomSource } from '../../ports.ts'
 import { isValidityPeriodError } from '../../wire/answer.ts'
 import { eventCodeOf } from '../../wire/status.ts'
 import { fetchCrossSignedRoots, isUntrustedManager } from '../server/bridges.ts'
-import { createPendingKey, obtainCredentials, type PendingKey } from './certificate-request.ts'
-import { type LinkOptions, type ManagerLink, openManagerLink } from './manager-link.ts'
+import { createPendingKey, obtainCredentials, type PendingKey, requireRuleJoin } from './certificate-request.ts'
+import { type LinkOptions, type ManagerLink, openManagerLink, runUnaryCall } from './manager-link.ts'
 import { fetchTrustBundle } from './trust-bundle.ts'
 
 // Table (steps of a join):
@@ -34,6 +35,14 @@ export interface JoinOptions extends LinkOptions {
   readonly addresses: readonly [string, ...string[]]
   /** The join token. It is sent only after the trust bundle has been verified with it, and is never stored. */
   readonly token: string
+  /**
+   * Joins by a JWT and a rule of the cluster. Only the digest of `token` is used then. `jwt` is called for each attempt,
+   * after the manager was verified.
+   */
+  readonly byRule?: {
+    readonly rule: string
+    readonly jwt: (clusterId: string, options: { readonly signal: AbortSignal }) => Promise<string>
+  }
   /** When set, the join fails unless the token gives this role. */
   readonly role?: NodeRole
   /** Whether the node may get new tasks. The default is `active`. */
@@ -64,6 +73,12 @@ const describeRootValidity = ({ roots: [root] }: TrustBundle): string =>
   root === undefined
     ? ''
     : `; the root of the cluster is valid from ${formatTime(root.notBefore)} to ${formatTime(root.notAfter)}`
+
+async function askForClusterId(link: ManagerLink, signal: AbortSignal): Promise<string> {
+  if (link.open !== undefined) await awaitUnlessAborted(link.open(), signal)
+  const { clusterId } = await runUnaryCall(signal, async (options) => await requireRuleJoin(link).identify({}, options))
+  return parseClusterId(clusterId)
+}
 
 /**
  * Turns a join token into an identity. It verifies the trust bundle, creates a key, requests a certificate and
@@ -111,13 +126,17 @@ export async function joinCluster(options: JoinOptions): Promise<NodeCredentials
   ): Promise<NodeCredentials> => {
     const open = (): ManagerLink => openLink(address, { kind: 'bundle', trustBundle: bundle.pem, bridges })
     using link = open()
+    const { byRule } = options
+    const clusterId = byRule === undefined ? null : await askForClusterId(link, signal)
     return await obtainCredentials(link, {
       reopen: open,
       key,
-      token,
+      ...(byRule === undefined || clusterId === null
+        ? { token }
+        : { proof: { rule: byRule.rule, jwt: await byRule.jwt(clusterId, { signal }) } }),
       availability,
       trustBundle: bundle.pem,
-      expected: { nodeId: null, clusterId: null, role: role ?? null },
+      expected: { nodeId: null, clusterId, role: role ?? null },
       clock,
       random,
       signal,

@@ -35,6 +35,7 @@ import { Evictions } from '../../gen/leastwise/v1/evictions_pb.ts'
 import { Logs } from '../../gen/leastwise/v1/logs_pb.ts'
 import { Metadata } from '../../gen/leastwise/v1/metadata_pb.ts'
 import { Recovery } from '../../gen/leastwise/v1/recovery_pb.ts'
+import { RuleJoin } from '../../gen/leastwise/v1/rule_join_pb.ts'
 import { SecretReports } from '../../gen/leastwise/v1/secret_reports_pb.ts'
 import { TaskIdentities } from '../../gen/leastwise/v1/task_identities_pb.ts'
 import { toNodeError } from '../../wire/answer.ts'
@@ -101,6 +102,7 @@ export interface ManagerLink extends Disposable {
   readonly nodeCa: Client<typeof NodeCA>
   readonly dispatcher: Client<typeof Dispatcher>
   readonly recovery: Client<typeof Recovery>
+  readonly ruleJoin?: Client<typeof RuleJoin>
   readonly departure?: Client<typeof Departure>
   readonly taskIdentities?: Client<typeof TaskIdentities>
   readonly evictions: Client<typeof Evictions>
@@ -165,6 +167,7 @@ export const createServiceClients = (
   nodeCa: createClient(NodeCA, transport),
   dispatcher: createClient(Dispatcher, transport),
   recovery: createClient(Recovery, transport),
+  ruleJoin: createClient(RuleJoin, transport),
   departure: createClient(Departure, transport),
   taskIdentities: createClient(TaskIdentities, transport),
   evictions: createClient(Evictions, transport),

@@ -35,6 +35,11 @@ export interface RunAgentOptions extends AgentOptions, LinkOptions {
   readonly onDeparture?: (
     calls: Readonly<Record<'leave' | 'stop', (options: { readonly signal: AbortSignal }) => Promise<void>>>,
   ) => void
+  /**
+   * Returns the JWT for a renewal, for a node that has joined by a rule. Such a node cannot recover, so it ends as
+   * evicted if its certificate expires.
+   */
+  readonly renewalJwt?: (clusterId: string, options: { readonly signal: AbortSignal }) => Promise<string>
   readonly clock: Clock
   readonly random: RandomSource
 }

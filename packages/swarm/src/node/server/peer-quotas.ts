@@ -11,13 +11,13 @@ interface QuotaLimits {
 
 /**
  * The quota of a connection without a certificate. A joining node sends one request at a time, and the largest is a
- * certificate request.
+ * certificate request with a JWT of 16 KiB.
  */
 const UNKNOWN_PEER_QUOTA: QuotaLimits = {
   // Limit (Connections to a manager): open calls of a caller that is not known yet | $ | the call is refused
   calls: 4,
   // Limit (Connections to a manager): requests being read or worked on, of a caller that is not known yet | $ | `REQUEST_TOO_LARGE`
-  bytes: 16_384,
+  bytes: 18_432,
   // Limit (Connections to a manager): time for a request to arrive, from a caller that is not known yet | $ | the call is refused
   requestMs: 10_000,
 }

@@ -11,12 +11,13 @@ import {
   type SigningAuthority,
 } from '@leastwise/identity'
 import { systemClock } from '@leastwise/identity/node'
-import { TEMPORARY_CERTIFICATE_LIFETIME_MS } from '../../../contract/temporary-nodes.ts'
+import { RULE_CERTIFICATE_LIFETIME_MS, TEMPORARY_CERTIFICATE_LIFETIME_MS } from '../../../contract/temporary-nodes.ts'
 import { errorCodeOf } from '../../../errors.ts'
 import type { CertificateIssuing, OwnIssuer } from '../../ports/issuing.ts'
 import type { ManagerParts } from '../../ports/parts.ts'
 import type { RootSigner } from '../../ports/root-signer.ts'
 import { requireFoundedAuthority } from '../../state/founded-cluster.ts'
+import { ruleNodeOf } from '../../state/parts/identity/join-rules.ts'
 import { allowsSpiffeIdsOf, spiffeIdOfNode } from '../../state/parts/trust-domain.ts'
 import { createRevokedIssuerCheck } from '../../state/revoked-issuers.ts'
 import { openLocalIssuer, systemCrypto } from '../root/root-at-hand.ts'
@@ -80,7 +81,9 @@ export function createIssuing(options: IssuingOptions): CertificateIssuing {
     // cross-signed root that has already expired does not limit the lifetime.
     const above = [issuer.certificate, ...authority.intermediates.filter(({ notAfter }) => notAfter > at)]
     const endsAt = Math.min(...above.map(({ notAfter }) => notAfter))
-    const longestMs = node.removeAfterMs === undefined ? Infinity : TEMPORARY_CERTIFICATE_LIFETIME_MS
+    const temporaryMs =
+      ruleNodeOf(state.joinRules, nodeId) === null ? TEMPORARY_CERTIFICATE_LIFETIME_MS : RULE_CERTIFICATE_LIFETIME_MS
+    const longestMs = node.removeAfterMs === undefined ? Infinity : temporaryMs
     const grantedMs = Math.max(MIN_LIFETIME_MS, Math.min(lifetimeMs, longestMs, endsAt - at))
     const grant = {
       nodeId: node.nodeId,

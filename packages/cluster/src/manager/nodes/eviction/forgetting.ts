@@ -67,6 +67,7 @@ export async function removeExpiredEntries(options: ExpiryCleanupOptions, signal
           { part: 'operators', command: { type: 'prune', now: at } },
           { part: 'evictions', command: { type: 'forget-ended', now: at } },
           { part: 'issuers', command: { type: 'forget-ended', now: at } },
+          { part: 'joinRules', command: { type: 'forget-ended', now: at } },
         ]
       })
     } catch (error) {

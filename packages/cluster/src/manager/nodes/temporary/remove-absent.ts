@@ -14,7 +14,7 @@ const MAX_CHECK_DELAY_MS = 10_000
  * The number of removals in one log entry, which must fit the entry size of etcd. These removals also share one update
  * of the eviction list.
  */
-const REMOVALS_PER_ENTRY = 100
+export const REMOVALS_PER_ENTRY = 100
 const ABSENCES_PER_ENTRY = 2000
 
 export interface RemoveAbsentOptions extends Pick<ManagerParts, 'announce' | 'presence' | 'store'> {

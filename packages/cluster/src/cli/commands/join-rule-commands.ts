@@ -1,0 +1,51 @@
+import type { JoinRuleAnswer } from '../../contract/answers/join-rules.ts'
+import { createJoinRule, listJoinRules, removeJoinRule } from '../../contract/operations/join-rules.ts'
+import { ClusterError } from '../../errors.ts'
+import { type OperatorCommand, readStringOption } from '../flags/command.ts'
+import { buildRequest, defineCommand } from './define-command.ts'
+
+const formatNewRule = ({ name, audience, cluster, maxNodes }: JoinRuleAnswer): string =>
+  [
+    `The rule ${name} admits up to ${maxNodes} temporary workers. Their JWTs need the audience ${audience}`,
+    `On each of them:\n  leastwise worker --data worker --join HOST:PORT --cluster ${cluster} --rule ${name} --jwt-file FILE`,
+  ].join('\n\n')
+
+export const joinRuleCommands: readonly OperatorCommand[] = [
+  defineCommand(createJoinRule, {
+    name: 'join-rule create',
+    summary: 'let workers join by a JWT of Kubernetes, GitHub Actions, GitLab or another OIDC issuer',
+    ask: async (input, { given }) => {
+      if (readStringOption(given, 'issuer') === undefined)
+        throw new ClusterError('USAGE', 'the issuer is missing; give the claim iss of the JWTs with --issuer URL')
+      const { readOptionFile } = await import('../flags/file-flags.ts')
+      const keys = readOptionFile(given, 'keys')
+      return buildRequest(createJoinRule, keys === null ? input : { ...input, keys: new TextDecoder().decode(keys) })
+    },
+    show: formatNewRule,
+  }),
+  defineCommand(listJoinRules, {
+    name: 'join-rule ls',
+    summary: 'list the join rules, with the audience and the digest that their workers need',
+    show: (rules, { list }) =>
+      list(
+        ['NAME', 'ISSUER', 'CLAIMS', 'ZONE', 'NODES', 'AUDIENCE', 'CLUSTER'],
+        rules.map((rule) => [
+          rule.name,
+          rule.issuer,
+          Object.entries(rule.claims)
+            .map((pair) => pair.join('='))
+            .join(','),
+          rule.zone ?? '-',
+          `${rule.nodes}/${rule.maxNodes}`,
+          rule.audience,
+          rule.cluster,
+        ]),
+        'There are no join rules. To make one: leastwise help join-rule create',
+      ),
+  }),
+  defineCommand(removeJoinRule, {
+    name: 'join-rule rm',
+    summary: 'remove a join rule and its nodes',
+    show: ({ name, nodes }) => `removed ${name} with ${nodes} ${nodes === 1 ? 'node' : 'nodes'}`,
+  }),
+]

@@ -1,0 +1,42 @@
+/** A join rule, with the values that its workers need. */
+export interface JoinRuleAnswer {
+  readonly name: string
+  readonly issuer: string
+  /** The claims that a JWT must have, including those from `kubernetes` and from the id of a repository or project. */
+  readonly claims: Readonly<Record<string, string>>
+  readonly zone?: string
+  readonly maxNodes: number
+  /** The number of members that have joined by the rule. */
+  readonly nodes: number
+  /** True if the rule has its own keys, so that managers fetch none. */
+  readonly hasKeys: boolean
+  readonly caFile?: string
+  readonly tokenFile?: string
+  readonly createdAt: number
+  /** The audience that a JWT must have. It never changes. */
+  readonly audience: string
+  /** The digest by which a worker verifies its manager. It is public, and a root rotation changes it. */
+  readonly cluster: string
+}
+
+/** Why a manager has refused a JWT. Only operators learn the reason. */
+export type JoinRefusalReason =
+  | 'algorithm'
+  | 'audience'
+  | 'banned'
+  | 'claims'
+  | 'expired'
+  | 'instance-has-node'
+  | 'instance-missing'
+  | 'issuer'
+  | 'key-unknown'
+  | 'keys-unavailable'
+  | 'lifetime'
+  | 'malformed'
+  | 'not-yet-valid'
+  | 'other-instance'
+  | 'reused'
+  | 'rule-full'
+  | 'rule-unknown'
+  | 'signature'
+  | 'too-large'

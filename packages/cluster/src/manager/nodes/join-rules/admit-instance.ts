@@ -1,0 +1,68 @@
+import { type MembershipCommand, nodeOf, parseZone } from '@leastwise/identity'
+import { RULE_NODE_REMOVE_AFTER_MS } from '../../../contract/temporary-nodes.ts'
+import { lookUpEntry } from '../../../storage/shared-map.ts'
+import type { ClusterCommand, ClusterState } from '../../state/cluster-state.ts'
+import { countRuleNodes, type JoinRule, type RuleNode, ruleNodeOf } from '../../state/parts/identity/join-rules.ts'
+import { checkRoomForRemoval, nodeRemovalCommands } from '../temporary/departure.ts'
+import { JoinRefusal } from './refusal.ts'
+import type { VerifiedJwt } from './verify-jwt.ts'
+
+type Admission = Pick<MembershipCommand & { type: 'admit' }, 'csr' | 'nodeId' | 'now' | 'publicKeyHash'>
+
+/** Checks that a JWT has the subject and the pod of a node. Returns the command that uses the JWT up. */
+export function useJwtForNode(node: RuleNode, rule: JoinRule, jwt: VerifiedJwt): ClusterCommand {
+  const isSamePod = node.isPod ? jwt.instance === node.instance : !jwt.isPod
+  if (node.rule !== rule.name || node.subject !== jwt.subject || !isSamePod)
+    throw new JoinRefusal('other-instance', `the node ${node.nodeId} has joined with another rule, subject or pod`)
+  const instance = { id: jwt.instance, nodeId: node.nodeId, issuedAt: jwt.issuedAt }
+  return { part: 'joinRules', command: { type: 'use-instance', instance } }
+}
+
+/** Refuses an instance that may not join. Returns the commands that remove its expired node, if it has one. */
+function freeInstance(state: ClusterState, jwt: VerifiedJwt, now: number): readonly ClusterCommand[] {
+  const known = lookUpEntry(state.joinRules.instances, jwt.instance)
+  if (known === null) return []
+  if (!jwt.isPod) throw new JoinRefusal('reused', `the node ${known.nodeId} has used this JWT`)
+  if (known.bannedBy !== undefined)
+    throw new JoinRefusal('banned', `an operator has removed the node ${known.nodeId} of this pod`)
+  const holder = ruleNodeOf(state.joinRules, known.nodeId) === null ? null : nodeOf(state.membership, known.nodeId)
+  // A node with an expired certificate can never return.
+  if (holder !== null && (holder.latestNotAfter ?? Infinity) >= now)
+    throw new JoinRefusal('instance-has-node', `the pod already has the node ${known.nodeId}`)
+  if (jwt.issuedAt <= known.issuedAt)
+    throw new JoinRefusal('reused', `the JWT is not newer than the last one of the node ${known.nodeId}`)
+  return holder === null ? [] : nodeRemovalCommands(state, known.nodeId, 'replaced after its certificate expired', now)
+}
+
+/**
+ * Plans the join of a verified instance. The node and its instance are in one commit, so that several managers admit
+ * only one node. A key that has joined before gets its node again.
+ */
+export function planRuleJoin(
+  state: ClusterState,
+  rule: JoinRule,
+  jwt: VerifiedJwt,
+  admission: Admission,
+): { readonly nodeId: string; readonly commands: readonly ClusterCommand[] } {
+  const { nodeId, publicKeyHash: keyHash, now } = admission
+  const before = lookUpEntry(state.joinRules.nodesByKey, keyHash)
+  if (before !== null) return { nodeId: before.nodeId, commands: [useJwtForNode(before, rule, jwt)] }
+  const removal = freeInstance(state, jwt, now)
+  const formerId = lookUpEntry(state.joinRules.instances, jwt.instance)?.nodeId ?? ''
+  const freed = ruleNodeOf(state.joinRules, formerId)?.rule === rule.name ? 1 : 0
+  if (countRuleNodes(state.joinRules, rule.name) - freed >= rule.maxNodes)
+    throw new JoinRefusal('rule-full', `the rule has reached its limit of ${rule.maxNodes} nodes`)
+  checkRoomForRemoval(state)
+  const node = { nodeId, keyHash, rule: rule.name, subject: jwt.subject, instance: jwt.instance, isPod: jwt.isPod }
+  const zone = rule.zone === undefined ? {} : { zone: parseZone(rule.zone) }
+  const terms = { role: 'worker', removeAfterMs: RULE_NODE_REMOVE_AFTER_MS, ...zone } as const
+  return {
+    nodeId,
+    commands: [
+      ...removal,
+      { part: 'membership', command: { type: 'admit', ...admission, ...terms } },
+      { part: 'joinRules', command: { type: 'add-node', node } },
+      useJwtForNode(node, rule, jwt),
+    ],
+  }
+}

@@ -1,0 +1,113 @@
+import { createPublicKey, type JsonWebKey } from 'node:crypto'
+import { isAbsolute } from 'node:path'
+import { MAX_NODES, parseZone } from '@leastwise/identity'
+import { JOIN_RULE_NAME_PATTERN } from '../../../contract/joining/rule-join.ts'
+import type { NewJoinRule } from '../../../contract/operations/join-rules.ts'
+import { ClusterError } from '../../../errors.ts'
+import type { JoinRule } from '../../state/parts/identity/join-rules.ts'
+
+const DEFAULT_MAX_NODES = 100
+// Limit (Join rules): claims of a rule | $ | `USAGE`
+const MAX_CLAIMS = 16
+// Limit (Join rules): a JWK Set in a rule | $ | `USAGE`
+const MAX_STORED_KEYS_BYTES = 32_768
+
+const PRINTABLE_PATTERN = /^\P{C}{1,512}$/u
+const LOOPBACK_HOST_PATTERN = /^(?:localhost|127(?:\.\d+){3}|\[::1\])$/
+
+/** The claims that name an account, a repository or a project. Every customer of a platform can match the others. */
+const NAMING_CLAIMS = [
+  'sub',
+  'client_id',
+  'repository_id',
+  'repository',
+  'repository_owner_id',
+  'project_id',
+  'project_path',
+  'namespace_id',
+]
+
+const usageError = (message: string): ClusterError => new ClusterError('USAGE', message)
+
+function checkIssuer(issuer: string): void {
+  const url = PRINTABLE_PATTERN.test(issuer) && !/[\s?#@]/.test(issuer) && URL.canParse(issuer) ? new URL(issuer) : null
+  if (url?.protocol === 'https:' || (url?.protocol === 'http:' && LOOPBACK_HOST_PATTERN.test(url.hostname))) return
+  throw usageError('the issuer is an https URL without a user, a query or a fragment; copy the claim iss of a JWT')
+}
+
+/** Returns the claim that the option of a platform stands for, or null without such an option. */
+function platformClaimOf({ kubernetes, githubRepositoryId, gitlabProjectId, claims = {} }: NewJoinRule) {
+  if ([kubernetes, githubRepositoryId, gitlabProjectId].filter((one) => one !== undefined).length > 1)
+    throw usageError('a rule is for one platform; name a service account, a repository or a project')
+  if (kubernetes !== undefined) {
+    if (!/^[a-z\d-]{1,63}\/[a-z\d.-]{1,253}$/.test(kubernetes))
+      throw usageError('this is not a service account; write it as NAMESPACE/NAME')
+    return ['sub', `system:serviceaccount:${kubernetes.replace('/', ':')}`] as const
+  }
+  const id = githubRepositoryId ?? gitlabProjectId
+  if (id === undefined) return null
+  if (!/^[1-9]\d{0,19}$/.test(id)) throw usageError('the id of a repository or a project is a number; look it up there')
+  const isGitHub = githubRepositoryId !== undefined
+  if (claims['ref']?.startsWith('refs/') === !isGitHub)
+    throw usageError('this ref can never match; write refs/heads/main for GitHub, and main for GitLab')
+  return [isGitHub ? 'repository_id' : 'project_id', id] as const
+}
+
+function defineClaims(rule: NewJoinRule): JoinRule['claims'] {
+  const platform = platformClaimOf(rule)
+  const claims = [...Object.entries(rule.claims ?? {}), ...(platform === null ? [] : [platform])]
+  if (new Set(claims.map(([name]) => name)).size < claims.length)
+    throw usageError("the platform's option already sets one of the claims; leave that claim out")
+  if (claims.length > MAX_CLAIMS) throw usageError(`a rule has at most ${MAX_CLAIMS} claims; leave some out`)
+  if (claims.some(([name, value]) => name === '__proto__' || ![name, value].every((s) => PRINTABLE_PATTERN.test(s))))
+    throw usageError('the name and the value of a claim have 1 to 512 printable characters; correct them')
+  if (!claims.some(([name]) => NAMING_CLAIMS.includes(name)))
+    throw usageError(
+      `the rule would admit every customer of the issuer; name a service account, a repository or a project, or one of the claims ${NAMING_CLAIMS.join(', ')}`,
+    )
+  return Object.fromEntries(claims)
+}
+
+/** Returns a JWK Set in compact form. A private key is refused, so that it does not get into the log. */
+function normalizeKeys(text: string): string {
+  if (Buffer.byteLength(text) > MAX_STORED_KEYS_BYTES)
+    throw usageError(`the keys have more than ${MAX_STORED_KEYS_BYTES} bytes; leave out those that are not in use`)
+  try {
+    const { keys } = JSON.parse(text) as { readonly keys: readonly JsonWebKey[] }
+    const types = keys.map((key) => createPublicKey({ key, format: 'jwk' }).asymmetricKeyType)
+    if (keys.every(({ d }) => d === undefined) && types.some((type) => type === 'rsa' || type === 'ec'))
+      return JSON.stringify({ keys })
+  } catch {
+    // The parser's error would quote the text.
+  }
+  throw usageError("the keys are not a JWK Set of public RSA or EC keys; give the document at the issuer's jwks_uri")
+}
+
+/**
+ * Validates a new rule, and returns its stored form.
+ *
+ * @throws ClusterError `USAGE`; IdentityError for an invalid zone.
+ */
+export function defineJoinRule(rule: NewJoinRule, createdAt: number): JoinRule {
+  const { name, issuer, zone, maxNodes = DEFAULT_MAX_NODES, keys, caFile, tokenFile } = rule
+  if (!JOIN_RULE_NAME_PATTERN.test(name))
+    throw usageError('the name of a rule has 1 to 40 lower-case letters, digits and hyphens; choose another one')
+  checkIssuer(issuer)
+  if (maxNodes < 1 || maxNodes > MAX_NODES) throw usageError(`a rule has 1 to ${MAX_NODES} nodes; choose such a limit`)
+  const files = [caFile, tokenFile].filter((path) => path !== undefined)
+  if (files.some((path) => !isAbsolute(path) || !PRINTABLE_PATTERN.test(path)))
+    throw usageError('every manager reads the CA file and the token file of the issuer; give absolute paths')
+  if (keys !== undefined && files.length > 0)
+    throw usageError('a rule with keys fetches none; leave out the CA file and the token file')
+  return {
+    name,
+    issuer,
+    claims: defineClaims(rule),
+    maxNodes,
+    createdAt,
+    ...(zone === undefined ? {} : { zone: parseZone(zone) }),
+    ...(keys === undefined ? {} : { keys: normalizeKeys(keys) }),
+    ...(caFile === undefined ? {} : { caFile }),
+    ...(tokenFile === undefined ? {} : { tokenFile }),
+  }
+}

@@ -1,0 +1,12 @@
+import { SwarmError } from '@leastwise/swarm'
+import type { JoinRefusalReason } from '../../../contract/answers/join-rules.ts'
+
+/** The refusal of a JWT. The caller receives only the code. The message is for operators, and quotes no JWT. */
+export class JoinRefusal extends SwarmError {
+  readonly reason: JoinRefusalReason
+
+  constructor(reason: JoinRefusalReason, message: string) {
+    super('JOIN_JWT_REJECTED', message)
+    this.reason = reason
+  }
+}

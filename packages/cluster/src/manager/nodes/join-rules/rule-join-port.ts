@@ -1,0 +1,112 @@
+import { isDeepStrictEqual } from 'node:util'
+import { parseCsr, parseNodeId, verifyCsr } from '@leastwise/identity'
+import { systemVerifier } from '@leastwise/identity/node'
+import type { SwarmManager } from '@leastwise/swarm'
+import { createId, hashPublicKey } from '@leastwise/tokens'
+import { systemDigest, systemRandom } from '@leastwise/tokens/node'
+import { joinAudienceOf } from '../../../contract/joining/rule-join.ts'
+import { lookUpEntry } from '../../../storage/shared-map.ts'
+import type { ManagerParts } from '../../ports/parts.ts'
+import type { ClusterState } from '../../state/cluster-state.ts'
+import { requireFoundedAuthority } from '../../state/founded-cluster.ts'
+import { type JoinRule, ruleNodeOf } from '../../state/parts/identity/join-rules.ts'
+import { checkIdentityNotDuplicated } from '../two-holders.ts'
+import { planRuleJoin, useJwtForNode } from './admit-instance.ts'
+import { JoinRefusal } from './refusal.ts'
+import type { createJwtVerifier, VerifiedJwt } from './verify-jwt.ts'
+
+/** Any caller can cause a refusal, so each reason is announced once in this time for each rule. */
+const ANNOUNCE_INTERVAL_MS = 10_000
+
+function requireRule({ joinRules }: ClusterState, name: string): JoinRule {
+  const rule = lookUpEntry(joinRules.rules, name)
+  if (rule === null) throw new JoinRefusal('rule-unknown', 'the worker names a rule that does not exist')
+  return rule
+}
+
+/** The rule may have been removed or replaced while the JWT was verified. */
+function checkRuleUnchanged(state: ClusterState, rule: JoinRule): void {
+  if (!isDeepStrictEqual(requireRule(state, rule.name), rule))
+    throw new JoinRefusal('rule-unknown', 'the rule was replaced during the request')
+}
+
+async function readCertificateRequest(bytes: Uint8Array) {
+  const csr = new TextDecoder().decode(bytes)
+  const request = parseCsr(csr)
+  await verifyCsr(request, systemVerifier)
+  return { request, csr, publicKeyHash: hashPublicKey(request.publicKey, systemDigest) }
+}
+
+/** Implements the calls by which a worker joins and renews with a JWT of its platform. */
+export function createRuleJoinPort({
+  store,
+  issuing,
+  now,
+  announce,
+}: Pick<ManagerParts, 'announce' | 'issuing' | 'now' | 'store'>): NonNullable<SwarmManager['ruleJoin']> {
+  const clusterId = (): string => requireFoundedAuthority(store.state()).clusterId
+  let verifier: Promise<ReturnType<typeof createJwtVerifier>> | null = null
+  const verify = async (jwt: string, rule: JoinRule): Promise<VerifiedJwt> => {
+    verifier ??= import('./verify-jwt.ts').then((loaded) => loaded.createJwtVerifier(now))
+    return await (await verifier)(jwt, rule, joinAudienceOf(clusterId()))
+  }
+  const announced = { since: -Infinity, kinds: new Set<string>() }
+  const announcingRefusal = async (name: string, work: () => Promise<void>, nodeId?: string): Promise<void> => {
+    try {
+      await work()
+    } catch (error) {
+      if (!(error instanceof JoinRefusal)) throw error
+      if (Math.abs(now() - announced.since) >= ANNOUNCE_INTERVAL_MS)
+        Object.assign(announced, { since: now(), kinds: new Set() })
+      // A name that is not a rule's comes from a stranger, and is not repeated.
+      const rule = lookUpEntry(store.state().joinRules.rules, name)?.name ?? null
+      const { reason, message } = error
+      if (!announced.kinds.has(`${reason} ${rule}`))
+        announce({ event: 'join-refused', rule, reason, message, ...(nodeId === undefined ? {} : { nodeId }) })
+      announced.kinds.add(`${reason} ${rule}`)
+      throw error
+    }
+  }
+  return {
+    clusterId,
+
+    join: async ({ rule: name, jwt, csr: bytes }) => {
+      const { request, ...key } = await readCertificateRequest(bytes)
+      const freshId = parseNodeId(createId(systemRandom))
+      let nodeId: string = freshId
+      await announcingRefusal(name, async () => {
+        // Another manager may have created the rule, or removed the node of this pod.
+        await store.upToDate()
+        const rule = requireRule(store.state(), name)
+        const verified = await verify(jwt, rule)
+        await store.commit((state) => {
+          checkRuleUnchanged(state, rule)
+          const plan = planRuleJoin(state, rule, verified, { ...key, nodeId: freshId, now: now() })
+          nodeId = plan.nodeId
+          return plan.commands
+        })
+      })
+      await issuing.issueOrRetry(nodeId, request)
+      return { nodeId }
+    },
+
+    renew: async ({ caller, jwt, csr: bytes }) => {
+      const { nodeId } = caller
+      const { request, ...key } = await readCertificateRequest(bytes)
+      // A node that has joined with a token needs no JWT.
+      const node = ruleNodeOf(store.state().joinRules, nodeId)
+      const renew = async (): Promise<void> => {
+        const rule = node === null ? null : requireRule(store.state(), node.rule)
+        const use = node === null || rule === null ? [] : [useJwtForNode(node, rule, await verify(jwt, rule))]
+        await store.commit((state) => {
+          checkIdentityNotDuplicated(state, nodeId)
+          if (rule !== null) checkRuleUnchanged(state, rule)
+          return [{ part: 'membership', command: { type: 'renew', nodeId, ...key, by: caller, now: now() } }, ...use]
+        })
+      }
+      await announcingRefusal(node?.rule ?? '', renew, nodeId)
+      await issuing.issueOrRetry(nodeId, request)
+      return { nodeId }
+    },
+  }
+}

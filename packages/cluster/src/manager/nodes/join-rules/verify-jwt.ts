@@ -1,0 +1,103 @@
+import { createHash } from 'node:crypto'
+import { errors, type JWTPayload, type JWTVerifyGetKey, type JWTVerifyOptions, jwtVerify } from 'jose'
+import { MAX_JOIN_JWT_BYTES } from '../../../contract/joining/rule-join.ts'
+import { type JoinRule, MAX_JWT_LIFETIME_MS } from '../../state/parts/identity/join-rules.ts'
+import { createKeyFinder } from './issuer-keys.ts'
+import { JoinRefusal } from './refusal.ts'
+
+/** The facts of a verified JWT. */
+export interface VerifiedJwt {
+  readonly subject: string
+  /** Identifies the pod, or else the `jti`. A hash of the JWT would not do: a signature has several encodings. */
+  readonly instance: string
+  readonly isPod: boolean
+  readonly issuedAt: number
+}
+
+// Limit (Join rules): lead of the issuer's clock | $ | `JOIN_JWT_REJECTED`
+const MAX_CLOCK_LEAD_MS = 60_000
+const SUBJECT_PATTERN = /^\P{C}{1,1024}$/u
+
+const expired = (): JoinRefusal => new JoinRefusal('expired', 'the JWT has expired')
+const notYetValid = (): JoinRefusal => new JoinRefusal('not-yet-valid', 'the JWT is not valid yet; compare the clocks')
+
+function toRefusal(error: unknown): JoinRefusal {
+  if (error instanceof JoinRefusal) return error
+  if (error instanceof errors.JWTExpired) return expired()
+  if (error instanceof errors.JOSEAlgNotAllowed)
+    return new JoinRefusal('algorithm', 'the JWT is not signed with RS256 or ES256')
+  if (error instanceof errors.JWKSNoMatchingKey)
+    return new JoinRefusal('key-unknown', "the key of the JWT is not among the issuer's keys")
+  if (error instanceof errors.JWSSignatureVerificationFailed)
+    return new JoinRefusal('signature', 'the signature of the JWT is wrong')
+  if (!(error instanceof errors.JWTClaimValidationFailed))
+    return new JoinRefusal('malformed', 'the JWT or its key is malformed')
+  if (error.claim === 'iss') return new JoinRefusal('issuer', 'the JWT has another issuer')
+  if (error.claim === 'aud') return new JoinRefusal('audience', 'the JWT has another audience')
+  if (error.claim === 'nbf' && error.reason === 'check_failed') return notYetValid()
+  return new JoinRefusal('malformed', `the JWT has no valid claim ${error.claim}`)
+}
+
+/** A JWT without a `kid` can match several keys. */
+async function verifyWithAnyKey(jwt: string, find: JWTVerifyGetKey, options: JWTVerifyOptions): Promise<JWTPayload> {
+  try {
+    return (await jwtVerify(jwt, find, options)).payload
+  } catch (error) {
+    if (!(error instanceof errors.JWKSMultipleMatchingKeys)) throw error
+    for await (const key of error)
+      try {
+        return (await jwtVerify(jwt, key, options)).payload
+      } catch (failure) {
+        if (!(failure instanceof errors.JWSSignatureVerificationFailed)) throw failure
+      }
+    throw new errors.JWSSignatureVerificationFailed()
+  }
+}
+
+const memberOf = (value: unknown, name: string): unknown =>
+  typeof value === 'object' && value !== null && Object.hasOwn(value, name) ? Reflect.get(value, name) : undefined
+
+const isEqualClaim = (value: unknown, wanted: string): boolean =>
+  (typeof value === 'string' || typeof value === 'number' || typeof value === 'boolean') && String(value) === wanted
+
+function identifyInstance(payload: JWTPayload, subject: string): Pick<VerifiedJwt, 'instance' | 'isPod'> {
+  const kubernetes = memberOf(payload, 'kubernetes.io')
+  const isPod = kubernetes !== undefined || subject.startsWith('system:serviceaccount:')
+  const id = isPod ? memberOf(memberOf(kubernetes, 'pod'), 'uid') : payload.jti
+  if (typeof id !== 'string' || id === '')
+    throw new JoinRefusal('instance-missing', isPod ? 'the JWT is not bound to a pod' : 'the JWT has no claim jti')
+  const named = JSON.stringify([payload.iss, isPod, id])
+  return { isPod, instance: createHash('sha256').update(named).digest('base64url') }
+}
+
+/** Returns a verifier, which keeps the keys of each rule until the rule changes. It rejects with a {@link JoinRefusal}. */
+export function createJwtVerifier(now: () => number) {
+  const finders = new WeakMap<JoinRule, JWTVerifyGetKey>()
+  return async (jwt: string, rule: JoinRule, audience: string): Promise<VerifiedJwt> => {
+    if (Buffer.byteLength(jwt) > MAX_JOIN_JWT_BYTES)
+      throw new JoinRefusal('too-large', `the JWT has more than ${MAX_JOIN_JWT_BYTES} bytes`)
+    const find = finders.get(rule) ?? createKeyFinder(rule, now)
+    finders.set(rule, find)
+    const payload = await verifyWithAnyKey(jwt, find, {
+      issuer: rule.issuer,
+      audience,
+      algorithms: ['RS256', 'ES256'],
+      requiredClaims: ['sub', 'iat', 'exp'],
+      currentDate: new Date(now()),
+      clockTolerance: MAX_CLOCK_LEAD_MS / 1000,
+    }).catch((error: unknown) => {
+      throw toRefusal(error)
+    })
+    const { sub: subject, iat = 0, exp = 0 } = payload
+    const issuedAt = Math.floor(iat * 1000)
+    if (exp * 1000 <= now()) throw expired()
+    if (issuedAt > now() + MAX_CLOCK_LEAD_MS) throw notYetValid()
+    if (exp * 1000 - issuedAt > MAX_JWT_LIFETIME_MS) throw new JoinRefusal('lifetime', 'the JWT lasts more than a day')
+    if (typeof subject !== 'string' || !SUBJECT_PATTERN.test(subject))
+      throw new JoinRefusal('malformed', 'the JWT has no valid claim sub')
+    for (const [name, wanted] of Object.entries(rule.claims))
+      if (!isEqualClaim(memberOf(payload, name), wanted))
+        throw new JoinRefusal('claims', `the claim ${name} of the JWT differs from the rule`)
+    return { subject, issuedAt, ...identifyInstance(payload, subject) }
+  }
+}

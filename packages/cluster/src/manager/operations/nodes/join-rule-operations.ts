@@ -1,0 +1,93 @@
+import { isDeepStrictEqual } from 'node:util'
+import { joinBundlesOf } from '@leastwise/identity'
+import { createJoinToken, trustDigestOf } from '@leastwise/tokens'
+import { systemDigest, systemRandom } from '@leastwise/tokens/node'
+import type { JoinRuleAnswer } from '../../../contract/answers/join-rules.ts'
+import { joinAudienceOf, publicHalfOf } from '../../../contract/joining/rule-join.ts'
+import { createJoinRule, listJoinRules, removeJoinRule } from '../../../contract/operations/join-rules.ts'
+import { ClusterError } from '../../../errors.ts'
+import { lookUpEntry, mapValues } from '../../../storage/shared-map.ts'
+import { defineJoinRule } from '../../nodes/join-rules/define-rule.ts'
+import { nodeRemovalCommands } from '../../nodes/temporary/departure.ts'
+import { REMOVALS_PER_ENTRY } from '../../nodes/temporary/remove-absent.ts'
+import type { ClusterCommand, ClusterState } from '../../state/cluster-state.ts'
+import { requireFoundedAuthority } from '../../state/founded-cluster.ts'
+import { countRuleNodes, type JoinRule } from '../../state/parts/identity/join-rules.ts'
+import { defineHandler, type OperationHandler } from '../handler.ts'
+import { answerUnpagedList } from '../lists.ts'
+import type { OperationContext } from '../operation-context.ts'
+
+// Limit (Join rules): rules | $ | `USAGE`
+const MAX_JOIN_RULES = 256
+
+function toRuleAnswer(state: ClusterState, { keys, ...rule }: JoinRule, now: number): JoinRuleAnswer {
+  const authority = requireFoundedAuthority(state)
+  const trustDigest = trustDigestOf(new TextEncoder().encode(joinBundlesOf(authority, now)[0]), systemDigest)
+  return {
+    ...rule,
+    claims: { ...rule.claims },
+    nodes: countRuleNodes(state.joinRules, rule.name),
+    hasKeys: keys !== undefined,
+    audience: joinAudienceOf(authority.clusterId),
+    cluster: publicHalfOf(createJoinToken({ trustDigest, random: systemRandom }).token),
+  }
+}
+
+function setRuleCommands({ joinRules }: ClusterState, rule: JoinRule): readonly ClusterCommand[] {
+  const before = lookUpEntry(joinRules.rules, rule.name)
+  if (before === null) {
+    if (countRuleNodes(joinRules, rule.name) > 0)
+      throw new ClusterError('JOIN_RULE_EXISTS', 'a removed rule of this name still has nodes; remove it again')
+    if (joinRules.rules.size >= MAX_JOIN_RULES)
+      throw new ClusterError('USAGE', `the cluster has ${MAX_JOIN_RULES} join rules; remove one`)
+    return [
+      { part: 'joinRules', command: { type: 'set', rule } },
+      // The evictions of temporary nodes expire by a trusted time in the log.
+      { part: 'absences', command: { type: 'note-time', past: rule.createdAt } },
+    ]
+  }
+  if (before.issuer !== rule.issuer || before.zone !== rule.zone || !isDeepStrictEqual(before.claims, rule.claims))
+    throw new ClusterError(
+      'JOIN_RULE_EXISTS',
+      'a rule of this name has another issuer, other claims or another zone; remove it, or choose another name',
+    )
+  const next = { ...rule, createdAt: before.createdAt }
+  return isDeepStrictEqual(before, next) ? [] : [{ part: 'joinRules', command: { type: 'set', rule: next } }]
+}
+
+export function joinRuleOperations({ store, now, recheck }: OperationContext): readonly OperationHandler[] {
+  return [
+    defineHandler(createJoinRule, async (given) => {
+      const rule = defineJoinRule(given, now())
+      const state = await store.commit((latest) => setRuleCommands(latest, rule))
+      return toRuleAnswer(state, lookUpEntry(state.joinRules.rules, rule.name) ?? rule, now())
+    }),
+    defineHandler(listJoinRules, (input) => {
+      const state = store.state()
+      const rules = [...mapValues(state.joinRules.rules)].sort((a, b) => (a.name < b.name ? -1 : 1))
+      return answerUnpagedList(
+        input,
+        rules.map((rule) => toRuleAnswer(state, rule, now())),
+      )
+    }),
+    defineHandler(removeJoinRule, async ({ name }) => {
+      const { joinRules } = store.state()
+      const nodes = countRuleNodes(joinRules, name)
+      if (lookUpEntry(joinRules.rules, name) === null && nodes === 0)
+        throw new ClusterError('JOIN_RULE_UNKNOWN', 'no join rule has this name; list the rules')
+      // The first entry removes the rule, so that no node joins or renews while the others are written.
+      for (let left = 1; left > 0; ) {
+        const after = await store.commit((state) => [
+          { part: 'joinRules', command: { type: 'remove', name } },
+          ...[...mapValues(state.joinRules.nodes)]
+            .filter(({ rule }) => rule === name)
+            .slice(0, REMOVALS_PER_ENTRY)
+            .flatMap(({ nodeId }) => nodeRemovalCommands(state, nodeId, 'its join rule was removed', now())),
+        ])
+        left = countRuleNodes(after.joinRules, name)
+      }
+      recheck()
+      return { name, nodes }
+    }),
+  ]
+}

@@ -1,0 +1,191 @@
+import {
+  emptySharedMap,
+  lookUpEntry,
+  mapValues,
+  type SharedMap,
+  withEntry,
+  withoutEntry,
+} from '../../../../storage/shared-map.ts'
+import type { StatePart } from '../../state-part.ts'
+
+export interface JoinRule {
+  readonly name: string
+  readonly issuer: string
+  readonly claims: Readonly<Record<string, string>>
+  readonly zone?: string
+  readonly maxNodes: number
+  /** A JWK Set as JSON. */
+  readonly keys?: string
+  readonly caFile?: string
+  readonly tokenFile?: string
+  readonly createdAt: number
+}
+
+/** A member that has joined by a rule. */
+export interface RuleNode {
+  readonly nodeId: string
+  readonly rule: string
+  readonly subject: string
+  /** The id of the {@link JoinInstance} with which the node has joined. */
+  readonly instance: string
+  readonly isPod: boolean
+  /** The hash of the key with which the node has joined. */
+  readonly keyHash: string
+}
+
+/** A pod or a `jti` whose JWT was accepted. The record outlives the node and the rule, so that no JWT is used twice. */
+export interface JoinInstance {
+  /** A hash of the issuer with the pod's uid or the `jti`. */
+  readonly id: string
+  /** The last node that has used the instance. It may have been removed since. */
+  readonly nodeId: string
+  /** The `iat` of the newest accepted JWT, in epoch milliseconds. */
+  readonly issuedAt: number
+  /** The rule of the pod's node, if an operator has removed that node. The ban ends with that rule. */
+  readonly bannedBy?: string
+}
+
+export interface JoinRules {
+  readonly rules: SharedMap<JoinRule>
+  readonly nodes: SharedMap<RuleNode>
+  readonly instances: SharedMap<JoinInstance>
+  /** An index of `nodes` by `keyHash`. */
+  readonly nodesByKey: SharedMap<RuleNode>
+  /** The number of `nodes` for each rule that has any. */
+  readonly counts: SharedMap<number>
+}
+
+export type JoinRuleEvent =
+  | { readonly type: 'join-rule-set'; readonly rule: JoinRule }
+  | { readonly type: 'join-rule-removed'; readonly name: string }
+  | { readonly type: 'rule-node-joined'; readonly node: RuleNode }
+  | { readonly type: 'join-instance-recorded'; readonly instance: JoinInstance }
+  | { readonly type: 'join-instances-forgotten'; readonly issuedBefore: number }
+
+/** The caller of the first three commands checks the rule in the same commit. */
+export type JoinRuleCommand =
+  | { readonly type: 'set'; readonly rule: JoinRule }
+  | { readonly type: 'add-node'; readonly node: RuleNode }
+  | { readonly type: 'use-instance'; readonly instance: JoinInstance }
+  | { readonly type: 'remove'; readonly name: string }
+  /** Bans the pod of a node. It does nothing for any other node. */
+  | { readonly type: 'ban'; readonly nodeId: string }
+  | { readonly type: 'forget-ended'; readonly now: number }
+
+export const JOIN_RULES_GENERATION = 3
+
+// Limit (Join rules): time from `iat` to `exp` of a JWT | $ | `JOIN_JWT_REJECTED`
+export const MAX_JWT_LIFETIME_MS = 86_400_000
+
+/** An instance is remembered this long after its JWTs have expired, because the clock of a manager may be behind. */
+const INSTANCE_MARGIN_MS = 3_600_000
+
+export const ruleNodeOf = ({ nodes }: JoinRules, nodeId: string): RuleNode | null => lookUpEntry(nodes, nodeId)
+
+export const countRuleNodes = ({ counts }: JoinRules, rule: string): number => lookUpEntry(counts, rule) ?? 0
+
+/** Drops the record of an evicted node. */
+export function withoutRuleNode(state: JoinRules, nodeId: string): JoinRules {
+  const node = ruleNodeOf(state, nodeId)
+  if (node === null) return state
+  const left = countRuleNodes(state, node.rule) - 1
+  return {
+    ...state,
+    nodes: withoutEntry(state.nodes, nodeId),
+    nodesByKey: withoutEntry(state.nodesByKey, node.keyHash),
+    counts: left === 0 ? withoutEntry(state.counts, node.rule) : withEntry(state.counts, node.rule, left),
+  }
+}
+
+const listEndedInstances = (state: JoinRules, issuedBefore: number): readonly JoinInstance[] =>
+  [...mapValues(state.instances)].filter(
+    ({ id, nodeId, issuedAt, bannedBy }) =>
+      issuedAt < issuedBefore && bannedBy === undefined && ruleNodeOf(state, nodeId)?.instance !== id,
+  )
+
+function decide(state: JoinRules, command: JoinRuleCommand): readonly JoinRuleEvent[] {
+  switch (command.type) {
+    case 'set':
+      return [{ type: 'join-rule-set', rule: command.rule }]
+    case 'remove':
+      return lookUpEntry(state.rules, command.name) === null ? [] : [{ type: 'join-rule-removed', name: command.name }]
+    case 'add-node':
+      return [{ type: 'rule-node-joined', node: command.node }]
+    case 'use-instance': {
+      const { instance } = command
+      const known = lookUpEntry(state.instances, instance.id)
+      if (known === null) return [{ type: 'join-instance-recorded', instance }]
+      // A `jti` that has made a node stays with that node.
+      const nodeId = ruleNodeOf(state, known.nodeId)?.instance === known.id ? known.nodeId : instance.nodeId
+      return known.issuedAt >= instance.issuedAt
+        ? []
+        : [{ type: 'join-instance-recorded', instance: { ...known, nodeId, issuedAt: instance.issuedAt } }]
+    }
+    case 'ban': {
+      const node = ruleNodeOf(state, command.nodeId)
+      const known = node?.isPod === true ? lookUpEntry(state.instances, node.instance) : null
+      if (node === null || known === null || lookUpEntry(state.rules, node.rule) === null) return []
+      return [{ type: 'join-instance-recorded', instance: { ...known, bannedBy: node.rule } }]
+    }
+    case 'forget-ended': {
+      const issuedBefore = command.now - MAX_JWT_LIFETIME_MS - INSTANCE_MARGIN_MS
+      const isAnyEnded = listEndedInstances(state, issuedBefore).length > 0
+      return isAnyEnded ? [{ type: 'join-instances-forgotten', issuedBefore }] : []
+    }
+  }
+}
+
+function evolve(state: JoinRules, event: JoinRuleEvent): JoinRules {
+  switch (event.type) {
+    case 'join-rule-set':
+      return { ...state, rules: withEntry(state.rules, event.rule.name, event.rule) }
+    case 'join-rule-removed': {
+      let { instances } = state
+      for (const { bannedBy, ...instance } of mapValues(state.instances))
+        if (bannedBy === event.name) instances = withEntry(instances, instance.id, instance)
+      return { ...state, instances, rules: withoutEntry(state.rules, event.name) }
+    }
+    case 'rule-node-joined': {
+      const { node } = event
+      return {
+        ...state,
+        nodes: withEntry(state.nodes, node.nodeId, node),
+        nodesByKey: withEntry(state.nodesByKey, node.keyHash, node),
+        counts: withEntry(state.counts, node.rule, countRuleNodes(state, node.rule) + 1),
+      }
+    }
+    case 'join-instance-recorded':
+      return { ...state, instances: withEntry(state.instances, event.instance.id, event.instance) }
+    case 'join-instances-forgotten': {
+      const ended = listEndedInstances(state, event.issuedBefore)
+      return { ...state, instances: ended.reduce((left, { id }) => withoutEntry(left, id), state.instances) }
+    }
+  }
+}
+
+/** The limits on rules, nodes, renewals and evictions also limit the size of this part. */
+export const joinRulesPart: StatePart<JoinRules, JoinRuleCommand, JoinRuleEvent> = {
+  initial: {
+    rules: emptySharedMap(),
+    nodes: emptySharedMap(),
+    instances: emptySharedMap(),
+    nodesByKey: emptySharedMap(),
+    counts: emptySharedMap(),
+  },
+  decide,
+  evolve,
+
+  *history({ rules, nodes, instances }) {
+    for (const rule of mapValues(rules)) yield { type: 'join-rule-set', rule }
+    for (const node of mapValues(nodes)) yield { type: 'rule-node-joined', node }
+    for (const instance of mapValues(instances)) yield { type: 'join-instance-recorded', instance }
+  },
+
+  kinds: {
+    'join-rule-set': { effect: 'takes', generation: JOIN_RULES_GENERATION },
+    'join-rule-removed': { effect: 'takes', generation: JOIN_RULES_GENERATION },
+    'rule-node-joined': { effect: 'gives', generation: JOIN_RULES_GENERATION },
+    'join-instance-recorded': { effect: 'takes', generation: JOIN_RULES_GENERATION },
+    'join-instances-forgotten': { effect: 'gives', generation: JOIN_RULES_GENERATION },
+  },
+}

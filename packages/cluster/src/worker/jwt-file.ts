@@ -1,0 +1,68 @@
+import { realpathSync } from 'node:fs'
+import { readFile, stat } from 'node:fs/promises'
+import { dirname, relative } from 'node:path'
+import { ClusterError } from '../errors.ts'
+import { describeReadError, isOpenToOthers } from '../system/read-file.ts'
+
+const MAX_JWT_FILE_BYTES = 65_536
+
+/** Programs need these directories, so none of them can be hidden. */
+const COMMON_DIRECTORY_PATTERN = /^\/(?:bin|dev|dev\/shm|etc|home|lib|lib64|opt|run|sbin|tmp|usr|var|var\/tmp)?$/
+
+const unusable = (problem: string, cause?: unknown): ClusterError =>
+  new ClusterError('JOIN_JWT_UNUSABLE', `the JWT file ${problem}`, { cause })
+
+const isWithin = (path: string, directory: string): boolean => !/^\.\.(?:[/\\]|$)/.test(relative(directory, path))
+
+/** Reads the file. Kubernetes lets every user read a token by default, so the mode is not checked here. */
+export async function readJwtFile(path: string): Promise<string> {
+  const refuse = (cause: unknown): never => {
+    throw unusable(`${describeReadError(cause)}; name a file that holds a JWT`, cause)
+  }
+  const found = await stat(path).catch(refuse)
+  if (!found.isFile() || found.size > MAX_JWT_FILE_BYTES)
+    throw unusable('is not a small regular file; name a file that holds a JWT')
+  return await readFile(path, 'utf8').catch(refuse)
+}
+
+function realPathOrNull(path: string): string | null {
+  try {
+    return realpathSync(path)
+  } catch {
+    return null
+  }
+}
+
+/**
+ * Returns the directories that tasks must not see: that of the file, and that of its target if it is a link. Hiding
+ * only the file would not do, because the platform replaces it.
+ *
+ * @param needed - The directories that tasks use.
+ * @param hidden - A directory that is hidden already.
+ * @throws ClusterError `JOIN_JWT_UNUSABLE` if tasks need such a directory.
+ */
+export function listJwtDirectories(path: string, needed: readonly string[], hidden?: string): readonly string[] {
+  const target = realPathOrNull(path)
+  const directories: string[] = []
+  for (const directory of [realPathOrNull(dirname(path)), target === null ? null : dirname(target)]) {
+    if (directory === null || [hidden, ...directories].some((one) => one !== undefined && isWithin(directory, one)))
+      continue
+    if (
+      COMMON_DIRECTORY_PATTERN.test(directory) ||
+      needed.some((one) => isWithin(realPathOrNull(one) ?? one, directory))
+    )
+      throw unusable('is in a directory that cannot be hidden from tasks; put it into a directory of its own')
+    directories.push(directory)
+  }
+  return directories
+}
+
+/**
+ * Checks that a task with a user of its own cannot read the file, on a machine that cannot hide directories.
+ *
+ * @throws ClusterError `JOIN_JWT_UNUSABLE`
+ */
+export function checkJwtFileIsPrivate(path: string): void {
+  if (realPathOrNull(path) === null || !isOpenToOthers(path)) return
+  throw unusable('can be read by the task, and this machine cannot hide it; give it the mode 0600')
+}

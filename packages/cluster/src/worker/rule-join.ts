@@ -1,0 +1,101 @@
+import type { Clock } from '@leastwise/identity'
+import type { NodeCredentials } from '@leastwise/swarm'
+import type { JoinOptions } from '@leastwise/swarm/node'
+import {
+  JOIN_RULE_NAME_PATTERN,
+  joinAudienceOf,
+  MAX_JOIN_JWT_BYTES,
+  readUnverifiedClaims,
+} from '../contract/joining/rule-join.ts'
+import { ClusterError } from '../errors.ts'
+import { validateOptions } from '../system/options.ts'
+import { readJwtFile } from './jwt-file.ts'
+
+/**
+ * How a worker joins by a rule. Give `jwt` or `jwtFile`: each join and each renewal needs a valid JWT.
+ *
+ * The node is temporary. Its certificate lasts an hour, and the node ends as `evicted` if that expires. It leaves the
+ * cluster at `close`, except with `multiProcess`, and is removed after 10 minutes of absence. Its pod then needs a newer
+ * JWT to join again.
+ */
+export interface RuleJoinOptions {
+  /** The digest from `joinRules.list()`. The node verifies the manager with it before it asks for a JWT. */
+  readonly cluster: string
+  /** The name of the rule. */
+  readonly rule: string
+  /** Returns a JWT for the audience, within 30 seconds. */
+  readonly jwt?: (audience: string) => Promise<string> | string
+  /**
+   * A file with the JWT, which is read each time. It needs a directory of its own, because that directory is hidden from
+   * the programs of tasks. At the isolation level `uid`, no program starts while other users can read the file. At the
+   * level `directory`, programs can read it, as they can read the node's key.
+   */
+  readonly jwtFile?: string
+}
+
+const JWT_TIMEOUT_MS = 30_000
+
+export function validateRuleJoinOptions(join: RuleJoinOptions): void {
+  const { jwt, jwtFile } = validateOptions('openNode: join', join, {
+    cluster: 'a string',
+    rule: 'a string',
+    jwt: 'a function?',
+    jwtFile: 'the path of a file?',
+  })
+  if ((jwt === undefined) === (jwtFile === undefined)) throw new TypeError('openNode: join needs either jwt or jwtFile')
+}
+
+/** Whether a stored identity is of no more use. A node of a rule cannot recover, and joins again. */
+export const hasExpiredForGood = (kept: NodeCredentials, join: RuleJoinOptions | undefined, clock: Clock): boolean =>
+  join !== undefined && kept.temporary === true && clock.now() > kept.notAfter
+
+const unusable = (message: string, options?: ErrorOptions): ClusterError =>
+  new ClusterError('JOIN_JWT_UNUSABLE', message, options)
+
+async function obtainJwt({ jwt, jwtFile = '' }: RuleJoinOptions, audience: string): Promise<unknown> {
+  if (jwt === undefined) return await readJwtFile(jwtFile)
+  try {
+    return await jwt(audience)
+  } catch (cause) {
+    throw unusable('the function join.jwt has failed; see the cause of this error', { cause })
+  }
+}
+
+/** A JWT for another audience is not sent, because the manager could use it there. */
+function validateJwt(given: unknown, audience: string): string {
+  const jwt = typeof given === 'string' ? given.trim() : ''
+  if (jwt.length > MAX_JOIN_JWT_BYTES)
+    throw unusable(`the JWT has more than ${MAX_JOIN_JWT_BYTES} bytes; ask the issuer for fewer claims`)
+  const claims = readUnverifiedClaims(jwt)
+  if (claims === null) throw unusable('the worker was given something other than a signed JWT; give it one')
+  if (![claims['aud']].flat().includes(audience))
+    throw unusable(`the JWT is for another audience; ask the issuer for the audience ${audience}`)
+  return jwt
+}
+
+/** Returns the rule and the source of JWTs, in the form that joins and renewals take. */
+export function createRuleJoin(join: RuleJoinOptions, clock: Clock): NonNullable<JoinOptions['byRule']> {
+  if (!JOIN_RULE_NAME_PATTERN.test(join.rule))
+    throw new ClusterError('USAGE', 'this is not the name of a join rule; copy it from join-rule ls')
+  return {
+    rule: join.rule,
+    jwt: async (clusterId, { signal }) => {
+      const audience = joinAudienceOf(clusterId)
+      const done = new AbortController()
+      const abort = (): void => {
+        done.abort(signal.reason)
+      }
+      signal.throwIfAborted()
+      signal.addEventListener('abort', abort)
+      const late = clock.sleep(JWT_TIMEOUT_MS, { signal: done.signal }).then(() => {
+        throw unusable('no JWT has come within 30 seconds; see whether its issuer answers')
+      })
+      try {
+        return validateJwt(await Promise.race([obtainJwt(join, audience), late]), audience)
+      } finally {
+        signal.removeEventListener('abort', abort)
+        done.abort()
+      }
+    },
+  }
+}

@@ -1,0 +1,78 @@
+import { chmodSync, existsSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs'
+import { dirname, join } from 'node:path'
+import { expect, it } from 'vitest'
+import type { JoinRuleAnswer } from '../../../packages/cluster/src/contract/answers/join-rules.ts'
+import type { NodeAnswer } from '../../../packages/cluster/src/contract/answers/nodes.ts'
+import type { TaskAnswer } from '../../../packages/cluster/src/contract/answers/tasks.ts'
+import { checkJwtFileIsPrivate, listJwtDirectories } from '../../../packages/cluster/src/worker/jwt-file.ts'
+import { tempDir } from '../../support/temp-dir.ts'
+import { until } from '../../support/until.ts'
+import { Sandbox } from '../support/cluster-processes.ts'
+import { createJwtSigner, jobClaims, podClaims } from '../support/jwt-issuer.ts'
+
+/** The rule has keys, so nothing is fetched from here. */
+const ISSUER = 'https://127.0.0.1:1'
+
+/** Makes a directory that every user can read, with a link to the file as in a volume of Kubernetes. */
+function projectJwt(jwt: string): string {
+  const directory = tempDir()
+  chmodSync(directory, 0o755)
+  mkdirSync(join(directory, '..data'), { mode: 0o755 })
+  writeFileSync(join(directory, '..data/token'), jwt, { mode: 0o644 })
+  symlinkSync('..data/token', join(directory, 'token'))
+  return join(directory, 'token')
+}
+
+it('a worker joins with a JWT file that its tasks cannot read, stays one node after a kill, and leaves at its stop', async () => {
+  await using sandbox = new Sandbox()
+  const manager = await sandbox.manager()
+  const signer = createJwtSigner()
+  writeFileSync(sandbox.path('keys.json'), signer.keys)
+  const flags = ['--issuer', ISSUER, '--kubernetes', 'jobs/runner', '--keys', sandbox.path('keys.json')]
+  const made = await manager.operate(['join-rule', 'create', 'pods', ...flags])
+  const { cluster, audience } = JSON.parse(made.stdout) as JoinRuleAnswer
+  const sign = (size: number): string =>
+    signer.sign({ ...jobClaims(ISSUER, audience, Date.now()), ...podClaims('p1'), more: 'x'.repeat(size) })
+  const file = projectJwt(sign(Math.floor(((16_384 - sign(0).length) * 3) / 4) - 1))
+  expect(readFileSync(file).length).toBeGreaterThan(16_380)
+  const byRule = ['--join', manager.address, '--cluster', cluster, '--rule', 'pods', '--jwt-file', file]
+  const start = (name: string) => sandbox.start(['worker', '--data', sandbox.path(name), ...byRule])
+  const workers = async () => await manager.call<readonly NodeAnswer[]>('node/ls', { filters: ['role=worker'] })
+
+  const first = start('pod')
+  const { nodeId } = await first.wait('joined')
+  await first.kill('SIGKILL')
+  expect((await start('second').ended).stderr).toContain('JOIN_JWT_REJECTED')
+  expect(await manager.process.wait('join-refused')).toMatchObject({ rule: 'pods', reason: 'instance-has-node' })
+
+  const worker = start('pod')
+  await worker.wait('session')
+  const delivery = await worker.wait('delivery')
+  expect(await workers()).toMatchObject([{ id: nodeId, joinRule: { name: 'pods' } }])
+  const read = ['sh', '-c', `if cat ${file} || cat ${dirname(file)}/..data/token; then exit 9; else exit 7; fi`]
+  await manager.operate(['task', 'run', '--node', String(nodeId), '--', ...read])
+  const hasFailed = async () =>
+    (await manager.call<readonly TaskAnswer[]>('task/ls')).find(({ state }) =>
+      ['failed', 'rejected'].includes(state),
+    ) ?? null
+  const { exitCode } = await until('the task has ended', hasFailed)
+  const levels: Readonly<Record<string, number | null>> = { namespace: 7, uid: null, directory: 9 }
+  expect(exitCode).toBe(levels[String(delivery['isolation'])])
+  expect(await worker.kill('SIGTERM')).toMatchObject({ code: 0 })
+  expect([await workers(), existsSync(sandbox.path('pod/node.key'))]).toEqual([[], false])
+  expect((await manager.operate(['join-rule', 'rm', 'pods'])).code).toBe(0)
+})
+
+it('a JWT file is refused in a directory that tasks need, or if only its mode can keep them out', () => {
+  const file = projectJwt('a.b.c')
+  expect(listJwtDirectories(file, [])).toEqual([dirname(file)])
+  expect(listJwtDirectories(file, [], dirname(file))).toEqual([])
+  expect(() => listJwtDirectories('/etc/token', [])).toThrowCode('JOIN_JWT_UNUSABLE')
+  expect(() => listJwtDirectories(file, [join(dirname(file), 'work')])).toThrowCode('JOIN_JWT_UNUSABLE')
+  const check = (): void => {
+    checkJwtFileIsPrivate(file)
+  }
+  expect(check).toThrowCode('JOIN_JWT_UNUSABLE')
+  chmodSync(file, 0o600)
+  expect(check).not.toThrow()
+})

@@ -1,0 +1,97 @@
+import { writeFileSync } from 'node:fs'
+import { createServer, type ServerResponse } from 'node:http'
+import { join } from 'node:path'
+import { describe, expect, it } from 'vitest'
+import { createJwtVerifier } from '../../../../packages/cluster/src/manager/nodes/join-rules/verify-jwt.ts'
+import type { JoinRule } from '../../../../packages/cluster/src/manager/state/parts/identity/join-rules.ts'
+import { listenForTest } from '../../../support/forward-proxy.ts'
+import { tempDir } from '../../../support/temp-dir.ts'
+import { createJwtSigner, jobClaims } from '../../support/jwt-issuer.ts'
+
+const DISCOVERY = '/.well-known/openid-configuration'
+
+async function issuerOnLoopback(more: Partial<JoinRule> = {}) {
+  const world = {
+    now: Date.UTC(2027, 0),
+    signer: createJwtSigner(),
+    answers: new Map<string, (response: ServerResponse) => unknown>(),
+  }
+  const requests: string[] = []
+  const host = await listenForTest(
+    createServer(({ url = '', headers }, response) => {
+      requests.push(headers.authorization === undefined ? url : `${url} ${headers.authorization}`)
+      const usual = url === DISCOVERY ? JSON.stringify({ issuer, jwks_uri: `${issuer}/keys` }) : world.signer.keys
+      ;(world.answers.get(url) ?? (() => response.end(usual)))(response)
+    }),
+  )
+  const issuer = `http://${host}`
+  const rule = { name: 'a', issuer, claims: { repository_id: '4711' }, maxNodes: 1, createdAt: 0, ...more }
+  const verify = createJwtVerifier(() => world.now)
+  const check = async (by = world.signer, header: object = {}, claims: object = {}): Promise<string> =>
+    await verify(by.sign({ ...jobClaims(issuer, 'us', world.now), ...claims }, header), rule, 'us').then(
+      () => 'accepted',
+      (error: unknown) => (error as { readonly reason: string }).reason,
+    )
+  return { world, requests, issuer, check }
+}
+
+describe('the keys of a join rule', () => {
+  it('are fetched at most twice a minute, and never from an address in a JWT', async () => {
+    const { world, requests, issuer, check } = await issuerOnLoopback()
+    expect(await Promise.all([check(), check(), check()])).toEqual(['accepted', 'accepted', 'accepted'])
+    const other = createJwtSigner()
+    const named = { jku: `${issuer}/named`, x5u: `${issuer}/named` }
+    expect(await check(other, named)).toBe('key-unknown')
+    expect(await check(world.signer, {}, { iss: `${issuer}/named` })).toBe('issuer')
+    expect(await check(world.signer, {}, { aud: 'them' })).toBe('audience')
+    expect(await check(world.signer, {}, { more: 'x'.repeat(13_000) })).toBe('too-large')
+    expect(requests).toEqual([DISCOVERY, '/keys'])
+    const former = world.signer
+    world.signer = other
+    world.now += 30_000
+    expect([await check(other, named), await check(former)]).toEqual(['accepted', 'key-unknown'])
+    expect(requests).toEqual([DISCOVERY, '/keys', DISCOVERY, '/keys'])
+  })
+
+  it('last an hour while the issuer fails, and 10 minutes after it has withdrawn them', async () => {
+    const { world, check } = await issuerOnLoopback()
+    await check()
+    world.answers.set('/keys', (response) => response.writeHead(500).end())
+    world.now += 3_600_000
+    expect(await check()).toBe('accepted')
+    world.now += 1
+    expect(await check()).toBe('keys-unavailable')
+    world.answers.clear()
+    world.now += 30_000
+    expect(await check()).toBe('accepted')
+    const former = world.signer
+    world.signer = createJwtSigner()
+    world.now += 600_000
+    expect(await check(former)).toBe('key-unknown')
+  })
+
+  it.each<readonly [string, string, (response: ServerResponse) => unknown]>([
+    ['redirects', '/keys', (response) => response.writeHead(302, { location: '/moved' }).end()],
+    ['sends too much', '/keys', (response) => response.end(`{"keys":[]${' '.repeat(300_000)}}`)],
+    ['sends no JSON', '/keys', (response) => response.end('<html>')],
+    ['sends no keys', '/keys', (response) => response.end('null')],
+    ['never ends its answer', '/keys', (response) => response.write('{')],
+    ['names another issuer', DISCOVERY, (response) => response.end('{"issuer":"other"}')],
+  ])('are unavailable if the issuer %s, which is not asked again at once', async (_what, path, answer) => {
+    const { world, requests, check } = await issuerOnLoopback()
+    world.answers.set(path, answer)
+    expect([await check(), await check()]).toEqual(['keys-unavailable', 'keys-unavailable'])
+    expect(requests).toEqual(path === DISCOVERY ? [DISCOVERY] : [DISCOVERY, '/keys'])
+  })
+
+  it('are fetched with the token file only if it holds a JWT of the issuer', async () => {
+    const tokenFile = join(tempDir(), 'token')
+    const { world, requests, issuer, check } = await issuerOnLoopback({ tokenFile })
+    writeFileSync(tokenFile, world.signer.sign({ iss: 'other' }), { mode: 0o600 })
+    expect([await check(), requests]).toEqual(['keys-unavailable', []])
+    const token = world.signer.sign({ iss: issuer })
+    writeFileSync(tokenFile, `${token}\n`)
+    world.now += 30_000
+    expect([await check(), requests]).toEqual(['accepted', [`${DISCOVERY} Bearer ${token}`, `/keys Bearer ${token}`]])
+  })
+})
