@@ -30,18 +30,21 @@ export function continueStoppedUpdates({ services }: ServiceReader): void {
   for (const { name } of services.list({ state: 'update-stopped' })) services.restart(name).catch(() => undefined)
 }
 
-/** After the last fault, exactly the wanted copies run, on nodes that are not drained. */
+/** After the last fault, exactly the wanted copies run, on a drained node only if their zone has no other. */
 export function checkServicesQuiet(model: Model, system: System, { services }: ServiceReader): void {
   const running = system.copies.filter(({ isRunning }) => isRunning)
+  const hasNodeIn = (zone: string): boolean =>
+    MACHINES.some((one) => ZONES[one] === zone && !model.drained.has(system.machines[one].id))
   for (const { task, nodeId } of running) {
     expect([...model.services.keys()], 'the service of a running copy').toContain(task.spec.service)
-    expect([...model.drained], 'drained nodes').not.toContain(nodeId)
+    if (hasNodeIn(model.services.get(task.spec.service)?.spec.zone ?? ''))
+      expect([...model.drained], 'drained nodes').not.toContain(nodeId)
   }
   for (const [name, { replicas, spec, restartOnSecretChange }] of model.services) {
     const copies = running.filter(({ task }) => task.spec.service === name)
     const { state, tasks } = services.inspect(name)
     expect(copies.map(({ task }) => task.id).sort(), 'running copies').toEqual(tasks.map(({ id }) => id).sort())
-    const hasNode = MACHINES.some((one) => ZONES[one] === spec.zone && !model.drained.has(system.machines[one].id))
+    const hasNode = hasNodeIn(spec.zone)
     expect(state, 'the state of a service').toBe(hasNode || replicas === 0 ? 'settled' : 'waiting')
     if (!hasNode) continue
     expect(copies.map(({ task }) => task.spec)).toEqual(Array.from({ length: replicas }, () => spec))

@@ -83,6 +83,41 @@ describe('planService', () => {
     expect(plan(2, { nodes, copies: [copy(1, 'b', { state: 'starting' }), copy(2, 'a')] }).said).toBe('')
   })
 
+  it('a drain stops no copy on an absent node, and none while a moved copy is unproven or no node has room', () => {
+    const drained = node('a', { isDrained: true })
+    const copies = [copy(1, 'a'), copy(2, 'a')]
+    expect(plan(2, { copies, nodes: [{ ...drained, state: 'away' }, node('b')] }).said).toBe('')
+    for (const others of [[], [node('b', { room: 0 })], [node('b', { state: 'away' })]])
+      expect(plan(2, { copies, nodes: [drained, ...others] })).toMatchObject({ said: '', lacksNode: true })
+    const after = (moved: Partial<ServiceCopy>) =>
+      plan(2, { nodes: [drained, node('b')], copies: [copy(1, 'b', moved), copy(2, 'a')] }).said
+    const failing = { state: 'waiting', endedAt: NOW, failedOn: ['b', 'b'] } as const
+    expect([after({ startedAt: NOW }), after(failing), after({})]).toEqual(['', '', 'stop 2a'])
+  })
+
+  it('a new copy counts as monitored only while its node is connected', () => {
+    const copies = [copy(1, 'a', { revision: 2 }), copy(2, 'b')]
+    const beside = (more: Partial<ServiceNode>) =>
+      plan(2, { update: 'running', copies, nodes: [node('a', more), node('b')] }, 2)
+    expect(beside({ state: 'away' }).said).toBe('')
+    expect(beside({ readySince: NOW - 500 })).toMatchObject({ said: '', wakeAt: NOW + MONITOR_MS - 500 })
+    expect(beside({ readySince: NOW - MONITOR_MS }).said).toBe('stop 2b')
+    expect(plan(1, { copies: [copy(1, 'a')], nodes: [node('a', { readySince: NOW })] }).isSettled).toBe(true)
+  })
+
+  it('an update on nodes with waiting tasks leaves at most one copy without a place', () => {
+    const actual = { update: 'running', nodes: [node('a', { room: 0 }), node('b', { room: -1 })] } as const
+    expect(plan(1, { ...actual, copies: [copy(2, 'b')] }, 2).said).toBe('stop 2b')
+    expect(plan(2, { ...actual, copies: [copy(1, 'a', { state: 'waiting' }), copy(2, 'b')] }, 2).said).toBe('')
+  })
+
+  it('after a stopped update, added copies get the old revision, and a drain still moves the old copies', () => {
+    const copies = [copy(1, 'b', { revision: 2, startedAt: NOW }), copy(2, 'a')]
+    expect(plan(3, { update: 'stopped', copies }, 2).steps).toMatchObject([{ copy: { slot: 3, revision: 1 } }])
+    const nodes = [node('a', { isDrained: true }), node('b')]
+    expect(plan(2, { update: 'stopped', copies, nodes }, 2).said).toBe('stop 2a')
+  })
+
   it('scaling down first removes copies that are not running, and then copies on the node with the most copies', () => {
     const copies = [copy(1, 'a', { state: 'waiting' }), copy(2, 'a'), copy(3, 'a'), copy(4, 'b')]
     expect(plan(2, { copies }).said).toBe('stop 3a, forget 1a')

@@ -6,7 +6,7 @@ export interface PinnedSecret {
   readonly version: number
 }
 
-/** A secret's file with a version, an owner or a mode. Give the name alone as a string if you need none of them. */
+/** A secret's file with a version, an owner or a mode. With only a name, it means the same as that string. */
 export interface SecretFile extends Partial<PinnedSecret> {
   readonly name: string
   /** The owner of the file. The default is the user of the task. */
@@ -112,6 +112,9 @@ export interface NewTask {
   /**
    * The longest time that the task may run, counted from its start. The node then stops the task within its grace
    * period, also while no manager can be reached. The task is `failed` in any case, and its message names the limit.
+   *
+   * A function cannot be killed. If it ignores its abort signal, it is `abandoned` after the grace period. Its programs
+   * are killed and its secrets wiped, but its code runs on, and no longer counts toward the node's `maxTasks`.
    */
   readonly timeoutMs?: number
   /**

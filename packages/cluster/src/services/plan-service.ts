@@ -39,6 +39,9 @@ function toWaiting(copy: ServiceCopy, now: number): ServiceCopy {
 
 const toStopStep = (copy: ServiceCopy): ServiceStep => ({ type: 'stop', copy: { ...copy, state: 'stopping' } })
 
+const chooseNextToStop = (copies: readonly ServiceCopy[]): ServiceCopy | undefined =>
+  copies.find(({ state }) => state === 'starting') ?? copies[0]
+
 /** Returns the revision with which a copy starts. After a failed update, each copy keeps the one that it has. */
 const nextRevisionOf = (copy: ServiceCopy, { update, revision }: Situation): number =>
   update === 'stopped' ? copy.revision : revision
@@ -64,7 +67,11 @@ function planEnds(copies: readonly ServiceCopy[], situation: Situation, now: num
 const isStepOf = (step: ServiceStep, { slot }: ServiceCopy): boolean => 'copy' in step && step.copy.slot === slot
 
 /** Yields the copies without a task: those that wait, and new ones in the lowest free slots. */
-function* listIdleCopies(copies: readonly ServiceCopy[], { replicas, revision }: Situation): Generator<ServiceCopy> {
+function* listIdleCopies(copies: readonly ServiceCopy[], situation: Situation): Generator<ServiceCopy> {
+  const { replicas, update } = situation
+  // After a failed update, an added copy gets the revision that has worked.
+  const outdated = update === 'stopped' ? copies.filter((copy) => copy.revision !== situation.revision) : []
+  const { revision } = outdated.find(({ state }) => state === 'running') ?? outdated[0] ?? situation
   yield* copies.filter(({ state }) => state === 'waiting')
   const taken = new Set(copies.map(({ slot }) => slot))
   for (let slot = 1; taken.size < replicas; slot += 1) {
@@ -98,20 +105,31 @@ function planStarts(copies: readonly ServiceCopy[], situation: Situation) {
   return { steps, isDelayed, lacksNode: unplaced.size > 0 }
 }
 
-/** Stops the copies of drained nodes. A running copy is stopped only while no other copy is on its way. */
-function planDrain(copies: readonly ServiceCopy[], { nodeOf }: Situation, isStarting: boolean): readonly ServiceStep[] {
-  const isReachable = (copy: ServiceCopy): boolean => nodeOf(copy)?.state === 'ready'
-  const leaving = copies.filter(
-    (copy) => hasTask(copy) && copy.state !== 'stopping' && nodeOf(copy)?.isDrained === true,
-  )
-  const idle = leaving.filter((copy) => copy.state === 'starting' || !isReachable(copy))
-  if (idle.length > 0) return idle.map(toStopStep)
-  const isMoving = copies.some((copy) => (copy.state === 'starting' || copy.state === 'stopping') && isReachable(copy))
-  return isStarting || isMoving ? [] : leaving.slice(0, 1).map(toStopStep)
+/** Whether the host has seen a copy run for `monitorMs`. The end of a task on an absent node is reported late. */
+function hasProvenItself(copy: ServiceCopy, { hasPassed, monitorMs, nodeOf }: Situation): boolean {
+  const node = nodeOf(copy)
+  if (copy.state !== 'running' || node?.state !== 'ready') return false
+  return hasPassed(copy.startedAt, monitorMs) && hasPassed(node.readySince ?? null, monitorMs)
 }
 
-const hasProvenItself = (copy: ServiceCopy, { hasPassed, monitorMs }: Situation): boolean =>
-  copy.state === 'running' && hasPassed(copy.startedAt, monitorMs)
+/** Stops the next copy of a drained node, once a node can take it and the other copies have proven themselves. */
+function planDrain(copies: readonly ServiceCopy[], situation: Situation, isStarting: boolean) {
+  const { update, nodeOf, placement } = situation
+  const isLeaving = (copy: ServiceCopy): boolean =>
+    (copy.state === 'starting' || copy.state === 'running') && nodeOf(copy)?.isDrained === true
+  const reachable = copies.filter((copy) => isLeaving(copy) && nodeOf(copy)?.state === 'ready')
+  const revisions = new Set(reachable.map((copy) => nextRevisionOf(copy, situation)))
+  const placeable = [...revisions].filter(placement.hasNodeFor)
+  const next = chooseNextToStop(reachable.filter((copy) => placeable.includes(nextRevisionOf(copy, situation))))
+  if (next === undefined) return { steps: [], lacksNode: reachable.length > 0 }
+  const isOnItsWay = (copy: ServiceCopy): boolean => {
+    if (copy.state === 'stopping') return true
+    // The failing copies of a stopped update do not keep the copies of another revision from moving.
+    if (isLeaving(copy) || (update === 'stopped' && copy.revision !== next.revision)) return false
+    return !hasProvenItself(copy, situation)
+  }
+  return { steps: isStarting || copies.some(isOnItsWay) ? [] : [toStopStep(next)], lacksNode: false }
+}
 
 /** Stops the next outdated copy, once the new copies have proven themselves and a node can take its successor. */
 function planUpdate(copies: readonly ServiceCopy[], situation: Situation) {
@@ -127,11 +145,13 @@ function planUpdate(copies: readonly ServiceCopy[], situation: Situation) {
   const reachable = outdated.filter((copy) => hasTask(copy) && nodeOf(copy)?.state === 'ready')
   if (update === 'stopped' || reachable.length === 0) return none
   const hasOtherNode = placement.hasNodeFor(revision)
+  // A task that waits on a full node takes the freed place first. Only one copy at a time may wait for such a task.
+  const mayWait = copies.every(hasTask)
   const replaceable = reachable.filter((copy) => {
     const node = nodeOf(copy)
-    return hasOtherNode || (node !== undefined && canRun(node, revision) && (node.room ?? 0) >= 0)
+    return hasOtherNode || (node !== undefined && canRun(node, revision) && (mayWait || (node.room ?? 0) >= 0))
   })
-  const next = replaceable.find(({ state }) => state === 'starting') ?? replaceable[0]
+  const next = chooseNextToStop(replaceable)
   return next === undefined ? { ...none, lacksNode: true } : { ...none, steps: [toStopStep(next)] }
 }
 
@@ -140,7 +160,7 @@ function isSettledCopy(copy: ServiceCopy, situation: Situation): boolean {
   if (copy.state !== 'running' || copy.revision !== situation.revision || node?.state !== 'ready') return false
   // A program that fails at once is also `running` for a moment.
   const isDoubted = copy.starts <= 1 || copy.failedOn.length > 0
-  return node.isDrained !== true && (!isDoubted || hasProvenItself(copy, situation))
+  return node.isDrained !== true && (!isDoubted || situation.hasPassed(copy.startedAt, situation.monitorMs))
 }
 
 /**
@@ -149,10 +169,12 @@ function isSettledCopy(copy: ServiceCopy, situation: Situation): boolean {
  *
  * - **Spread.** A copy starts on the node with the fewest copies. A running copy is never moved to a new node for that.
  * - **Restart.** A copy that has ended starts again at once, and after further failures with a growing pause.
- * - **Move.** The copies of a removed node start elsewhere at once. Those of a drained node are stopped first, one by
- *   one. Those of a lost node are abandoned if another node can take them.
+ * - **Move.** The copies of a removed node start elsewhere at once. Those of a lost node are abandoned if another
+ *   node can take them.
+ * - **Drain.** A copy of a drained node stays until another node can take it. It is then stopped, and its successor must
+ *   run for `monitorMs` before the next one is stopped.
  * - **Update.** An outdated copy is stopped, and its successor must run for `monitorMs` before the next one is stopped.
- *   The update stops when a new copy fails.
+ *   That time starts again when its node reconnects. The update stops when a new copy fails.
  *
  * @example
  * ```ts
@@ -196,10 +218,10 @@ export function planService(desired: DesiredService, { now, update, nodes, ...ac
   const copies = all.filter((copy) => !surplus.has(copy))
   const starts = planStarts(copies, situation)
   const drains = planDrain(copies, situation, starts.steps.length > 0)
-  const isBusy = starts.isDelayed || starts.steps.length + drains.length > 0
+  const isBusy = starts.isDelayed || starts.steps.length + drains.steps.length > 0
   const updates = isBusy ? { steps: [], lacksNode: false } : planUpdate(copies, situation)
-  const steps = [...starts.steps, ...drains, ...updates.steps]
+  const steps = [...starts.steps, ...drains.steps, ...updates.steps]
   const isSettled =
     update === 'none' && all.length === desired.replicas && all.every((copy) => isSettledCopy(copy, situation))
-  return { steps, wakeAt, lacksNode: starts.lacksNode || updates.lacksNode, isSettled }
+  return { steps, wakeAt, lacksNode: starts.lacksNode || drains.lacksNode || updates.lacksNode, isSettled }
 }

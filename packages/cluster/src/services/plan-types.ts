@@ -3,7 +3,7 @@ export interface DesiredService {
   readonly replicas: number
   /** Identifies what the copies should run. A copy with another number is replaced. */
   readonly revision: number
-  /** How long a new copy must run before the next one is replaced. */
+  /** How long a new copy must run before the next one is replaced or moved. */
   readonly monitorMs: number
 }
 
@@ -33,6 +33,11 @@ export interface ServiceNode {
   readonly id: string
   /** A node that is `away` keeps its copies. The copies of a `lost` node start elsewhere. */
   readonly state: 'away' | 'lost' | 'ready'
+  /**
+   * The time since which the host has been in contact with a ready node, in epoch milliseconds. A copy counts as
+   * monitored only from then on. The default is that the contact was never interrupted.
+   */
+  readonly readySince?: number
   /** The revisions that the node can run and may run. */
   readonly revisions: readonly number[]
   /** The number of its tasks, of all services. It decides between nodes with equally many copies. */
@@ -77,7 +82,7 @@ export interface ServicePlan {
   readonly steps: readonly ServiceStep[]
   /** The time at which to plan again if nothing changes; null if only a change needs a new plan. */
   readonly wakeAt: number | null
-  /** True if a copy should start, and no node can take it. */
+  /** True if a copy should start or move, and no node can take it. */
   readonly lacksNode: boolean
   /** True if exactly the wanted copies run. */
   readonly isSettled: boolean

@@ -35,11 +35,9 @@ const SECRET_FILE_FIELDS = ['gid', 'mode', 'uid', 'version']
 function isSecretFile(value: unknown): boolean {
   if (!isObject(value)) return isString(value)
   const { name, ...details } = value as Readonly<Record<string, unknown>>
-  const given = Object.entries(details)
   return (
     isString(name) &&
-    given.length > 0 &&
-    given.every(([key, one]) => SECRET_FILE_FIELDS.includes(key) && Number.isSafeInteger(one))
+    Object.entries(details).every(([key, one]) => SECRET_FILE_FIELDS.includes(key) && Number.isSafeInteger(one))
   )
 }
 

@@ -68,6 +68,40 @@ describe('placement and restart of service copies', () => {
     expect(cluster.runs.map(({ isRunning }) => isRunning)).toEqual([false, false, true])
   })
 
+  it('a copy stays on a drained node until another node joins, and the service says why', async () => {
+    await using cluster = await openServiceBed({ a: 'api' })
+    await cluster.apply({ replicas: 2 })
+    await cluster.settled()
+    const { id } = await cluster.manager.nodes.drain(cluster.nodes['a']!.id)
+    await cluster.pass(5000, 1000)
+    expect(cluster.manager.services.inspect('shop')).toMatchObject({
+      state: 'waiting',
+      running: 2,
+      reason: expect.stringContaining(`a copy stays on the drained node ${id}, because no worker is ready`) as string,
+    })
+    await cluster.open('b', 'api')
+    await cluster.settled()
+    expect(cluster.places()).toBe('bb')
+  })
+
+  it('a pinned copy starts only after the removed copy of a service with its name has stopped', async () => {
+    await using cluster = await openServiceBed({ a: 'api' })
+    const { services, tasks } = cluster.manager
+    const definition = { replicas: 1, spec: 'slow', nodeId: cluster.nodes['a']!.id, monitorMs: 0 }
+    await cluster.apply(definition)
+    for (const removed of ['task', 'service']) {
+      const { id } = (await cluster.settled()).tasks[0]!
+      await (removed === 'task' ? tasks.remove(id) : services.remove('shop'))
+      await cluster.apply(definition)
+      await cluster.pass(3000)
+      expect(cluster.running().map(({ taskId }) => taskId)).toEqual([id])
+    }
+    await cluster.settled()
+    expect(cluster.runs.map(({ isRunning }) => isRunning)).toEqual([false, false, true])
+    await services.remove('shop')
+    await cluster.pass(7000, 1000)
+  })
+
   it('a service reports why no node can run its copies, and starts them when a node joins or has free capacity', async () => {
     await using cluster = await openServiceBed({ w: 'web' })
     const { manager } = cluster
@@ -98,19 +132,23 @@ describe('placement and restart of service copies', () => {
       { state: 'waiting', reason: 'a copy keeps failing: the handler failed: out of order' },
     ])
     const began = cluster.bed.now()
-    await cluster.apply({ replicas: 1, spec: 'mended' })
+    expect(await cluster.apply({ replicas: 1, spec: 'mended' })).not.toHaveProperty('reason')
     await cluster.settled()
     expect(cluster.bed.now() - began).toBeLessThan(30_000)
   })
 })
 
 describe('service updates', () => {
-  it('applying the same service definition with its keys in a different order restarts no copy', async () => {
+  it('applying the same service definition with reordered keys and explicit defaults restarts no copy', async () => {
     await using cluster = await openServiceBed(API)
     for (const name of ['db', 'key']) await cluster.manager.secrets.create({ name, value: name })
     const first = await cluster.apply({ spec: { x: 1, y: 2 }, secrets: { db: 'db', key: 'key' } })
     await cluster.settled()
-    const same = { spec: { y: 2, x: 1 }, secrets: { key: 'key', db: 'db' } }
+    const same = {
+      spec: { y: 2, x: 1 },
+      secrets: { key: { name: 'key' }, db: { name: 'db', mode: 0o400 } },
+      stopGraceMs: 10_000,
+    }
     expect(await cluster.apply(same)).toMatchObject({ revision: 1, updatedAt: first.updatedAt, state: 'settled' })
     await cluster.apply({ ...same, replicas: 5 })
     await cluster.settled()
@@ -159,6 +197,36 @@ describe('service updates', () => {
     await cluster.settled()
     expect(cluster.running().slice(0, 2)).toEqual(kept)
     expect(cluster.running().map(({ spec }) => spec)).toEqual([1, 1, 1])
+  })
+
+  it('a service update does not count the time in which the manager is down as monitored time', async () => {
+    await using cluster = await openServiceBed(API)
+    await cluster.apply({ spec: 1 })
+    await cluster.settled()
+    await cluster.apply({ spec: 2, monitorMs: 60_000 })
+    while (cluster.manager.services.inspect('shop').running < 3 || cluster.runs.length < 4) await cluster.pass(500)
+    await cluster.manager.close()
+    await cluster.bed.advance(120_000)
+    await cluster.reopenManager()
+    await cluster.pass(30_000, 2000)
+    expect([cluster.runs.length, cluster.places()]).toEqual([4, 'abc'])
+  })
+
+  it('a task that waits on a full node names the limit, and does not block the update of a service', async () => {
+    await using cluster = await openServiceBed({})
+    await cluster.open('a', 'api', { maxTasks: 1 })
+    await cluster.apply({ replicas: 1, spec: 1 })
+    await cluster.settled()
+    const { id } = await cluster.manager.tasks.create({
+      nodeId: cluster.nodes['a']!.id,
+      handler: 'shop',
+      spec: 'broken',
+    })
+    await cluster.pass(1000)
+    expect(cluster.manager.tasks.inspect(id).message).toContain('limit of tasks (1)')
+    await cluster.apply({ replicas: 1, spec: 2 })
+    await cluster.settled()
+    expect(cluster.runs.map(({ spec }) => spec)).toEqual([1, 'broken', 2])
   })
 
   it('a service update stops no running copy while no node can run the new version', async () => {

@@ -16,7 +16,10 @@ export interface Run {
   isRunning: boolean
 }
 
-/** A manager on a testbed, and nodes whose function `shop` runs until it is stopped. With the spec `broken` it fails. */
+/**
+ * A manager on a testbed, and nodes whose function `shop` runs until it is stopped. With the spec `broken` it fails.
+ * With the spec `slow` it needs five seconds to stop.
+ */
 export async function openServiceBed(
   zones: Readonly<Record<string, string>>,
   more: (now: () => number) => Pick<ManagerOptions<never>, 'sources'> = () => ({}),
@@ -65,6 +68,7 @@ export async function openServiceBed(
         runs.push(run)
         if (task.spec !== 'broken' && !signal.aborted)
           await Promise.race([once(signal, 'abort'), once(crashed.signal, 'abort')])
+        if (task.spec === 'slow') await bed.sleep(5000)
         run.isRunning = false
         throw signal.aborted ? signal.reason : new Error('out of order')
       })

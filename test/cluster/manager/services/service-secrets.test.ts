@@ -98,6 +98,18 @@ describe('secrets of services', () => {
     expect(cluster.runs).toMatchObject([{ value: 'three' }])
   })
 
+  it('a service without a zone runs only in the zone to which its SOURCE:PATH is limited', async () => {
+    let source = leasingSource()
+    await using cluster = await openServiceBed({ a: 'api', w: 'web' }, (now) => ({
+      sources: { vault: (source = leasingSource(now)) },
+    }))
+    source.values.set('creds', 'user-%')
+    await cluster.manager.secrets.create({ name: 'limited', from: 'vault:creds', zone: 'api' })
+    await cluster.apply({ secrets: { db: 'vault:creds' }, replicas: 2 })
+    await cluster.settled()
+    expect(cluster.places()).toBe('aa')
+  })
+
   it('each service copy gets its own lease of a dynamic secret, and removing the service revokes the leases', async () => {
     let source = leasingSource()
     await using cluster = await openServiceBed({ a: 'api' }, (now) => ({

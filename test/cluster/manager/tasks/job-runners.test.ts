@@ -254,7 +254,11 @@ describe('task time limits', () => {
       await manager.tasks.ended((await manager.tasks.create({ timeoutMs: 50, ...task }, PATIENT)).id)
     expect([await run({ handler: 'late' }), await run({ handler: 'stuck', stopGraceMs: 1 })]).toMatchObject([
       { state: 'failed', exitCode: null, message: 'exit code 0 after its time limit of 50 ms: half' },
-      { state: 'failed', exitCode: null, message: 'ended by SIGKILL after its time limit of 50 ms' },
+      {
+        state: 'failed',
+        exitCode: null,
+        message: 'abandoned after its time limit of 50 ms: the function has not returned, and may still run',
+      },
     ])
     await expect(run({ handler: 'late', timeoutMs: 0 })).rejects.toThrowCode('TASK_INVALID')
   })

@@ -113,8 +113,9 @@ export interface NodeMethods<Where extends Place = 'here'> {
   readonly inspect: (id: string) => Reading<Where, NodeDetails>
   /**
    * Gives a worker no new tasks, also none that name it, until `undrain`. The tasks that it has run to their end, and
-   * the copies of services move to other nodes. The call does not wait for either. A drain outlasts restarts, and takes
-   * no right from the node: use `evict` for a node that you do not trust.
+   * the copies of services move one by one. A copy stays while no other node can take it, and its service says so. The
+   * call waits for neither. A drain outlasts restarts, and takes no right from the node: use `evict` for a node that
+   * you do not trust.
    *
    * @throws ClusterError `MANAGER_TOO_OLD` while a manager runs a release before 0.3.
    *

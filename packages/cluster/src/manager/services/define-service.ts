@@ -2,6 +2,7 @@ import { isDeepStrictEqual } from 'node:util'
 import { nodeOf, parseZone } from '@leastwise/identity'
 import { checkPlace, grantOf, inspectSecret, MAX_REFERENCES, SecretsError, secretVersions } from '@leastwise/secrets'
 import type { ServiceRequest } from '../../contract/operations/services.ts'
+import { DEFAULT_STOP_GRACE_MS } from '../../contract/stop-grace.ts'
 import { ClusterError } from '../../errors.ts'
 import { findSecret } from '../secrets/find-secret.ts'
 import type { ClusterCommand, ClusterState } from '../state/cluster-state.ts'
@@ -95,10 +96,16 @@ export function settingsOf({
   return { replicas, lostAfterMs, monitorMs, restartOnSecretChange }
 }
 
-/** Compares two pieces of work. The order of the properties in a spec does not count. */
+/** Compares two pieces of work. The order of the properties in a spec does not count, nor a default that is given. */
 function isSameWork(a: ServiceWork, b: ServiceWork): boolean {
   const comparable = (work: ServiceWork): unknown =>
-    JSON.parse(JSON.stringify({ ...work, spec: work.spec === undefined ? [] : [JSON.parse(work.spec)] }))
+    JSON.parse(
+      JSON.stringify({
+        stopGraceMs: DEFAULT_STOP_GRACE_MS,
+        ...work,
+        spec: work.spec === undefined ? [] : [JSON.parse(work.spec)],
+      }),
+    )
   return isDeepStrictEqual(comparable(a), comparable(b))
 }
 

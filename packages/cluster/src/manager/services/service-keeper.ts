@@ -152,8 +152,9 @@ export function createServiceKeeper(options: ServiceKeeperOptions): ServiceKeepe
     describe: (service) => {
       const state = store.state()
       const view = viewService(state, service, parts)
-      const refusal = view.plan.steps.length === 0 ? null : (watches.get(service.name)?.refusal?.message ?? null)
-      return describeService(service, view, { state, presence, now: clock.now(), refusal })
+      const last = watches.get(service.name)?.refusal
+      const refusal = view.plan.steps.length > 0 && last?.revision === service.current.number ? last.message : null
+      return describeService(service, view, { ...options, state, now: clock.now(), refusal })
     },
     untilChange: async (name, signal) => {
       const sleepers = new Set<() => void>()

@@ -3,12 +3,30 @@ import { SecretsError } from '@leastwise/secrets'
 import { ClusterError } from '../../errors.ts'
 import type { ServiceNode } from '../../services/plan-types.ts'
 import { hasDuplicatedIdentity } from '../nodes/two-holders.ts'
+import type { ExternalSources } from '../secrets/sources/external-sources.ts'
 import type { ClusterState } from '../state/cluster-state.ts'
 import { isDrained } from '../state/parts/drains.ts'
 import { revisionsOf, type ServiceRecord, type ServiceWork } from '../state/parts/service-list.ts'
 import { countActiveTasksOnNode } from '../state/parts/task-list.ts'
 import { checkNamedNode, chooseNode } from '../tasks/choose-node.ts'
 import { canRun, findObstacle, lacksFunctions, type NodeFacts, type Obstacle, taskNeedsOf } from '../tasks/node-fit.ts'
+
+/** What decides, beside the log, whether a node can take a copy. */
+export interface NodeSources {
+  readonly presence: NodeFacts
+  readonly outside: Pick<ExternalSources, 'reachFor'>
+}
+
+const copyNeedsOf = (state: ClusterState, { outside }: NodeSources, service: string, work: ServiceWork) =>
+  taskNeedsOf(state, { ...work, service }, (nodeId) => {
+    for (const { from } of work.references) if (from !== null) outside.reachFor(state, from, { nodeId, service })
+  })
+
+/** Whether the copies of a member have to move. */
+export function isNodeDrained(state: ClusterState, nodeId: string): boolean {
+  const node = nodeOf(state.membership, nodeId)
+  return node !== null && (node.role !== 'worker' || node.availability === 'drain' || isDrained(state.drains, nodeId))
+}
 
 /** Whether a node is connected, and gets its assignments. */
 export const isNodeReady = (state: ClusterState, presence: NodeFacts, nodeId: string): boolean =>
@@ -17,11 +35,12 @@ export const isNodeReady = (state: ClusterState, presence: NodeFacts, nodeId: st
 /** Returns a function that says why a node cannot take a copy with this work; null if it can. */
 export function createObstacleFinder(
   state: ClusterState,
-  presence: NodeFacts,
+  sources: NodeSources,
   service: string,
   work: ServiceWork,
 ): (nodeId: string) => Obstacle | null {
-  const needs = taskNeedsOf(state, { ...work, service })
+  const { presence } = sources
+  const needs = copyNeedsOf(state, sources, service, work)
   return (nodeId) => {
     if ((work.nodeId ?? nodeId) !== nodeId) return 'zone'
     const obstacle = findObstacle(state, presence, nodeId, needs)
@@ -42,17 +61,17 @@ export const listMemberIds = (state: ClusterState): readonly string[] => [
 /** Describes the members among these nodes for a plan. It calls no node `lost` or expected. */
 export function describeNodes(
   state: ClusterState,
-  presence: NodeFacts,
+  sources: NodeSources,
   service: ServiceRecord,
   ids: Iterable<string>,
 ): readonly (ServiceNode & { readonly obstacle: Obstacle | null })[] {
+  const { presence } = sources
   const finders = revisionsOf(service).map(({ number, work }) => ({
     number,
-    find: createObstacleFinder(state, presence, service.name, work),
+    find: createObstacleFinder(state, sources, service.name, work),
   }))
   return [...ids].flatMap((id) => {
-    const node = nodeOf(state.membership, id)
-    if (node === null) return []
+    if (nodeOf(state.membership, id) === null) return []
     const obstacles = finders.map(({ find }) => find(id))
     const tasks = countActiveTasksOnNode(state.tasks, id)
     return {
@@ -61,26 +80,32 @@ export function describeNodes(
       revisions: finders.flatMap(({ number }, at) => ((obstacles[at] ?? 'full') === 'full' ? number : [])),
       tasks,
       room: (presence.abilitiesOf(id)?.maxTasks ?? Infinity) - tasks,
-      isDrained: node.role !== 'worker' || node.availability === 'drain' || isDrained(state.drains, id),
+      isDrained: isNodeDrained(state, id),
       obstacle: obstacles[0] ?? null,
     }
   })
 }
 
 /** Says why no node can take a copy of a service. */
-export function explainLackOfNode(state: ClusterState, presence: NodeFacts, { name, current }: ServiceRecord): string {
+export function explainLackOfNode(state: ClusterState, sources: NodeSources, { name, current }: ServiceRecord): string {
+  const { presence } = sources
   const { work } = current
   const { nodeId } = work
+  const needs = copyNeedsOf(state, sources, name, work)
+  const named = nodeId === undefined ? null : nodeOf(state.membership, nodeId)
   try {
-    if (nodeId === undefined) chooseNode(state, taskNeedsOf(state, { ...work, service: name }), presence)
-    else if (nodeOf(state.membership, nodeId) === null)
-      return `the node ${nodeId} was removed; name another node or a zone`
+    if (nodeId === undefined) chooseNode(state, needs, presence)
+    else if (named === null) return `the node ${nodeId} was removed; name another node or a zone`
     else checkNamedNode(state, presence, nodeId, work)
   } catch (error) {
     if (error instanceof ClusterError || error instanceof SecretsError) return error.message
     throw error
   }
-  if (nodeId !== undefined) return `the node ${nodeId} is away, at its limit of tasks, or cannot run the work`
+  if (named !== null)
+    return (
+      needs.secretRefusalAt(named)?.message ??
+      `the node ${named.nodeId} is away, at its limit of tasks, or cannot run the work`
+    )
   return work.spec === undefined
     ? 'no worker is ready for the copies of an earlier revision; restart the service'
     : 'no worker has a function for the spec; register one with node.run(fn)'

@@ -2,10 +2,9 @@ import type { ServiceAnswer } from '../../contract/answers/services.ts'
 import type { ClusterState } from '../state/cluster-state.ts'
 import { findCopy, type ServiceRecord } from '../state/parts/service-list.ts'
 import { findTask } from '../state/parts/task-list.ts'
-import type { NodeFacts } from '../tasks/node-fit.ts'
 import { describeEnd } from './copy-commands.ts'
 import { needsRestartForSecrets } from './define-service.ts'
-import { explainLackOfNode } from './service-nodes.ts'
+import { explainLackOfNode, isNodeDrained, type NodeSources } from './service-nodes.ts'
 import type { CopyView, ServiceView } from './service-view.ts'
 
 /** What keeps a service from its desired state. It has no message of a task, which may repeat a secret. */
@@ -15,8 +14,9 @@ export type ServiceTrouble =
   | 'a copy keeps failing'
   | 'its update has stopped'
 
-/** Whether a copy has failed, and has not run for `monitorMs` since. */
-function isFailing({ copy }: CopyView, { monitorMs }: ServiceRecord, now: number): boolean {
+/** Whether a copy of the present revision has failed, and has not run for `monitorMs` since. */
+function isFailing({ copy }: CopyView, { current, monitorMs }: ServiceRecord, now: number): boolean {
+  if (copy.revision !== current.number) return false
   const isProven = copy.state === 'running' && Math.abs(now - (copy.startedAt ?? now)) >= monitorMs
   return copy.failedOn.length > 1 && copy.state !== 'stopping' && !isProven
 }
@@ -33,9 +33,8 @@ export function findTrouble(
   return view.copies.some((copy) => isFailing(copy, service, now)) ? 'a copy keeps failing' : null
 }
 
-export interface StatusFacts {
+export interface StatusFacts extends NodeSources {
   readonly state: ClusterState
-  readonly presence: NodeFacts
   readonly now: number
   /** The message of the error that has refused the last start; null if there is none. */
   readonly refusal: string | null
@@ -45,31 +44,34 @@ export interface StatusFacts {
 export function describeService(
   service: ServiceRecord,
   view: ServiceView,
-  { state, presence, now, refusal }: StatusFacts,
+  facts: StatusFacts,
 ): Pick<ServiceAnswer, 'reason' | 'running' | 'state'> {
+  const { state, now, refusal } = facts
   const { copies, plan } = view
   const running = copies.filter(({ copy, isReachable }) => copy.state === 'running' && isReachable).length
   const trouble = findTrouble(service, view, refusal !== null, now)
+  const staying = copies.find(({ copy }) => copy.state === 'running' && isNodeDrained(state, copy.nodeId))
+  const explain = (reason: string): string =>
+    staying === undefined ? reason : `a copy stays on the drained node ${staying.copy.nodeId}, because ${reason}`
   switch (trouble) {
     case 'its update has stopped':
       return { running, state: 'update-stopped', reason: `a new copy has failed: ${service.update.reason ?? ''}` }
     case 'a copy cannot be created':
-      return { running, state: 'waiting', reason: `${trouble}: ${refusal ?? ''}` }
+      return { running, state: 'waiting', reason: explain(`${trouble}: ${refusal ?? ''}`) }
     case 'a copy has no node':
-      return { running, state: 'waiting', reason: explainLackOfNode(state, presence, service) }
+      return { running, state: 'waiting', reason: explain(explainLackOfNode(state, facts, service)) }
     case 'a copy keeps failing': {
       const slot = copies.find((copy) => isFailing(copy, service, now))?.copy.slot ?? 0
       const lastId = findCopy(service, slot)?.endedTaskIds.at(-1) ?? ''
-      return { running, state: 'waiting', reason: `${trouble}: ${describeEnd(findTask(state.tasks, lastId))}` }
+      return { running, state: 'waiting', reason: explain(`${trouble}: ${describeEnd(findTask(state.tasks, lastId))}`) }
     }
     case null: {
-      if (service.update.state === 'running' || needsRestartForSecrets(state, service))
-        return { running, state: 'updating' }
-      if (plan.isSettled) return { running, state: 'settled' }
+      const isUpdating = service.update.state === 'running' || needsRestartForSecrets(state, service)
+      if (!isUpdating && plan.isSettled) return { running, state: 'settled' }
       const away = copies.find(({ copy, isReachable }) => !isReachable && copy.state !== 'waiting')
       return {
         running,
-        state: 'changing',
+        state: isUpdating ? 'updating' : 'changing',
         ...(away === undefined ? {} : { reason: `the node ${away.copy.nodeId} is away` }),
       }
     }

@@ -9,7 +9,7 @@ import { findTask, hasTaskEnded, isBeingStopped, type TaskRecord } from '../stat
 import type { PresenceTracker } from '../state/presence-board.ts'
 import type { NodeFacts } from '../tasks/node-fit.ts'
 import type { ConnectionTimes } from './connection-times.ts'
-import { describeNodes, isNodeReady, listMemberIds } from './service-nodes.ts'
+import { describeNodes, isNodeDrained, isNodeReady, listMemberIds, type NodeSources } from './service-nodes.ts'
 
 /** Nodes try to connect every 8 seconds at the latest, and need 15 seconds to notice that a connection is dead. */
 const RECONNECT_GRACE_MS = 30_000
@@ -17,9 +17,11 @@ const RECONNECT_GRACE_MS = 30_000
 const ARRIVAL_MS = 1000
 /** The other managers learn within this time that a worker stops. */
 const DEPARTURE_MS = 1000
+/** No event names the services that a changed limit of a source concerns. */
+const SOURCE_LIMIT_POLL_MS = 5000
 
 /** What a manager knows beside the log. */
-export interface ViewSources {
+export interface ViewSources extends NodeSources {
   readonly presence: NodeFacts & Pick<PresenceTracker, 'isCurrent'>
   readonly times: ConnectionTimes
   readonly now: () => number
@@ -114,7 +116,7 @@ function msOfArrival(state: ClusterState, nodeId: string, { presence, times, now
 
 /** Plans a service. The cost depends on the number of nodes only while a copy has to be placed. */
 export function viewService(state: ClusterState, service: ServiceRecord, sources: ViewSources): ServiceView {
-  const { presence } = sources
+  const { presence, times } = sources
   const { replicas, monitorMs, current, update } = service
   const now = sources.now()
   const copies = listCopies(service).map((record) => viewCopy(state, presence, record))
@@ -125,9 +127,14 @@ export function viewService(state: ClusterState, service: ServiceRecord, sources
     return ms > 0
   }
   const overdue = new Set([...measureAbsences(service, copies, sources)].flatMap(([id, ms]) => (lasts(ms) ? [] : id)))
-  const needsNode = update.state === 'running' || overdue.size > 0 || copies.filter(isActive).length < replicas
+  const isDraining = copies.some((one) => isActive(one) && isNodeDrained(state, one.copy.nodeId))
+  const needsNode =
+    update.state === 'running' || isDraining || overdue.size > 0 || copies.filter(isActive).length < replicas
   const ids = needsNode ? listMemberIds(state) : new Set(copies.map(({ copy }) => copy.nodeId))
-  const described = describeNodes(state, presence, service, ids)
+  const described = describeNodes(state, sources, service, ids).map((node) => ({
+    ...node,
+    readySince: now - Math.floor(times.msInState(node.id) ?? times.msSinceReset()),
+  }))
   const targets = described.filter(({ revisions }) => revisions.length > 0)
   const departing = new Set(
     copies.flatMap(({ task }) =>
@@ -149,5 +156,6 @@ export function viewService(state: ClusterState, service: ServiceRecord, sources
     { now, update: update.state, copies: copies.map(({ copy }) => copy), nodes },
   )
   if (plan.wakeAt !== null) lasts(plan.wakeAt - now)
+  if (plan.lacksNode && described.some(({ obstacle }) => obstacle === 'secrets')) lasts(SOURCE_LIMIT_POLL_MS)
   return { copies, plan, validForMs, wantsNode: needsNode }
 }

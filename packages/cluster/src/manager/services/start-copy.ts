@@ -12,7 +12,7 @@ import { createObstacleFinder } from './service-nodes.ts'
 
 export interface CopyStartParts extends Pick<ManagerParts, 'now' | 'store'> {
   readonly presence: NodeFacts
-  readonly outside: Pick<ExternalSources, 'takeForTask'>
+  readonly outside: Pick<ExternalSources, 'reachFor' | 'takeForTask'>
 }
 
 /** Ends a start that the log has overtaken. Values that were fetched for it are revoked. */
@@ -41,7 +41,7 @@ function isStillDue(planned: ServiceRecord, service: ServiceRecord, copy: Servic
  * @throws the error that refuses the task, for example because a secret has expired or its source fails.
  */
 export async function startCopy(parts: CopyStartParts, planned: ServiceRecord, copy: ServiceCopy): Promise<void> {
-  const { store, presence, outside, now } = parts
+  const { store, outside, now } = parts
   const { name } = planned
   const { work } = revisionsOf(planned).find(({ number }) => number === copy.revision) ?? planned.current
   const { zone: _, ...fields } = work
@@ -49,7 +49,7 @@ export async function startCopy(parts: CopyStartParts, planned: ServiceRecord, c
   const confirm = (state: ClusterState): ServiceRecord => {
     const service = findService(state.services, name)
     if (service === null || !isStillDue(planned, service, copy)) throw new PlanOutdated()
-    if (createObstacleFinder(state, presence, name, work)(copy.nodeId) !== null) throw new PlanOutdated()
+    if (createObstacleFinder(state, parts, name, work)(copy.nodeId) !== null) throw new PlanOutdated()
     return service
   }
   const place = (state: ClusterState): string => {

@@ -1,5 +1,5 @@
 import { setImmediate as nextTurn } from 'node:timers/promises'
-import { createHold, type RefusedValue } from '@leastwise/secrets'
+import { createHold, type Hold, type RefusedValue } from '@leastwise/secrets'
 import type { AssignmentSet, Task, Worker } from '@leastwise/swarm'
 import { isContainerTask } from '../../contract/container-task.ts'
 import { sleepUntilWoken } from '../../system/sleepers.ts'
@@ -7,10 +7,11 @@ import { hasIdentity } from '../identities/identity-files.ts'
 import { createIdentityKeeper } from '../identities/identity-keeper.ts'
 import { createOutputStore } from '../output/output-store.ts'
 import { type HeldTask, isPartialSet, toSecretSet, wipeSet } from '../secrets/held-set.ts'
-import { createSecretReporter } from '../secrets/secret-reports.ts'
+import { createSecretReporter, type SecretReporter } from '../secrets/secret-reports.ts'
 import { createAssignmentCheck } from './assignment-check.ts'
 import { desiredActionOf, NOT_STARTED_STATES } from './desired-state.ts'
 import { createHandlerQueue } from './handler-queue.ts'
+import { createRemovedCopies } from './removed-copies.ts'
 import { createTaskStatusStore } from './status-board.ts'
 import { UNKNOWN_TASK_END } from './task-history.ts'
 import { createTaskRuns, stoppingError, type TaskRunOptions, type Waiting } from './task-runs.ts'
@@ -32,6 +33,30 @@ export interface TaskExecutor {
 /** How long a stopping worker tries to report the ends of its tasks to its manager. */
 const FINAL_REPORT_TIMEOUT_MS = 2_000
 
+interface RefusalParts extends Pick<TaskRunOptions, 'announce'> {
+  readonly hold: Hold<HeldTask>
+  readonly reporter: SecretReporter
+}
+
+/**
+ * Reports secrets that the manager should not have sent: older versions, and secrets that no task needs. The node
+ * keeps its current values.
+ */
+function refuseSecrets(
+  { hold, reporter, announce }: RefusalParts,
+  { resultsIn }: AssignmentSet,
+  older: readonly RefusedValue[],
+): void {
+  for (const { secretId, valueVersion } of older) {
+    announce({ event: 'secret-refused', secretId, valueVersion, reason: 'older' })
+    for (const { id, secretIds } of hold.tasks())
+      if (secretIds.includes(secretId)) reporter.refused(id, secretId, valueVersion, 'a newer version is held')
+  }
+  // The task that needs the secret may come with the next part of the set.
+  if (isPartialSet(resultsIn)) return
+  for (const secretId of hold.dropUnneeded()) announce({ event: 'secret-refused', secretId, reason: 'not-granted' })
+}
+
 export function createExecutor(options: TaskRunOptions): TaskExecutor {
   const { history, announce, clock } = options
   const hold = createHold<HeldTask>()
@@ -39,7 +64,9 @@ export function createExecutor(options: TaskRunOptions): TaskExecutor {
   const check = createAssignmentCheck(clock)
   const outputs = createOutputStore(clock.now)
   const reporter = createSecretReporter(clock.now)
-  const onEnded = (): void => {
+  const copies = createRemovedCopies()
+  const onEnded = (taskId: string): void => {
+    copies.ended(taskId)
     if (waiting.size > 0) starting = starting.then(startWaiting)
   }
   const identities = createIdentityKeeper({
@@ -61,7 +88,9 @@ export function createExecutor(options: TaskRunOptions): TaskExecutor {
   const startWaiting = async (): Promise<void> => {
     for (const [taskId, turn] of waiting) {
       if (runs.isFull()) return
+      if (copies.delays(turn.task)) continue
       waiting.delete(taskId)
+      copies.started(turn.task)
       const started = runs.start(turn)
       // The pull of an image can take minutes, and so can the wait for an identity. Neither may delay other tasks.
       if (isContainerTask(turn.task) || hasIdentity(turn.task)) void started
@@ -84,6 +113,7 @@ export function createExecutor(options: TaskRunOptions): TaskExecutor {
     dequeue(taskId)
     board.forget(taskId)
     if (!runs.has(taskId)) return
+    copies.removed(taskId)
     void runs.stop(taskId).then(() => {
       board.forget(taskId)
     })
@@ -114,21 +144,6 @@ export function createExecutor(options: TaskRunOptions): TaskExecutor {
     else post(task.id, past.state, past)
   }
 
-  /**
-   * Reports secrets that the manager should not have sent: older versions, and secrets that no task needs. The node
-   * keeps its current values.
-   */
-  const refuse = ({ resultsIn }: AssignmentSet, older: readonly RefusedValue[]): void => {
-    for (const { secretId, valueVersion } of older) {
-      announce({ event: 'secret-refused', secretId, valueVersion, reason: 'older' })
-      for (const { id, secretIds } of hold.tasks())
-        if (secretIds.includes(secretId)) reporter.refused(id, secretId, valueVersion, 'a newer version is held')
-    }
-    // The task that needs the secret may come with the next part of the set.
-    if (isPartialSet(resultsIn)) return
-    for (const secretId of hold.dropUnneeded()) announce({ event: 'secret-refused', secretId, reason: 'not-granted' })
-  }
-
   const apply = (set: AssignmentSet, setNumber: number): void => {
     const held = toSecretSet(set)
     const change = (() => {
@@ -141,7 +156,7 @@ export function createExecutor(options: TaskRunOptions): TaskExecutor {
     for (const taskId of change.removed) remove(taskId)
     for (const { task } of change.updated) take(task, setNumber)
     for (const { id } of change.renewed ?? []) runs.renew(id)
-    refuse(set, change.refused ?? [])
+    refuseSecrets({ hold, reporter, announce }, set, change.refused ?? [])
     announce({ event: 'assigned', kind: set.kind, secrets: hold.size(), tasks: hold.tasks().length })
   }
 

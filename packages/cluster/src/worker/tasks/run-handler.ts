@@ -27,6 +27,12 @@ const exitBySignal = (signal: NodeJS.Signals): TaskWorkExit => ({
   isInterrupted: true,
 })
 
+const ABANDONED_EXIT: TaskWorkExit = {
+  ...exitBySignal('SIGKILL'),
+  message: 'the function has not returned, and may still run',
+  isAbandoned: true,
+}
+
 /** Makes copies of a task's secrets for its handler. They are wiped when the task ends. */
 function createSecretCopies({ valueOf }: HandlerRunOptions['secrets']): {
   readonly copyOf: HandledTask['secret']
@@ -158,7 +164,7 @@ export function runHandler(
   })
   const signal = (name: NodeJS.Signals): void => {
     if (name === 'SIGKILL') {
-      giveUp(exitBySignal(name))
+      giveUp(hasBegun ? ABANDONED_EXIT : aborted())
       end()
       programs.kill()
     } else if (!hasBegun) giveUp(aborted())

@@ -10,6 +10,8 @@ export interface TaskWorkExit extends TaskExit {
   readonly isInterrupted: boolean
   /** Whether a function ended because of its abort signal, and no process received `signal`. */
   readonly isAbortOnly?: boolean
+  /** Whether a function had not returned when its grace period ended. A function cannot be killed. */
+  readonly isAbandoned?: boolean
 }
 
 /** Why a task was asked to stop: the manager no longer wants it, or its worker stops. */
@@ -18,8 +20,10 @@ export type StopReason = 'unwanted' | 'worker'
 /** Whether the exit code fits the protocol, which carries it as a signed 32-bit integer. */
 export const isInt32ExitCode = (code: number | null): code is number => code !== null && code === (code | 0)
 
-const describeExit = ({ code, signal, isAbortOnly = false }: TaskWorkExit): string =>
-  signal === null ? `exit code ${code ?? '?'}` : isAbortOnly ? 'aborted' : `ended by ${signal}`
+function describeExit({ code, signal, isAbortOnly = false, isAbandoned = false }: TaskWorkExit): string {
+  if (signal === null) return `exit code ${code ?? '?'}`
+  return isAbandoned ? 'abandoned' : isAbortOnly ? 'aborted' : `ended by ${signal}`
+}
 
 /**
  * Returns the end of a task that was still running at its time limit. The task has failed, whatever its result is.

@@ -46,7 +46,7 @@ interface WorkerParts {
   readonly reporter: SecretReporter
   readonly identities: IdentityKeeper
   /** Called when a started task has ended. */
-  readonly onEnded: () => void
+  readonly onEnded: (taskId: string) => void
 }
 
 /** A task that waits to start, and the number of its assignment set. */
@@ -175,6 +175,7 @@ export function createTaskRuns(options: TaskRunOptions, parts: WorkerParts): Tas
   const ready = files.removeAll()
   let isStopping = false
   const { post, store, report, reject } = createTaskReports({ ...options, board, isStopping: () => isStopping })
+  const launch = createLauncher(options, parts, { files, fileWatch, post })
 
   const wipeTask = async (taskId: string): Promise<void> => {
     fileWatch.remove(taskId)
@@ -194,8 +195,6 @@ export function createTaskRuns(options: TaskRunOptions, parts: WorkerParts): Tas
   // The files of interrupted tasks are wiped here. Some of these tasks may have been removed since, so no assignment
   // would trigger their wipe.
   for (const taskId of history.interrupted ?? []) wipeEarlierRun(taskId)
-
-  const launch = createLauncher(options, parts, { files, fileWatch, post })
 
   const terminate = ({ graceMs }: StartedTask, { running, exited }: LaunchedTask): void => {
     stopGracefully({ ...running, exited }, killing.signal.aborted ? 0 : graceMs, clock)
@@ -250,7 +249,7 @@ export function createTaskRuns(options: TaskRunOptions, parts: WorkerParts): Tas
         )
         .finally(() => {
           started.delete(id)
-          parts.onEnded()
+          parts.onEnded(id)
         }),
     }
     started.set(id, run)

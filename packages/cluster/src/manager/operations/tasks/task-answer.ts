@@ -1,6 +1,6 @@
 import type { ListedTask, TaskAnswer, TaskWithNodeState } from '../../../contract/answers/tasks.ts'
 import type { TaskWork } from '../../state/parts/decide-tasks.ts'
-import { hasTaskEnded, type TaskRecord } from '../../state/parts/task-list.ts'
+import { countActiveTasksOnNode, hasTaskEnded, type TaskRecord } from '../../state/parts/task-list.ts'
 import { nodeStateOf } from '../node-answer.ts'
 import type { OperationContext } from '../operation-context.ts'
 
@@ -31,11 +31,20 @@ export const toTaskAnswer = (task: TaskRecord): TaskAnswer => ({
   ...(task.service === undefined ? {} : { service: task.service }),
 })
 
+/** Returns the message of a task that waits for a place on its node; null for any other task. */
+function describeWaitForRoom({ presence, store }: OperationContext, task: TaskRecord): string | null {
+  if (hasTaskEnded(task) || task.state === 'starting' || task.state === 'running' || task.message !== '') return null
+  const limit = presence.abilitiesOf(task.nodeId)?.maxTasks ?? Infinity
+  const isFull = countActiveTasksOnNode(store.state().tasks, task.nodeId) > limit
+  return isFull ? `waits for its turn, because its node is at its limit of tasks (${limit})` : null
+}
+
 export function toTaskWithNodeState(context: OperationContext, task: TaskRecord): TaskWithNodeState {
   const nodeState = nodeStateOf(context, task.nodeId)
   // Without the reports of the other managers, the node may be connected to one of them.
   const isAway = nodeState !== 'ready' && (nodeState === 'duplicated' || context.presence.isCurrent())
-  return { ...toTaskAnswer(task), ...(isAway && !hasTaskEnded(task) ? { nodeState } : {}) }
+  const message = (isAway ? null : describeWaitForRoom(context, task)) ?? task.message
+  return { ...toTaskAnswer(task), message, ...(isAway && !hasTaskEnded(task) ? { nodeState } : {}) }
 }
 
 export function toListedTask(context: OperationContext, task: TaskRecord): ListedTask {

@@ -14,7 +14,7 @@ import { createValueFetcher, type ValueFetcher } from './take-values.ts'
 export type SourcesByName = Readonly<Record<string, SecretSource>>
 
 /** The sources of secret values that are stored outside the cluster. A location is named `SOURCE:PATH`. */
-export interface ExternalSources extends ValueFetcher, Pick<SourceRestrictions, 'copiesOf'> {
+export interface ExternalSources extends ValueFetcher, Pick<SourceRestrictions, 'copiesOf' | 'reachFor'> {
   /** Returns the secrets that currently cannot be updated from their source, sorted by name. */
   readonly stale: () => readonly StaleSecret[]
   /** Keeps secrets in sync with their sources until the manager stops. */
@@ -65,6 +65,7 @@ export function createExternalSources(
   return {
     ...createValueFetcher(options),
     copiesOf: shared.limits.copiesOf,
+    reachFor: shared.limits.reachFor,
     stale: shared.staleness.list,
     follow: async () => {
       await followSources(options, signal)
