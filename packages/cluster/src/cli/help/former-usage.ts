@@ -33,6 +33,6 @@ export const formatOrchestratorUsage = (): string =>
     // Options that do not fit on the line are shown by `task run --help`.
     ...operatorCommands(COMMAND_PROFILES['leastwise-orchestrator']).map(
       ({ usage, summary }) =>
-        `  ${usage.replaceAll(/ \[--(service SERVICE|secret-signal SIGNAL)\]| \[--key .* \[--stop-grace DURATION\]|\[,version=N\]| \[--template .* \[--env [^\]]*\]/g, '')}\n      ${summary}`,
+        `  ${usage.replaceAll(/ \[--(service SERVICE|secret-signal SIGNAL)\]| \[--key .* \[--stop-grace DURATION\]|\[,version=N\]| \[--template .*\](?= -- )|(?<=service \w+ .*) \[--secret .*\.\.\.\](?= \[OPTION)| \[--image NAME\|--handler NAME\]/g, '')}\n      ${summary}`,
     ),
   ].join('\n')
