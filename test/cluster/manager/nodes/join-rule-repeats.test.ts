@@ -1,0 +1,39 @@
+import { join } from 'node:path'
+import { type NodeOptions, openManager, openNode } from '@leastwise/cluster'
+import { openKeyFile, systemClock, systemRandom } from '@leastwise/identity/node'
+import { createPendingKey, joinCluster } from '@leastwise/swarm/node'
+import { expect, it } from 'vitest'
+import { tokenOfPublicHalf } from '../../../../packages/cluster/src/contract/joining/rule-join.ts'
+import { saveRecoveryKey } from '../../../../packages/cluster/src/system/credentials.ts'
+import { tempDir } from '../../../support/temp-dir.ts'
+import { createJwtSigner, jobClaims } from '../../support/jwt-issuer.ts'
+
+it('a worker that was killed before it stored its certificate gets the same node again, also with a new jti', async () => {
+  await using manager = await openManager({ directory: tempDir(), listen: '127.0.0.1:0' })
+  const signer = createJwtSigner()
+  const rule = { name: 'builds', issuer: 'https://127.0.0.1:1', githubRepositoryId: '4711', keys: signer.keys }
+  const { cluster, audience } = await manager.joinRules.create({ ...rule, maxNodes: 1 })
+  const sign = (more: object): string => signer.sign({ ...jobClaims(rule.issuer, audience, Date.now()), ...more })
+  const directory = tempDir()
+  const pendingKey = await createPendingKey()
+  await saveRecoveryKey(await openKeyFile(join(directory, 'joining.key')), pendingKey)
+  const { nodeId } = await joinCluster({
+    addresses: [manager.address],
+    token: tokenOfPublicHalf(cluster),
+    byRule: { rule: 'builds', jwt: async () => await Promise.resolve(sign({})) },
+    pendingKey,
+    clock: systemClock,
+    random: systemRandom,
+    signal: new AbortController().signal,
+  })
+  const optionsWith = (claims: object): NodeOptions => ({
+    directory,
+    managers: [manager.address],
+    join: { cluster, rule: 'builds', jwt: () => sign(claims) },
+  })
+
+  // A refusal in between must not cost the worker its key.
+  await expect(openNode(optionsWith({ sub: 'repo:ada/other' }))).rejects.toThrowCode('JOIN_JWT_REJECTED')
+  await using node = await openNode(optionsWith({}))
+  expect([node.id, manager.joinRules.list()[0]?.nodes]).toEqual([nodeId, 1])
+})
