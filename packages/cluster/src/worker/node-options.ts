@@ -68,7 +68,11 @@ export interface NodeOptions {
   readonly multiProcess?: boolean
   /**
    * The most tasks that the node runs at once. The default is no limit. At the limit, a manager chooses another node. A
-   * task that names this node waits here for its turn, and its `timeoutMs` counts from its start.
+   * task that names this node waits here for its turn, and its `timeoutMs` counts from its start. When a copy of a
+   * service is replaced, such a task runs before the new copy.
+   *
+   * A function that ignores its abort signal cannot be killed. After its grace period it no longer counts, although it
+   * may still run.
    */
   readonly maxTasks?: number
   /** The node's name in lists. The default is the host name of this machine. */
