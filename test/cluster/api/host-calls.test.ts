@@ -133,7 +133,12 @@ describe('the manager API', () => {
     await manager.tasks.ended((await create('db')).id)
     expect(seen).toEqual(['heron', 'egret'])
     await expect(create({ name: 'db', version: 3 })).rejects.toMatchObject({ code: 'SECRET_VERSION_UNKNOWN' })
-    for (const odd of [{ name: 'db' }, { name: 'db', version: '1' }, { name: 'db', version: 1, owner: 0 }, null])
+    for (const odd of [
+      { name: 'db', version: undefined },
+      { name: 'db', version: '1' },
+      { name: 'db', version: 1, owner: 0 },
+      null,
+    ])
       await expect(create(odd)).rejects.toThrow('tasks.create: secrets is an object; give names by files')
     await node.close()
     await manager.close()
