@@ -209,6 +209,3 @@ export function findTrustProblem(trust: Partial<NodeTrust> | null): string | nul
   if (source === undefined || isMetadataSource(source)) return null
   return 'trust.source has to be directorySource(PATH) or httpSource(URL)'
 }
-
-/** Validates `trust` before the node joins and uses up its token. */
-export const isNodeTrust = (trust: Partial<NodeTrust> | null): boolean => findTrustProblem(trust) === null

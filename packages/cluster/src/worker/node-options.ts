@@ -1,7 +1,7 @@
 import type { NodeEvent } from '../contract/events.ts'
 import { parseOrigins } from '../node-to-node/proofs/proof-url.ts'
 import { validateOptions } from '../system/options.ts'
-import { isNodeTrust, type NodeTrust } from '../trust/node-trust.ts'
+import { findTrustProblem, type NodeTrust } from '../trust/node-trust.ts'
 import type { ContainerOptions } from './containers/container-options.ts'
 import { type RuleJoinOptions, validateRuleJoinOptions } from './rule-join.ts'
 import type { dangerouslyWriteSecretsToDisk } from './secrets/disk-mount.ts'
@@ -131,8 +131,9 @@ export function validateNodeOptions(options: NodeOptions): NodeOptions {
   if (join !== undefined) validateRuleJoinOptions(join)
   if (name !== undefined && !NODE_NAME_PATTERN.test(name))
     throw new TypeError('openNode: name has 1 to 253 printable characters')
-  if (trust !== undefined && !isNodeTrust(trust))
-    throw new TypeError('openNode: trust has to be { root, ...systemTrust({ file, source }) }')
+  // This check comes before the node joins and uses up its token.
+  const problem = trust === undefined ? null : findTrustProblem(trust)
+  if (problem !== null) throw new TypeError(`openNode: ${problem}`)
   parseOrigins('openNode', options.origin)
   return options
 }

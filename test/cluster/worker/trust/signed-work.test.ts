@@ -41,6 +41,10 @@ describe.skipIf(missing !== null)(
       options = { directory: place('node'), managers: [manager.address], trust }
       for (const wrong of [null, 'root.json', parts, { root }])
         await expect(openNode({ ...options, token, trust: wrong as never })).rejects.toThrow(TypeError)
+      for (const member of ['root', 'memory', 'source'])
+        await expect(openNode({ ...options, token, trust: { ...trust, [member]: 'a/path' } })).rejects.toThrow(
+          `openNode: trust.${member} `,
+        )
       expect(() => systemTrust({ file: place('seen'), source: 'public' as never })).toThrow('systemTrust: source')
       node = await openNode({ ...options, token })
     })
