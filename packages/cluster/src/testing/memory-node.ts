@@ -16,6 +16,12 @@ import { NO_ISOLATION_CAPABILITIES, openTaskDirectories } from '../worker/secret
 import { type TaskEnd, type TaskHistory, UNKNOWN_TASK_END } from '../worker/tasks/task-history.ts'
 import type { TestClock } from './test-clock.ts'
 
+/**
+ * A closed temporary node drops a longer eviction list. Such nodes rarely open again, and thousands of copies would
+ * fill the memory.
+ */
+const MAX_KEPT_EVICTIONS = 100
+
 /** The state of a node that has no data directory. */
 export interface NodeMemory {
   credentials: NodeCredentials | null
@@ -143,8 +149,8 @@ export async function openNodeMemory(
     },
     leave: async (end) => {
       if (end === 'evicted') Object.assign(memory, createEmptyNodeMemory())
-      // Temporary nodes rarely open again, and thousands of copies of the eviction list would fill the memory.
-      else if (credentials.temporary === true) memory.evictions = null
+      else if (credentials.temporary === true && (memory.evictions?.set.size ?? 0) > MAX_KEPT_EVICTIONS)
+        memory.evictions = null
       await place.mount.remove()
     },
   }
