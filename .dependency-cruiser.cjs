@@ -27,6 +27,7 @@ const DOORS = [
   },
   { module: '@bufbuild', from: '^packages/((swarm|raftlog-etcd)/src|raftlog/src/gen)/' },
   { module: '@sigstore', from: '^packages/trust/src/node/images/' },
+  { module: '@noble/curves', from: '^packages/trust/src/node/images/' },
   { module: 'yaml', from: '^packages/secrets/src/template/' },
   { module: 'age-encryption', from: '^packages/raftlog/src/node/' },
   { module: 'node-webcrypto-p11', from: '^packages/identity/src/node/' },
