@@ -122,7 +122,13 @@ const buildProgram = async (dir, entries) =>
     },
     {
       chunkFileNames: 'program/[name].js',
-      codeSplitting: { groups: [{ name: 'foreign', test: FOREIGN }] },
+      codeSplitting: {
+        groups: [
+          { name: 'foreign', test: FOREIGN, priority: 1 },
+          // Every command loads these modules, and one file loads faster than thirty.
+          { name: 'command-line', test: /[\\/]src[\\/]cli[\\/]command-line\.ts$/ },
+        ],
+      },
       banner: noticesIn,
       sourcemap: false, // not all of its sources are in the package
     },

@@ -6,6 +6,7 @@ import type { Receipt, ReceiptsCheck, ReceiptsFileHeader, ReceiptsFileSignature 
 import { encodeRequest } from '../../contract/wire-form.ts'
 import { ClusterError } from '../../errors.ts'
 import { callManager, streamFromManager } from '../../operator/client.ts'
+import { decodeText } from '../../system/typed-text.ts'
 import {
   type LocalCall,
   type OperatorCommand,
@@ -21,10 +22,9 @@ type ReceiptsOutputLine = Receipt | ReceiptsCheck | ReceiptsFileHeader | Receipt
 const MAX_RECEIPTS_FILE_BYTES = 256 * 1024 * 1024
 
 async function* verifyReceiptsFile(given: ParsedArguments, file: string, target: Parameters<LocalCall['parts']>[0]) {
-  const [{ readPemOption }, { readLimitedFile }, { decodeText }, { checkReceipts }] = await Promise.all([
+  const [{ readPemOption }, { readLimitedFile }, { checkReceipts }] = await Promise.all([
     import('../flags/file-flags.ts'),
     import('../../system/read-file.ts'),
-    import('../../system/typed-text.ts'),
     import('../../manager/secrets/receipts-file.ts'),
   ])
   const text = decodeText(readLimitedFile(file, 'the file of receipts', MAX_RECEIPTS_FILE_BYTES))

@@ -4,6 +4,7 @@ import type { TaskWorkRequest } from '../../contract/operations/tasks.ts'
 import type { TaskIdentity } from '../../contract/tasks/task-identity.ts'
 import { ClusterError } from '../../errors.ts'
 import { parseDuration } from '../../system/duration.ts'
+import { decodeText } from '../../system/typed-text.ts'
 import { type ParsedArguments, readListOption, readStringOption } from './command.ts'
 import { splitNameAndValue, toRecordWithoutDuplicates } from './field-flags.ts'
 
@@ -19,10 +20,7 @@ async function readTemplateFlag(given: string): Promise<readonly [string, Templa
     .map((part) => splitNameAndValue(part, TEMPLATE_USAGE))
   const { source, target, format, ...others } = Object.fromEntries(parts) as Partial<Record<string, string>>
   if (source === undefined || Object.keys(others).length > 0) throw new ClusterError('USAGE', TEMPLATE_USAGE)
-  const [{ readLimitedFile }, { decodeText }] = await Promise.all([
-    import('../../system/read-file.ts'),
-    import('../../system/typed-text.ts'),
-  ])
+  const { readLimitedFile } = await import('../../system/read-file.ts')
   return [
     target ?? basename(source),
     {
