@@ -135,7 +135,7 @@ const toIdentitySettings = ({ jwt = {}, certificate, lifetimeMs, uid }: Fields['
   ...(lifetimeMs === undefined
     ? []
     : [{ subject: 'identity.lifetimeMs', value: String(lifetimeMs), needsSignature: true } as const]),
-  ...(uid === undefined ? [] : [{ subject: 'identity.uid', value: String(uid) }]),
+  ...(uid === undefined ? [] : [{ subject: 'identity.uid', value: String(uid), needsSignature: true } as const]),
 ]
 
 const withSignalPrefix = (signal: string): string => (signal.startsWith('SIG') ? signal : `SIG${signal}`)

@@ -251,6 +251,7 @@ it('a signed task gets only the JWT audiences and the certificate that its signa
     { jwt: { a: 'cloud' } },
     { certificate: 'svid.pem' },
     { jwt: { a: 'vault' }, lifetimeMs: 86_400_000 },
+    { jwt: { a: 'vault' }, uid: 0 },
   ])
     expect(await ask('/permitted', more)).toContain('NOT_PERMITTED')
 })
