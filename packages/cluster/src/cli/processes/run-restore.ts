@@ -9,7 +9,7 @@ import { readPostgresFlags } from '../flags/postgres-flags.ts'
 import { restoreFlags } from '../flags/process-flags.ts'
 import { readStandardInput } from '../flags/standard-input.ts'
 import { readUnlockKey } from '../flags/unlock-key.ts'
-import { hintAfterRestoring } from '../help/next-steps.ts'
+import { hintAfterRestoring, RESTORED_TASK_KEYS_HINT } from '../help/next-steps.ts'
 import type { CommandProfile } from '../profile.ts'
 
 export const restoreOptions = toParserOptions(restoreFlags)
@@ -41,9 +41,9 @@ export async function runRestore(given: ParsedArguments, { command, givesHints }
   const etcd = readEtcdFlags(given, command)
   if (given.options['postgres'] === true) {
     const restored = await restoreIntoPostgres(given, command)
-    const warning = readStringOption(given, 'data') === undefined ? '' : `\n${DESTROY_DIRECTORY}`
+    const warning = readStringOption(given, 'data') === undefined ? RESTORED_TASK_KEYS_HINT : DESTROY_DIRECTORY
     await printAndFlush(
-      given.options['json'] === true ? toTerminalSafeJson(restored) : `${formatRestoredManager(restored)}${warning}`,
+      given.options['json'] === true ? toTerminalSafeJson(restored) : `${formatRestoredManager(restored)}\n${warning}`,
     )
     return 0
   }
