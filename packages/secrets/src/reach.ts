@@ -24,8 +24,11 @@ const NAME = /^[a-z](?:[0-9a-z-]{0,38}[0-9a-z])?$/
  * @throws {@link SecretsError} `SECRET_REACH_INVALID` if it is none.
  */
 export function parseService(text: string): string {
-  checkNames([text])
-  return text
+  if (NAME.test(text)) return text
+  throw new SecretsError(
+    'SECRET_REACH_INVALID',
+    'the name of a service has 1 to 40 characters of a-z, 0-9 and hyphen, a letter first; correct the name',
+  )
 }
 
 function checkNames(names: readonly string[] | undefined): readonly string[] | undefined {

@@ -31,6 +31,16 @@ it('the CLI gives a task a JWT and a certificate, and rotates and exports signin
   for (const wrong of ['--jwt vault', '--certificate a --certificate b', '--jwt a=b --jwt a=c', '--identity-uid root'])
     expect((await run(`task run --service shop ${wrong} -- true`)).code).toBe(2)
 
+  await run(`service create --name web --replicas 0 ${flags.replace('--service shop ', '')} --identity-uid 9 -- true`)
+  for (const change of ['--identity-lifetime 3m', '--jwt c.jwt=other'])
+    expect((await run(`service update web ${change}`)).code).toBe(0)
+  expect(JSON.parse((await run('service inspect web --json')).stdout)).toHaveProperty('identity', {
+    jwt: { 'c.jwt': 'other' },
+    certificate: 'svid.pem',
+    lifetimeMs: 180_000,
+    uid: 9,
+  })
+
   // The certificate of a task gives no right of a node.
   let pem = ''
   node.run((own) => {

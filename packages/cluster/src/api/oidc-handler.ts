@@ -2,9 +2,16 @@ import { EventEmitter } from 'node:events'
 import type { OidcDocuments } from '../contract/answers/oidc.ts'
 import { errorCodeOf } from '../errors.ts'
 
-/** Serves OIDC discovery: a listener for the event `request` of a server, or a middleware of Express. */
+/**
+ * Serves OIDC discovery: a listener for the event `request` of a server, or a middleware of Express. It answers only
+ * under the path of the issuer, so a proxy has to keep that path.
+ */
 export type OidcHandler = (
-  request: { readonly method?: string | undefined; readonly url?: string | undefined },
+  request: {
+    readonly method?: string | undefined
+    readonly url?: string | undefined
+    readonly originalUrl?: string | undefined
+  },
   response: {
     readonly writeHead: (status: number, headers: Record<string, string>) => unknown
     readonly end: (body: string) => unknown
@@ -12,17 +19,35 @@ export type OidcHandler = (
   next?: () => void,
 ) => void
 
-/** The path may have any prefix, since a proxy or a router may have removed the issuer's own. */
-const DOCUMENT_PATH_PATTERN = /^[^?]*\/(\.well-known\/(?:openid-configuration|jwks\.json))(?:\?|$)/
+const DOCUMENT_PATH_PATTERN = /^([^?]*)\/(\.well-known\/(?:openid-configuration|jwks\.json))(?:\?|$)/
+
+function readIssuerPath(documents: OidcDocuments): string {
+  const { issuer } = JSON.parse(documents['.well-known/openid-configuration']) as { readonly issuer: string }
+  return new URL(issuer).pathname.replace(/\/$/, '')
+}
+
+/** Returns the document at a URL, a status if the documents cannot be read, or null if the URL names none. */
+function findDocument(documents: () => OidcDocuments, url: string): number | string | null {
+  const [, prefix, path] = DOCUMENT_PATH_PATTERN.exec(url) ?? []
+  if (path === undefined) return null
+  try {
+    const all = documents()
+    // The application may publish keys of its own under another path.
+    return prefix === readIssuerPath(all) ? all[path as keyof OidcDocuments] : null
+  } catch (error) {
+    return errorCodeOf(error) === 'IDENTITY_NOT_CONFIGURED' ? 404 : 503
+  }
+}
 
 export function createOidcHandler(documents: () => OidcDocuments): OidcHandler {
-  return function (this: unknown, { method, url = '' }, response, next) {
+  return function (this: unknown, { method, url = '', originalUrl = url }, response, next) {
     const answer = (status: number, headers: Record<string, string> = {}, body = ''): void => {
       response.writeHead(status, { ...headers, 'content-length': String(Buffer.byteLength(body)) })
       response.end(method === 'HEAD' ? '' : body)
     }
-    const path = DOCUMENT_PATH_PATTERN.exec(url)?.[1] as keyof OidcDocuments | undefined
-    if (path === undefined) {
+    // A router removes its own prefix from `url`.
+    const found = findDocument(documents, originalUrl)
+    if (found === null) {
       if (next !== undefined) next()
       // Another listener of the server may answer this request.
       else if (!(this instanceof EventEmitter && this.listenerCount('request') > 1)) answer(404)
@@ -34,13 +59,7 @@ export function createOidcHandler(documents: () => OidcDocuments): OidcHandler {
       answer(405, { allow: 'GET, HEAD' })
       return
     }
-    let body: string
-    try {
-      body = documents()[path]
-    } catch (error) {
-      answer(errorCodeOf(error) === 'IDENTITY_NOT_CONFIGURED' ? 404 : 503)
-      return
-    }
-    answer(200, { 'content-type': 'application/json', 'cache-control': 'public, max-age=60' }, body)
+    if (typeof found === 'number') answer(found)
+    else answer(200, { 'content-type': 'application/json', 'cache-control': 'public, max-age=60' }, found)
   }
 }

@@ -4,15 +4,16 @@ import { memoryLog } from '@leastwise/raftlog'
 import type { AskForTaskIdentity } from '@leastwise/swarm'
 import { createLocalJWKSet, jwtVerify } from 'jose'
 import { describe, expect, it } from 'vitest'
-import { emptyCluster } from '../../../../packages/cluster/src/manager/state/cluster-decider.ts'
+import { emptyCluster, snapshotEventsOf } from '../../../../packages/cluster/src/manager/state/cluster-decider.ts'
 import { evictionCommands } from '../../../../packages/cluster/src/manager/state/eviction-commands.ts'
-import { findTask } from '../../../../packages/cluster/src/manager/state/parts/task-list.ts'
+import { findTask, listIdentityUses } from '../../../../packages/cluster/src/manager/state/parts/task-list.ts'
 import { openStore } from '../../../../packages/cluster/src/manager/state/store.ts'
 import { applyEntry, decodeClusterSnapshot } from '../../../../packages/cluster/src/manager/state/validate-events.ts'
 import { ensureTaskKeys } from '../../../../packages/cluster/src/manager/tasks/identities/change-task-keys.ts'
 import { formatOidcDocuments } from '../../../../packages/cluster/src/manager/tasks/identities/discovery.ts'
 import { createIdentityIssuer } from '../../../../packages/cluster/src/manager/tasks/identities/issue-identity.ts'
 import { requestCredential } from '../../../../packages/cluster/src/worker/identities/identity-requests.ts'
+import past from '../../../vectors/cluster/past-identities.json' with { type: 'json' }
 import stored from '../../../vectors/cluster/task-identities.json' with { type: 'json' }
 import { idOf } from '../../support/fleet-support.ts'
 
@@ -114,6 +115,15 @@ it('a worker refuses a JWT for the wrong audience, and a task certificate for a 
     [null, certificate],
   ] as const)
     await expect(request(audience, answer)).rejects.toThrowCode('TASK_INVALID')
+})
+
+it('the identity of a removed task can be read from the log and from a snapshot', async () => {
+  const { store } = await openSample()
+  const { state } = applyEntry(store.state(), Buffer.from(JSON.stringify(past.entry)))
+  const kept = [...snapshotEventsOf(state)].filter(({ part }) => part === 'tasks')
+  expect(kept).toEqual(past.snapshot)
+  const { tasks } = decodeClusterSnapshot(Buffer.from(JSON.stringify(past.snapshot)))
+  expect(listIdentityUses(tasks, 0)).toEqual(past.snapshot.map(({ event }) => event.use))
 })
 
 it('stored task identities and their signing keys can be read from the log and from a snapshot', async () => {

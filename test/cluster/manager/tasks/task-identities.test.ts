@@ -155,6 +155,36 @@ describe('task identities', () => {
     expect((decodeJwt(read('vault.jwt')).exp ?? 0) * 1000).toBeGreaterThan(bed.now() + 5 * MINUTE_MS)
   })
 
+  it.each(['tasks.remove', 'services.remove', 'the history limit'])(
+    'blastRadius and the guard of a second rotation count an identity after %s, until it expires',
+    async (how) => {
+      const { bed, manager, node, running, create } = await cluster()
+      const work = { spec: {}, identity: { jwt: identity.jwt } }
+      if (how === 'tasks.remove') await create(work)
+      else if (how === 'services.remove') await manager.services.apply({ name: 'shop', ...work })
+      else {
+        node.run('end', () => undefined)
+        await manager.settings.update({ taskHistory: 1 })
+      }
+      await bed.advance(15 * MINUTE_MS)
+      if (how === 'tasks.remove') await manager.tasks.remove([...running.keys()].join())
+      else if (how === 'services.remove') await manager.services.remove('shop')
+      else
+        for (const more of [{ service: 'shop', identity: work.identity }, {}])
+          await manager.tasks.ended((await manager.tasks.create({ nodeId: node.id, handler: 'end', ...more })).id)
+      expect(manager.tasks.list().filter((task) => task.identity !== undefined)).toEqual([])
+      const exposed = async () =>
+        (await manager.nodes.blastRadius(node.id)).flatMap(({ kind, id }) => (kind === 'task-identity' ? [id] : []))
+      await manager.oidc.rotate()
+      await bed.advance(9 * MINUTE_MS)
+      expect(await exposed()).toEqual(['shop'])
+      await expect(manager.oidc.rotate()).rejects.toThrowCode('TASK_KEYS_IN_USE')
+      await bed.advance(2 * MINUTE_MS)
+      expect(await exposed()).toEqual([])
+      await manager.oidc.rotate()
+    },
+  )
+
   it("a task's certificate and private key are masked in result messages, and each service copy gets a certificate", async () => {
     const { manager, node } = await cluster({ trustDomain: 'prod.example' })
     node.run('print', (task) => {
@@ -201,6 +231,7 @@ describe('task identities', () => {
       { ...identity, sub: 'spiffe://prod.example/service/bank' },
     ]
     for (const one of invalid) await expect(create({ identity: one as never })).rejects.toThrowCode('TASK_INVALID')
+    await expect(create({ service: 'shop.api' })).rejects.toThrow('the name of a service has')
     await expect(create({ service: 's'.repeat(24) })).rejects.toThrow('64 characters')
     await expect(create({ identity: { jwt: { a: 'vault' }, certificate: 'a' } })).rejects.toThrowCode(
       'TARGET_DUPLICATE',
@@ -233,6 +264,7 @@ describe('OIDC discovery', () => {
     expect(await (await fetch(found.jwks_uri)).text()).not.toMatch(/"[dpq]"/)
     expect((await fetch(found.jwks_uri, { method: 'POST' })).status).toBe(405)
     expect((await fetch(issuer)).status).toBe(404)
+    expect((await fetch(new URL('/.well-known/jwks.json', issuer))).status).toBe(404)
     server.on('request', ({ url }, response) => url === '/id/' && response.end('mine'))
     expect(await (await fetch(issuer)).text()).toBe('mine')
     await manager.close()

@@ -66,7 +66,7 @@ export const serviceCommands: readonly OperatorCommand[] = [
     name: 'service update',
     usage: `service update SERVICE ${WORK_USAGE}`,
     summary:
-      'change what is given, and replace the copies one by one; --secret, --env and --template replace all of their kind',
+      'change what is given, and replace the copies one by one; --secret, --env, --template and --jwt replace all of their kind',
     takesRest: true,
     ask: async (input, { given }) => buildRequest(updateService, await readGivenWork(input, given)),
     show: showName,

@@ -6,7 +6,7 @@ import { findNode } from '../nodes/find-node.ts'
 import { findSecret } from '../secrets/find-secret.ts'
 import { requireFoundedAuthority } from '../state/founded-cluster.ts'
 import { listStoredReceipts } from '../state/parts/receipt-book.ts'
-import { tasksOnNode } from '../state/parts/task-list.ts'
+import { listIdentityUses, tasksOnNode } from '../state/parts/task-list.ts'
 import { defineHandler, type OperationHandler } from './handler.ts'
 import { removeNodeAndDisconnect } from './node-operations.ts'
 import type { OperationContext } from './operation-context.ts'
@@ -17,12 +17,13 @@ import { commitTokenRevocation } from './token-operations.ts'
 /** The operations that show which nodes, tasks and operators can access which secrets. */
 export function secretAccessOperations(context: OperationContext): readonly OperationHandler[] {
   const { store, keys, now, outside } = context
-  /** Finds a node. An evicted node is also found, as long as tasks or receipts name it. */
+  /** Finds a node. An evicted node is also found, as long as tasks, identities or receipts name it. */
   const known = (given: string): string => {
     const state = store.state()
     if (tasksOnNode(state.tasks, given).size > 0) return given
     if (nodeOf(state.membership, given) === null)
-      for (const { nodeId } of listStoredReceipts(state.receipts)) if (nodeId === given) return given
+      for (const { nodeId } of [...listStoredReceipts(state.receipts), ...listIdentityUses(state.tasks, now())])
+        if (nodeId === given) return given
     return findNode(state, given).nodeId
   }
   return [

@@ -136,7 +136,7 @@ export function taskOperations(context: OperationContext): readonly OperationHan
       await store.commit((state) => {
         id = findTaskByPrefix(state.tasks, given).id
         return [
-          { part: 'tasks', command: { type: 'remove', id } },
+          { part: 'tasks', command: { type: 'remove', id, now: context.now() } },
           { part: 'secrets', command: { type: 'release', taskId: id } },
         ]
       })

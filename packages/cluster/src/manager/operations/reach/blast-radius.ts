@@ -3,13 +3,12 @@ import { listSecrets, secretVersions } from '@leastwise/secrets'
 import { listTokens } from '@leastwise/tokens'
 import type { RadiusStep } from '../../../contract/answers/secrets.ts'
 import { findOriginalVersion } from '../../../contract/rotation-stage.ts'
-import { longestIdentityLifetimeMs } from '../../../contract/tasks/task-identity.ts'
 import { mapValues } from '../../../storage/shared-map.ts'
 import type { ClusterState } from '../../state/cluster-state.ts'
 import { requireFoundedAuthority } from '../../state/founded-cluster.ts'
 import { findGrantForNode } from '../../state/parts/grant-book.ts'
 import { listStoredReceipts } from '../../state/parts/receipt-book.ts'
-import { hasTaskEnded, tasksOnNode } from '../../state/parts/task-list.ts'
+import { hasTaskEnded, listIdentityUses, tasksOnNode } from '../../state/parts/task-list.ts'
 import { readersOnNode, validVersionsSent } from '../../state/reader-commands.ts'
 
 // Table (theft of a worker):
@@ -80,10 +79,10 @@ function secretsExposedToNode(state: ClusterState, nodeId: string): ReadonlyMap<
 /** Returns a step for each service whose JWTs or certificates a node has, or had less than their lifetime ago. */
 function listExposedIdentities({ tasks, taskKeys: { ring } }: ClusterState, nodeId: string, now: number): RadiusStep[] {
   const untilByService = new Map<string, number>()
-  for (const { identity, service = '', endedAt = now } of mapValues(tasksOnNode(tasks, nodeId))) {
-    const until = endedAt + longestIdentityLifetimeMs(identity)
+  for (const { nodeId: holder, service, endedAt, lifetimeMs } of listIdentityUses(tasks, now)) {
+    const until = endedAt + lifetimeMs
     const isReplaced = ring === null || (ring.former === null && ring.changedAt > endedAt)
-    if (identity !== undefined && until > now && !isReplaced)
+    if (holder === nodeId && until > now && !isReplaced)
       untilByService.set(service, Math.max(until, untilByService.get(service) ?? 0))
   }
   return [...untilByService].map(([id, until]) => ({

@@ -25,7 +25,7 @@ import {
   serviceRestartCommand,
 } from '../../services/define-service.ts'
 import type { ClusterCommand, ClusterState } from '../../state/cluster-state.ts'
-import { findService } from '../../state/parts/service-list.ts'
+import { findService, type ServiceRecord } from '../../state/parts/service-list.ts'
 import { prepareTaskKeys } from '../../tasks/identities/change-task-keys.ts'
 import { defineHandler, type OperationHandler } from '../handler.ts'
 import { answerListRequest } from '../lists.ts'
@@ -59,6 +59,15 @@ async function waitUntilSettled(context: OperationContext, name: string, signal:
     await keeper.untilChange(name, deadline.signal)
   }
 }
+
+/** An update changes only the given fields of an identity. */
+function mergeIdentity({ request: { identity } }: ServiceRecord, changes: ServiceRequest): ServiceRequest {
+  return changes.identity === undefined ? changes : { ...changes, identity: { ...identity, ...changes.identity } }
+}
+
+/** The identity of a task stays valid after its removal, so the removal needs its time. */
+const withRemovalTime = (one: ClusterCommand, now: number): ClusterCommand =>
+  one.part === 'tasks' && one.command.type === 'remove' ? { ...one, command: { ...one.command, now } } : one
 
 export function serviceOperations(context: OperationContext): readonly OperationHandler[] {
   const { store, presence, keeper, now } = context
@@ -96,7 +105,7 @@ export function serviceOperations(context: OperationContext): readonly Operation
       // The request is parsed outside of the commit. It is merged again if another change came in between.
       for (;;) {
         const before = requireService(store.state(), name)
-        const wanted = await parse(mergeServiceRequest(before, changes))
+        const wanted = await parse(mergeServiceRequest(before, mergeIdentity(before, changes)))
         const outcome = { isCurrent: false }
         const answer = await change(name, (state) => {
           outcome.isCurrent = requireService(state, name).request === before.request
@@ -133,7 +142,7 @@ export function serviceOperations(context: OperationContext): readonly Operation
         },
     ),
     defineHandler(removeService, async ({ name }) => {
-      await store.commit((state) => serviceRemovalCommands(state, name))
+      await store.commit((state) => serviceRemovalCommands(state, name).map((one) => withRemovalTime(one, now())))
       return { id: name }
     }),
   ]

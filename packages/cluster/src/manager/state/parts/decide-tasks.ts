@@ -34,7 +34,8 @@ export type TaskCommand =
   | ({ readonly type: 'run'; readonly now: number } & TaskWork &
       Pick<TaskRecord, 'id' | 'key' | 'nodeId' | 'secrets' | 'service' | 'slot'>)
   | ({ readonly type: 'report'; readonly nodeId: string; readonly now: number } & TaskReport)
-  | { readonly type: 'remove'; readonly id: string }
+  /** `now` is needed for an active task with an identity, whose files stay valid for a while. */
+  | { readonly type: 'remove'; readonly id: string; readonly now?: number }
   /** Asks the node to stop an active task. Unlike a removal, this keeps the task, so its end becomes known. */
   | { readonly type: 'stop'; readonly id: string }
   | { readonly type: 'forget-node'; readonly nodeId: string; readonly now: number }
@@ -154,10 +155,12 @@ export function decideTasks(tasks: TaskList, command: TaskCommand): readonly Tas
       return decideRun(tasks, command)
     case 'report':
       return decideReport(tasks, command)
-    case 'remove':
-      if (findTask(tasks, command.id) === null)
-        throw new ClusterError('NOT_FOUND', 'there is no such task; look at the list of tasks')
-      return [{ type: 'task-removed', id: command.id }]
+    case 'remove': {
+      const { id, now: at } = command
+      const task = findTask(tasks, id)
+      if (task === null) throw new ClusterError('NOT_FOUND', 'there is no such task; look at the list of tasks')
+      return [{ type: 'task-removed', id, ...(task.identity === undefined || at === undefined ? {} : { at }) }]
+    }
     case 'stop': {
       const task = findTask(tasks, command.id)
       return task === null || hasTaskEnded(task) || task.isUnwanted === true

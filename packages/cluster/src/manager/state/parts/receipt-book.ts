@@ -173,6 +173,7 @@ export function afterTaskEvent(
     case 'task-created':
     case 'task-reported':
     case 'task-unwanted':
+    case 'past-identity-kept':
       return book
   }
 }

@@ -4,6 +4,14 @@ import { jsonByteLength } from '../stored-size.ts'
 import { decideTasks, type TaskCommand } from './decide-tasks.ts'
 import { endedTaskIds, noEndedTasks } from './ended-tasks.ts'
 import {
+  identityUseOf,
+  listPastIdentities,
+  type PastIdentities,
+  sizeOfPastIdentities,
+  withoutExpiredIdentities,
+  withPastIdentity,
+} from './identity/past-identities.ts'
+import {
   compareByAge,
   findTask,
   hasTaskEnded,
@@ -65,7 +73,26 @@ const sizeOfTasks = (tasks: Iterable<TaskRecord | null>): number => {
   return size
 }
 
+/** Returns the past identities after an event. The files of a task stay valid when the task leaves the list. */
+function pastIdentitiesAfter(tasks: TaskList, event: TaskEvent): PastIdentities {
+  const withRemoved = (past: PastIdentities, id: string, at?: number): PastIdentities => {
+    const task = findTask(tasks, id)
+    const use = task === null ? null : identityUseOf(task, at ?? task.createdAt)
+    return use === null ? past : withoutExpiredIdentities(withPastIdentity(past, use), at ?? use.endedAt)
+  }
+  const { pastIdentities } = tasks
+  if (event.type === 'task-removed') return withRemoved(pastIdentities, event.id, event.at)
+  if (event.type === 'ended-forgotten') return event.ids.reduce((past, id) => withRemoved(past, id), pastIdentities)
+  return event.type === 'past-identity-kept' ? withPastIdentity(pastIdentities, event.use) : pastIdentities
+}
+
 function sizeChange(tasks: TaskList, event: TaskEvent): number {
+  const ofIdentities =
+    sizeOfPastIdentities(pastIdentitiesAfter(tasks, event)) - sizeOfPastIdentities(tasks.pastIdentities)
+  return ofIdentities + sizeChangeOfTasks(tasks, event)
+}
+
+function sizeChangeOfTasks(tasks: TaskList, event: TaskEvent): number {
   switch (event.type) {
     case 'task-created':
       return sizeOfTask(event.task)
@@ -76,6 +103,7 @@ function sizeChange(tasks: TaskList, event: TaskEvent): number {
     case 'node-forgotten':
       return event.orphanedAt === undefined ? -sizeOfTasks(mapValues(tasksOnNode(tasks, event.nodeId))) : 0
     case 'history-set':
+    case 'past-identity-kept':
     case 'task-reported':
     case 'task-unwanted':
       return 0
@@ -101,6 +129,7 @@ export const tasksPart: StatePart<TaskList, TaskCommand, TaskEvent> = {
     living: emptySharedMap(),
     ended: noEndedTasks,
     history: DEFAULT_TASK_HISTORY,
+    pastIdentities: new Map(),
   },
 
   decide: decideTasks,
@@ -126,10 +155,12 @@ export const tasksPart: StatePart<TaskList, TaskCommand, TaskEvent> = {
         return task === null ? tasks : withTask(tasks, { ...task, isUnwanted: true })
       }
       case 'task-removed':
-        return withoutTasks(tasks, [findTask(tasks, event.id)])
+        return withoutTasks({ ...tasks, pastIdentities: pastIdentitiesAfter(tasks, event) }, [
+          findTask(tasks, event.id),
+        ])
       case 'ended-forgotten':
         return withoutTasks(
-          tasks,
+          { ...tasks, pastIdentities: pastIdentitiesAfter(tasks, event) },
           event.ids.map((id) => findTask(tasks, id)),
         )
       case 'node-forgotten':
@@ -138,6 +169,8 @@ export const tasksPart: StatePart<TaskList, TaskCommand, TaskEvent> = {
           : orphanTasksOfNode(tasks, event.nodeId, event.orphanedAt)
       case 'history-set':
         return { ...tasks, history: event.limit }
+      case 'past-identity-kept':
+        return { ...tasks, pastIdentities: pastIdentitiesAfter(tasks, event) }
     }
   },
 
@@ -149,6 +182,7 @@ export const tasksPart: StatePart<TaskList, TaskCommand, TaskEvent> = {
       const task = findTask(tasks, id)
       if (task !== null) yield { type: 'task-created', task }
     }
+    for (const use of listPastIdentities(tasks.pastIdentities)) yield { type: 'past-identity-kept', use }
   },
 
   kinds: {
@@ -159,6 +193,7 @@ export const tasksPart: StatePart<TaskList, TaskCommand, TaskEvent> = {
     'node-forgotten': { effect: 'takes', generation: 1 },
     'ended-forgotten': { effect: 'gives', generation: 1 },
     'history-set': { effect: 'gives', generation: 1 },
+    'past-identity-kept': { effect: 'snapshot-only' },
   },
 
   sizeChange,

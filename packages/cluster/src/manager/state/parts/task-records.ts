@@ -11,6 +11,7 @@ import {
   withoutEntry,
 } from '../../../storage/shared-map.ts'
 import { type EndedTasks, withEndedTask, withoutEndedTask } from './ended-tasks.ts'
+import { type IdentityUse, identityUseOf, listPastIdentities, type PastIdentities } from './identity/past-identities.ts'
 
 /** A task's reference to one secret. `uid` and `gid` are null if the worker may choose the file's owner. */
 export interface TaskSecret extends GrantReference {
@@ -69,7 +70,8 @@ export type TaskReport = Pick<TaskRecord, 'exitCode' | 'id' | 'message' | 'state
 export type TaskEvent =
   | { readonly type: 'task-created'; readonly task: TaskRecord }
   | ({ readonly type: 'task-reported'; readonly at?: number } & TaskReport)
-  | { readonly type: 'task-removed'; readonly id: string }
+  /** `at` is present if the task has an identity. */
+  | { readonly type: 'task-removed'; readonly id: string; readonly at?: number }
   | { readonly type: 'task-unwanted'; readonly id: string }
   /**
    * A node was removed, together with its grants. If `orphanedAt` is set, the node's ended tasks are kept, and its
@@ -79,6 +81,8 @@ export type TaskEvent =
   | { readonly type: 'node-forgotten'; readonly nodeId: string; readonly orphanedAt?: number }
   | { readonly type: 'ended-forgotten'; readonly ids: readonly string[] }
   | { readonly type: 'history-set'; readonly limit: number }
+  /** Occurs only in snapshots. */
+  | { readonly type: 'past-identity-kept'; readonly use: IdentityUse }
 
 /** All tasks, by id and by node. A change costs the same with a hundred thousand tasks as with ten. */
 export interface TaskList {
@@ -91,6 +95,7 @@ export interface TaskList {
   readonly ended: EndedTasks
   /** The number of ended tasks that are kept. */
   readonly history: number
+  readonly pastIdentities: PastIdentities
 }
 
 export const findTask = (tasks: TaskList, id: string): TaskRecord | null => lookUpEntry(tasks.byId, id)
@@ -105,6 +110,12 @@ const NO_TASKS: SharedMap<TaskRecord> = emptySharedMap()
 /** Returns the tasks of one node. The result is the same object for as long as none of these tasks changes. */
 export const tasksOnNode = (tasks: TaskList, nodeId: string): SharedMap<TaskRecord> =>
   lookUpEntry(tasks.byNode, nodeId) ?? NO_TASKS
+
+/** Lists the identities of all tasks, also of removed ones. Some may have expired. */
+export const listIdentityUses = (tasks: TaskList, now: number): readonly IdentityUse[] => [
+  ...[...mapValues(tasks.byId)].flatMap((task) => identityUseOf(task, now) ?? []),
+  ...listPastIdentities(tasks.pastIdentities),
+]
 
 /** Returns the number of a node's tasks that have not ended. */
 export const countActiveTasksOnNode = (tasks: TaskList, nodeId: string): number =>

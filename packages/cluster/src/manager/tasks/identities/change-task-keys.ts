@@ -2,14 +2,13 @@ import { generateKeyPair, type JsonWebKey, randomBytes } from 'node:crypto'
 import { promisify } from 'node:util'
 import { selfSignedRoot, type TrustDomain } from '@leastwise/identity'
 import { createNodeKey, exportPrivateKey, systemRandom, systemVerifier } from '@leastwise/identity/node'
-import { longestIdentityLifetimeMs, parseTaskIdentity } from '../../../contract/tasks/task-identity.ts'
+import { parseTaskIdentity } from '../../../contract/tasks/task-identity.ts'
 import { ClusterError, errorCodeOf } from '../../../errors.ts'
-import { mapValues } from '../../../storage/shared-map.ts'
 import { sleepUntilWoken } from '../../../system/sleepers.ts'
 import type { ManagerParts } from '../../ports/parts.ts'
 import type { ClusterState } from '../../state/cluster-state.ts'
 import type { NewTaskKeySet, TaskKeyRing, TaskKeysCommand } from '../../state/parts/identity/task-keys.ts'
-import { hasTaskEnded } from '../../state/parts/task-list.ts'
+import { listIdentityUses } from '../../state/parts/task-list.ts'
 import { requireIssuer, requireTrustDomain } from './task-names.ts'
 
 type KeyParts = Pick<ManagerParts, 'engine' | 'now' | 'store'>
@@ -103,9 +102,8 @@ export async function prepareTaskKeys(parts: KeyParts, work: { readonly identity
 function checkFormerKeysUnused({ taskKeys: { ring }, tasks }: ClusterState, now: number): void {
   if (!ring?.former) return
   let until = 0
-  for (const task of mapValues(tasks.byId))
-    if (task.identity !== undefined && !hasTaskEnded(task) && task.createdAt <= ring.changedAt)
-      until = Math.max(until, ring.changedAt + longestIdentityLifetimeMs(task.identity))
+  for (const { createdAt, endedAt, lifetimeMs } of listIdentityUses(tasks, now))
+    if (createdAt <= ring.changedAt) until = Math.max(until, Math.min(endedAt, ring.changedAt) + lifetimeMs)
   if (now < until)
     throw new ClusterError(
       'TASK_KEYS_IN_USE',

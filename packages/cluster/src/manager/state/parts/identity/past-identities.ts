@@ -1,0 +1,54 @@
+import { longestIdentityLifetimeMs } from '../../../../contract/tasks/task-identity.ts'
+import { emptySharedMap, lookUpEntry, mapValues, type SharedMap, withEntry } from '../../../../storage/shared-map.ts'
+
+/** The period in which a node could get the JWTs and certificates of a service. */
+export interface IdentityUse {
+  readonly nodeId: string
+  readonly service: string
+  readonly createdAt: number
+  readonly endedAt: number
+  /** A file that was issued at `endedAt` is valid for at most this time. */
+  readonly lifetimeMs: number
+}
+
+/**
+ * The identities of tasks that have left the task list, grouped by the hour in which they expire. In a group, the tasks
+ * of one node and service share an entry. So many short tasks need little space, and expired groups are dropped whole.
+ */
+export type PastIdentities = ReadonlyMap<number, SharedMap<IdentityUse>>
+
+const HOUR_MS = 3_600_000
+/** The space that is reserved for each entry in a snapshot. */
+const ENTRY_BYTES = 384
+
+interface TaskWithIdentity extends Pick<IdentityUse, 'createdAt' | 'nodeId'> {
+  readonly identity?: Parameters<typeof longestIdentityLifetimeMs>[0]
+  readonly service?: string
+  readonly endedAt?: number
+}
+
+/** Returns null if the task has no identity. An active task counts as ended at `now`. */
+export function identityUseOf(task: TaskWithIdentity, now: number): IdentityUse | null {
+  const { identity, nodeId, service = '', createdAt, endedAt = now } = task
+  return identity === undefined
+    ? null
+    : { nodeId, service, createdAt, endedAt, lifetimeMs: longestIdentityLifetimeMs(identity) }
+}
+
+export function withPastIdentity(past: PastIdentities, use: IdentityUse): PastIdentities {
+  const hour = Math.ceil((use.endedAt + use.lifetimeMs) / HOUR_MS)
+  const group = past.get(hour) ?? emptySharedMap<IdentityUse>()
+  const key = `${use.nodeId} ${use.service} ${use.lifetimeMs}`
+  const { createdAt, endedAt } = lookUpEntry(group, key) ?? use
+  const merged = { ...use, createdAt: Math.min(createdAt, use.createdAt), endedAt: Math.max(endedAt, use.endedAt) }
+  return new Map(past).set(hour, withEntry(group, key, merged))
+}
+
+export const withoutExpiredIdentities = (past: PastIdentities, now: number): PastIdentities =>
+  new Map([...past].filter(([hour]) => hour * HOUR_MS > now))
+
+export const listPastIdentities = (past: PastIdentities): readonly IdentityUse[] =>
+  [...past.values()].flatMap((group) => [...mapValues(group)])
+
+export const sizeOfPastIdentities = (past: PastIdentities): number =>
+  [...past.values()].reduce((sum, { size }) => sum + size * ENTRY_BYTES, 0)
