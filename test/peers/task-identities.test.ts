@@ -10,7 +10,7 @@ import { etcdLog } from '@leastwise/cluster/etcd'
 import { decodeProtectedHeader } from 'jose'
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest'
 import { startEtcd } from '../../examples/demo/etcd-members.ts'
-import { openNodeWithPorts } from '../../packages/cluster/src/api/open-node.ts'
+import { openNodeWithDependencies } from '../../packages/cluster/src/api/open-node.ts'
 import { createTestClock } from '../../packages/cluster/src/testing/test-clock.ts'
 import { tempDir } from '../support/temp-dir.ts'
 import { until } from '../support/until.ts'
@@ -153,7 +153,7 @@ describePeer(
       // Only the worker's clock is moved, so the servers see new files at their own time.
       const clock = createTestClock()
       const { token } = await manager.tokens.create({ role: 'worker', zone: 'api' })
-      await using node = await openNodeWithPorts(
+      await using node = await openNodeWithDependencies(
         { directory: at('node'), managers: [manager.address], token },
         { clock },
       )

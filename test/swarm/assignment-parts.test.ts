@@ -4,7 +4,7 @@ import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { AssignmentsMessageSchema } from '../../packages/swarm/src/gen/docker/swarmkit/v1/dispatcher_pb.ts'
 import {
-  createPartJoiner,
+  createAssignmentSetAssembler,
   readFailureCode,
   splitAssignmentSet,
 } from '../../packages/swarm/src/wire/assignment-parts.ts'
@@ -73,7 +73,7 @@ describe('large assignment sets', () => {
     ])
     const parts = [...splitAssignmentSet(large, true)]
     expect(parts.length).toBeGreaterThan(1)
-    const join = createPartJoiner()
+    const join = createAssignmentSetAssembler()
     expect(parts.map(join)).toEqual([...parts.slice(1).map(() => null), large])
     const next = setOf('incremental', [secret('f', 1)])
     expect(join(next)).toBe(next)

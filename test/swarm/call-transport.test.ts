@@ -12,7 +12,7 @@ import {
   HeartbeatResponseSchema,
 } from '../../packages/swarm/src/gen/docker/swarmkit/v1/dispatcher_pb.ts'
 import { createCallTransport } from '../../packages/swarm/src/node/grpc/call-transport.ts'
-import { toNodeError } from '../../packages/swarm/src/wire/answer.ts'
+import { toManagerCallError } from '../../packages/swarm/src/wire/answer.ts'
 
 const MAX_BYTES = 1000
 
@@ -83,7 +83,7 @@ async function outcomeOf(run: () => Promise<unknown>): Promise<unknown> {
   try {
     return { heard: await run() }
   } catch (error) {
-    return { code: ConnectError.from(error).code, meaning: String(toNodeError(error)) }
+    return { code: ConnectError.from(error).code, meaning: String(toManagerCallError(error)) }
   }
 }
 

@@ -1,6 +1,6 @@
 import type { ClockSkew } from '@leastwise/identity'
 import { describe, expect, it } from 'vitest'
-import { createClockReadings } from '../../packages/swarm/src/agent/clock-readings.ts'
+import { createManagerClockSampler } from '../../packages/swarm/src/agent/clock-readings.ts'
 
 const PAUSE_MS = 5000
 
@@ -8,7 +8,7 @@ const PAUSE_MS = 5000
 function createNode({ tellsTime = true } = {}) {
   const time = { manager: 1_000_000, offsetMs: -300_000 }
   const skews: (ClockSkew | null)[] = []
-  const readings = createClockReadings({ now: () => time.manager + time.offsetMs }, (skew) => skews.push(skew))
+  const readings = createManagerClockSampler({ now: () => time.manager + time.offsetMs }, (skew) => skews.push(skew))
   const beat = (roundTripMs = 20): boolean => {
     time.manager += PAUSE_MS
     const asks = readings.begin(PAUSE_MS)

@@ -2,7 +2,7 @@ import { systemClock, systemRandom } from '@leastwise/identity/node'
 import type { NodeCredentials } from '@leastwise/swarm'
 import { describe, expect, it } from 'vitest'
 import { createManagerPool } from '../../packages/swarm/src/agent/manager-pool.ts'
-import { offerDeparture } from '../../packages/swarm/src/node/agent/agent-departure.ts'
+import { provideDepartureFunctions } from '../../packages/swarm/src/node/agent/agent-departure.ts'
 import { createAgentIdentity } from '../../packages/swarm/src/node/agent/agent-identity.ts'
 import type { RunAgentOptions } from '../../packages/swarm/src/node/agent/run-agent-options.ts'
 import { startManager } from '../support/swarm-server.ts'
@@ -17,7 +17,7 @@ async function leave(credentials: NodeCredentials, managers: readonly [string, .
       pool: createManagerPool(managers),
       address: () => managers[0],
     }
-    offerDeparture(options, parts)
+    provideDepartureFunctions(options, parts)
   })
   await calls.leave({ signal: new AbortController().signal })
 }

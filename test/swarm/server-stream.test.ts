@@ -1,7 +1,7 @@
 import { createContextValues, type HandlerContext } from '@connectrpc/connect'
 import { SwarmError } from '@leastwise/swarm'
 import { describe, expect, it } from 'vitest'
-import { resetCallKey, serverCallsReturnKey } from '../../packages/swarm/src/access.ts'
+import { resetCallKey, serverStopsIteratorKey } from '../../packages/swarm/src/access.ts'
 import type { Waiting } from '../../packages/swarm/src/manager/port.ts'
 import { OneStreamPerNode, ServerStream } from '../../packages/swarm/src/manager/server-stream.ts'
 
@@ -10,7 +10,7 @@ function call({ returns = true } = {}) {
   const over = new AbortController()
   const seen = { cut: 0, signals: 0 }
   const values = createContextValues()
-    .set(serverCallsReturnKey, returns)
+    .set(serverStopsIteratorKey, returns)
     .set(resetCallKey, () => {
       seen.cut += 1
     })

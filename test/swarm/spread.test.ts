@@ -9,7 +9,7 @@ import {
   REGISTRATION_WINDOW_MS,
 } from '@leastwise/swarm'
 import { describe, expect, it } from 'vitest'
-import { createHeartbeatPauses } from '../../packages/swarm/src/agent/spread.ts'
+import { createHeartbeatPauseChooser } from '../../packages/swarm/src/agent/spread.ts'
 import { hurriedClock } from '../support/hurried-clock.ts'
 import { seededRandom } from '../support/seeded-random.ts'
 import { probeAgent } from '../support/swarm-probe.ts'
@@ -43,7 +43,7 @@ describe('ten thousand nodes that reconnect at the same moment', () => {
   const even = (NODES * SLOT_MS) / HEARTBEAT_PERIOD_MS
 
   it("the nodes' heartbeats are spread evenly over time", () => {
-    const spread = load((seed) => createHeartbeatPauses(seededRandom(seed)))
+    const spread = load((seed) => createHeartbeatPauseChooser(seededRandom(seed)))
     expect(Math.max(...spread)).toBeLessThan(1.4 * even)
     expect(Math.min(...spread)).toBeGreaterThan(0.6 * even)
   })
@@ -74,10 +74,10 @@ describe('an agent', () => {
   })
 
   it('never waits longer than the heartbeat period, and shortens only the first delay of a session', () => {
-    const pause = createHeartbeatPauses(fixed)
+    const pause = createHeartbeatPauseChooser(fixed)
     expect([pause(1000), pause(1000), pause(1200)]).toEqual([250, 1000, 1200])
     for (let seed = 0; seed < 100; seed += 1) {
-      const first = createHeartbeatPauses(seededRandom(seed))(HEARTBEAT_PERIOD_MS + HEARTBEAT_SPREAD_MS)
+      const first = createHeartbeatPauseChooser(seededRandom(seed))(HEARTBEAT_PERIOD_MS + HEARTBEAT_SPREAD_MS)
       expect(first > 0 && first <= HEARTBEAT_PERIOD_MS + HEARTBEAT_SPREAD_MS).toBe(true)
     }
   })

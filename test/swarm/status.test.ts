@@ -2,7 +2,7 @@ import { inspect } from 'node:util'
 import { Code, ConnectError } from '@connectrpc/connect'
 import { CODE_TRAILER, SWARM_ERROR_CODES, SwarmError, wireStatusOf } from '@leastwise/swarm'
 import { describe, expect, it } from 'vitest'
-import { toNodeError } from '../../packages/swarm/src/wire/answer.ts'
+import { toManagerCallError } from '../../packages/swarm/src/wire/answer.ts'
 import { toConnectError } from '../../packages/swarm/src/wire/status.ts'
 
 const MARK = 'marked-secret-5d1e'
@@ -54,7 +54,7 @@ const broken = (code: string): Error => Object.assign(new Error('x'), { code })
 
 describe('an error that a node receives', () => {
   const sent = (status: Code, code?: string, message = 'x'): unknown =>
-    toNodeError(new ConnectError(message, status, code === undefined ? {} : { [CODE_TRAILER]: code }))
+    toManagerCallError(new ConnectError(message, status, code === undefined ? {} : { [CODE_TRAILER]: code }))
 
   it('keeps the error code that the manager sent', () => {
     for (const code of [
@@ -78,7 +78,7 @@ describe('an error that a node receives', () => {
     ['a web server', new ConnectError('unsupported content type text/html', Code.Unknown)],
     ['a web server without the page', new ConnectError('HTTP 404', Code.Unimplemented)],
   ])('reports that the server is not a manager if the response comes from %s', (_what, error) => {
-    expect(toNodeError(error)).toMatchObject({
+    expect(toManagerCallError(error)).toMatchObject({
       code: 'MANAGER_REFUSED',
       message: 'the server at this address is not a manager; check address and port',
     })
@@ -107,17 +107,17 @@ describe('an error that a node receives', () => {
     'UNABLE_TO_GET_ISSUER_CERT_LOCALLY',
   ])('reports MANAGER_UNTRUSTED for %s', (code) => {
     const cause = Object.assign(new Error('tls'), { code })
-    expect(toNodeError(new ConnectError('x', Code.Unavailable, undefined, undefined, cause))).toMatchObject({
+    expect(toManagerCallError(new ConnectError('x', Code.Unavailable, undefined, undefined, cause))).toMatchObject({
       code: 'MANAGER_UNTRUSTED',
     })
   })
 
   it('leaves an error with a Leastwise code unchanged, and wraps any other error', () => {
     const own = new SwarmError('MESSAGE_MALFORMED', 'x')
-    expect(toNodeError(own)).toBe(own)
-    expect(toNodeError(Object.assign(new Error('x'), { code: 'ECONNRESET' }))).toMatchObject({
+    expect(toManagerCallError(own)).toBe(own)
+    expect(toManagerCallError(Object.assign(new Error('x'), { code: 'ECONNRESET' }))).toMatchObject({
       code: 'MANAGER_UNREACHABLE',
     })
-    expect(toNodeError(new Error('x'))).toMatchObject({ code: 'MANAGER_UNREACHABLE' })
+    expect(toManagerCallError(new Error('x'))).toMatchObject({ code: 'MANAGER_UNREACHABLE' })
   })
 })

@@ -2,7 +2,7 @@ import { systemVerifier } from '@leastwise/identity/node'
 import type { PendingKey } from '@leastwise/swarm/node'
 import { describe, expect, it } from 'vitest'
 import { acceptTrustBundle } from '../../packages/swarm/src/agent/acceptance.ts'
-import { createNextKey } from '../../packages/swarm/src/node/agent/next-key.ts'
+import { createPendingKeyStore } from '../../packages/swarm/src/node/agent/next-key.ts'
 import { credentialsOf } from '../support/swarm-server.ts'
 import { testCluster } from '../support/test-authority.ts'
 
@@ -34,7 +34,7 @@ describe('the key for a node’s next certificate', () => {
     const cluster = await testCluster()
     const credentials = credentialsOf(await cluster.issue(), cluster)
     const saves: { readonly key: PendingKey; readonly done: (error?: Error) => void }[] = []
-    const next = createNextKey({
+    const next = createPendingKeyStore({
       kept: null,
       own: () => credentials,
       save: async (key) => {

@@ -114,7 +114,7 @@ export const resetCallKey: ContextKey<() => void> = createContextKey<() => void>
  * the iterator waits for a message. Otherwise the iterator must listen to the call's signal, which uses memory until
  * the call ends.
  */
-export const serverCallsReturnKey: ContextKey<boolean> = createContextKey<boolean>(false, {
+export const serverStopsIteratorKey: ContextKey<boolean> = createContextKey<boolean>(false, {
   description: 'the server calls return on an answer when its call ends',
 })
 

@@ -6,8 +6,8 @@ import { historyOfState } from '../../../packages/cluster/src/manager/state/part
 import { decodeClusterSnapshot as inClusterSnapshot } from '../../../packages/cluster/src/manager/state/validate-events.ts'
 import { applyEntry, decodeSnapshot, encodeSnapshot } from '../../../packages/cluster/src/storage/journal-records.ts'
 import { StateHistory } from '../../../packages/cluster/src/storage/own-state/history.ts'
-import { HostState } from '../../../packages/cluster/src/storage/own-state/own-state.ts'
-import { parseDeciderVersions } from '../../../packages/cluster/src/storage/own-state/rules.ts'
+import { AppState } from '../../../packages/cluster/src/storage/own-state/own-state.ts'
+import { parseVersionedDeciders } from '../../../packages/cluster/src/storage/own-state/rules.ts'
 import {
   decodeState,
   encodeState,
@@ -18,8 +18,8 @@ import { decodePlainData, encodePlainData } from '../../../packages/cluster/src/
 const ROOM = 2 ** 28
 const PLACE = { directory: 'manager', listen: '127.0.0.1:0' }
 
-const ownState = (decider: object): HostState =>
-  new HostState({ name: 'the state', rules: parseDeciderVersions('test', decider) })
+const ownState = (decider: object): AppState =>
+  new AppState({ name: 'the state', rules: parseVersionedDeciders('test', decider) })
 const stateAfter = (history: StateHistory, decider: object): unknown => ownState(decider).lend('state')(history).value
 const bytesOf = (text: string): Uint8Array => new TextEncoder().encode(text)
 const push = (list: unknown[], event: unknown): unknown[] => {

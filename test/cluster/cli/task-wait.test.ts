@@ -7,7 +7,7 @@ import { type Manager, type Node, openManager } from '@leastwise/cluster'
 import { type LogBroker, SwarmError } from '@leastwise/swarm'
 import { type LinkOptions, type ManagerLink, openManagerLink } from '@leastwise/swarm/node'
 import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest'
-import { openNodeWithPorts } from '../../../packages/cluster/src/api/open-node.ts'
+import { openNodeWithDependencies } from '../../../packages/cluster/src/api/open-node.ts'
 import { runCommandLine } from '../../../packages/cluster/src/cli/command-line.ts'
 import { describeTaskState } from '../../../packages/cluster/src/cli/output/task-in-words.ts'
 import type { TaskWithNodeState } from '../../../packages/cluster/src/contract/answers/tasks.ts'
@@ -17,7 +17,7 @@ import { emptyCluster } from '../../../packages/cluster/src/manager/state/cluste
 import { tasksPart } from '../../../packages/cluster/src/manager/state/parts/task-list.ts'
 import { readTaskLines } from '../../../packages/cluster/src/manager/tasks/task-lines.ts'
 import { followTaskUntilEnd } from '../../../packages/cluster/src/manager/tasks/task-to-its-end.ts'
-import { createFollow } from '../../../packages/cluster/src/storage/follow.ts'
+import { createFollowFunction } from '../../../packages/cluster/src/storage/follow.ts'
 import { tmpfsMissing } from '../../secrets/tmpfs-root.ts'
 import { tempDir } from '../../support/temp-dir.ts'
 import { until } from '../../support/until.ts'
@@ -33,7 +33,7 @@ describe.skipIf(missing !== null)(`task run --wait${missing === null ? '' : ` (s
     manager.nodes.list().some((each) => each.id === id && each.state === state)
   const opened = async (name: string, token?: string, link: LinkOptions = {}): Promise<Node> => {
     const joining = token === undefined ? {} : { token }
-    const one = await openNodeWithPorts(
+    const one = await openNodeWithDependencies(
       { directory: join(directory, name), managers: [manager.address], ...joining },
       link,
     )
@@ -178,7 +178,7 @@ it('task run --wait reports a node that disconnects before accepting the task', 
     {
       store: {
         state: () => state,
-        follow: createFollow(() => state, new Set()),
+        follow: createFollowFunction(() => state, new Set()),
       },
       ...{ logs: { read: vi.fn<LogBroker['read']>() }, now: () => 3 },
       answerOf: (task) => ({ ...toTaskAnswer(task), ...(isAway ? { nodeState: 'down' } : {}) }),
@@ -232,7 +232,7 @@ it.each([
   const state = { ...emptyCluster, tasks }
   const store = {
     state: () => state,
-    follow: createFollow(() => state, new Set()),
+    follow: createFollowFunction(() => state, new Set()),
   }
   const read: LogBroker['read'] = async function* (_task, { follow = false, since = 0, signal }) {
     if (since <= 1 && (!follow || followedLines > 0))
@@ -269,7 +269,7 @@ it('task run --wait prints the reason and exits with code 1 if the worker refuse
   const options = {
     store: {
       state: () => state,
-      follow: createFollow(() => state, new Set()),
+      follow: createFollowFunction(() => state, new Set()),
     },
     ...{ logs: { read }, now: () => 3, answerOf: toTaskAnswer },
   }

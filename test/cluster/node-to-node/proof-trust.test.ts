@@ -8,7 +8,7 @@ import { openKeyFile, systemClock, systemVerifier } from '@leastwise/identity/no
 import { createPendingKey } from '@leastwise/swarm/node'
 import { CompactSign, decodeJwt, decodeProtectedHeader, EmbeddedJWK, jwtVerify } from 'jose'
 import { describe, expect, it, onTestFinished } from 'vitest'
-import { openNodeWithPorts } from '../../../packages/cluster/src/api/open-node.ts'
+import { openNodeWithDependencies } from '../../../packages/cluster/src/api/open-node.ts'
 import { createRequestVerifier } from '../../../packages/cluster/src/node-to-node/proofs/request-verifier.ts'
 import { tempDir } from '../../support/temp-dir.ts'
 import { until } from '../../support/until.ts'
@@ -115,7 +115,7 @@ describe('the validity period of a request proof', () => {
     const { manager, joinWith } = await openOnDisk()
     const openOff = (ms: number): typeof openNode => {
       const clock = { now: () => Date.now() + ms, sleep: systemClock.sleep }
-      return async (options) => await openNodeWithPorts(options, { clock })
+      return async (options) => await openNodeWithDependencies(options, { clock })
     }
     const nodes = [await joinWith('fast', openOff(5 * MINUTE_MS)), await joinWith('slow', openOff(-5 * MINUTE_MS))]
     // A proof from the first round trip after the start of a verifier may seem older than that start.

@@ -2,10 +2,10 @@ import fc from 'fast-check'
 import { expect, it } from 'vitest'
 import {
   diffMaps,
-  emptySharedMap,
+  emptyImmutableMap,
+  type ImmutableMap,
   lookUpEntry,
-  mapValues,
-  type SharedMap,
+  valuesOfMap,
   withEntry,
   withoutEntry,
 } from '../../../packages/cluster/src/storage/shared-map.ts'
@@ -43,20 +43,20 @@ function collisions(): readonly string[] {
 it('a shared map equals a plain map after any sequence of changes, and is never mutated', () => {
   fc.assert(
     fc.property(fc.array(fc.tuple(key, fc.option(fc.nat(9))), { maxLength: 300 }), (steps) => {
-      let map: SharedMap<number> = emptySharedMap()
+      let map: ImmutableMap<number> = emptyImmutableMap()
       const plain = new Map<string, number>()
-      const [early, earlier] = [[] as SharedMap<number>[], [] as (readonly number[])[]]
+      const [early, earlier] = [[] as ImmutableMap<number>[], [] as (readonly number[])[]]
       for (const [at, value] of steps) {
         early.push(map)
-        earlier.push([...mapValues(map)])
+        earlier.push([...valuesOfMap(map)])
         map = value === null ? withoutEntry(map, at) : withEntry(map, at, value)
         if (value === null) plain.delete(at)
         else plain.set(at, value)
       }
       expect(map.size).toBe(plain.size)
       for (const [at] of steps) expect(lookUpEntry(map, at)).toBe(plain.get(at) ?? null)
-      expect([...mapValues(map)].sort()).toEqual([...plain.values()].sort())
-      for (const [index, one] of early.entries()) expect([...mapValues(one)]).toEqual(earlier[index])
+      expect([...valuesOfMap(map)].sort()).toEqual([...plain.values()].sort())
+      for (const [index, one] of early.entries()) expect([...valuesOfMap(one)]).toEqual(earlier[index])
     }),
   )
 })
@@ -64,15 +64,15 @@ it('a shared map equals a plain map after any sequence of changes, and is never 
 it('a shared map holds many keys with the same hash', () => {
   const keys = collisions()
   expect(new Set(keys).size).toBeGreaterThan(16)
-  const full = keys.reduce((map, each, index) => withEntry(map, each, index), emptySharedMap<number>())
+  const full = keys.reduce((map, each, index) => withEntry(map, each, index), emptyImmutableMap<number>())
   for (const [index, each] of keys.entries()) expect(lookUpEntry(full, each)).toBe(index)
-  expect(keys.reduce(withoutEntry, full)).toEqual(emptySharedMap())
+  expect(keys.reduce(withoutEntry, full)).toEqual(emptyImmutableMap())
 })
 
 it('a shared map lists its differences from any earlier version of the map', () => {
   fc.assert(
     fc.property(fc.array(fc.tuple(key, fc.option(fc.nat(9))), { maxLength: 300 }), fc.nat(300), (steps, from) => {
-      let map: SharedMap<{ readonly at: string; readonly value: number }> = emptySharedMap()
+      let map: ImmutableMap<{ readonly at: string; readonly value: number }> = emptyImmutableMap()
       let earlier = map
       for (const [number, [at, value]] of steps.entries()) {
         if (number === from) earlier = map

@@ -5,11 +5,14 @@ import type { ContainerSpec, SecretFile, Task } from '@leastwise/swarm'
 import { createTrust } from '@leastwise/trust'
 import { createPublisher, directorySource, type PublisherOptions, systemTrust } from '@leastwise/trust/node'
 import { toPublicError } from '../../../packages/cluster/src/errors.ts'
-import { createAdmission, type LoginFor } from '../../../packages/cluster/src/worker/trust/admission.ts'
+import {
+  createSignedTaskAdmission,
+  type RegistryLoginLookup,
+} from '../../../packages/cluster/src/worker/trust/admission.ts'
 import { tempDir } from '../../support/temp-dir.ts'
 
 /** Creates a publisher, and the admission of a worker that trusts it. `time.laterMs` moves the worker's clock. */
-export async function openSignedWork(loginFor?: LoginFor, more: Partial<PublisherOptions> = {}) {
+export async function openSignedWork(loginFor?: RegistryLoginLookup, more: Partial<PublisherOptions> = {}) {
   const directory = join(tempDir(), 'trust')
   const publisher = await createPublisher({ directory, wrapper: clearWrapper, ...more })
   const source = directorySource(join(directory, 'public'))
@@ -21,7 +24,7 @@ export async function openSignedWork(loginFor?: LoginFor, more: Partial<Publishe
     await trust.refresh().catch(() => undefined)
   }
   const policy = { now, refresh, repository: trust.repository, failure: () => '', follow: () => undefined }
-  const admission = createAdmission(policy, loginFor)
+  const admission = createSignedTaskAdmission(policy, loginFor)
   /** Returns `admitted`, the verified image, or the message of the refusal. */
   const outcome = async (task: Task): Promise<string> =>
     await admission(task).then(

@@ -2,9 +2,9 @@ import { Duplex } from 'node:stream'
 import { setImmediate } from 'node:timers/promises'
 import { expect, it, onTestFinished } from 'vitest'
 import type { CallStream } from '../../../packages/swarm/src/node/http2/call-stream.ts'
-import { ServedConnection } from '../../../packages/swarm/src/node/http2/connection.ts'
+import { Http2ServerConnection } from '../../../packages/swarm/src/node/http2/connection.ts'
 import { HpackDecoder } from '../../../packages/swarm/src/node/http2/hpack-decoder.ts'
-import { ServedStream } from '../../../packages/swarm/src/node/http2/stream.ts'
+import { ServerCallStream } from '../../../packages/swarm/src/node/http2/stream.ts'
 import { DEFAULT_SERVER_LIMITS } from '../../../packages/swarm/src/node/limits.ts'
 import { createConnectedPeers } from '../../../packages/swarm/src/node/server/connected-peers.ts'
 import { createPeerQuotas } from '../../../packages/swarm/src/node/server/peer-quotas.ts'
@@ -45,7 +45,7 @@ async function connectInMemory(window = 65_535): Promise<InMemory> {
       if (!client.isDeaf) done()
     },
   })
-  const connection = new ServedConnection(socket, {
+  const connection = new Http2ServerConnection(socket, {
     ...{ maxStreams: 64, maxHeaderBytes: 16_384, roomBytes: 16_384, now: () => client.now },
     ...{ onCall: (call) => calls.push(call), onProgress: () => undefined, onEnd: () => undefined },
   })
@@ -148,8 +148,8 @@ it('queued requests that the client resets do not delay later requests', async (
     share: createPeerQuotas(64).enter(null),
   }
   guests.enter(connection, guest)
-  const receive = (): ServedStream => {
-    const call = new ServedStream(1, 100, 100, {
+  const receive = (): ServerCallStream => {
+    const call = new ServerCallStream(1, 100, 100, {
       send: () => undefined,
       admit: () => undefined,
       reset: () => undefined,

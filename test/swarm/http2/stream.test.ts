@@ -1,9 +1,9 @@
 import { expect, it } from 'vitest'
-import { ServedStream } from '../../../packages/swarm/src/node/http2/stream.ts'
+import { ServerCallStream } from '../../../packages/swarm/src/node/http2/stream.ts'
 
 it('a stream sends a window update when half of its window has been read, and refuses data beyond the window', () => {
   const admitted: number[] = []
-  const stream = new ServedStream(1, 100, 100, {
+  const stream = new ServerCallStream(1, 100, 100, {
     send: () => undefined,
     reset: () => undefined,
     admit: (_stream, bytes) => admitted.push(bytes),

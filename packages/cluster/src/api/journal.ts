@@ -7,9 +7,9 @@ import { ClusterError } from '../errors.ts'
 import { applyEntry, decodeSnapshot, encodeEntry, encodeSnapshot } from '../storage/journal-records.ts'
 import { createLockWrapper } from '../storage/lock-wrapper.ts'
 import { type LogStore, openLogStore } from '../storage/log-store.ts'
-import { type HostStateRecord, StateHistory, versionField } from '../storage/own-state/history.ts'
-import { HostState, MAX_STATE_BYTES } from '../storage/own-state/own-state.ts'
-import { type DeciderVersions, parseDeciderVersions, type Versioned } from '../storage/own-state/rules.ts'
+import { type AppStateRecord, StateHistory, versionField } from '../storage/own-state/history.ts'
+import { AppState, MAX_STATE_BYTES } from '../storage/own-state/own-state.ts'
+import { parseVersionedDeciders, type Versioned, type VersionedDeciders } from '../storage/own-state/rules.ts'
 import { decodeState } from '../storage/own-state/state-text.ts'
 import { checkPlainData } from '../storage/plain-data.ts'
 import { prepareDataDirectory } from '../system/data-directory.ts'
@@ -17,7 +17,7 @@ import { validateOptions } from '../system/options.ts'
 import { syncDirectory } from '../system/own-file.ts'
 import { extractCredential } from '../system/typed-text.ts'
 import { resolveDataDirectory } from '../system/volumes/adopt-directory.ts'
-import { waitForDirectory } from '../system/volumes/wait-for-directory.ts'
+import { retryUntilDirectoryFree } from '../system/volumes/wait-for-directory.ts'
 
 /** Options of {@link openJournal}. */
 export interface JournalOptions<State, Event> extends Versioned<NoInfer<State>, NoInfer<Event>> {
@@ -140,15 +140,15 @@ async function openOrCreateLog(directory: string, wrapper: LogOptions['wrapper']
  */
 async function openHistoryStore(
   log: SealedLog,
-  own: HostState,
-  { current }: DeciderVersions,
-): Promise<LogStore<StateHistory, HostStateRecord>> {
+  own: AppState,
+  { current }: VersionedDeciders,
+): Promise<LogStore<StateHistory, AppStateRecord>> {
   const first = {
     type: 'host-kept',
     state: decodeState(current.initial.text),
     ...versionField(current.version),
   } as const
-  return await openLogStore<StateHistory, HostStateRecord, HostStateRecord>(log, {
+  return await openLogStore<StateHistory, AppStateRecord, AppStateRecord>(log, {
     initial: StateHistory.EMPTY,
     decide: (_history, records) => records,
     evolve: (history, record) => history.after(record),
@@ -177,11 +177,11 @@ export async function openJournal<State, Event>(options: JournalOptions<State, E
     waitForDirectoryMs,
   } = validateOptions('openJournal', options, JOURNAL_OPTION_TYPES)
   checkPlainData('openJournal', initial)
-  const rules = parseDeciderVersions('openJournal', options)
+  const rules = parseVersionedDeciders('openJournal', options)
   const given = unlockKey === undefined ? null : createUnlockKeyWrapper(unlockKey)
   const directory = resolveDataDirectory(path)
   prepareDataDirectory(directory, 'journal')
-  const log = await waitForDirectory(
+  const log = await retryUntilDirectoryFree(
     { waitForDirectoryMs },
     async () => await openOrCreateLog(directory, given ?? clearWrapper),
   )
@@ -190,7 +190,7 @@ export async function openJournal<State, Event>(options: JournalOptions<State, E
       await log.rewrap(given)
       given.forget()
     }
-    const own = new HostState({ rules, name: 'the state of the journal' })
+    const own = new AppState({ rules, name: 'the state of the journal' })
     const store = await openHistoryStore(log, own, rules)
     own.follow(store.state())
     const forReaders = own.lend('journal.state')

@@ -12,9 +12,9 @@ import { requireFoundedAuthority } from '../manager/state/founded-cluster.ts'
 import type { ServiceTls } from '../node-to-node/service-types.ts'
 import { createManagerCalls, type ManagerCalls } from '../operator/manager-calls.ts'
 import type { AnyDecider } from '../storage/own-state/any-decider.ts'
-import { createSharedAbort } from '../system/shared-abort.ts'
+import { createSharedAbortController } from '../system/shared-abort.ts'
 import { createOidcHandler, type OidcHandler } from './oidc-handler.ts'
-import { createStateCalls, type DecidersByName, validateDeciders } from './state-calls.ts'
+import { createAppStateMethods, type DecidersByName, validateDeciders } from './state-calls.ts'
 
 type StateOf<Decider extends AnyDecider> = ReturnType<Decider['evolve']>
 type CommandOf<Decider extends AnyDecider> = Parameters<Decider['decide']>[1]
@@ -98,11 +98,11 @@ export function toPublicManager<const States extends Readonly<Record<string, Any
   { store, operations, clock, services, http, events, address, clusterId, nodeId }: ServingManager,
   { deciders, signal, close, ended }: Omit<RunningManager, 'serving'> & { readonly deciders: DecidersByName },
 ): Manager<States> {
-  const closed = createSharedAbort()
+  const closed = createSharedAbortController()
   signal.addEventListener('abort', () => {
     closed.abort(new ClusterError('MANAGER_NOT_RUNNING', 'the manager was closed; open it again'))
   })
-  const own = createStateCalls(deciders, { store, events, closed: closed.signal })
+  const own = createAppStateMethods(deciders, { store, events, closed: closed.signal })
   const end = ended.then((failure) => {
     if (failure !== null) throw failure
   })

@@ -6,7 +6,7 @@ import { createEventStream, type EventStream } from '../events/event-stream.ts'
 import type { NodeHttp } from '../node-to-node/proofs/proof-types.ts'
 import type { ServiceTls } from '../node-to-node/service-types.ts'
 import { validateOptions } from '../system/options.ts'
-import { createSharedAbort } from '../system/shared-abort.ts'
+import { createSharedAbortController } from '../system/shared-abort.ts'
 import { createNetworkKeyStore, type NetworkKeys } from '../worker/network-keys.ts'
 import { type NodeOptions, validateNodeOptions } from '../worker/node-options.ts'
 import { type JoinedNode, type NodeSettings, resolveNodeOptions } from '../worker/node-settings.ts'
@@ -113,17 +113,17 @@ async function waitForFirstEvictionList(evictions: HeldEvictions): Promise<void>
 
 /** See `openNode` in `opening.ts`. */
 export async function openNode(options: NodeOptions): Promise<Node> {
-  return await openNodeWithPorts(options, {})
+  return await openNodeWithDependencies(options, {})
 }
 
 /** Like {@link openNode}, with injected connections, clock and storage. */
-export async function openNodeWithPorts(
+export async function openNodeWithDependencies(
   options: NodeOptions,
   ports: Pick<NodeSettings, 'clock' | 'kill' | 'openHome' | 'openLink'>,
 ): Promise<Node> {
   const { signal, onEvent, multiProcess = false } = validateNodeOptions(options)
   const run = multiProcess ? (await import('../worker/processes/run-shared-node.ts')).runSharedNode : runNode
-  const stop = createSharedAbort()
+  const stop = createSharedAbortController()
   const handlers = createHandlerRegistry()
   const close = (): void => {
     stop.abort(

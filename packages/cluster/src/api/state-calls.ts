@@ -2,17 +2,17 @@ import { setImmediate as turn } from 'node:timers/promises'
 import { createSerialQueue } from '@leastwise/base'
 import { errorCodeOf } from '../errors.ts'
 import type { ServingManager } from '../manager/startup/serving.ts'
-import { type HostStates, historyOfState } from '../manager/state/parts/host-state.ts'
+import { type AppStates, historyOfState } from '../manager/state/parts/host-state.ts'
 import { createShallowCopier } from '../storage/own-state/copy-top.ts'
-import type { HostStateRecord, StateHistory } from '../storage/own-state/history.ts'
-import { HostState, MAX_STATE_BYTES } from '../storage/own-state/own-state.ts'
-import { type DeciderVersions, isPromise, parseDeciderVersions } from '../storage/own-state/rules.ts'
+import type { AppStateRecord, StateHistory } from '../storage/own-state/history.ts'
+import { AppState, MAX_STATE_BYTES } from '../storage/own-state/own-state.ts'
+import { isPromise, parseVersionedDeciders, type VersionedDeciders } from '../storage/own-state/rules.ts'
 import { decodeState, tryEncodeState } from '../storage/own-state/state-text.ts'
 import { checkArgument } from '../system/options.ts'
 
 /** A decider (state machine) of the application, after validation. */
 interface ValidatedDecider {
-  readonly rules: DeciderVersions
+  readonly rules: VersionedDeciders
   readonly decide: (state: unknown, command: unknown) => unknown
 }
 
@@ -23,7 +23,7 @@ export type DecidersByName = ReadonlyMap<string, ValidatedDecider>
 export function validateDeciders(given: Readonly<Record<string, unknown>> = {}): DecidersByName {
   const deciderOf = (name: string, decider: unknown): ValidatedDecider => {
     const call = `state ${JSON.stringify(name)} of openManager`
-    const rules = parseDeciderVersions(call, decider)
+    const rules = parseVersionedDeciders(call, decider)
     const { decide } = decider as Pick<ValidatedDecider, 'decide'>
     checkArgument(call, 'decide', decide, 'a function')
     return { rules, decide: decide.bind(decider) }
@@ -32,17 +32,17 @@ export function validateDeciders(given: Readonly<Record<string, unknown>> = {}):
 }
 
 /** The methods with which the application reads and changes its own states. */
-export interface StateCalls {
+export interface AppStateMethods {
   readonly state: (name: string) => unknown
   readonly commit: (name: string, command: unknown) => Promise<unknown>
 }
 
-interface StateDependencies extends Pick<ServingManager, 'events' | 'store'> {
+interface AppStateDependencies extends Pick<ServingManager, 'events' | 'store'> {
   readonly closed: AbortSignal
 }
 
 type DecisionOutcome =
-  | { readonly records: readonly HostStateRecord[]; readonly after: StateHistory }
+  | { readonly records: readonly AppStateRecord[]; readonly after: StateHistory }
   | { readonly refusal: unknown }
 
 /** Copies the command now, because the caller may change the object before the command is decided. */
@@ -52,16 +52,16 @@ function captureCommand(command: unknown): () => unknown {
 }
 
 /** Returns how many bytes this state may use: the total limit minus the size of the other states. */
-const bytesAvailableForState = (name: string, states: HostStates): number =>
+const bytesAvailableForState = (name: string, states: AppStates): number =>
   [...states].reduce((room, [other, { bytes }]) => (other === name ? room : room - bytes), MAX_STATE_BYTES)
 
-function openHostState(
+function openAppState(
   name: string,
   { rules, decide }: ValidatedDecider,
-  { store, events, closed }: StateDependencies,
+  { store, events, closed }: AppStateDependencies,
 ) {
   let hasWarned = false
-  const own = new HostState({
+  const own = new AppState({
     rules,
     name: `the state ${name}`,
     onNotKept: () => {
@@ -75,7 +75,7 @@ function openHostState(
   })
   const [forDecide, forCommit, forReaders] = [own.lend('commit'), own.lend('commit'), own.lend('state')]
 
-  const decideOn = (states: HostStates, command: unknown): DecisionOutcome => {
+  const decideOn = (states: AppStates, command: unknown): DecisionOutcome => {
     const before = historyOfState(states, name)
     try {
       const made = decide(forDecide(before).value, command)
@@ -147,9 +147,9 @@ function openHostState(
   }
 }
 
-export function createStateCalls(deciders: DecidersByName, parts: StateDependencies): StateCalls {
-  const states = new Map([...deciders].map(([name, decider]) => [name, openHostState(name, decider, parts)]))
-  const stateOf = (name: string): ReturnType<typeof openHostState> => {
+export function createAppStateMethods(deciders: DecidersByName, parts: AppStateDependencies): AppStateMethods {
+  const states = new Map([...deciders].map(([name, decider]) => [name, openAppState(name, decider, parts)]))
+  const stateOf = (name: string): ReturnType<typeof openAppState> => {
     const state = states.get(name)
     if (state === undefined) throw new TypeError(`the manager was opened without a state ${JSON.stringify(name)}`)
     return state

@@ -7,11 +7,15 @@ import { deriveReplicaKey, type ReplicaKey } from '../manager/log/replicas/repli
 import type { ReplicaLog } from '../manager/startup/replicas/replica-log.ts'
 import { callManager } from '../operator/client.ts'
 import { extractCredential } from '../system/typed-text.ts'
-import type { LocalCall, ParsedArguments } from './flags/command.ts'
+import type { LocallyComputedCall, ParsedArguments } from './flags/command.ts'
 import { readPostgresFlags } from './flags/postgres-flags.ts'
 
 /** Whether one of the other keys opens the database, or did so before an earlier run of the command retired it. */
-async function replacesAnotherKey(log: ReplicaLog, next: ReplicaKey, others: readonly ReplicaKey[]): Promise<boolean> {
+async function hasOtherKeyOpenedDatabase(
+  log: ReplicaLog,
+  next: ReplicaKey,
+  others: readonly ReplicaKey[],
+): Promise<boolean> {
   await using client = log.connect({ mustExist: true })
   const claim = await readClaim(client, new AbortController().signal)
   const retired = readUnlockKeyRow(claim, next)?.retired ?? []
@@ -26,11 +30,11 @@ async function replacesAnotherKey(log: ReplicaLog, next: ReplicaKey, others: rea
  */
 export async function* rotateReplicaKey(
   given: ParsedArguments,
-  target: Parameters<LocalCall['parts']>[0],
+  target: Parameters<LocallyComputedCall['parts']>[0],
 ): AsyncGenerator<AutolockAnswer, void, void> {
   const { log, unlockKey: keys } = readPostgresFlags(given)
   const [next = '', ...others] = keys.map((key) => extractCredential('unlock key', key))
-  if (!(await replacesAnotherKey(log, deriveReplicaKey(next), others.map(deriveReplicaKey))))
+  if (!(await hasOtherKeyOpenedDatabase(log, deriveReplicaKey(next), others.map(deriveReplicaKey))))
     throw new ClusterError(
       'USAGE',
       'the first key in LEASTWISE_UNLOCK_KEY replaces no other; make a key with createUnlockKey, roll out NEXT,OLD to the replicas, and give both keys in that order',

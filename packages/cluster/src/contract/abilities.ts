@@ -30,7 +30,7 @@ export interface NodeAbilities {
   readonly refreshFailure?: string
 }
 
-export const OLDER_WORKER: NodeAbilities = {
+export const OLDER_WORKER_ABILITIES: NodeAbilities = {
   kind: 'older',
   programs: true,
   containers: false,
@@ -38,7 +38,7 @@ export const OLDER_WORKER: NodeAbilities = {
   maxTasks: null,
 }
 
-export const STOCK_ENGINE: NodeAbilities = {
+export const DOCKER_ENGINE_ABILITIES: NodeAbilities = {
   kind: 'engine',
   programs: false,
   containers: true,
@@ -67,8 +67,8 @@ export const formatAbilities = ({
 /** Parses any string. It skips invalid names, and words that a later release may add. */
 export function parseAbilities(text: string): NodeAbilities {
   const words = new Set(text.split(' '))
-  if (words.has('engine')) return STOCK_ENGINE
-  if (!words.has('worker')) return OLDER_WORKER
+  if (words.has('engine')) return DOCKER_ENGINE_ABILITIES
+  if (!words.has('worker')) return OLDER_WORKER_ABILITIES
   const names = [...words].flatMap((word) => (word.startsWith('=') ? [word.slice(1)] : []))
   const limit = / max=([1-9]\d{0,15})(?: |$)/.exec(text)?.[1]
   const refreshFailure = / stale=(\w{1,64})(?: |$)/.exec(text)?.[1]

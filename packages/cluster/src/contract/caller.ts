@@ -1,5 +1,5 @@
 import { checkArgument, type ExpectedType, refuseUndefinedOptions, validateOptions } from '../system/options.ts'
-import { type FieldKindRules, KINDS } from './field-kinds.ts'
+import { type FieldKindRules, RULES_BY_FIELD_KIND } from './field-kinds.ts'
 import {
   type AnyOperation,
   type CallOperation,
@@ -72,8 +72,9 @@ export function validateMethodInput<Input>(
   const isLifted = (name: string): boolean => Reflect.get(Object(rest[0]) as object, name) === Infinity
   for (const [name, { kind, optional, unlimited }] of fields)
     if (unlimited === true && isLifted(name)) wanted[name] = 'a number'
-    else if (!(name in args)) wanted[name] = optional === true ? `${KINDS[kind].wanted}?` : KINDS[kind].wanted
-    else checkArgument(method, name, Reflect.get(args, name), KINDS[kind].wanted)
+    else if (!(name in args))
+      wanted[name] = optional === true ? `${RULES_BY_FIELD_KIND[kind].wanted}?` : RULES_BY_FIELD_KIND[kind].wanted
+    else checkArgument(method, name, Reflect.get(args, name), RULES_BY_FIELD_KIND[kind].wanted)
   // For a method without options, `rest` is empty. If a program omits required options, `rest` holds `undefined`.
   const options = validateOptions(method, (rest.length === 0 ? {} : rest[0]) as object, wanted)
   if (operation.refusesUndefined === true) refuseUndefinedOptions(method, options)
@@ -82,7 +83,7 @@ export function validateMethodInput<Input>(
     if (unlimited === true && isLifted(name)) continue
     const given: unknown = Reflect.get(name in args ? args : options, name)
     const value = given === undefined ? preset : given
-    if (value !== undefined) input[name] = (KINDS[kind] as FieldKindRules<unknown>).copy?.(value) ?? value
+    if (value !== undefined) input[name] = (RULES_BY_FIELD_KIND[kind] as FieldKindRules<unknown>).copy?.(value) ?? value
   }
   operation.validate?.(input as Input)
   return input as HandlerInput<Input>

@@ -348,7 +348,7 @@ export type NodeEvent = At<NodeAnnouncement>
 export type Announce = (announcement: ManagerAnnouncement) => void
 
 /** The function by which the parts of a node announce events. */
-export type AnnounceNode = (announcement: NodeAnnouncement) => void
+export type AnnounceNodeEvent = (announcement: NodeAnnouncement) => void
 
 /** An event of any kind. */
 export interface Announcement {

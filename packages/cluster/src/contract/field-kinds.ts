@@ -56,7 +56,7 @@ export interface FieldKindRules<Value> {
   readonly decode?: (sent: unknown, isInQuery: boolean) => unknown
 }
 
-function parseJsonOrKeep(sent: unknown): unknown {
+function parseJsonOrReturnInput(sent: unknown): unknown {
   try {
     return JSON.parse(String(sent))
   } catch {
@@ -69,12 +69,12 @@ const WHOLE_NUMBER_RULES: FieldKindRules<number> = {
   decode: (sent, isInQuery) => (isInQuery && /^\d{1,15}$/.test(String(sent)) ? Number(sent) : sent),
 }
 
-export const KINDS: { readonly [Kind in FieldKind]: FieldKindRules<FieldTypes[Kind]> } = {
+export const RULES_BY_FIELD_KIND: { readonly [Kind in FieldKind]: FieldKindRules<FieldTypes[Kind]> } = {
   boolean: {
     wanted: 'true or false',
     // A false value is not sent, because a manager of an earlier release may not know the field.
     encode: (value) => (value ? true : undefined),
-    decode: (sent, isInQuery) => (isInQuery ? parseJsonOrKeep(sent) : sent),
+    decode: (sent, isInQuery) => (isInQuery ? parseJsonOrReturnInput(sent) : sent),
   },
   bytes: {
     wanted: 'a string or bytes',
@@ -96,7 +96,7 @@ export const KINDS: { readonly [Kind in FieldKind]: FieldKindRules<FieldTypes[Ki
     refusesNull: true,
     copy: (value) => ({ ...value }),
     encode: (value) => JSON.stringify(value),
-    decode: parseJsonOrKeep,
+    decode: parseJsonOrReturnInput,
   },
   name: { wanted: 'a name or id', refusesNull: true },
   names: { wanted: 'a string or a list of strings', copy: (value) => [value].flat().join(','), encode: String },

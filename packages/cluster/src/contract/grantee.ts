@@ -23,4 +23,4 @@ export const valueIdForReader = (readerId: string, secretId: string): string => 
  * all of the node's reads.
  */
 // Limit (Secrets and tasks): secrets that one node reads without a task | $ | `NODE_FULL`
-export const MAX_READ_SECRETS = 500
+export const MAX_SECRETS_READ_WITHOUT_TASK = 500

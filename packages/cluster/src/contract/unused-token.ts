@@ -26,7 +26,7 @@ export interface UnusedTokenOptions extends LinkOptions {
 }
 
 /** The start waits this long for the managers. The check then continues in the background. */
-const START_WAIT_MS = 2000
+const STARTUP_TOKEN_CHECK_WAIT_MS = 2000
 /** The first pause between attempts while no manager answers. The pause doubles up to `MAX_PAUSE_MS`. */
 const FIRST_PAUSE_MS = 1000
 const MAX_PAUSE_MS = 60_000
@@ -40,7 +40,7 @@ function tryReadToken({ token }: UnusedTokenOptions): ParsedJoinToken | null {
   }
 }
 
-function tokenNamesKnownRoot({ trustDigest }: ParsedJoinToken, { trustBundle }: UnusedTokenOptions): boolean {
+function isTokenForKnownRoot({ trustDigest }: ParsedJoinToken, { trustBundle }: UnusedTokenOptions): boolean {
   const bundles = [trustBundle, ...parseTrustBundle(trustBundle).roots.map(({ pem }) => Buffer.from(pem))]
   return bundles.some((bundle) => Buffer.compare(trustDigest, trustDigestOf(bundle, systemDigest)) === 0)
 }
@@ -122,7 +122,7 @@ export async function checkUnusedToken(given: UnusedTokenOptions): Promise<() =>
     if (isDue) announce({ event: 'token-unused', clusterId })
     isDue = false
   }
-  if (parsed === null || tokenNamesKnownRoot(parsed, given)) return report
+  if (parsed === null || isTokenForKnownRoot(parsed, given)) return report
   report()
   const { token } = parsed
   const first = checkTokenWithManagers(token, given)
@@ -136,7 +136,7 @@ export async function checkUnusedToken(given: UnusedTokenOptions): Promise<() =>
   // This promise rejects only when the signal aborts.
   keepAsking().catch(() => undefined)
   const done = new AbortController()
-  const late = clock.sleep(START_WAIT_MS, { signal: AbortSignal.any([signal, done.signal]) })
+  const late = clock.sleep(STARTUP_TOKEN_CHECK_WAIT_MS, { signal: AbortSignal.any([signal, done.signal]) })
   await Promise.race([first, late.catch(() => undefined)])
   done.abort()
   return report

@@ -1,6 +1,6 @@
 import { ClusterError } from '../errors.ts'
 import { hasExpectedType } from '../system/options.ts'
-import { type FieldKindRules, KINDS } from './field-kinds.ts'
+import { type FieldKindRules, RULES_BY_FIELD_KIND } from './field-kinds.ts'
 import { type AnyOperation, type HandlerInput, listOperationFields, type OperationDefinition } from './operation.ts'
 
 // Limit (Connections to a manager): request of an operator | $ | `INPUT_TOO_LARGE`
@@ -47,7 +47,7 @@ export function encodeRequest<Input>(
   for (const [name, { kind, wire = name }] of listOperationFields(operation)) {
     const value: unknown = Reflect.get(input, name)
     if (value === undefined) continue
-    const { encode } = KINDS[kind] as FieldKindRules<unknown>
+    const { encode } = RULES_BY_FIELD_KIND[kind] as FieldKindRules<unknown>
     if (kind === 'bytes') bytes = value
     else sent[wire] = encode === undefined ? value : encode(value)
   }
@@ -110,7 +110,7 @@ export function decodeRequest<Input>(
 
   const input: Record<string, unknown> = {}
   for (const [name, { kind, optional, wire = name }] of fields) {
-    const { wanted, refusesNull, decode } = KINDS[kind]
+    const { wanted, refusesNull, decode } = RULES_BY_FIELD_KIND[kind]
     const sent = kind === 'bytes' ? bytes : (isInQuery ? inQuery : inBody).get(wire)
     if (sent === undefined || (sent === null && refusesNull !== true)) {
       if (optional !== true) throw new ClusterError('USAGE', `the request lacks ${wire}`)

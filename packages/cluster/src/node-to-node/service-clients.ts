@@ -14,7 +14,7 @@ import {
   hotGrpcChannel,
 } from '@leastwise/identity/node'
 import { ClusterError } from '../errors.ts'
-import { checkArgument, checkHasMember, validateOptions } from '../system/options.ts'
+import { checkArgument, checkHasProperty, validateOptions } from '../system/options.ts'
 import { LRUCache } from './bounded-cache.ts'
 import type { PeerCheck } from './service-connections.ts'
 import type { DispatcherOptions, ServiceTls, UndiciModule } from './service-types.ts'
@@ -54,7 +54,7 @@ interface WaitingRequest {
  * Gives the code `PEER_HUNG_UP` to a connection that closes before the response. In TLS 1.3, a refused client sees only
  * that the connection closes.
  */
-function markHangUp(request: ClientRequest): void {
+function addHangUpErrorCode(request: ClientRequest): void {
   let isAnswered = false
   request.once('response', () => {
     isAnswered = true
@@ -76,7 +76,7 @@ function markHangUp(request: ClientRequest): void {
  * TLS refuses a node of another role because its server name does not match. This function gives that error the same
  * code as a wrong zone.
  */
-function markWrongRole(hot: HotTls, role: Role): void {
+function addWrongRoleErrorCode(hot: HotTls, role: Role): void {
   const { dial } = hot
   Object.assign(hot, {
     dial: (where: DialOptions) =>
@@ -164,7 +164,7 @@ export function createServiceClients(
     asked.addRequest = (request, ...rest) => {
       const reason = ended()
       if (reason === null) {
-        markHangUp(request)
+        addHangUpErrorCode(request)
         addRequest(request, ...rest)
       } else (request as unknown as WaitingRequest).onSocket(undefined, reason)
     }
@@ -225,7 +225,7 @@ export function createServiceClients(
       if (peer === null || (zone !== null && peer.zone !== zone))
         throw new ClusterError('PEER_WRONG_ZONE', `the peer is not in the zone ${zone ?? ''}; nothing was sent to it`)
     })
-    markWrongRole(hot, role)
+    addWrongRoleErrorCode(hot, role)
     const servername = `swarm-${role}` as const
     const caller = { hot, servername, agent: createAgent(hot, { servername }), dispatchers: new WeakMap() }
     callers.set(name, caller)
@@ -243,7 +243,7 @@ export function createServiceClients(
       return createAgent(hot, { ...options, servername })
     },
     dispatcher: (undici, callee, options) => {
-      checkHasMember('tls.dispatcher', 'the module undici itself', undici, 'Agent')
+      checkHasProperty('tls.dispatcher', 'the module undici itself', undici, 'Agent')
       const caller = callerOf(
         'tls.dispatcher',
         validateOptions<AnyCallee>('tls.dispatcher', callee, CALLEE_OPTION_TYPES),
@@ -259,7 +259,7 @@ export function createServiceClients(
       return shared as InstanceType<typeof undici.Agent>
     },
     grpcChannel: (grpc, options) => {
-      checkHasMember('tls.grpcChannel', 'the module @grpc/grpc-js itself', grpc, 'credentials')
+      checkHasProperty('tls.grpcChannel', 'the module @grpc/grpc-js itself', grpc, 'credentials')
       const names = { target: 'a string', channel: 'an object?', ...CALLEE_OPTION_TYPES } as const
       const {
         target,

@@ -178,7 +178,7 @@ export function createServiceConnections(first: TlsIdentity, door: CreateConnect
 }
 
 /** The trusted roots and related data, which can change. */
-export interface ChangingTrust<Trust> {
+export interface CurrentTrustProvider<Trust> {
   /** Returns the current trust. The result is the same object until the trust changes. */
   readonly present: () => Trust
   /** True if the last root was removed by a planned rotation. False if its key was exposed. */
@@ -190,7 +190,7 @@ export interface ChangingTrust<Trust> {
  * gets a second check. That check uses the roots with which the connection last passed, or with which it started. If it
  * passes, the verdict is `drain`.
  */
-export function createConnectionTrustCheck<Trust>({ present, formerRootsDrain }: ChangingTrust<Trust>) {
+export function createConnectionTrustCheck<Trust>({ present, formerRootsDrain }: CurrentTrustProvider<Trust>) {
   let known = present()
   return <Result>(
     verify: (trust: Trust) => Result,

@@ -1,6 +1,6 @@
 import { createServer, type Server, type TLSSocket } from 'node:tls'
 import type { HotTls } from '@leastwise/identity/node'
-import { checkHasMember } from '../system/options.ts'
+import { checkHasProperty } from '../system/options.ts'
 import type { Peer } from './service-connections.ts'
 import type { Admission, Connection, GrpcCall, ServiceTls } from './service-types.ts'
 
@@ -36,8 +36,8 @@ export function createGrpcService(
       return socket === undefined ? null : tls.peerOf(socket)
     },
     serveGrpc: (grpc, service, options) => {
-      checkHasMember('tls.serveGrpc', 'the module @grpc/grpc-js itself', grpc, 'ServerCredentials')
-      checkHasMember('tls.serveGrpc', 'a server of gRPC', service, 'createConnectionInjector')
+      checkHasProperty('tls.serveGrpc', 'the module @grpc/grpc-js itself', grpc, 'ServerCredentials')
+      checkHasProperty('tls.serveGrpc', 'a server of gRPC', service, 'createConnectionInjector')
       const finishers = new Set<() => void>()
       const server: Server = createServer(tls.serverOptions(['h2']), (socket) => {
         if (socket.destroyed) return

@@ -18,14 +18,14 @@ import { createGrpcService } from './service-grpc.ts'
 import type { Admission, Connection, Refusal, ServiceTls } from './service-types.ts'
 
 /** {@link ServiceTls}, with the methods by which its node or manager controls it. */
-export interface OwnedServiceTls extends Pick<ServiceConnections, 'end' | 'recheck' | 'update'> {
+export interface ManagedServiceTls extends Pick<ServiceConnections, 'end' | 'recheck' | 'update'> {
   readonly tls: ServiceTls
 }
 
 const DEFAULT_ALPN_PROTOCOLS: readonly AlpnProtocol[] = ['http/1.1']
 
 /** The servers for which {@link ServiceTls.serve} was called, by any node or manager of this process. */
-const openServers = new WeakSet<Server>()
+const registeredServers = new WeakSet<Server>()
 const warnedServers = new WeakSet<Server>()
 
 /** Node stores the contexts from `server.addContext` in this private field. */
@@ -37,14 +37,14 @@ type ServerWithContexts = Server & { readonly _contexts?: readonly (readonly [Re
  */
 function selectSecureContext(this: unknown, name: string, done: (error: null, context?: SecureContext) => void): void {
   const { server } = this as { readonly server?: ServerWithContexts }
-  if (server !== undefined && !openServers.has(server) && !warnedServers.has(server)) {
+  if (server !== undefined && !registeredServers.has(server) && !warnedServers.has(server)) {
     warnedServers.add(server)
     process.emitWarning(
       'A server with tls.serverOptions accepts no caller until tls.serve(server, { admit }) is called.',
     )
   }
   // Without `serve` no caller is checked, so the application's certificates are not used either.
-  const contexts = server !== undefined && openServers.has(server) ? server._contexts : undefined
+  const contexts = server !== undefined && registeredServers.has(server) ? server._contexts : undefined
   done(null, contexts?.findLast(([pattern]) => pattern.test(name))?.[1])
 }
 
@@ -71,7 +71,7 @@ export function createServiceTls(
     door,
     announce,
   }: { readonly door: CreateConnectionVerifier; readonly announce: (refused: PeerRefusedEvent) => void },
-): OwnedServiceTls {
+): ManagedServiceTls {
   const connections = createServiceConnections(first, door)
   const refusing =
     (onRefused: (refusal: Refusal) => void = () => undefined): ReportRefusal =>
@@ -99,13 +99,13 @@ export function createServiceTls(
       })
       if (!(server instanceof Server))
         throw new TypeError('tls.serve: server has to be one of node:tls, node:https or node:http2')
-      if (openServers.has(server)) throw new TypeError('tls.serve was called for this server already')
+      if (registeredServers.has(server)) throw new TypeError('tls.serve was called for this server already')
       const refused = refusing(onRefused)
       const guarded = connections.guardedBy((peer) => {
         requireAdmission(admit, toPublicPeer(peer))
       }, refused)
       const leave = guarded.serve(server)
-      openServers.add(server)
+      registeredServers.add(server)
       const failed = (error: Error, socket: TLSSocket): void => {
         // A connection reset is not reported, because port scans and health checks close connections in this way.
         if (errorCodeOf(error) !== 'ECONNRESET') refused(toHandshakeError(error), socket.remoteAddress ?? '', null)
@@ -114,7 +114,7 @@ export function createServiceTls(
       server.once('close', () => {
         leave()
         server.off('tlsClientError', failed)
-        openServers.delete(server)
+        registeredServers.delete(server)
         // The certificate is removed, because connections would not be checked if the server listened again.
         server.setSecureContext(contextSettingsOf(server))
       })

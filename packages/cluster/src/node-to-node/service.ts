@@ -2,7 +2,7 @@ import type { ServerResponse } from 'node:http'
 import { createServer } from 'node:https'
 import { guardedListen } from '@leastwise/identity/node'
 import { shareConnections } from '@leastwise/swarm/node'
-import type { AnnounceNode } from '../contract/events.ts'
+import type { AnnounceNodeEvent } from '../contract/events.ts'
 import { type Address, formatAddress } from '../system/address.ts'
 import type { ServiceTls } from './service-types.ts'
 
@@ -19,9 +19,9 @@ function sendJsonResponse(response: ServerResponse, status: number, body: unknow
  *
  * @returns a function that stops the server.
  */
-export async function serveNodes(
+export async function serveIdentityEndpoint(
   where: Address,
-  { tls, announce }: { readonly tls: ServiceTls; readonly announce: AnnounceNode },
+  { tls, announce }: { readonly tls: ServiceTls; readonly announce: AnnounceNodeEvent },
 ): Promise<() => void> {
   const server = createServer(tls.serverOptions(), (request, response) => {
     const peer = tls.peerOf(request)

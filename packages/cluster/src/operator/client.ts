@@ -141,7 +141,7 @@ async function sendRequest(
   const until = Date.now() + CONNECT_TIMEOUT_MS
   for (;;) {
     try {
-      return await sendOnce(target, call, signal)
+      return await sendRequestOnce(target, call, signal)
     } catch (error) {
       if (errorCodeOf(error) !== 'EAGAIN' || typeof target !== 'string') throw error
       if (Date.now() > until)
@@ -151,7 +151,7 @@ async function sendRequest(
   }
 }
 
-async function sendOnce(
+async function sendRequestOnce(
   target: string | RemoteManager,
   call: OperatorCall,
   signal?: AbortSignal,

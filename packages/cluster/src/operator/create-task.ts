@@ -6,13 +6,13 @@ import { runTask, type TaskMethods, type TaskRequest } from '../contract/operati
 import { errorCodeOf } from '../errors.ts'
 import { createDeadline } from '../system/deadline.ts'
 import { checkArgument, hasExpectedType, validateOptions } from '../system/options.ts'
-import { createWaitingLines } from './waiting-lines.ts'
+import { createNamedQueues } from './waiting-lines.ts'
 
 /** The pause before the next attempt doubles within these bounds while no worker is ready. */
 const FIRST_RETRY_PAUSE_MS = 10
 const MAX_RETRY_PAUSE_MS = 250
 /** A manager hears of a function a moment after `node.run` has returned. */
-const HANDLER_READY_WITHIN_MS = 2_000
+const HANDLER_READY_TIMEOUT_MS = 2_000
 
 /** Formats a secret of a task as the flag `--secret` takes it. */
 function formatSecretReference(method: string, [target, given]: readonly [string, SecretFile | string]): string {
@@ -42,7 +42,7 @@ export function withSecretReferences<Work extends Pick<NewTask, 'secrets'>>(
 }
 
 /** Returns equal strings for tasks that the same nodes can take. */
-const describeNeeds = ({ handler, image, nodeId, secrets, service, spec, timeoutMs, zone }: TaskRequest): string =>
+const placementKeyOf = ({ handler, image, nodeId, secrets, service, spec, timeoutMs, zone }: TaskRequest): string =>
   JSON.stringify([handler, image, nodeId, secrets, service, spec === undefined, timeoutMs === undefined, zone])
 
 /**
@@ -53,7 +53,7 @@ export function createTaskMethod(
   { call }: Pick<OperationCaller<Place>, 'call'>,
   { clock, closed }: { readonly clock: Clock; readonly closed: AbortSignal },
 ): TaskMethods['create'] {
-  const joinLine = createWaitingLines()
+  const joinLine = createNamedQueues()
   return async (task, options = {}) => {
     const { readyWithinMs: givenMs, signal } = validateOptions('tasks.create', options, {
       readyWithinMs: 'a number?',
@@ -62,7 +62,7 @@ export function createTaskMethod(
     const until = signal === undefined ? closed : AbortSignal.any([closed, signal])
     const request = withSecretReferences('tasks.create', task)
     const { handler, nodeId, zone } = Object(request) as TaskRequest
-    const readyWithinMs = givenMs ?? (handler === undefined ? 0 : HANDLER_READY_WITHIN_MS)
+    const readyWithinMs = givenMs ?? (handler === undefined ? 0 : HANDLER_READY_TIMEOUT_MS)
     // A worker of the zone that may have the secrets can still join.
     const isWorthWaiting = (code: string | null): boolean =>
       code === 'NO_NODE_READY' ||
@@ -81,7 +81,7 @@ export function createTaskMethod(
     }
     const first = await attempt()
     if (first !== null) return first
-    using place = joinLine(describeNeeds(request))
+    using place = joinLine(placementKeyOf(request))
     await place.turn(deadline.signal)
     for (let pauseMs = FIRST_RETRY_PAUSE_MS; ; pauseMs = Math.min(2 * pauseMs, MAX_RETRY_PAUSE_MS)) {
       const created = await attempt()

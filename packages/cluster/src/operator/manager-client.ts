@@ -8,7 +8,7 @@ import { readUnlockKeyOption, unlockManager } from '../contract/operations/keys.
 import { ClusterError } from '../errors.ts'
 import { type Address, parseAddress } from '../system/address.ts'
 import { checkArgument, validateOptions } from '../system/options.ts'
-import { createSharedAbort } from '../system/shared-abort.ts'
+import { createSharedAbortController } from '../system/shared-abort.ts'
 import type { NodeTrust } from '../trust/node-trust.ts'
 import type { OperatorTlsIdentity } from './identity-file.ts'
 import { createManagerCalls, type ManagerMethods } from './manager-calls.ts'
@@ -88,7 +88,7 @@ export async function connectManager(options: ConnectOptions): Promise<ManagerCl
     trust: 'an object?',
   })
   signal?.throwIfAborted()
-  const closed = createSharedAbort()
+  const closed = createSharedAbortController()
   const stop = (): void => {
     signal?.removeEventListener('abort', stop)
     closed.abort(

@@ -2,7 +2,7 @@ import type { Clock } from '@leastwise/identity'
 import type { SecretVersion } from '@leastwise/secrets'
 import type { OperationCaller, Place } from '../contract/caller.ts'
 import { followRotation, offerValue, switchValue } from '../contract/operations/secret-rotation.ts'
-import { readVersions, retireVersion, rollBackSecret } from '../contract/operations/secrets.ts'
+import { readSecretVersions, retireVersion, rollBackSecret } from '../contract/operations/secrets.ts'
 import {
   findRotationStage,
   findUndoneVersion,
@@ -44,7 +44,7 @@ export const createRotationCalls = (
   secret: string,
   { call, follow }: Pick<OperationCaller<Place>, 'call' | 'follow'>,
 ): RotationCalls => ({
-  versions: async () => await call(readVersions, { secret }),
+  versions: async () => await call(readSecretVersions, { secret }),
   follow: (signal) => follow(followRotation, { secret }, { signal }),
   offer: async (value, replaced) =>
     (await call(offerValue, { secret, value }, replaced === null ? {} : { replaced })).version,

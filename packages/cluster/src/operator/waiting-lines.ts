@@ -1,13 +1,13 @@
 import { sleepUntilWoken } from '../system/sleepers.ts'
 
 /** A place in a line. Disposing of it leaves the line. */
-export interface PlaceInLine extends Disposable {
+export interface QueueTicket extends Disposable {
   /** Resolves when this place is the first in its line, or when the signal fires. */
   readonly turn: (signal: AbortSignal) => Promise<void>
 }
 
 /** Returns a function that joins the line with a name. Places get their turn in the order in which they joined. */
-export function createWaitingLines(): (name: string) => PlaceInLine {
+export function createNamedQueues(): (name: string) => QueueTicket {
   /** Each place is the set of its sleepers. */
   const lines = new Map<string, Set<Set<() => void>>>()
   return (name) => {

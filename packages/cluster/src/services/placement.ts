@@ -1,13 +1,13 @@
 import type { ServiceCopy, ServiceNode } from './plan-types.ts'
 
 /** After this many failures on one node, a copy prefers every other node. */
-const FAILURES_UNTIL_AVOIDED = 3
+const FAILURES_BEFORE_AVOIDING_NODE = 3
 
 export const hasTask = ({ state }: ServiceCopy): boolean =>
   state === 'starting' || state === 'running' || state === 'stopping'
 
 /** Whether a node could run a revision now, apart from its limit of tasks. */
-export const canRun = (node: ServiceNode, revision: number): boolean =>
+export const canNodeRunRevision = (node: ServiceNode, revision: number): boolean =>
   node.state === 'ready' && node.isDrained !== true && node.revisions.includes(revision)
 
 /** Compares two lists of numbers of the same length. The first difference decides. */
@@ -32,7 +32,7 @@ export function createPlacement(nodes: readonly ServiceNode[], copies: readonly 
   }
   for (const copy of copies) if (hasTask(copy)) increment(counts, copy.nodeId)
   const accepts = (node: ServiceNode, revision: number): boolean =>
-    canRun(node, revision) && (added.get(node.id) ?? 0) < (node.room ?? Infinity)
+    canNodeRunRevision(node, revision) && (added.get(node.id) ?? 0) < (node.room ?? Infinity)
   return {
     hasNodeFor: (revision) => nodes.some((node) => accepts(node, revision)),
     place: ({ revision, nodeId, failedOn }) => {
@@ -41,7 +41,7 @@ export function createPlacement(nodes: readonly ServiceNode[], copies: readonly 
         const { id, tasks, isExpected = false } = node
         const isAccepted = accepts(node, revision)
         if (!isAccepted && !isExpected) continue
-        const isAvoided = failedOn.filter((one) => one === id).length >= FAILURES_UNTIL_AVOIDED
+        const isAvoided = failedOn.filter((one) => one === id).length >= FAILURES_BEFORE_AVOIDING_NODE
         // The former node comes before a less busy one, because it has the files of the copy.
         const rank = [isAvoided, counts.get(id) ?? 0, !isAccepted, id !== nodeId, tasks + (added.get(id) ?? 0)].map(
           Number,
@@ -61,7 +61,7 @@ export function createPlacement(nodes: readonly ServiceNode[], copies: readonly 
  * Chooses the copies that go when a service has too many. Copies that do not run go first, then outdated ones, then
  * those of the nodes with the most copies.
  */
-export function chooseSurplus(
+export function chooseCopiesToRemove(
   copies: readonly ServiceCopy[],
   { replicas, revision }: { readonly replicas: number; readonly revision: number },
   isReachable: (copy: ServiceCopy) => boolean,

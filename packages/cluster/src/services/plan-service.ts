@@ -1,7 +1,7 @@
-import { canRun, chooseSurplus, createPlacement, hasTask, type Placement } from './placement.ts'
+import { canNodeRunRevision, chooseCopiesToRemove, createPlacement, hasTask, type Placement } from './placement.ts'
 import type { ActualService, DesiredService, ServiceCopy, ServiceNode, ServicePlan, ServiceStep } from './plan-types.ts'
 
-const SECOND_RESTART_PAUSE_MS = 1000
+const BASE_RESTART_PAUSE_MS = 1000
 /**
  * A task that has run for this long also ends a series of failures. So a copy that keeps failing starts once in this
  * time, however long each task runs.
@@ -11,12 +11,12 @@ const MAX_RESTART_PAUSE_MS = 300_000
 /** This many failures are enough for the longest pause. */
 const MAX_COUNTED_FAILURES = 12
 /** A plan costs the number of its starts times the number of nodes. The next plan has the remaining starts. */
-const MAX_STARTS_OF_PLAN = 100
+const MAX_STARTS_PER_PLAN = 100
 /** A time that is further in the future comes from a clock that was wrong. Nothing waits for it. */
 const MAX_CLOCK_SKEW_MS = 60_000
 
 /** What the parts of one plan share. */
-interface Situation extends DesiredService, Pick<ActualService, 'update'> {
+interface PlanningContext extends DesiredService, Pick<ActualService, 'update'> {
   readonly nodeOf: (copy: ServiceCopy) => ServiceNode | undefined
   readonly placement: Placement
   /** Whether `ms` have passed since `at`. If not, the plan wakes the host then. */
@@ -24,10 +24,10 @@ interface Situation extends DesiredService, Pick<ActualService, 'update'> {
 }
 
 const restartPauseMs = ({ failedOn: { length } }: ServiceCopy): number =>
-  length < 2 ? 0 : Math.min(SECOND_RESTART_PAUSE_MS * 2 ** (length - 2), MAX_RESTART_PAUSE_MS)
+  length < 2 ? 0 : Math.min(BASE_RESTART_PAUSE_MS * 2 ** (length - 2), MAX_RESTART_PAUSE_MS)
 
 /** Returns a copy without its task, and counts a failure. */
-function toWaiting(copy: ServiceCopy, now: number): ServiceCopy {
+function toWaitingCopy(copy: ServiceCopy, now: number): ServiceCopy {
   const { state, nodeId, startedAt } = copy
   const endedAt = copy.endedAt ?? now
   const earlier = startedAt !== null && endedAt - startedAt >= MAX_RESTART_PAUSE_MS ? [] : copy.failedOn
@@ -43,31 +43,38 @@ const chooseNextToStop = (copies: readonly ServiceCopy[]): ServiceCopy | undefin
   copies.find(({ state }) => state === 'starting') ?? copies[0]
 
 /** Returns the revision with which a copy starts. After a failed update, each copy keeps the one that it has. */
-const nextRevisionOf = (copy: ServiceCopy, { update, revision }: Situation): number =>
+const nextRevisionOf = (copy: ServiceCopy, { update, revision }: PlanningContext): number =>
   update === 'stopped' ? copy.revision : revision
 
 /** Counts the tasks that have ended, and gives up those of lost nodes. */
-function planEnds(copies: readonly ServiceCopy[], situation: Situation, now: number): readonly ServiceStep[] {
+function planStepsForEndedTasks(
+  copies: readonly ServiceCopy[],
+  situation: PlanningContext,
+  now: number,
+): readonly ServiceStep[] {
   const { update, revision, nodeOf, placement } = situation
   const failed = copies.find((copy) => copy.state === 'failed' && copy.revision === revision)
   const steps = copies.flatMap((copy): readonly ServiceStep[] => {
     if (copy.state === 'waiting') return []
     const node = nodeOf(copy)
-    if (!hasTask(copy) || node === undefined) return [{ type: 'wait', copy: toWaiting(copy, now) }]
+    if (!hasTask(copy) || node === undefined) return [{ type: 'wait', copy: toWaitingCopy(copy, now) }]
     if (node.state !== 'lost') return []
     // The task may still run. It is kept unless another node can take over.
     const isUseless = copy.state === 'stopping' || placement.hasNodeFor(nextRevisionOf(copy, situation))
-    return isUseless ? [{ type: 'abandon', copy: toWaiting(copy, now) }] : []
+    return isUseless ? [{ type: 'abandon', copy: toWaitingCopy(copy, now) }] : []
   })
   return update === 'running' && failed !== undefined
-    ? [{ type: 'stop-update', copy: toWaiting(failed, now) }, ...steps.filter((step) => !isStepOf(step, failed))]
+    ? [
+        { type: 'stop-update', copy: toWaitingCopy(failed, now) },
+        ...steps.filter((step) => !isStepForCopy(step, failed)),
+      ]
     : steps
 }
 
-const isStepOf = (step: ServiceStep, { slot }: ServiceCopy): boolean => 'copy' in step && step.copy.slot === slot
+const isStepForCopy = (step: ServiceStep, { slot }: ServiceCopy): boolean => 'copy' in step && step.copy.slot === slot
 
 /** Yields the copies without a task: those that wait, and new ones in the lowest free slots. */
-function* listIdleCopies(copies: readonly ServiceCopy[], situation: Situation): Generator<ServiceCopy> {
+function* listIdleCopies(copies: readonly ServiceCopy[], situation: PlanningContext): Generator<ServiceCopy> {
   const { replicas, update } = situation
   // After a failed update, an added copy gets the revision that has worked.
   const outdated = update === 'stopped' ? copies.filter((copy) => copy.revision !== situation.revision) : []
@@ -81,7 +88,7 @@ function* listIdleCopies(copies: readonly ServiceCopy[], situation: Situation): 
   }
 }
 
-function planStarts(copies: readonly ServiceCopy[], situation: Situation) {
+function planCopyStarts(copies: readonly ServiceCopy[], situation: PlanningContext) {
   const steps: ServiceStep[] = []
   const unplaced = new Set<number>()
   let isDelayed = false
@@ -99,21 +106,21 @@ function planStarts(copies: readonly ServiceCopy[], situation: Situation) {
         steps.push({ type: 'start', copy: { ...copy, ...started } })
       }
       tries += 1
-      if (tries === MAX_STARTS_OF_PLAN) break
+      if (tries === MAX_STARTS_PER_PLAN) break
     }
   }
   return { steps, isDelayed, lacksNode: unplaced.size > 0 }
 }
 
 /** Whether the host has seen a copy run for `monitorMs`. The end of a task on an absent node is reported late. */
-function hasProvenItself(copy: ServiceCopy, { hasPassed, monitorMs, nodeOf }: Situation): boolean {
+function hasRunForMonitorPeriod(copy: ServiceCopy, { hasPassed, monitorMs, nodeOf }: PlanningContext): boolean {
   const node = nodeOf(copy)
   if (copy.state !== 'running' || node?.state !== 'ready') return false
   return hasPassed(copy.startedAt, monitorMs) && hasPassed(node.readySince ?? null, monitorMs)
 }
 
 /** Stops the next copy of a drained node, once a node can take it and the other copies have proven themselves. */
-function planDrain(copies: readonly ServiceCopy[], situation: Situation, isStarting: boolean) {
+function planDrain(copies: readonly ServiceCopy[], situation: PlanningContext, isStarting: boolean) {
   const { update, nodeOf, placement } = situation
   const isLeaving = (copy: ServiceCopy): boolean =>
     (copy.state === 'starting' || copy.state === 'running') && nodeOf(copy)?.isDrained === true
@@ -126,19 +133,20 @@ function planDrain(copies: readonly ServiceCopy[], situation: Situation, isStart
     if (copy.state === 'stopping') return true
     // The failing copies of a stopped update do not keep the copies of another revision from moving.
     if (isLeaving(copy) || (update === 'stopped' && copy.revision !== next.revision)) return false
-    return !hasProvenItself(copy, situation)
+    return !hasRunForMonitorPeriod(copy, situation)
   }
   return { steps: isStarting || copies.some(isOnItsWay) ? [] : [toStopStep(next)], lacksNode: false }
 }
 
 /** Stops the next outdated copy, once the new copies have proven themselves and a node can take its successor. */
-function planUpdate(copies: readonly ServiceCopy[], situation: Situation) {
+function planUpdate(copies: readonly ServiceCopy[], situation: PlanningContext) {
   const { update, revision, replicas, nodeOf, placement } = situation
   const none = { steps: [] as readonly ServiceStep[], lacksNode: false }
   const outdated = copies.filter((copy) => copy.revision !== revision)
   if (update === 'none' && outdated.length === 0) return none
   const isOnItsWay = (copy: ServiceCopy): boolean =>
-    copy.state === 'stopping' || (hasTask(copy) && copy.revision === revision && !hasProvenItself(copy, situation))
+    copy.state === 'stopping' ||
+    (hasTask(copy) && copy.revision === revision && !hasRunForMonitorPeriod(copy, situation))
   if (copies.some(isOnItsWay)) return none
   if (outdated.length === 0)
     return copies.filter(hasTask).length === replicas ? { ...none, steps: [{ type: 'end-update' } as const] } : none
@@ -149,13 +157,15 @@ function planUpdate(copies: readonly ServiceCopy[], situation: Situation) {
   const mayWait = copies.every(hasTask)
   const replaceable = reachable.filter((copy) => {
     const node = nodeOf(copy)
-    return hasOtherNode || (node !== undefined && canRun(node, revision) && (mayWait || (node.room ?? 0) >= 0))
+    return (
+      hasOtherNode || (node !== undefined && canNodeRunRevision(node, revision) && (mayWait || (node.room ?? 0) >= 0))
+    )
   })
   const next = chooseNextToStop(replaceable)
   return next === undefined ? { ...none, lacksNode: true } : { ...none, steps: [toStopStep(next)] }
 }
 
-function isSettledCopy(copy: ServiceCopy, situation: Situation): boolean {
+function isSettledCopy(copy: ServiceCopy, situation: PlanningContext): boolean {
   const node = situation.nodeOf(copy)
   if (copy.state !== 'running' || copy.revision !== situation.revision || node?.state !== 'ready') return false
   // A program that fails at once is also `running` for a moment.
@@ -195,7 +205,7 @@ export function planService(desired: DesiredService, { now, update, nodes, ...ac
   const all = actual.copies.toSorted((a, b) => a.slot - b.slot)
   const nodesById = new Map(nodes.map((node) => [node.id, node]))
   let wakeAt: number | null = null
-  const situation: Situation = {
+  const situation: PlanningContext = {
     ...desired,
     update,
     nodeOf: ({ nodeId }) => nodesById.get(nodeId),
@@ -206,17 +216,17 @@ export function planService(desired: DesiredService, { now, update, nodes, ...ac
       return false
     },
   }
-  const ends = planEnds(all, situation, now)
+  const ends = planStepsForEndedTasks(all, situation, now)
   if (ends.length > 0) return { steps: ends, wakeAt, lacksNode: false, isSettled: false }
 
-  const surplus = chooseSurplus(all, desired, (copy) => situation.nodeOf(copy)?.state === 'ready')
+  const surplus = chooseCopiesToRemove(all, desired, (copy) => situation.nodeOf(copy)?.state === 'ready')
   const removals = [...surplus].flatMap((copy): readonly ServiceStep[] =>
     copy.state === 'stopping' ? [] : [hasTask(copy) ? toStopStep(copy) : { type: 'forget', copy }],
   )
   if (removals.length > 0) return { steps: removals, wakeAt, lacksNode: false, isSettled: false }
 
   const copies = all.filter((copy) => !surplus.has(copy))
-  const starts = planStarts(copies, situation)
+  const starts = planCopyStarts(copies, situation)
   const drains = planDrain(copies, situation, starts.steps.length > 0)
   const isBusy = starts.isDelayed || starts.steps.length + drains.steps.length > 0
   const updates = isBusy ? { steps: [], lacksNode: false } : planUpdate(copies, situation)

@@ -12,7 +12,7 @@ export interface HttpResponse {
 }
 
 /** Sends a request that has no body and is safe to repeat. It follows no redirect. */
-export type BoundedRequest = (
+export type SendSizeLimitedRequest = (
   url: URL,
   options: {
     readonly method: 'GET' | 'POST'
@@ -29,7 +29,7 @@ export type BoundedRequest = (
 const MAX_IDLE_CONNECTIONS = 4
 
 /** @param serverRoots - The trusted root certificates, in PEM. The default is the roots that Node trusts. */
-export function createBoundedRequest(serverRoots: string | undefined): BoundedRequest {
+export function createSizeLimitedRequester(serverRoots: string | undefined): SendSizeLimitedRequest {
   const pool = { keepAlive: true, maxFreeSockets: MAX_IDLE_CONNECTIONS }
   const plain = new PlainAgent(pool)
   const secure = new Agent({
@@ -40,7 +40,7 @@ export function createBoundedRequest(serverRoots: string | undefined): BoundedRe
     rejectUnauthorized: true,
     ...(serverRoots === undefined ? {} : { ca: serverRoots }),
   })
-  const send: BoundedRequest = async (url, options) =>
+  const send: SendSizeLimitedRequest = async (url, options) =>
     await new Promise<HttpResponse>((resolve, reject) => {
       const { maxBytes, ...given } = options
       const { signal } = given

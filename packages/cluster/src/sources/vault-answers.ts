@@ -56,7 +56,7 @@ const isTokenInvalid = (answer: VaultAnswer): boolean =>
   isAccessDenied(answer) && hasErrorContaining(answer, 'invalid token')
 
 /** Whether the answer could come from a key-value engine of version 1. */
-export const mayBeKvVersion1Answer = (answer: VaultAnswer): boolean =>
+export const looksLikeKvVersion1Answer = (answer: VaultAnswer): boolean =>
   answer.status === 404
     ? getNestedField(answer.json, 'data') === undefined
     : isAccessDenied(answer) && !isTokenInvalid(answer)
@@ -66,14 +66,14 @@ const kvVersion1Error = (): Error =>
     'the mount is a key-value engine of version 1 (KV v1); upgrade it with vault kv enable-versioning, or name a mount of version 2',
   )
 
-const otherEngineError = (): Error =>
+const notKvVersion2Error = (): Error =>
   sourceFailedError('the mount is not a key-value engine of version 2; name another mount')
 
 /** Returns an error if the mount in the answer is not a key-value engine of version 2; otherwise null. */
 export function findMountTypeError({ json }: VaultAnswer): Error | null {
   const type = getNestedField(json, 'data', 'type')
   if (type === undefined || getNestedField(json, 'data', 'options', 'version') === '2') return null
-  return type === 'kv' || type === 'generic' ? kvVersion1Error() : otherEngineError()
+  return type === 'kv' || type === 'generic' ? kvVersion1Error() : notKvVersion2Error()
 }
 
 /** Returns the error for an HTTP status that concerns the server, not the requested path. */
@@ -128,7 +128,7 @@ export function readSecretFields(answer: VaultAnswer): JsonObject {
         : 'Vault has no secret at this path; write the path without the mount and without data/',
     )
   if (json === null) throw sourceFailedError('the answer of the server is not a JSON object; check that it is a Vault')
-  throw isObject(json['data']) && fields === undefined ? kvVersion1Error() : otherEngineError()
+  throw isObject(json['data']) && fields === undefined ? kvVersion1Error() : notKvVersion2Error()
 }
 
 export function readSecretField(fields: JsonObject, name: string): Error | Secret {

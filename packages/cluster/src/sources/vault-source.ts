@@ -1,14 +1,14 @@
 import { MAX_SECRET_BYTES, type Secret, SecretsError } from '@leastwise/secrets'
 import { ClusterError, errorCodeOf } from '../errors.ts'
 import { validateOptions } from '../system/options.ts'
-import { createBoundedRequest } from './bounded-request.ts'
+import { createSizeLimitedRequester } from './bounded-request.ts'
 import { createGroupedSource } from './grouped-source.ts'
 import type { ReadingSource } from './secret-source.ts'
 import { sourceFailedError } from './source-failed.ts'
 import {
   findMountTypeError,
   isAccessDenied,
-  mayBeKvVersion1Answer,
+  looksLikeKvVersion1Answer,
   parseVaultAnswer,
   readSecretField,
   readSecretFields,
@@ -101,7 +101,7 @@ export function vaultSource(options: VaultSourceOptions): ReadingSource {
   const address = parseVaultAddress(given.address)
   const engine = encodePath(mount.replace(/^\/|\/$/g, ''))
   if (engine === null) throw new TypeError("vaultSource: mount has to be a path, such as 'secret'")
-  const request = createBoundedRequest(serverRoots)
+  const request = createSizeLimitedRequester(serverRoots)
   const ask: SendVaultRequest = async (method, path, { token: own, signal }) => {
     const headers = {
       // Vault agents and proxies may require this header, so that web pages cannot send requests to them.
@@ -147,7 +147,7 @@ export function vaultSource(options: VaultSourceOptions): ReadingSource {
     if (where === null)
       throw new SecretsError('SECRET_UNKNOWN', 'a path in Vault is PATH#FIELD, such as db/prod#password; correct it')
     const answer = await get(`${engine}/data/${where}`, signal)
-    if (!isVersion2 && mayBeKvVersion1Answer(answer)) await checkEngine(signal)
+    if (!isVersion2 && looksLikeKvVersion1Answer(answer)) await checkEngine(signal)
     const fields = readSecretFields(answer)
     isVersion2 = true
     return paths.map((path) => readSecretField(fields, path.slice(path.lastIndexOf('#') + 1)))

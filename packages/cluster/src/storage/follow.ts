@@ -153,7 +153,7 @@ class FollowerIterator<State, Value> implements AsyncIterableIterator<Value, voi
 }
 
 /** Returns the {@link FollowState} of a state whose changes wake `sleepers`. */
-export function createFollow<State>(state: () => State, sleepers: Set<() => void>): FollowState<State> {
+export function createFollowFunction<State>(state: () => State, sleepers: Set<() => void>): FollowState<State> {
   const groups = new Map<FindAffectedFollowers<State>, FollowerGroup<State>>()
   return (concerned, follower, begin = null) => {
     const group = groups.get(concerned) ?? new FollowerGroup(state, sleepers, concerned)

@@ -1,5 +1,5 @@
 import { ClusterError } from '../errors.ts'
-import { FIRST_VERSION, type HostStateRecord, StateHistory } from './own-state/history.ts'
+import { type AppStateRecord, FIRST_VERSION, StateHistory } from './own-state/history.ts'
 import { createListWriter, decodePlainData, encodePlainData, readList } from './plain-data.ts'
 
 // Table (records of a journal):
@@ -16,7 +16,7 @@ const JOURNAL_V2_PREFIX = Buffer.from('#2')
 const hasV2Prefix = (bytes: Uint8Array): boolean =>
   JOURNAL_V2_PREFIX.equals(bytes.subarray(0, JOURNAL_V2_PREFIX.length))
 
-function encodeV2Records(records: Iterable<HostStateRecord>): Uint8Array {
+function encodeV2Records(records: Iterable<AppStateRecord>): Uint8Array {
   const list = createListWriter()
   for (const record of records) list.add(record)
   return Buffer.concat([JOURNAL_V2_PREFIX, list.end()])
@@ -33,12 +33,12 @@ function applyRecords(before: StateHistory, bytes: Uint8Array): StateHistory {
   for (const record of readList(bytes.subarray(JOURNAL_V2_PREFIX.length))) {
     const { type } = Object(record) as { readonly type?: unknown }
     if (type !== 'host-recorded' && type !== 'host-kept') throw unreadableJournalError()
-    history = history.after(record as HostStateRecord)
+    history = history.after(record as AppStateRecord)
   }
   return history
 }
 
-export function encodeEntry(records: readonly HostStateRecord[]): Uint8Array {
+export function encodeEntry(records: readonly AppStateRecord[]): Uint8Array {
   const events = records.flatMap((record) =>
     record.type === 'host-recorded' && record.version === undefined ? [record.event] : [],
   )

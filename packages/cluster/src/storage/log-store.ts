@@ -1,8 +1,8 @@
 import { MAX_ENTRY_BYTES, RaftLogError, type SealedLog, type Snapshot } from '@leastwise/raftlog'
 import { asError, ClusterError } from '../errors.ts'
 import { isDiskFullError } from '../system/data-directory.ts'
-import { createWaker, createWatch } from '../system/sleepers.ts'
-import { createFollow, type FollowState } from './follow.ts'
+import { createWaker, createWatchFunction } from '../system/sleepers.ts'
+import { createFollowFunction, type FollowState } from './follow.ts'
 import { encodePlainData } from './plain-data.ts'
 
 /** One change of a durable state. */
@@ -206,7 +206,7 @@ export async function openLogStore<State, Command, Event>(
     onChange: (listener) => {
       listeners.push(listener)
     },
-    watch: createWatch(() => durable, sleepers),
-    follow: createFollow(() => durable, sleepers),
+    watch: createWatchFunction(() => durable, sleepers),
+    follow: createFollowFunction(() => durable, sleepers),
   }
 }

@@ -2,7 +2,7 @@
 type HashTree<Value> = ReadonlyMap<string, Value> | readonly (HashTree<Value> | null)[]
 
 /** An immutable map. Adding or removing an entry copies one path of the tree and shares the rest. */
-export interface SharedMap<Value> {
+export interface ImmutableMap<Value> {
   readonly size: number
   readonly tree: HashTree<Value>
 }
@@ -12,7 +12,7 @@ const BITS_PER_LEVEL = 4
 const BRANCHES_PER_LEVEL = 16
 const HASH_BITS = 32
 
-export const emptySharedMap = <Value>(): SharedMap<Value> => ({ size: 0, tree: new Map() })
+export const emptyImmutableMap = <Value>(): ImmutableMap<Value> => ({ size: 0, tree: new Map() })
 
 const isLeaf = <Value>(tree: HashTree<Value>): tree is ReadonlyMap<string, Value> => tree instanceof Map
 
@@ -26,7 +26,7 @@ function hashKey(key: string): number {
 
 const branchIndexAt = (hash: number, depth: number): number => (hash >>> depth) & (BRANCHES_PER_LEVEL - 1)
 
-export function lookUpEntry<Value>(map: SharedMap<Value>, key: string): Value | null {
+export function lookUpEntry<Value>(map: ImmutableMap<Value>, key: string): Value | null {
   const hash = hashKey(key)
   let tree: HashTree<Value> | null = map.tree
   for (let depth = 0; tree !== null; depth += BITS_PER_LEVEL) {
@@ -66,13 +66,13 @@ function removeFrom<Value>(tree: HashTree<Value>, hash: number, depth: number, k
   return branches.every((each) => each === null) ? null : branches
 }
 
-export function withEntry<Value>(map: SharedMap<Value>, key: string, value: Value): SharedMap<Value> {
+export function withEntry<Value>(map: ImmutableMap<Value>, key: string, value: Value): ImmutableMap<Value> {
   const size = lookUpEntry(map, key) === null ? map.size + 1 : map.size
   return { size, tree: insertInto(map.tree, hashKey(key), 0, key, value) }
 }
 
 /** Removes an entry. Returns the same map if it has no such key. */
-export function withoutEntry<Value>(map: SharedMap<Value>, key: string): SharedMap<Value> {
+export function withoutEntry<Value>(map: ImmutableMap<Value>, key: string): ImmutableMap<Value> {
   if (lookUpEntry(map, key) === null) return map
   return { size: map.size - 1, tree: removeFrom(map.tree, hashKey(key), 0, key) ?? new Map() }
 }
@@ -84,7 +84,7 @@ function* walkTree<Value>(tree: HashTree<Value> | null): Generator<Value, void, 
 }
 
 /** Yields the values in no particular order. */
-export const mapValues = <Value>(map: SharedMap<Value>): Generator<Value, void, void> => walkTree(map.tree)
+export const valuesOfMap = <Value>(map: ImmutableMap<Value>): Generator<Value, void, void> => walkTree(map.tree)
 
 /** An entry that differs between two maps. A side is null if that map has no such entry. */
 export interface EntryDifference<Value> {
@@ -117,6 +117,6 @@ function* diffTrees<Value>(
  * on the size of the maps.
  */
 export const diffMaps = <Value>(
-  before: SharedMap<Value>,
-  after: SharedMap<Value>,
+  before: ImmutableMap<Value>,
+  after: ImmutableMap<Value>,
 ): Generator<EntryDifference<Value>, void, void> => diffTrees(before.tree, after.tree)

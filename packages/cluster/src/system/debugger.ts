@@ -2,7 +2,7 @@
  * The debugger is closed again after this time. A signal that arrived before this program started can open the debugger
  * a moment later.
  */
-const SECOND_CHECK_DELAY_MS = 500
+const DEBUGGER_RECHECK_DELAY_MS = 500
 
 /**
  * Matches the debugging options that stay in effect if the user typed them. Options from NODE_OPTIONS do not appear in
@@ -31,5 +31,5 @@ export function keepDebuggerShut(): void {
     process.stderr.write('the debugger of node was closed again; if NODE_OPTIONS opens it, take that out\n')
   }
   shut()
-  setTimeout(shut, SECOND_CHECK_DELAY_MS).unref()
+  setTimeout(shut, DEBUGGER_RECHECK_DELAY_MS).unref()
 }

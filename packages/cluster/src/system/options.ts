@@ -108,7 +108,7 @@ export function checkArgument(call: string, name: string, value: unknown, wanted
 }
 
 /** @throws TypeError if an object from the caller, such as a module, lacks the property that is needed. */
-export function checkHasMember(call: string, wanted: string, value: unknown, member: string): void {
+export function checkHasProperty(call: string, wanted: string, value: unknown, member: string): void {
   if ((Object(value ?? {}) as Readonly<Record<string, unknown>>)[member] === undefined)
     throw new TypeError(`${call}: give ${wanted}`)
 }

@@ -40,7 +40,7 @@ const OTHERS_EXECUTE_BIT = 0o001
  * Whether users other than the owner and the group can access a file. This depends on the file's mode and on the modes
  * of all directories above it.
  */
-export function isOpenToOthers(path: string): boolean {
+export function isFileOpenToOtherUsers(path: string): boolean {
   // On systems without user ids, such as Windows, modes have no meaning.
   if (process.getuid === undefined) return false
   const file = realpathSync(path)
@@ -58,7 +58,7 @@ export function isOpenToOthers(path: string): boolean {
  */
 export function readSecretFile(path: string, name: string, warn?: (message: string) => void): Uint8Array {
   const content = readLimitedFile(path, name)
-  if (!isOpenToOthers(path) || acceptMountedKey(path, name)) return content
+  if (!isFileOpenToOtherUsers(path) || acceptMountedKey(path, name)) return content
   const message = `every user of this machine can read or change ${name}; run chmod 600 on it (for a secret of Kubernetes set defaultMode: 0400), and replace what is in it if others may have seen it`
   if (warn === undefined) throw new ClusterError('USAGE', message)
   warn(message)

@@ -6,7 +6,7 @@ const ACCESS_DENIED_CODE = 'ERR_ACCESS_DENIED'
 /** A file descriptor number that no process has open. */
 const UNUSED_DESCRIPTOR = 0x7fff_ffff
 
-const deniedError = (what: string, cause: unknown): ClusterError =>
+const permissionModelError = (what: string, cause: unknown): ClusterError =>
   new ClusterError('UNSUPPORTED_SYSTEM', `Node's permission model forbids ${what}; run without --permission`, { cause })
 
 /** Newer versions of Node forbid `fsync` under the permission model, whatever files are allowed. */
@@ -15,7 +15,8 @@ function requireFsync(): void {
   try {
     fsyncSync(UNUSED_DESCRIPTOR)
   } catch (error) {
-    if (errorCodeOf(error) === ACCESS_DENIED_CODE) throw deniedError('fsync, without which no file is durable', error)
+    if (errorCodeOf(error) === ACCESS_DENIED_CODE)
+      throw permissionModelError('fsync, without which no file is durable', error)
   }
 }
 
@@ -50,7 +51,7 @@ export async function runWithRuntimeChecks<Opened>(
   } catch (error) {
     const seen = new Set<unknown>()
     for (let at = error; isError(at) && !seen.has(at); at = at.cause) {
-      if (errorCodeOf(at) === ACCESS_DENIED_CODE) throw deniedError('an access that this call needs', error)
+      if (errorCodeOf(at) === ACCESS_DENIED_CODE) throw permissionModelError('an access that this call needs', error)
       seen.add(at)
     }
     throw error

@@ -39,7 +39,7 @@ export function createWaker(sleepers: ReadonlySet<() => void>): () => void {
 }
 
 /** Returns a function that yields the state at once and after changes. Short-lived states may be skipped. */
-export function createWatch<State>(
+export function createWatchFunction<State>(
   state: () => State,
   sleepers: Set<() => void>,
 ): (options: { readonly signal: AbortSignal }) => AsyncGenerator<State, void, void> {

@@ -30,7 +30,7 @@ async function reopenLog(log: SealedLog): Promise<SealedLog> {
 }
 
 /** Founds a cluster whose log and key file are in memory. */
-export async function foundInMemory(now: number, options: NewClusterOptions): Promise<ManagerMemory> {
+export async function createClusterInMemory(now: number, options: NewClusterOptions): Promise<ManagerMemory> {
   const file = await openKeyFile('/node.key', { files: createMemoryFiles() })
   let log = memoryLog()
   let sightings: Uint8Array | null = null

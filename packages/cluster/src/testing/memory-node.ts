@@ -11,7 +11,7 @@ import type { SignedPolicy } from '../trust/node-trust.ts'
 import { restrictLinksToSignedManagers } from '../trust/signed-managers.ts'
 import type { NodeSettings, NodeStorage, OpenTrustPolicy } from '../worker/node-settings.ts'
 import { createRuleJoin, hasExpiredForGood } from '../worker/rule-join.ts'
-import type { DeliveryPlace } from '../worker/secrets/delivery-place.ts'
+import type { SecretDeliveryLocation } from '../worker/secrets/delivery-place.ts'
 import { NO_ISOLATION_CAPABILITIES, openTaskDirectories } from '../worker/secrets/disk-mount.ts'
 import { type TaskEnd, type TaskHistory, UNKNOWN_TASK_END } from '../worker/tasks/task-history.ts'
 import type { TestClock } from './test-clock.ts'
@@ -57,7 +57,7 @@ const createMemoryTaskHistory = (tasks: Map<string, TaskEnd>): TaskHistory => ({
 })
 
 /** The directory for the secret files of task programs. It is created for the first task, and removed with the node. */
-function createDeliveryPlace(nodeId: string): DeliveryPlace {
+function createDeliveryLocation(nodeId: string): SecretDeliveryLocation {
   const parent = existsSync('/dev/shm') ? '/dev/shm' : tmpdir()
   return {
     mount: openTaskDirectories(join(parent, `leastwise-test-${nodeId}`), { mayHoldSecrets: true }),
@@ -119,7 +119,7 @@ export async function openNodeMemory(
       notBefore,
       notAfter,
     })
-  const place = createDeliveryPlace(nodeId)
+  const place = createDeliveryLocation(nodeId)
   const nothing = async (): Promise<void> => {
     await Promise.resolve()
   }

@@ -7,17 +7,17 @@ import type { ClusterStore } from '../manager/state/store.ts'
  * How many pauses of a millisecond `advance` waits for a rotation that makes no progress. The wait is limited because
  * the rotation may wait for a disconnected node, or for the testbed's clock.
  */
-const MAX_QUIET_PAUSES = 300
+const MAX_PAUSES_WITHOUT_PROGRESS = 300
 
 /** Lets the root rotation of one manager keep up with the testbed's clock. Its steps and renewals take real time. */
-export interface RotationPace {
+export interface RootRotationPacer {
   /** The rotation driver's wait between two steps. */
   readonly pauseRotation: (ms: number, signal: AbortSignal) => Promise<void>
   /** Runs steps until the rotation has ended, waits for old join tokens, or makes no more progress. */
   readonly catchUp: (store: Pick<ClusterStore, 'state'>) => Promise<void>
 }
 
-export function createRotationPace(now: () => number): RotationPace {
+export function createRootRotationPacer(now: () => number): RootRotationPacer {
   let waking = new AbortController()
   /** The state in which the last wait saw no progress. Later calls try one step in it, and do not wait again. */
   let stalledIn: unknown = null
@@ -34,7 +34,7 @@ export function createRotationPace(now: () => number): RotationPace {
     },
     catchUp: async (store) => {
       const authority = () => requireFoundedAuthority(store.state())
-      for (let quiet = 0; quiet < MAX_QUIET_PAUSES; ) {
+      for (let quiet = 0; quiet < MAX_PAUSES_WITHOUT_PROGRESS; ) {
         const before = authority()
         const { rotation } = before
         if (rotation === null) return

@@ -32,7 +32,7 @@ interface PendingSleep {
 /** A wait of at least this duration counts as long. Shorter waits are heartbeats, polls and pauses before a retry. */
 const LONG_WAIT_MS = 20_000
 /** One call of `advance` ends at most this many long waits at their exact time. */
-const MAX_EXACT_STOPS = 100
+const MAX_EXACT_WAKEUPS_PER_ADVANCE = 100
 /**
  * The maximum size of one clock step, as a fraction of the time that was advanced so far. The clock cannot stop at each
  * wait, because a year has six million heartbeats. The waits within a step end in order, except that all heartbeats
@@ -119,7 +119,7 @@ export function createTestClock(): TestClock {
       await turn()
       const began = now()
       const until = began + ms
-      let exactStops = MAX_EXACT_STOPS
+      let exactStops = MAX_EXACT_WAKEUPS_PER_ADVANCE
       for (let from = began; from < until; from = now()) {
         const long = nextDue('long')
         const stride = Math.max(Math.min(long, nextDue('short')), from + (from - began) * MAX_STEP_FRACTION)

@@ -14,10 +14,10 @@ import { type ManagerSettings, resolveManagerOptions } from '../manager/startup/
 import { serveCluster } from '../manager/startup/serve.ts'
 import type { ServingManager } from '../manager/startup/serving.ts'
 import type { AnyDecider } from '../storage/own-state/any-decider.ts'
-import { waitForDirectory } from '../system/volumes/wait-for-directory.ts'
-import { foundInMemory, type ManagerMemory } from './memory-manager.ts'
+import { retryUntilDirectoryFree } from '../system/volumes/wait-for-directory.ts'
+import { createClusterInMemory, type ManagerMemory } from './memory-manager.ts'
 import type { createMemoryNetwork } from './memory-network.ts'
-import { createRotationPace } from './rotation-pace.ts'
+import { createRootRotationPacer } from './rotation-pace.ts'
 import type { createSourceCallTracker } from './source-calls.ts'
 import { type createTestClock, keepProcessAlive } from './test-clock.ts'
 
@@ -51,7 +51,10 @@ export function createManagerOpener({
     if (known !== undefined) return known
     settings.unlockKey(false)
     const authority = await openFoundingAuthority({ ...settings, ...key }, clock.now())
-    const memory = await foundInMemory(clock.now(), { tokensFor: [], ...(authority === null ? {} : { authority }) })
+    const memory = await createClusterInMemory(clock.now(), {
+      tokensFor: [],
+      ...(authority === null ? {} : { authority }),
+    })
     managers.set(path, memory)
     return memory
   }
@@ -72,7 +75,7 @@ export function createManagerOpener({
       )
     signal.throwIfAborted()
     const path = resolve(settings.directory)
-    const leave = await waitForDirectory({ ...settings, clock }, () => take(`the manager in ${path}`))
+    const leave = await retryUntilDirectoryFree({ ...settings, clock }, () => take(`the manager in ${path}`))
     const events = createEventStream<ManagerAnnouncement>('manager', settings.onEvent, clock.now)
     const stopped = new AbortController()
     let rootSigner: LocalRootSigner | null = null
@@ -83,7 +86,7 @@ export function createManagerOpener({
     const ended = new Promise<Error | null>((resolve) => {
       tellEnd = resolve
     })
-    const { pauseRotation, catchUp } = createRotationPace(clock.now)
+    const { pauseRotation, catchUp } = createRootRotationPacer(clock.now)
     const rotate = async (): Promise<void> => {
       if (serving !== null) await catchUp(serving.store)
     }

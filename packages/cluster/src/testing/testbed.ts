@@ -1,11 +1,11 @@
 import { resolve } from 'node:path'
 import { setTimeout as pause } from 'node:timers/promises'
-import { type Node, openNodeWithPorts } from '../api/open-node.ts'
+import { type Node, openNodeWithDependencies } from '../api/open-node.ts'
 import type { openManager, openNode } from '../api/opening.ts'
 import { ClusterError } from '../errors.ts'
 import { checkArgument, validateOptions } from '../system/options.ts'
-import { createSharedAbort } from '../system/shared-abort.ts'
-import { waitForDirectory } from '../system/volumes/wait-for-directory.ts'
+import { createSharedAbortController } from '../system/shared-abort.ts'
+import { retryUntilDirectoryFree } from '../system/volumes/wait-for-directory.ts'
 import { type NodeOptions, validateNodeOptions } from '../worker/node-options.ts'
 import { createMemoryNetwork, type NodeConnections } from './memory-network.ts'
 import { createEmptyNodeMemory, type NodeMemory, openNodeMemory } from './memory-node.ts'
@@ -74,7 +74,7 @@ function createNameLock(): (name: string) => () => void {
 }
 
 /** Lets `advance` wait for the renewal of a task's JWT or certificate. */
-const withTrackedIdentities =
+const withIdentityRequestTracking =
   (openLink: NodeConnections['openLink'], { track }: SourceCallTracker): NodeConnections['openLink'] =>
   (address, trust) => {
     const link = openLink(address, trust)
@@ -134,7 +134,7 @@ export function createTestbed(): Testbed {
   const connectionsOf = new Map<string, NodeConnections>()
   /** The time of the next certificate renewal of each open node. */
   const renewals = new Map<string, number>()
-  const over = createSharedAbort()
+  const over = createSharedAbortController()
   const openings = { managers: new Set<Promise<Pick<Node, 'close'>>>(), nodes: new Set<Promise<Node>>() }
 
   const openManagerHere: typeof openManager = async (options) => {
@@ -155,7 +155,7 @@ export function createTestbed(): Testbed {
       connections: network.connectNode(),
     }
     nodes.set(path, { memory, connections })
-    const opening = openNodeWithPorts(
+    const opening = openNodeWithDependencies(
       {
         ...options,
         signal: AbortSignal.any([signal, over.signal]),
@@ -168,10 +168,10 @@ export function createTestbed(): Testbed {
       },
       {
         clock,
-        openLink: withTrackedIdentities(connections.openLink, sourceCalls),
+        openLink: withIdentityRequestTracking(connections.openLink, sourceCalls),
         kill: over.signal,
         openHome: async (settings, beginTrust) => {
-          const leave = await waitForDirectory(settings, () => take(`the node in ${path}`))
+          const leave = await retryUntilDirectoryFree(settings, () => take(`the node in ${path}`))
           const free = (): void => {
             renewals.delete(path)
             leave()

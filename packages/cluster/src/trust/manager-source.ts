@@ -4,14 +4,14 @@ import { type MetadataSource, TrustError } from '@leastwise/trust'
 import { asError } from '../errors.ts'
 
 /** The options with which a node fetches the operators' signed metadata from its managers. */
-export interface ManagerSourceOptions extends LinkOptions {
+export interface ManagerMetadataSourceOptions extends LinkOptions {
   /** Returns the node's credentials. The node joins first if it has none. */
   readonly credentials: () => Promise<NodeCredentials>
   readonly managers: () => readonly string[]
 }
 
 /** A source of signed metadata that reads from the managers. */
-export interface ManagerSource extends MetadataSource {
+export interface ManagerMetadataSource extends MetadataSource {
   /**
    * Closes the connection. The next read uses the next manager, so that one manager cannot withhold updates for long.
    */
@@ -22,10 +22,10 @@ export interface ManagerSource extends MetadataSource {
  * Creates a source that reads from any manager that the CA has certified, even if the operators have not signed that
  * manager. A node with expired metadata trusts no manager, but still needs the update.
  */
-export function createManagerSource(
-  { credentials, managers, openLink = openManagerLink }: ManagerSourceOptions,
+export function createManagerMetadataSource(
+  { credentials, managers, openLink = openManagerLink }: ManagerMetadataSourceOptions,
   signal: AbortSignal,
-): ManagerSource {
+): ManagerMetadataSource {
   let next = 0
   let link: ManagerLink | null = null
   const turn = (): void => {

@@ -4,7 +4,7 @@ import { SwarmError } from '@leastwise/swarm'
 import { createTrust, type MetadataSource, openTrust, type Repository, type TrustParts } from '@leastwise/trust'
 import { ClusterError, toPublicError } from '../errors.ts'
 import { isFingerprint } from '../system/key-fingerprint.ts'
-import { createManagerSource, type ManagerSourceOptions } from './manager-source.ts'
+import { createManagerMetadataSource, type ManagerMetadataSourceOptions } from './manager-source.ts'
 import type { TrustMarker } from './trust-mark.ts'
 
 /** The operators that a node trusts, and the source of the metadata that they have signed. */
@@ -49,7 +49,7 @@ export interface RefreshFailure {
 }
 
 /** The trust options, with the function that waits between two polls of the source. */
-interface PolledTrust extends NodeTrust, Partial<Pick<Clock, 'sleep'>> {
+interface PollingTrustOptions extends NodeTrust, Partial<Pick<Clock, 'sleep'>> {
   /** Called with the outcome of each refresh; with null for a success. */
   readonly onRefresh?: (failure: RefreshFailure | null) => void
 }
@@ -74,10 +74,10 @@ const POLL_INTERVAL_MS = 5 * 60_000
  * @throws ClusterError `USAGE` if `trust` is undefined for a node that had one.
  */
 export async function openTrustPolicy(
-  trust: PolledTrust | undefined,
+  trust: PollingTrustOptions | undefined,
   mark: TrustMarker,
   signal: AbortSignal,
-  managers?: ManagerSourceOptions,
+  managers?: ManagerMetadataSourceOptions,
 ): Promise<SignedPolicy | null> {
   if (trust?.source !== undefined) return await openPolicy({ ...trust, source: trust.source }, mark, signal)
   if (trust !== undefined && managers !== undefined) return await openPolicyFromManagers(managers, trust, mark, signal)
@@ -95,13 +95,13 @@ export async function openTrustPolicy(
  * @throws SwarmError `MANAGER_UNSIGNED` if the node has never verified any metadata, and cannot now.
  */
 async function openPolicyFromManagers(
-  managers: ManagerSourceOptions,
-  trust: PolledTrust,
+  managers: ManagerMetadataSourceOptions,
+  trust: PollingTrustOptions,
   mark: TrustMarker,
   signal: AbortSignal,
 ): Promise<SignedPolicy> {
   await managers.credentials()
-  const source = createManagerSource(managers, signal)
+  const source = createManagerMetadataSource(managers, signal)
   const policy = await openPolicy({ ...trust, source }, mark, signal, source.turn)
   // Each of the other managers is tried, because one manager may withhold metadata that the others serve.
   for (const _ of managers.managers().slice(1)) if (policy.repository() === null) await policy.refresh()
@@ -113,7 +113,7 @@ async function openPolicyFromManagers(
 }
 
 async function openPolicy(
-  { root, zone, sleep = sleepUnreferenced, onRefresh, ...given }: PolledTrust & Pick<TrustParts, 'source'>,
+  { root, zone, sleep = sleepUnreferenced, onRefresh, ...given }: PollingTrustOptions & Pick<TrustParts, 'source'>,
   mark: TrustMarker,
   signal: AbortSignal,
   /** Called after each refresh. */

@@ -3,7 +3,7 @@ import type { NodeAnnouncement } from '../contract/events.ts'
 import type { RefreshFailure } from './node-trust.ts'
 
 /** Tracks whether a node can refresh its signed metadata. Each change causes one event. */
-export interface RefreshReport {
+export interface TrustRefreshTracker {
   /** Records the outcome of a refresh; null for a success. */
   readonly note: (failure: RefreshFailure | null) => void
   /** What the node tells its manager. */
@@ -12,7 +12,7 @@ export interface RefreshReport {
   readonly listeners: Set<() => void>
 }
 
-export function createRefreshReport(announce: (event: NodeAnnouncement) => void): RefreshReport {
+export function createTrustRefreshTracker(announce: (event: NodeAnnouncement) => void): TrustRefreshTracker {
   const listeners = new Set<() => void>()
   let code: string | null = null
   return {

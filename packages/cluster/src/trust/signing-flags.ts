@@ -1,14 +1,14 @@
 import type { ExactFields } from '@leastwise/trust'
 
 /** Work as the flags of `trust sign` describe it. */
-export interface FlaggedWork extends ExactFields {
+export interface WorkDescribedByFlags extends ExactFields {
   readonly handler?: string
   readonly image?: string
   readonly command?: readonly string[]
 }
 
 type Flag = readonly [name: string, value: string]
-type Fields = Required<Omit<FlaggedWork, 'command'>>
+type SigningFields = Required<Omit<WorkDescribedByFlags, 'command'>>
 
 const PLAIN_WORD = /^[\w%+,./:@-][\w%+,./:=@-]*$/
 /** Characters that a terminal interprets or hides. */
@@ -34,7 +34,7 @@ const joinParts = (parts: Readonly<Record<string, number | string | undefined>>)
     .flatMap(([name, value]) => (value === undefined ? [] : `${name}=${value}`))
     .join(',')
 
-function toSecretFlag([file, given]: readonly [string, Fields['secrets'][string]]): Flag {
+function toSecretFlag([file, given]: readonly [string, SigningFields['secrets'][string]]): Flag {
   const { name, uid, gid, mode = 0o400 } = typeof given === 'string' ? { name: given } : given
   const octal = mode === 0o400 ? undefined : mode.toString(8).padStart(4, '0')
   return ['secret', joinParts({ source: name, target: file === name ? undefined : file, uid, gid, mode: octal })]
@@ -44,21 +44,23 @@ function toSecretFlag([file, given]: readonly [string, Fields['secrets'][string]
  * The operator fills in `PATH`, since a task has only the name of its own file. So a pasted line never signs a text
  * that the operator has not seen.
  */
-const toTemplateFlag = ([file, given]: readonly [string, Fields['templates'][string]]): Flag => [
+const toTemplateFlag = ([file, given]: readonly [string, SigningFields['templates'][string]]): Flag => [
   'template',
   joinParts({ source: 'PATH', target: file, format: typeof given === 'string' ? undefined : given.format }),
 ]
 
 const inSeconds = (ms: number): string => `${ms / 1000}s`
 
-const toIdentityFlags = ({ jwt = {}, certificate, lifetimeMs, uid }: Fields['identity']): readonly Flag[] => [
+const toIdentityFlags = ({ jwt = {}, certificate, lifetimeMs, uid }: SigningFields['identity']): readonly Flag[] => [
   ...Object.entries(jwt).map(([file, audience]): Flag => ['jwt', `${file}=${audience}`]),
   ...(certificate === undefined ? [] : [['certificate', certificate] as const]),
   ...(lifetimeMs === undefined ? [] : [['identity-lifetime', inSeconds(lifetimeMs)] as const]),
   ...(uid === undefined ? [] : [['identity-uid', String(uid)] as const]),
 ]
 
-const FLAGS: { readonly [Name in keyof Fields]: (value: Fields[Name]) => readonly Flag[] } = {
+const FLAG_BUILDERS_BY_FIELD: {
+  readonly [Name in keyof SigningFields]: (value: SigningFields[Name]) => readonly Flag[]
+} = {
   handler: (name) => [['handler', name]],
   image: (name) => [['image', name]],
   secrets: (secrets) => Object.entries(secrets).map(toSecretFlag),
@@ -71,18 +73,22 @@ const FLAGS: { readonly [Name in keyof Fields]: (value: Fields[Name]) => readonl
   timeoutMs: (ms) => [['timeout', inSeconds(ms)]],
 }
 
-const flagsOf = <Name extends keyof Fields>(name: Name, value: Fields[Name] | undefined): readonly Flag[] =>
-  value === undefined ? [] : FLAGS[name](value)
+const flagsForField = <Name extends keyof SigningFields>(
+  name: Name,
+  value: SigningFields[Name] | undefined,
+): readonly Flag[] => (value === undefined ? [] : FLAG_BUILDERS_BY_FIELD[name](value))
 
 /**
  * Returns the flags and the command that sign work, quoted for a shell.
  *
  * @param patterns - The patterns of the secrets that the work may have besides.
  */
-export function formatSigningFlags(work: FlaggedWork, patterns: readonly string[] = []): string {
+export function formatSigningFlags(work: WorkDescribedByFlags, patterns: readonly string[] = []): string {
   const { command = [] } = work
   const flags = [
-    ...(Object.keys(FLAGS) as (keyof Fields)[]).flatMap((name) => flagsOf(name, work[name])),
+    ...(Object.keys(FLAG_BUILDERS_BY_FIELD) as (keyof SigningFields)[]).flatMap((name) =>
+      flagsForField(name, work[name]),
+    ),
     ...patterns.map((pattern): Flag => ['secret', pattern]),
   ]
   // A value that begins with a dash would be read as another flag.

@@ -2,13 +2,13 @@ import { isWindows } from '@leastwise/base/node'
 import type { Worker } from '@leastwise/swarm'
 import { ABILITIES_LABEL, formatAbilities, UNNAMED_HANDLER } from '../contract/abilities.ts'
 import { sleepUntilWoken } from '../system/sleepers.ts'
-import type { RefreshReport } from '../trust/refresh-report.ts'
+import type { TrustRefreshTracker } from '../trust/refresh-report.ts'
 import type { NodeSettings } from './node-settings.ts'
 
 /** Returns the labels by which a node tells its manager what it can run. */
 export function createAbilityLabels(
   { containers, handlers, maxTasks, trust }: NodeSettings,
-  refreshes: RefreshReport,
+  refreshes: TrustRefreshTracker,
 ): NonNullable<Worker['labels']> {
   // A function without a name cannot be signed.
   const mayRun = (name: string): boolean => trust === undefined || name !== UNNAMED_HANDLER

@@ -2,7 +2,7 @@ import { realpathSync } from 'node:fs'
 import { readFile, stat } from 'node:fs/promises'
 import { dirname, relative } from 'node:path'
 import { ClusterError } from '../errors.ts'
-import { describeReadError, isOpenToOthers } from '../system/read-file.ts'
+import { describeReadError, isFileOpenToOtherUsers } from '../system/read-file.ts'
 
 const MAX_JWT_FILE_BYTES = 65_536
 
@@ -63,6 +63,6 @@ export function listJwtDirectories(path: string, needed: readonly string[], hidd
  * @throws ClusterError `JOIN_JWT_UNUSABLE`
  */
 export function checkJwtFileIsPrivate(path: string): void {
-  if (realPathOrNull(path) === null || !isOpenToOthers(path)) return
+  if (realPathOrNull(path) === null || !isFileOpenToOtherUsers(path)) return
   throw unusable('can be read by the task, and this machine cannot hide it; give it the mode 0600')
 }

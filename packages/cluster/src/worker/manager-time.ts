@@ -7,7 +7,7 @@ import { sleepUntilWoken } from '../system/sleepers.ts'
 const FIRST_READING_TIMEOUT_MS = 5000
 
 /** The manager's time on a node, whose own clock may be wrong. */
-export interface ManagerTime extends Clock {
+export interface ManagerSyncedClock extends Clock {
   /** Records a measurement of the manager's clock. Null means that the manager does not report its time. */
   readonly measure: (skew: ClockSkew | null) => void
   /** Resolves after the first measurement, or when the wait for it is over. Until then `now` is the node's own time. */
@@ -17,7 +17,7 @@ export interface ManagerTime extends Clock {
 }
 
 /** @param life - Aborts when the node ends. */
-export function createManagerTime(clock: Clock, life: AbortSignal): ManagerTime {
+export function createManagerSyncedClock(clock: Clock, life: AbortSignal): ManagerSyncedClock {
   // The monotonic clock is used, since the system clock is often corrected soon after a machine starts.
   const createdAt = performance.now()
   const sleepers = new Set<() => void>()

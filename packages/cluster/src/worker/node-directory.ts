@@ -17,14 +17,14 @@ import {
 import { prepareDataDirectory } from '../system/data-directory.ts'
 import { resolveDataDirectory } from '../system/volumes/adopt-directory.ts'
 import { lockDataDirectory } from '../system/volumes/take-directory.ts'
-import { waitForDirectory } from '../system/volumes/wait-for-directory.ts'
+import { retryUntilDirectoryFree } from '../system/volumes/wait-for-directory.ts'
 import type { SignedPolicy } from '../trust/node-trust.ts'
 import { restrictLinksToSignedManagers } from '../trust/signed-managers.ts'
 import { openTrustMark } from '../trust/trust-mark.ts'
 import { deleteEvictionsFile, openEvictions } from './evictions.ts'
 import type { NodeSettings, NodeStorage, OpenTrustPolicy } from './node-settings.ts'
 import { createRuleJoin, hasExpiredForGood } from './rule-join.ts'
-import { openDeliveryPlace, openMount } from './secrets/mount.ts'
+import { openDeliveryLocation, openMount } from './secrets/mount.ts'
 import { deleteTaskHistory, openTaskHistory } from './tasks/task-history.ts'
 
 const formatManagerAddresses = ([first, ...others]: NodeSettings['managers']): readonly [string, ...string[]] => [
@@ -140,7 +140,7 @@ export async function openNodeDirectory(settings: NodeSettings, beginTrust: Open
     // directory, and so obtain the node's next key.
     const home = (await systemFiles.hold?.(directory)) ?? { path: resolve(directory) }
     const removeDirectory = undo
-    const leave = await waitForDirectory(
+    const leave = await retryUntilDirectoryFree(
       settings,
       async () => await lockDataDirectory(home.path, directory, settings.observer?.onConnection),
     )
@@ -172,7 +172,7 @@ export async function openNodeDirectory(settings: NodeSettings, beginTrust: Open
     // From here on the directory is in use, and is not removed after a failure.
     undo = leave
     const { nodeId } = credentials
-    const place = await openDeliveryPlace({
+    const place = await openDeliveryLocation({
       nodeId,
       chosen: early,
       dataDirectory: home.path,

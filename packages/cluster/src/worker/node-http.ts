@@ -8,25 +8,25 @@ import {
 } from '@leastwise/identity'
 import { systemVerifier } from '@leastwise/identity/node'
 import type { NodeCredentials } from '@leastwise/swarm'
-import type { AnnounceNode } from '../contract/events.ts'
+import type { AnnounceNodeEvent } from '../contract/events.ts'
 import type { NodeHttp } from '../node-to-node/proofs/proof-types.ts'
-import { createProvingClient } from '../node-to-node/proofs/proving-client.ts'
-import { createRequestVerifier, type OwnedRequestVerifier } from '../node-to-node/proofs/request-verifier.ts'
-import type { ChangingTrust } from '../node-to-node/service-connections.ts'
+import { createSigningHttpClient } from '../node-to-node/proofs/proving-client.ts'
+import { createRequestVerifier, type ManagedRequestVerifier } from '../node-to-node/proofs/request-verifier.ts'
+import type { CurrentTrustProvider } from '../node-to-node/service-connections.ts'
 import type { SignedPolicy } from '../trust/node-trust.ts'
 import { createSignedManagerCheck } from '../trust/signed-managers.ts'
-import type { ManagerTime } from './manager-time.ts'
+import type { ManagerSyncedClock } from './manager-time.ts'
 
 export interface NodeHttpOptions {
   readonly evictions: HeldEvictions
-  readonly announce: AnnounceNode
+  readonly announce: AnnounceNodeEvent
   /** Decides which managers are accepted; null accepts every manager that the CA has certified. */
   readonly policy: SignedPolicy | null
   /** The origins at which other nodes reach this one. */
   readonly origins: readonly string[]
   readonly credentials: () => NodeCredentials
-  readonly roots: ChangingTrust<readonly Certificate[]>
-  readonly time: ManagerTime
+  readonly roots: CurrentTrustProvider<readonly Certificate[]>
+  readonly time: ManagerSyncedClock
 }
 
 /**
@@ -35,7 +35,7 @@ export interface NodeHttpOptions {
  */
 export function createNodeHttp(
   options: NodeHttpOptions,
-): Pick<OwnedRequestVerifier, 'end' | 'recheck'> & { readonly http: NodeHttp } {
+): Pick<ManagedRequestVerifier, 'end' | 'recheck'> & { readonly http: NodeHttp } {
   const { credentials, roots, time, origins, evictions, policy, announce } = options
   const listed = { readView: () => evictions.view, now: time.now }
   const isRevokedIssuer = listedIssuers(listed)
@@ -65,7 +65,7 @@ export function createNodeHttp(
     },
   })
   let ended: Error | null = null
-  const client = createProvingClient({
+  const client = createSigningHttpClient({
     identity: () => {
       if (ended !== null) throw ended
       return credentials()

@@ -4,18 +4,18 @@ import type { Writable } from 'node:stream'
 import type { Clock, ClockSkew, EvictionView, HeldEvictions } from '@leastwise/identity'
 import type { AgentOptions, NodeCredentials } from '@leastwise/swarm'
 import type { LinkOptions, PendingKey, RunAgentOptions } from '@leastwise/swarm/node'
-import type { AnnounceNode } from '../contract/events.ts'
+import type { AnnounceNodeEvent } from '../contract/events.ts'
 import { tokenOfPublicHalf } from '../contract/joining/rule-join.ts'
 import { ClusterError } from '../errors.ts'
 import type { NodeHttp } from '../node-to-node/proofs/proof-types.ts'
 import type { ServiceTls } from '../node-to-node/service-types.ts'
 import { type Address, formatAddress, parseAddress } from '../system/address.ts'
 import { extractCredential } from '../system/typed-text.ts'
-import type { ManagerSourceOptions } from '../trust/manager-source.ts'
+import type { ManagerMetadataSourceOptions } from '../trust/manager-source.ts'
 import type { NodeTrust, SignedPolicy } from '../trust/node-trust.ts'
 import type { TrustMarker } from '../trust/trust-mark.ts'
 import type { NodeOptions } from './node-options.ts'
-import type { DeliveryPlace } from './secrets/delivery-place.ts'
+import type { SecretDeliveryLocation } from './secrets/delivery-place.ts'
 import { dangerouslyWriteSecretsToDisk } from './secrets/disk-mount.ts'
 import type { NodeSecrets } from './secrets/node-secrets.ts'
 import type { HandlerRegistry } from './tasks/handler-registry.ts'
@@ -68,7 +68,7 @@ export interface NodeSettings extends LinkOptions, Omit<NodeOptions, 'managers' 
   readonly trust?: (home: string) => NodeTrust
   /** Receives the output of the tasks' commands. By default the output is not echoed. */
   readonly echo?: Writable
-  readonly announce: AnnounceNode
+  readonly announce: AnnounceNodeEvent
   /** Called once, when the node has its identity. */
   readonly joined?: (node: JoinedNode) => void
   readonly observer?: NodeObserver
@@ -91,7 +91,7 @@ export interface NodeSettings extends LinkOptions, Omit<NodeOptions, 'managers' 
 export type OpenTrustPolicy = (
   home: string,
   mark: TrustMarker,
-  managers: ManagerSourceOptions,
+  managers: ManagerMetadataSourceOptions,
 ) => Promise<SignedPolicy | null>
 
 /** A node's stored state, and the place where its tasks find their secrets. */
@@ -105,7 +105,7 @@ export interface NodeStorage
   readonly history: TaskHistory
   /** The policy that the node's operators have signed; null for a node that trusts its managers fully. */
   readonly policy: SignedPolicy | null
-  readonly place: DeliveryPlace
+  readonly place: SecretDeliveryLocation
   /** The key of a pending request for the node's next certificate; null if no request is pending. */
   readonly recoveryKey: PendingKey | null
   /** Called once, after everything else has ended. An evicted node deletes its stored state. */

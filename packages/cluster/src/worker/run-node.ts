@@ -5,19 +5,19 @@ import { runAgent } from '@leastwise/swarm/node'
 import { checkUnusedToken } from '../contract/unused-token.ts'
 import { ClusterError } from '../errors.ts'
 import { parseOrigins } from '../node-to-node/proofs/proof-url.ts'
-import { serveNodes } from '../node-to-node/service.ts'
+import { serveIdentityEndpoint } from '../node-to-node/service.ts'
 import { formatAddress } from '../system/address.ts'
 import { describeSystemError } from '../system/data-directory.ts'
 import { sleepUntilWoken } from '../system/sleepers.ts'
 import { openTrustPolicy } from '../trust/node-trust.ts'
-import { createRefreshReport } from '../trust/refresh-report.ts'
+import { createTrustRefreshTracker } from '../trust/refresh-report.ts'
 import { restrictLinksToSignedManagers } from '../trust/signed-managers.ts'
 import { createAbilityLabels } from './ability-labels.ts'
 import { toNodeAnnouncement } from './agent-announcement.ts'
-import { connectContainers } from './containers/prepare-container.ts'
+import { connectEngineIfConfigured } from './containers/prepare-container.ts'
 import { createDepartureAnnouncer } from './departure.ts'
 import { listJwtDirectories } from './jwt-file.ts'
-import { createManagerTime } from './manager-time.ts'
+import { createManagerSyncedClock } from './manager-time.ts'
 import { openNodeDirectory } from './node-directory.ts'
 import type { NodeSettings } from './node-settings.ts'
 import { createNodeTls } from './node-tls.ts'
@@ -25,7 +25,7 @@ import { createRuleJoin } from './rule-join.ts'
 import { createNodeSecretReader } from './secrets/node-secrets.ts'
 import { zoneOfNode } from './secrets/secret-reach.ts'
 import { createExecutor } from './tasks/executor.ts'
-import { createAdmission } from './trust/admission.ts'
+import { createSignedTaskAdmission } from './trust/admission.ts'
 
 export const evictedError = (): SwarmError =>
   new SwarmError('NODE_EVICTED', 'this node was removed from the cluster; to join again, start it with a new token')
@@ -85,8 +85,8 @@ export async function runNode(settings: NodeSettings): Promise<'evicted' | 'stop
     const life = AbortSignal.any([signal, over.signal])
     const { join } = settings
     if (join?.jwtFile !== undefined) listJwtDirectories(join.jwtFile, share)
-    const openContainers = await connectContainers(settings.containers, { announce, clock, signal })
-    const refreshes = createRefreshReport(announce)
+    const openContainers = await connectEngineIfConfigured(settings.containers, { announce, clock, signal })
+    const refreshes = createTrustRefreshTracker(announce)
     const home = await openHome({ ...settings, token: useToken }, async (path, mark, managers) => {
       const trust = settings.trust && { ...settings.trust(path), sleep: clock.sleep, onRefresh: refreshes.note }
       return await openTrustPolicy(trust, mark, life, managers)
@@ -102,7 +102,7 @@ export async function runNode(settings: NodeSettings): Promise<'evicted' | 'stop
       share,
       maxTasks,
       ...(handlers === undefined ? {} : { handlers }),
-      ...(policy === null ? {} : { admission: createAdmission(policy, containers?.loginFor) }),
+      ...(policy === null ? {} : { admission: createSignedTaskAdmission(policy, containers?.loginFor) }),
       dataDirectory: home.path,
       jwtFile: join?.jwtFile,
       nodeId: credentials.nodeId,
@@ -136,14 +136,14 @@ export async function runNode(settings: NodeSettings): Promise<'evicted' | 'stop
     }
     signal.addEventListener('abort', leave)
     if (signal.aborted) leave()
-    const time = createManagerTime(clock, life)
+    const time = createManagerSyncedClock(clock, life)
     const origins = parseOrigins('openNode', settings.origin)
     const own = createNodeTls(credentials, { evictions, announce, policy, time, origins })
     let endService = (): void => undefined
     try {
       const reportToken = token.isUsed ? null : await checkGivenToken(settings, credentials, life, refused)
       refused.signal.throwIfAborted()
-      if (serveAt !== null) endService = await serveNodes(serveAt, { tls: own.tls, announce })
+      if (serveAt !== null) endService = await serveIdentityEndpoint(serveAt, { tls: own.tls, announce })
       joined?.({ credentials, evictions, http: own.http, secrets: reading.secrets, tls: own.tls })
       const agent = runAgent({
         credentials,

@@ -9,23 +9,23 @@ const MAX_EXACT_ROUND_TRIP_MS = 100
 /** If a pause differs this much from its planned duration, the clock was changed or the machine was suspended. */
 const CLOCK_JUMP_THRESHOLD_MS = 1000
 /** Clocks drift, so a reading is repeated after this many heartbeats. */
-const HEARTBEATS_PER_READING = 60
+const HEARTBEATS_PER_CLOCK_READING = 60
 
 /**
  * Asks for the manager's time in some heartbeats of a session. For the other heartbeats, the manager can reuse its
  * cached answer.
  */
-export interface ClockReadings {
+export interface ManagerClockSampler {
   /** Call it before each heartbeat, with the pause that was planned. Returns whether to ask for the time. */
   readonly begin: (pauseMs: number) => boolean
   /** Call it with the time in the answer, if there is one. */
   readonly end: (timeMs: bigint | undefined) => void
 }
 
-export function createClockReadings(
+export function createManagerClockSampler(
   clock: Pick<Clock, 'now'>,
   onReading: (skew: ClockSkew | null) => void,
-): ClockReadings {
+): ManagerClockSampler {
   let [askedAt, answeredAt, beatsLeft] = [0, 0, 0]
   return {
     begin: (pauseMs) => {
@@ -40,7 +40,7 @@ export function createClockReadings(
         beatsLeft = Math.abs(answeredAt - askedAt) > CLOCK_JUMP_THRESHOLD_MS ? 0 : beatsLeft - 1
         return
       }
-      beatsLeft = isExact ? HEARTBEATS_PER_READING : 0
+      beatsLeft = isExact ? HEARTBEATS_PER_CLOCK_READING : 0
       const skew =
         timeMs === undefined ? null : measureSkew({ askedAt, answeredAt, saidAt: Number(timeMs), toleranceMs: 1 })
       if (skew !== null || timeMs === undefined) onReading(skew)

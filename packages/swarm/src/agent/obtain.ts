@@ -14,13 +14,13 @@ export interface IssuanceAnswer {
 }
 
 /** The two calls that obtain a certificate from a manager. Both reject with coded errors. */
-export interface IssuingManager {
+export interface CertificateIssuanceClient {
   readonly issue: (options: { readonly signal: AbortSignal }) => Promise<string>
   readonly status: (nodeId: string, options: { readonly signal: AbortSignal }) => Promise<IssuanceAnswer>
 }
 
 /** Options of {@link obtainCertificate}. */
-export interface ObtainOptions {
+export interface ObtainCertificateOptions {
   /** The certificate signing request (CSR) in PEM, exactly as it is sent. */
   readonly csr: Uint8Array
   readonly clock: Clock
@@ -41,8 +41,8 @@ const MAX_ANSWERS_FOR_OTHER_CSR = 5
  * answering for another CSR.
  */
 export async function obtainCertificate(
-  manager: IssuingManager,
-  { csr, clock, random, signal }: ObtainOptions,
+  manager: CertificateIssuanceClient,
+  { csr, clock, random, signal }: ObtainCertificateOptions,
 ): Promise<IssuanceAnswer & { readonly nodeId: string }> {
   const nodeId = await manager.issue({ signal })
   let foreign = 0

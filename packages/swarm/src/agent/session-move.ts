@@ -4,7 +4,7 @@ import type { NodeCredentials } from './events.ts'
 import { raceJobs } from './first-of.ts'
 import type { RegistrationRateLimit } from './registration-pace.ts'
 import { REGISTRATION_SPREAD_MS, randomUpTo } from './spread.ts'
-import { buildTlsReport, isSameReport } from './tls-report.ts'
+import { buildTlsReport, isSameTlsReport } from './tls-report.ts'
 
 // Table (rules of a session):
 // - moves | Our nodes move a session to a new connection after a renewal, after a change of trust, and 5 to 10 minutes
@@ -15,10 +15,10 @@ import { buildTlsReport, isSameReport } from './tls-report.ts'
  * After a renewal, a session keeps its old connection for between once and twice this time. Managers allow half a
  * minute.
  */
-const SESSION_MOVE_DELAY_MS = 7000
+const SESSION_RECONNECT_DELAY_MS = 7000
 
-/** Options of {@link planSessionMove}. */
-export interface SessionMoveOptions {
+/** Options of {@link planSessionReconnect}. */
+export interface SessionReconnectOptions {
   readonly current: () => NodeCredentials
   /** Fires when the node has new trusted roots, or another issuer. */
   readonly trustChanged: Trigger
@@ -30,26 +30,26 @@ export interface SessionMoveOptions {
 }
 
 /** Decides when a session must move to a new connection. */
-export interface SessionMove {
+export interface SessionReconnectPlan {
   readonly due: (signal: AbortSignal) => Promise<void>
   /** Requests the move to a new connection now. */
   readonly request: () => void
 }
 
 /** Plans when a session that begins now, with the current credentials, must move to a new connection. */
-export function planSessionMove({
+export function planSessionReconnect({
   current,
   trustChanged,
   certified,
   registrations,
   clock,
   random,
-}: SessionMoveOptions): SessionMove {
+}: SessionReconnectOptions): SessionReconnectPlan {
   const initial = current()
   const reported = buildTlsReport(initial)
   const { request, wake } = createTrigger()
   const waitForTrustChange = async (signal: AbortSignal): Promise<void> => {
-    while (isSameReport(reported, buildTlsReport(current()))) await trustChanged.wake({ signal })
+    while (isSameTlsReport(reported, buildTlsReport(current()))) await trustChanged.wake({ signal })
     const pauseMs = Math.max(randomUpTo(REGISTRATION_SPREAD_MS, random), registrations.pauseMs(clock.now()))
     await clock.sleep(pauseMs, { signal })
   }
@@ -57,7 +57,7 @@ export function planSessionMove({
   // the renewal. The delay lets reports that are in flight arrive before the move.
   const waitForRenewal = async (signal: AbortSignal): Promise<void> => {
     while (current().certificateChain === initial.certificateChain) await certified.wake({ signal })
-    const moveAt = clock.now() + SESSION_MOVE_DELAY_MS + randomUpTo(SESSION_MOVE_DELAY_MS, random)
+    const moveAt = clock.now() + SESSION_RECONNECT_DELAY_MS + randomUpTo(SESSION_RECONNECT_DELAY_MS, random)
     while (clock.now() < moveAt) await clock.sleep(moveAt - clock.now(), { signal })
   }
   const waitForRequest = async (signal: AbortSignal): Promise<void> => {

@@ -9,7 +9,7 @@ const MAX_TIMEOUT_MS = 60_000
  * renewal, and to a session that replaces a running one. This is also how long a manager keeps a session without a
  * heartbeat.
  */
-export const KNOWN_MANAGER_TIMEOUT_MS = 15_000
+export const RESPONSIVE_MANAGER_TIMEOUT_MS = 15_000
 
 /** How long a node waits for a manager to begin its session. */
 export interface SessionTimeout {

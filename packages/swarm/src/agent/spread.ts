@@ -19,7 +19,7 @@ export const randomUpTo = (mostMs: number, random: RandomSource): number => most
  *
  * @returns A function from the period in a heartbeat's answer to the pause after it, in milliseconds.
  */
-export function createHeartbeatPauses(random: RandomSource): (periodMs: number) => number {
+export function createHeartbeatPauseChooser(random: RandomSource): (periodMs: number) => number {
   let first = true
   return (periodMs) => {
     if (!first) return periodMs

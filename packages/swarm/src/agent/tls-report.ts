@@ -4,7 +4,7 @@ import type { NodeTlsInfo } from '../node-description.ts'
 import type { NodeCredentials } from './events.ts'
 
 /** Whether two TLS reports are equal. */
-export function isSameReport(a: NodeTlsInfo | null, b: NodeTlsInfo | null): boolean {
+export function isSameTlsReport(a: NodeTlsInfo | null, b: NodeTlsInfo | null): boolean {
   if (a === null || b === null) return a === b
   return (
     equalBytes(a.trustRoot, b.trustRoot) &&

@@ -17,7 +17,7 @@ import { toWireDuration } from '../wire/instant.ts'
 import { encodeSessionMessage } from '../wire/session-message.ts'
 import { decodeTaskStatuses } from '../wire/task-status.ts'
 import { withDialableAddresses } from './dialable.ts'
-import { createConnectedNodes } from './heartbeats.ts'
+import { createHeartbeatMonitor } from './heartbeats.ts'
 import type { SwarmManager } from './port.ts'
 import { OneStreamPerNode, ServerStream } from './server-stream.ts'
 import { onSessionEnd, type Session, type SessionRegistry } from './sessions.ts'
@@ -27,7 +27,7 @@ import { onSessionEnd, type Session, type SessionRegistry } from './sessions.ts'
  * secrets of the node.
  */
 // Limit (Connections to a manager): complete sets of assignments for a node | one a second | the next one waits
-const COMPLETE_SET_PAUSE_MS = 1000
+const COMPLETE_ASSIGNMENT_SET_PAUSE_MS = 1000
 
 /** How often a session is checked while a second process may be using the node's identity, in milliseconds. */
 const DUPLICATE_IDENTITY_POLL_MS = 250
@@ -83,7 +83,7 @@ export function dispatcherService(
   const sessionOf = (context: HandlerContext, sessionId: string): Session =>
     sessions.find(requireCaller(context).nodeId, validateIdField(sessionId, 'caller', 'session id'))
 
-  const nodes = createConnectedNodes(manager, { clock, sessions })
+  const nodes = createHeartbeatMonitor(manager, { clock, sessions })
   const sessionStreams = new OneStreamPerNode('its session', nodes.leave)
   const assignmentStreams = new OneStreamPerNode('assignments')
   const endStreams = ({ nodeId }: Session, reason: unknown): void => {
@@ -129,8 +129,8 @@ export function dispatcherService(
       stream.replace(assignmentStreams, live.nodeId)
       // Nothing is sent while a second process may be using the node's identity.
       while (live.rival?.(clock.now()) === 'possible') await clock.sleep(DUPLICATE_IDENTITY_POLL_MS, stream)
-      const earliest = (lastSetAt.get(live) ?? -Infinity) + COMPLETE_SET_PAUSE_MS
-      const wait = Math.min(earliest - clock.now(), COMPLETE_SET_PAUSE_MS)
+      const earliest = (lastSetAt.get(live) ?? -Infinity) + COMPLETE_ASSIGNMENT_SET_PAUSE_MS
+      const wait = Math.min(earliest - clock.now(), COMPLETE_ASSIGNMENT_SET_PAUSE_MS)
       if (wait > 0) await clock.sleep(wait, stream)
       lastSetAt.set(live, clock.now())
       const header = context.requestHeader.get(ASSIGNMENT_PARTS_HEADER)

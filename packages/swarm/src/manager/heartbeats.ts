@@ -16,17 +16,17 @@ const SHORTEST_SLEEP_MS = 100
 const sessionLostError = (): SwarmError => new SwarmError('SESSION_UNKNOWN', 'heartbeats stopped, open a new session')
 
 /** The sessions whose node has an open session stream. */
-export interface ConnectedNodes {
+export interface HeartbeatMonitor {
   readonly add: (session: Session) => void
   /** Ends the session of a node that has disconnected. */
   readonly leave: (nodeId: string) => void
 }
 
 /** Ends a session when its stream ends or its heartbeats stop. All sessions share one timer. */
-export function createConnectedNodes(
+export function createHeartbeatMonitor(
   { presence }: Pick<SwarmManager, 'presence'>,
   { clock, sessions }: { readonly clock: Clock; readonly sessions: SessionRegistry },
-): ConnectedNodes {
+): HeartbeatMonitor {
   const connected = new Map<string, Session>()
   let sleep: { readonly until: number; readonly stop: AbortController } | null = null
 

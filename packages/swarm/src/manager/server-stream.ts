@@ -1,6 +1,6 @@
 import type { HandlerContext } from '@connectrpc/connect'
 import { isPromise } from '@leastwise/base'
-import { resetCallKey, serverCallsReturnKey } from '../access.ts'
+import { resetCallKey, serverStopsIteratorKey } from '../access.ts'
 import { SwarmError } from '../errors.ts'
 import type { Waiting } from './port.ts'
 
@@ -160,7 +160,7 @@ export class ServerStream<Value, Message> implements AsyncIterableIterator<Messa
     this.#begin = null
     if (context === null || begin === null) return
     this.#cut = context.values.get(resetCallKey)
-    if (!context.values.get(serverCallsReturnKey)) this.#endWith(context.signal)
+    if (!context.values.get(serverStopsIteratorKey)) this.#endWith(context.signal)
     if (this.#isOver) return
     const content = begin(this)
     if (isPromise(content))

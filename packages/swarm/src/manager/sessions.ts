@@ -9,7 +9,7 @@ export const HEARTBEAT_PERIOD_MS = 5000
  * Above this number of nodes the heartbeat period grows, so that the manager's total work for heartbeats stays the
  * same.
  */
-const MAX_NODES_AT_DEFAULT_PERIOD = 10_000
+const MAX_NODES_AT_DEFAULT_HEARTBEAT = 10_000
 
 /** The manager makes each heartbeat period up to this much shorter or longer, in milliseconds. */
 export const HEARTBEAT_SPREAD_MS = 500
@@ -253,7 +253,7 @@ export function createSessionRegistry(options: SessionRegistryOptions): SessionR
       entry.lastHeartbeatAt = now
       entry.hasHeartbeat = true
       entry.spread = nextSpread(entry.spread)
-      const share = Math.max(1, entries.size / MAX_NODES_AT_DEFAULT_PERIOD)
+      const share = Math.max(1, entries.size / MAX_NODES_AT_DEFAULT_HEARTBEAT)
       entry.periodMs = Math.round(share * (periodMs + spreadMs * (entry.spread / 32_767.5 - 1)))
       return entry.periodMs
     },

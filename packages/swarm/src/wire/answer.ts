@@ -41,7 +41,7 @@ const MESSAGES_BY_REFUSAL_CODE: Readonly<Record<string, string>> = {
 }
 
 /** The manager's codes that the node reports under another code. */
-const NODE_CODE_BY_MANAGER_CODE: Readonly<Record<string, SwarmErrorCode>> = {
+const REPORTED_CODE_BY_MANAGER_CODE: Readonly<Record<string, SwarmErrorCode>> = {
   PEER_EVICTED: 'NODE_EVICTED',
   RECOVERY_PROOF_INVALID: 'RECOVERY_REFUSED',
   RECOVERY_CHALLENGE_EXPIRED: 'RECOVERY_REFUSED',
@@ -98,7 +98,7 @@ export const isUnimplemented = (error: unknown): boolean =>
   error instanceof SwarmError && error.cause instanceof ConnectError && error.cause.code === Code.Unimplemented
 
 /** Whether a manager will always refuse this report, so that a retry is useless. */
-export const isRefusedReport = (error: unknown): boolean => {
+export const isPermanentReportRefusal = (error: unknown): boolean => {
   const code = errorCodeOf(error)
   return code === 'REQUEST_MALFORMED' || code === 'REQUEST_TOO_LARGE'
 }
@@ -127,7 +127,7 @@ function errorFromStatus(error: ConnectError): SwarmError {
  *
  * The code in the trailer has priority. Then come Docker's messages and the plain gRPC status.
  */
-export function toNodeError(error: unknown): Error {
+export function toManagerCallError(error: unknown): Error {
   if (!(error instanceof ConnectError)) {
     if (isError(error) && errorCodeOf(error) !== null && !isConnectionError(error)) return error
     return new SwarmError(
@@ -139,7 +139,7 @@ export function toNodeError(error: unknown): Error {
   const sentCode = error.metadata.get(CODE_TRAILER) ?? ''
   if (Object.hasOwn(MESSAGES_BY_REFUSAL_CODE, sentCode))
     return new SwarmError(
-      NODE_CODE_BY_MANAGER_CODE[sentCode] ?? (sentCode as SwarmErrorCode),
+      REPORTED_CODE_BY_MANAGER_CODE[sentCode] ?? (sentCode as SwarmErrorCode),
       MESSAGES_BY_REFUSAL_CODE[sentCode] ?? '',
       {
         cause: error,

@@ -79,7 +79,7 @@ export function* splitAssignmentSet(set: AssignmentSet, takesParts: boolean): Ge
  * Returns a function that reassembles the messages of one stream. That function returns null while parts of a complete
  * set are missing.
  */
-export function createPartJoiner(): (message: AssignmentSet) => AssignmentSet | null {
+export function createAssignmentSetAssembler(): (message: AssignmentSet) => AssignmentSet | null {
   let parts: AssignmentChange[] | null = []
   return (message) => {
     if (parts === null) return message

@@ -28,7 +28,7 @@ import {
   REQUEST_LIFETIME_MS,
   signIssuerRequest,
 } from '../../../../packages/cluster/src/manager/ca/issuing/issuer-request.ts'
-import { createIssuing } from '../../../../packages/cluster/src/manager/ca/issuing/issuing.ts'
+import { createCertificateIssuing } from '../../../../packages/cluster/src/manager/ca/issuing/issuing.ts'
 import { createOwnIssuer } from '../../../../packages/cluster/src/manager/ca/issuing/own-issuer.ts'
 import { renewOwnCertificate } from '../../../../packages/cluster/src/manager/ca/issuing/renew-own.ts'
 import { signForManagers } from '../../../../packages/cluster/src/manager/ca/issuing/sign-for-managers.ts'
@@ -44,7 +44,7 @@ import {
   MAX_LIVE_INTERMEDIATES,
 } from '../../../../packages/cluster/src/manager/state/parts/issuer-list.ts'
 import { type ClusterStore, openStore } from '../../../../packages/cluster/src/manager/state/store.ts'
-import { requestRenewalsOfIssuedNodes } from '../../../../packages/cluster/src/manager/state/withdraw-intermediates.ts'
+import { requestRenewalsUnderManager } from '../../../../packages/cluster/src/manager/state/withdraw-intermediates.ts'
 import { encodePlainData } from '../../../../packages/cluster/src/storage/plain-data.ts'
 
 const HOUR_MS = 3_600_000
@@ -108,7 +108,7 @@ async function scene() {
     }
     return { ...own, start: run, keys }
   }
-  const issuing = createIssuing({ store, now, outside: null, signal })
+  const issuing = createCertificateIssuing({ store, now, outside: null, signal })
   const holder = () => {
     const running = new AbortController()
     const work = signForManagers(
@@ -286,7 +286,7 @@ describe("a manager's intermediate CA", () => {
     const own = issuer(second)
     own.start()
     await until(() => events('intermediate').length === 1)
-    const viaSecond = createIssuing({ store, now, outside: null, own, signal })
+    const viaSecond = createCertificateIssuing({ store, now, outside: null, own, signal })
     const csr = await createCsr(createNodeKey())
     const publicKeyHash = hashPublicKey(csr.publicKey, systemDigest)
     const nodeId = parseNodeId(worker.nodeId)
@@ -347,7 +347,7 @@ describe("a manager's intermediate CA", () => {
           },
         },
       ])
-    await requestRenewalsOfIssuedNodes(store, second.nodeId, now())
+    await requestRenewalsUnderManager(store, second.nodeId, now())
     const orders = evictionCommands(store.state(), second.nodeId, 'gone', now())
     expect(encodePlainData(decideCluster(store.state(), orders)).length).toBeLessThan(200_000)
     await store.commit(() => orders)
@@ -446,7 +446,7 @@ describe('a manager without the root key', () => {
   it('a manager without the root key gets its renewed certificate only when another manager with the root key signs it', async () => {
     const { store, nodeId, identity, holder, signal, admit } = await scene()
     // As if the key were in a token of another manager.
-    const without = createIssuing({
+    const without = createCertificateIssuing({
       store: { ...store, state: () => withoutKey(store) },
       now: Date.now,
       outside: null,

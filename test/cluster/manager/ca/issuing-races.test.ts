@@ -11,7 +11,7 @@ import { createNodeKey, openSigner, systemDigest, systemRandom, systemVerifier }
 import { memoryLog } from '@leastwise/raftlog'
 import { hashPublicKey } from '@leastwise/tokens'
 import { describe, expect, it } from 'vitest'
-import { createIssuing } from '../../../../packages/cluster/src/manager/ca/issuing/issuing.ts'
+import { createCertificateIssuing } from '../../../../packages/cluster/src/manager/ca/issuing/issuing.ts'
 import type { ClusterCommand } from '../../../../packages/cluster/src/manager/state/cluster-state.ts'
 import { evictionCommands } from '../../../../packages/cluster/src/manager/state/eviction-commands.ts'
 import { requireFoundedAuthority } from '../../../../packages/cluster/src/manager/state/founded-cluster.ts'
@@ -104,7 +104,7 @@ async function issue(
     },
   }
   const { signal } = new AbortController()
-  await createIssuing({ store, now: () => now, outside: null, own, signal }).issueNow(WORKER)
+  await createCertificateIssuing({ store, now: () => now, outside: null, own, signal }).issueNow(WORKER)
   expect(signed).toBe(1)
   return parseCertificateChain(nodeOf(store.state().membership, WORKER)?.certificate ?? '')
 }

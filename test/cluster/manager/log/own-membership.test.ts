@@ -1,7 +1,7 @@
 import { clearWrapper, unlockKeyWrapper } from '@leastwise/raftlog'
 import { systemRandom } from '@leastwise/raftlog/node'
 import { describe, expect, it } from 'vitest'
-import { isMemberOf, memberIdOf } from '../../../../packages/cluster/src/manager/log/etcd/member-id.ts'
+import { isLogMemberIdOfNode, logMemberIdOf } from '../../../../packages/cluster/src/manager/log/etcd/member-id.ts'
 import { decodeMembership, encodeMembership } from '../../../../packages/cluster/src/manager/log/etcd/own-membership.ts'
 import { encodePlainData } from '../../../../packages/cluster/src/storage/plain-data.ts'
 
@@ -53,8 +53,8 @@ describe("a manager's stored membership in the shared log", () => {
 
 describe('the id of a log member', () => {
   it('a member id matches only the node id from which it was made', () => {
-    expect(isMemberOf(memberIdOf('abc', 12), 'abc')).toBe(true)
+    expect(isLogMemberIdOfNode(logMemberIdOf('abc', 12), 'abc')).toBe(true)
     for (const other of ['abc', 'abc.', 'abc.x', 'abcd.1', 'ab.1', 'abc.1.2', 'abc.-1'])
-      expect(isMemberOf(other, 'abc')).toBe(false)
+      expect(isLogMemberIdOfNode(other, 'abc')).toBe(false)
   })
 })

@@ -4,7 +4,7 @@ import { createUnlockKey, openManager } from '@leastwise/cluster'
 import { acceptRolledBackLog, memoryAnchor } from '@leastwise/raftlog'
 import { type EtcdClient, memoryEtcd } from '@leastwise/raftlog-etcd'
 import { expect, it, onTestFinished } from 'vitest'
-import { SKIP_EVICTION_NUMBERS } from '../../../../packages/cluster/src/manager/log/skip-eviction-numbers.ts'
+import { SKIP_EVICTION_NUMBERS_COMMAND } from '../../../../packages/cluster/src/manager/log/skip-eviction-numbers.ts'
 import { openReplica } from '../../../../packages/cluster/src/manager/startup/replicas/open-replica.ts'
 import { openManager as openDirectory } from '../../../../packages/cluster/src/manager/startup/unlocking.ts'
 import { stillClock } from '../../../raftlog-etcd/etcd-support.ts'
@@ -53,10 +53,10 @@ it.each([
     const { first, second, rollbackAnchor } = await forkedReplicas()
     await first.store.commit(() => [createSecret('before')])
     // This event counts as a revocation, so the replica advances the anchor.
-    await first.store.commit(() => [SKIP_EVICTION_NUMBERS])
+    await first.store.commit(() => [SKIP_EVICTION_NUMBERS_COMMAND])
     const anchored = await rollbackAnchor.read()
     for (let at = 0; at < ownFrames; at += 1) await second.store.commit(() => [createSecret(`fork-${at}`)])
-    await expect(second.store.commit(() => [SKIP_EVICTION_NUMBERS])).rejects.toThrowCode('LOG_ROLLED_BACK')
+    await expect(second.store.commit(() => [SKIP_EVICTION_NUMBERS_COMMAND])).rejects.toThrowCode('LOG_ROLLED_BACK')
     expect(second.failures).toMatchObject([{ code: 'LOG_ROLLED_BACK' }])
     expect(await rollbackAnchor.read()).toEqual(anchored)
   },
@@ -65,7 +65,7 @@ it.each([
 it('a replica that accepts a rollback advances the eviction sequence number once, and not again at a restart', async () => {
   const { first, second, rollbackAnchor, restart } = await forkedReplicas()
   await second.close()
-  await first.store.commit(() => [SKIP_EVICTION_NUMBERS])
+  await first.store.commit(() => [SKIP_EVICTION_NUMBERS_COMMAND])
   await expect(restart()).rejects.toThrow('acceptRollback: 2 ')
   const { store } = await restart(2)
   expect(store.state().evictions.sequence).toBe(LEAP)

@@ -6,7 +6,7 @@ import { createId, hashPublicKey } from '@leastwise/tokens'
 import { systemRandom } from '@leastwise/tokens/node'
 import { expect, it, onTestFinished } from 'vitest'
 import { demoteNode } from '../../../../packages/cluster/src/contract/operations/nodes.ts'
-import { createIssuing } from '../../../../packages/cluster/src/manager/ca/issuing/issuing.ts'
+import { createCertificateIssuing } from '../../../../packages/cluster/src/manager/ca/issuing/issuing.ts'
 import type { ManagerKeys } from '../../../../packages/cluster/src/manager/keys/manager-keys.ts'
 import { admitManagers, askForAdmission } from '../../../../packages/cluster/src/manager/log/etcd/admission.ts'
 import { createEtcdEngine } from '../../../../packages/cluster/src/manager/log/etcd/etcd-engine.ts'
@@ -38,7 +38,7 @@ it('a demoted manager loses access to the shared log, and is not readmitted with
   const publicKeyHash = hashPublicKey(csr.publicKey, systemDigest)
   const admit = { type: 'admit', nodeId: other, role: 'manager', csr: csr.pem, publicKeyHash, now: at } as const
   await store.commit(() => [{ part: 'membership', command: admit }])
-  await createIssuing({ store, now, outside: null, signal }).issueNow(other)
+  await createCertificateIssuing({ store, now, outside: null, signal }).issueNow(other)
   const { certificate } = nodeOf(store.state().membership, other)!
   const own = { privateKey: exportPrivateKey(key), certificateChain: certificate, trustBundle: identity.trustBundle }
 

@@ -2,8 +2,8 @@ import { DEFAULT_ROTATION_POLICY, listNodes } from '@leastwise/identity'
 import { memoryLog } from '@leastwise/raftlog'
 import { expect, it } from 'vitest'
 import {
-  exposedRootCommands,
-  shouldDrainFormerRoots,
+  exposedRootRotationCommands,
+  shouldDrainOldRootConnections,
 } from '../../../../packages/cluster/src/manager/ca/root/exposed-root.ts'
 import { startRotation } from '../../../../packages/cluster/src/manager/ca/root/start-rotation.ts'
 import { createNewCluster } from '../../../../packages/cluster/src/manager/startup/genesis.ts'
@@ -39,7 +39,7 @@ it.each<[readonly Step[], boolean]>([
         ])
       else if (step === 'remove a manager')
         await store.commit((state) =>
-          exposedRootCommands(state, listNodes(state.membership)[0]!.nodeId, { kind: 'etcd' }, now),
+          exposedRootRotationCommands(state, listNodes(state.membership)[0]!.nodeId, { kind: 'etcd' }, now),
         )
       // Release 0.2.0 plans without `drains`.
       else
@@ -48,6 +48,6 @@ it.each<[readonly Step[], boolean]>([
           { ...DEFAULT_ROTATION_POLICY, ...(step === 'planned' ? { drains: true } : {}) },
           parts,
         )
-    expect(shouldDrainFormerRoots(requireFoundedAuthority(store.state()))).toBe(drains)
+    expect(shouldDrainOldRootConnections(requireFoundedAuthority(store.state()))).toBe(drains)
   },
 )

@@ -13,7 +13,7 @@ import { LOG_READ_INTERVAL_MS } from '../../../../packages/cluster/src/manager/n
 import type { LogEngine } from '../../../../packages/cluster/src/manager/ports/engine.ts'
 import { resolveManagerOptions } from '../../../../packages/cluster/src/manager/startup/manager-settings.ts'
 import { serveCluster } from '../../../../packages/cluster/src/manager/startup/serve.ts'
-import { foundInMemory } from '../../../../packages/cluster/src/testing/memory-manager.ts'
+import { createClusterInMemory } from '../../../../packages/cluster/src/testing/memory-manager.ts'
 import { tempDir } from '../../../support/temp-dir.ts'
 import { until } from '../../../support/until.ts'
 
@@ -22,7 +22,7 @@ const DAY_MS = 86_400_000
 
 /** A manager on a shared log whose reads can be replaced. The test ends each pause between two reads. */
 async function managerOnSharedLog() {
-  const opened = await (await foundInMemory(Date.now(), { tokensFor: [] })).open(null)
+  const opened = await (await createClusterInMemory(Date.now(), { tokensFor: [] })).open(null)
   const log = { read: (): Promise<void> => Promise.resolve() }
   const engine: LogEngine = {
     ...opened.engine,

@@ -6,7 +6,7 @@ import type { RecoverRequest } from '@leastwise/swarm'
 import { createPendingKey } from '@leastwise/swarm/node'
 import { hashPublicKey } from '@leastwise/tokens'
 import { describe, expect, it } from 'vitest'
-import { createIssuing } from '../../../../packages/cluster/src/manager/ca/issuing/issuing.ts'
+import { createCertificateIssuing } from '../../../../packages/cluster/src/manager/ca/issuing/issuing.ts'
 import { createRecoveryPort } from '../../../../packages/cluster/src/manager/nodes/recovering.ts'
 import { evictionCommands } from '../../../../packages/cluster/src/manager/state/eviction-commands.ts'
 import { openStore } from '../../../../packages/cluster/src/manager/state/store.ts'
@@ -24,7 +24,12 @@ async function scene(sinceMs: number) {
   const node = await cluster.issue({ lifetimeMs: HOUR_MS })
   const log = memoryLog()
   const store = await openStore(log)
-  const issuing = createIssuing({ store, now: () => now, outside: null, signal: new AbortController().signal })
+  const issuing = createCertificateIssuing({
+    store,
+    now: () => now,
+    outside: null,
+    signal: new AbortController().signal,
+  })
   const { clusterId, root, rootKey } = cluster
   const { nodeId, csr, certificate, certificateChain } = node
   const publicKeyHash = hashPublicKey(csr.publicKey, systemDigest)

@@ -2,7 +2,7 @@ import { readFileSync } from 'node:fs'
 import { isNodeEvicted, isSerialEvicted, MAX_EVICTIONS, nodeOf, parseNodeId } from '@leastwise/identity'
 import { listTokens } from '@leastwise/tokens'
 import { describe, expect, it } from 'vitest'
-import { checkRoomForRemoval } from '../../../../packages/cluster/src/manager/nodes/temporary/departure.ts'
+import { checkEvictionListHasRoom } from '../../../../packages/cluster/src/manager/nodes/temporary/departure.ts'
 import {
   decideCluster,
   emptyCluster,
@@ -184,7 +184,7 @@ describe('the state of a cluster with temporary nodes', () => {
 
   it('refuses new temporary nodes when the eviction list is a quarter full', () => {
     const withSize = (size: number) => (): void => {
-      checkRoomForRemoval({ evictions: { ...emptyCluster.evictions, size } })
+      checkEvictionListHasRoom({ evictions: { ...emptyCluster.evictions, size } })
     }
     expect(withSize(MAX_EVICTIONS / 4 - 1)).not.toThrow()
     expect(withSize(MAX_EVICTIONS / 4)).toThrowCode('MEMBERSHIP_FULL')

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest'
-import { stepsAfterTheft } from '../../../../packages/cluster/src/manager/operations/reach/blast-radius.ts'
+import { listCompromiseRecoverySteps } from '../../../../packages/cluster/src/manager/operations/reach/blast-radius.ts'
 import {
   decideCluster,
   emptyCluster,
@@ -25,7 +25,7 @@ const ended: ClusterCommand = {
   command: { type: 'report', id: 't1', nodeId: nodeId(1), state: 'complete', exitCode: 0, message: '', now: END },
 }
 const stolen = (state: ClusterState): readonly string[] =>
-  stepsAfterTheft(state, nodeId(1), { node: null, locked: false, now: END }).map(({ id }) => id)
+  listCompromiseRecoverySteps(state, nodeId(1), { node: null, locked: false, now: END }).map(({ id }) => id)
 
 it('the blast radius of a stolen node includes every secret value that was sent to the node and is still valid', () => {
   const first = after(emptyCluster, createSecretWithId('s1', 'db'), ...runTask('t1', 's1'))

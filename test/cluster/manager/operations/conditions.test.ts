@@ -4,7 +4,7 @@ import type { SecretReport } from '@leastwise/swarm'
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { ClusterError } from '../../../../packages/cluster/src/errors.ts'
 import { createConditionBoard } from '../../../../packages/cluster/src/manager/operations/health/condition-board.ts'
-import { heldBackTaskConditions } from '../../../../packages/cluster/src/manager/operations/health/find-conditions.ts'
+import { refusedSecretConditions } from '../../../../packages/cluster/src/manager/operations/health/find-conditions.ts'
 import type { LogEngine } from '../../../../packages/cluster/src/manager/ports/engine.ts'
 import type { StaleSecret } from '../../../../packages/cluster/src/manager/secrets/sources/staleness.ts'
 import { secretReportCommands } from '../../../../packages/cluster/src/manager/secrets/take-reports.ts'
@@ -105,7 +105,7 @@ describe('condition-began and condition-ended events', () => {
     expect(await news()).toEqual([
       { event: 'condition-began', ...subject, version: 2, nodeId: nodeId(1), reason: 'unfit' },
     ])
-    expect(heldBackTaskConditions(decodeClusterSnapshot((await store.snapshot(0n)).data))).toMatchObject([subject])
+    expect(refusedSecretConditions(decodeClusterSnapshot((await store.snapshot(0n)).data))).toMatchObject([subject])
     await report('held', 2)
     expect(await news()).toEqual([{ event: 'condition-ended', ...subject }])
     await update(3)

@@ -6,7 +6,7 @@ import { describe, expect, it } from 'vitest'
 import { READER_ID_PREFIX } from '../../../../packages/cluster/src/contract/grantee.ts'
 import {
   answerSecretRequest,
-  endEarlierReaders,
+  prepareEndOfEarlierReaders,
 } from '../../../../packages/cluster/src/manager/secrets/node-readers.ts'
 import { secretReportCommands } from '../../../../packages/cluster/src/manager/secrets/take-reports.ts'
 import { followAssignmentSets } from '../../../../packages/cluster/src/manager/server/assignment-sets.ts'
@@ -58,9 +58,9 @@ describe('nodes that read a granted secret', () => {
     expect(await ask(nodeId(3))).toEqual(['SECRET_NOT_GRANTED'])
     expect(await firstSet(nodeId(1))).toMatchObject([{ item: { secret: { id: `${READER}.s1`, name: 'db' } } }])
     expect(await firstSet(nodeId(2))).toEqual([])
-    expect(endEarlierReaders(parts, nodeId(1), READER)).toBeNull()
+    expect(prepareEndOfEarlierReaders(parts, nodeId(1), READER)).toBeNull()
     // A worker of an earlier release and a Docker engine name no reader.
-    await endEarlierReaders(parts, nodeId(1), undefined)?.()
+    await prepareEndOfEarlierReaders(parts, nodeId(1), undefined)?.()
     expect(await firstSet(nodeId(1))).toEqual([])
   })
 

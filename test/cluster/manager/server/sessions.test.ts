@@ -4,7 +4,7 @@ import type { SessionUpdate } from '@leastwise/swarm'
 import { createId } from '@leastwise/tokens'
 import { systemRandom } from '@leastwise/tokens/node'
 import { expect, it } from 'vitest'
-import { createIssuing } from '../../../../packages/cluster/src/manager/ca/issuing/issuing.ts'
+import { createCertificateIssuing } from '../../../../packages/cluster/src/manager/ca/issuing/issuing.ts'
 import { createSwarmManager } from '../../../../packages/cluster/src/manager/server/swarm-manager.ts'
 import { createNewCluster } from '../../../../packages/cluster/src/manager/startup/genesis.ts'
 import { createPresenceTracker } from '../../../../packages/cluster/src/manager/state/presence-board.ts'
@@ -19,7 +19,7 @@ it('a session is notified of a new manager, but not of changes that concern othe
   await store.commit(() => orders)
   const stop = new AbortController()
   const { signal } = stop
-  const issuing = createIssuing({ store, now: () => now, outside: null, signal })
+  const issuing = createCertificateIssuing({ store, now: () => now, outside: null, signal })
   const managers = () => [...store.state().managers].map(([id, { address }]) => ({ nodeId: id, address, weight: 1 }))
   await store.commit(() => [{ part: 'managers', command: { type: 'announce', nodeId, address: '127.0.0.1:1' } }])
   const manager = createSwarmManager({

@@ -4,7 +4,7 @@ import type { EnrollRequest, NodeSession, TaskStatusUpdate } from '@leastwise/sw
 import { createPendingKey } from '@leastwise/swarm/node'
 import { listTokens } from '@leastwise/tokens'
 import { describe, expect, it, onTestFinished } from 'vitest'
-import { createIssuing } from '../../../../packages/cluster/src/manager/ca/issuing/issuing.ts'
+import { createCertificateIssuing } from '../../../../packages/cluster/src/manager/ca/issuing/issuing.ts'
 import { prepareJoinToken } from '../../../../packages/cluster/src/manager/nodes/tokens.ts'
 import { createSwarmManager } from '../../../../packages/cluster/src/manager/server/swarm-manager.ts'
 import { createNewCluster } from '../../../../packages/cluster/src/manager/startup/genesis.ts'
@@ -29,7 +29,7 @@ async function scene() {
   const bundle = new TextEncoder().encode(requireFoundedAuthority(store.state()).roots[0].certificate)
   const { order, answer } = prepareJoinToken(bundle, { role: 'worker', ttlMs: null, maxUses: 1, overlapMs: null }, at)
   await store.commit(() => [order])
-  const issuing = createIssuing({ store, now, outside: null, signal: stop.signal })
+  const issuing = createCertificateIssuing({ store, now, outside: null, signal: stop.signal })
   const manager = createSwarmManager({
     store,
     issuing,

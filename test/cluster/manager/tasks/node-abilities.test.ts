@@ -2,13 +2,13 @@ import { memoryLog } from '@leastwise/raftlog'
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import {
+  DOCKER_ENGINE_ABILITIES,
   formatAbilities,
-  OLDER_WORKER,
+  OLDER_WORKER_ABILITIES,
   parseAbilities,
-  STOCK_ENGINE,
 } from '../../../../packages/cluster/src/contract/abilities.ts'
 import { followAssignmentSets } from '../../../../packages/cluster/src/manager/server/assignment-sets.ts'
-import { withholdUnknownFields } from '../../../../packages/cluster/src/manager/server/node-abilities.ts'
+import { withholdUnsupportedTasks } from '../../../../packages/cluster/src/manager/server/node-abilities.ts'
 import {
   decideCluster,
   emptyCluster,
@@ -18,13 +18,16 @@ import { evictionCommands } from '../../../../packages/cluster/src/manager/state
 import { isDrained } from '../../../../packages/cluster/src/manager/state/parts/drains.ts'
 import { findTask } from '../../../../packages/cluster/src/manager/state/parts/task-list.ts'
 import { createPresenceTracker } from '../../../../packages/cluster/src/manager/state/presence-board.ts'
-import { shareAbilities } from '../../../../packages/cluster/src/manager/state/shared-abilities.ts'
+import { groupNodesByAbilities } from '../../../../packages/cluster/src/manager/state/shared-abilities.ts'
 import { openStore } from '../../../../packages/cluster/src/manager/state/store.ts'
 import { applyEntry, decodeClusterSnapshot } from '../../../../packages/cluster/src/manager/state/validate-events.ts'
-import { checkNamedNode, chooseNode } from '../../../../packages/cluster/src/manager/tasks/choose-node.ts'
+import { checkRequestedNode, chooseNode } from '../../../../packages/cluster/src/manager/tasks/choose-node.ts'
 import { parseTask, taskCreationCommands } from '../../../../packages/cluster/src/manager/tasks/new-task.ts'
-import { taskNeedsOf, type WorkKind } from '../../../../packages/cluster/src/manager/tasks/node-fit.ts'
-import { findRepeatedTask, parseTaskKey } from '../../../../packages/cluster/src/manager/tasks/task-key.ts'
+import {
+  type FieldsRequiringAbilities,
+  taskRequirementsOf,
+} from '../../../../packages/cluster/src/manager/tasks/node-fit.ts'
+import { findTaskOfRepeatedRequest, parseTaskKey } from '../../../../packages/cluster/src/manager/tasks/task-key.ts'
 import { until } from '../../../support/until.ts'
 import stored from '../../../vectors/cluster/jobs.json' with { type: 'json' }
 import { createSecretWithId } from '../../support/cluster-support.ts'
@@ -58,7 +61,7 @@ describe('the capabilities that a node reports', () => {
     const honest = parseAbilities('worker functions =bill max=4')
     const names = (node: number) => Array.from({ length: 60 }, (_, at) => `${node}-${at}`.padEnd(64, 'x'))
     const all = [...Array.from({ length: 300 }, (_, node) => ({ ...honest, handlers: names(node) })), honest]
-    const abilities = shareAbilities(all)
+    const abilities = groupNodesByAbilities(all)
     expect(JSON.stringify(abilities).length).toBeLessThan(150_000)
     const there = createPresenceTracker()
     there.elsewhere('other', { nodes: all.map((_, at) => idOf(at)), abilities })
@@ -70,13 +73,14 @@ describe('workers of an earlier release', () => {
   it('an older worker gets tasks with a command or a spec, but no task with a field that the worker would ignore', async () => {
     const state = (await storeWithWorkers(1, 2)).state()
     const presence = createPresenceTracker()
-    for (const [at, abilities] of [STOCK_ENGINE, OLDER_WORKER].entries()) {
+    for (const [at, abilities] of [DOCKER_ENGINE_ABILITIES, OLDER_WORKER_ABILITIES].entries()) {
       presence.set(idOf(at + 1), 'ready')
       presence.described(idOf(at + 1), abilities)
     }
-    const choose = (work: WorkKind) => chooseNode(state, taskNeedsOf(state, { ...work, references: [] }), presence)
-    const name = (number: number, work: WorkKind) => () => {
-      checkNamedNode(state, presence, idOf(number), work)
+    const choose = (work: FieldsRequiringAbilities) =>
+      chooseNode(state, taskRequirementsOf(state, { ...work, references: [] }), presence)
+    const name = (number: number, work: FieldsRequiringAbilities) => () => {
+      checkRequestedNode(state, presence, idOf(number), work)
     }
     expect([choose({}), choose({ spec: '1' })]).toEqual([idOf(2), idOf(2)])
     for (const work of NEW_WORK) {
@@ -91,14 +95,14 @@ describe('workers of an earlier release', () => {
     const store = await storeWithWorkers(1)
     const presence = createPresenceTracker()
     presence.set(idOf(1), 'ready')
-    presence.described(idOf(1), STOCK_ENGINE)
+    presence.described(idOf(1), DOCKER_ENGINE_ABILITIES)
     expect(() => {
-      checkNamedNode(store.state(), presence, idOf(1), {})
+      checkRequestedNode(store.state(), presence, idOf(1), {})
     }).toThrow('runs only images')
-    const withholding = withholdUnknownFields({ store, now: () => NOW }, STOCK_ENGINE)
+    const withholding = withholdUnsupportedTasks({ store, now: () => NOW }, DOCKER_ENGINE_ABILITIES)
     expect([{}, { image: 'mariadb' }].map((work) => withholding?.applies(work as never))).toEqual([true, false])
     expect(() =>
-      chooseNode(store.state(), taskNeedsOf(store.state(), { spec: '1', references: [] }), presence),
+      chooseNode(store.state(), taskRequirementsOf(store.state(), { spec: '1', references: [] }), presence),
     ).toThrow('With content trust, a function needs a name')
   })
 
@@ -106,18 +110,18 @@ describe('workers of an earlier release', () => {
     const state = (await storeWithWorkers(1)).state()
     const identity = { certificate: 'svid.pem' }
     for (const [abilities, work] of [
-      [OLDER_WORKER, { identity }],
-      [STOCK_ENGINE, { identity, image: 'mariadb' }],
+      [OLDER_WORKER_ABILITIES, { identity }],
+      [DOCKER_ENGINE_ABILITIES, { identity, image: 'mariadb' }],
     ] as const) {
       const presence = createPresenceTracker()
       presence.set(idOf(1), 'ready')
       presence.described(idOf(1), abilities)
-      const needs = taskNeedsOf(state, { ...work, references: [] })
+      const needs = taskRequirementsOf(state, { ...work, references: [] })
       expect(() => chooseNode(state, needs, presence)).toThrowCode('NO_NODE_READY')
       expect(() => {
-        checkNamedNode(state, presence, idOf(1), work)
+        checkRequestedNode(state, presence, idOf(1), work)
       }).toThrow('identity')
-      const withholding = withholdUnknownFields({ store: await storeWithWorkers(), now: () => NOW }, abilities)
+      const withholding = withholdUnsupportedTasks({ store: await storeWithWorkers(), now: () => NOW }, abilities)
       expect(withholding?.applies(work as never)).toBe(true)
     }
   })
@@ -132,7 +136,7 @@ describe('workers of an earlier release', () => {
       }
       await create('new', { ...work, secrets: ['source=db'] })
       await create('plain', { command: ['true'] })
-      const withholding = withholdUnknownFields({ store, now: () => NOW }, OLDER_WORKER)
+      const withholding = withholdUnsupportedTasks({ store, now: () => NOW }, OLDER_WORKER_ABILITIES)
       const sets = followAssignmentSets(store, idOf(1), undefined, withholding)
       expect((await sets.next()).value?.changes).toMatchObject([{ item: { task: { id: 'plain' } } }])
       await until('the rejection', () => findTask(store.state().tasks, 'new')?.state === 'rejected')
@@ -169,7 +173,7 @@ it('stored drain records and tasks can be read from the log and from a snapshot,
   const key = parseTaskKey(stored.request, await parseTask(stored.request))
   for (const { drains, tasks } of [log, decodeClusterSnapshot(Buffer.from(stored.snapshot))]) {
     expect([isDrained(drains, idOf(1)), isDrained(drains, idOf(2))]).toEqual([true, false])
-    expect(findRepeatedTask(tasks, key)).toMatchObject({ id: 't1', handler: 'bill', timeoutMs: 60_000 })
+    expect(findTaskOfRepeatedRequest(tasks, key)).toMatchObject({ id: 't1', handler: 'bill', timeoutMs: 60_000 })
     expect(findTask(tasks, 't2')).toMatchObject({ image: 'registry.example/mariadb:10', command: [] })
   }
 })

@@ -1,7 +1,7 @@
 import type { AssignmentChange, AssignmentSet, Worker } from '@leastwise/swarm'
 import { describe, expect, it } from 'vitest'
 import { READER_ID_PREFIX, READER_LABEL } from '../../../../packages/cluster/src/contract/grantee.ts'
-import { createGrantedValues } from '../../../../packages/cluster/src/worker/secrets/granted-values.ts'
+import { createGrantedSecretStore } from '../../../../packages/cluster/src/worker/secrets/granted-values.ts'
 import { createNodeSecretReader } from '../../../../packages/cluster/src/worker/secrets/node-secrets.ts'
 import { createSecretReporter } from '../../../../packages/cluster/src/worker/secrets/secret-reports.ts'
 import { manualClock } from '../../../support/manual-clock.ts'
@@ -22,7 +22,7 @@ const setOf = (kind: AssignmentSet['kind'], ...changes: AssignmentChange[]): Ass
 function holding() {
   const events: unknown[] = []
   const reporter = createSecretReporter(() => 0)
-  const values = createGrantedValues({ readerId: READER, reporter, announce: (event) => events.push(event) })
+  const values = createGrantedSecretStore({ readerId: READER, reporter, announce: (event) => events.push(event) })
   values.apply(setOf('complete', put(`${READER}.s1`, 2)))
   return { values, events, held: values.find('db')?.value }
 }

@@ -4,12 +4,12 @@ import { PassThrough } from 'node:stream'
 import { systemClock } from '@leastwise/identity/node'
 import type { AssignmentChange, SecretReport } from '@leastwise/swarm'
 import { describe, expect, it, onTestFinished } from 'vitest'
-import type { DeliveryPlace } from '../../../../packages/cluster/src/worker/secrets/delivery-place.ts'
+import type { SecretDeliveryLocation } from '../../../../packages/cluster/src/worker/secrets/delivery-place.ts'
 import {
   NO_ISOLATION_CAPABILITIES,
   openTaskDirectories,
 } from '../../../../packages/cluster/src/worker/secrets/disk-mount.ts'
-import { openDeliveryPlace } from '../../../../packages/cluster/src/worker/secrets/mount.ts'
+import { openDeliveryLocation } from '../../../../packages/cluster/src/worker/secrets/mount.ts'
 import { createHandlerRegistry } from '../../../../packages/cluster/src/worker/tasks/handler-registry.ts'
 import type { HandledTask, TaskHandler } from '../../../../packages/cluster/src/worker/tasks/task-handler.ts'
 import { openTaskHistory } from '../../../../packages/cluster/src/worker/tasks/task-history.ts'
@@ -21,12 +21,12 @@ const { signal } = new AbortController()
 const value = (text: string, version: number, id?: string): AssignmentChange => secret(Buffer.from(text), version, id)
 const drop = (kind: 'secret' | 'task', id: string): AssignmentChange => ({ action: 'remove', item: { kind, id } })
 
-const inMemory = async (dataDirectory: string): Promise<DeliveryPlace> =>
-  await openDeliveryPlace({
+const inMemory = async (dataDirectory: string): Promise<SecretDeliveryLocation> =>
+  await openDeliveryLocation({
     ...{ nodeId: `updates-${process.pid}`, chosen: null, dataDirectory, writeToDisk: false, signal },
     announce: () => undefined,
   })
-const onDisk = async (dataDirectory: string): Promise<DeliveryPlace> =>
+const onDisk = async (dataDirectory: string): Promise<SecretDeliveryLocation> =>
   await Promise.resolve({
     mount: openTaskDirectories(`${dataDirectory}/tasks`, { mayHoldSecrets: true }),
     capabilities: NO_ISOLATION_CAPABILITIES,

@@ -1,6 +1,6 @@
 import { setImmediate as turn } from 'node:timers/promises'
 import { describe, expect, it } from 'vitest'
-import { createFollow } from '../../../../packages/cluster/src/storage/follow.ts'
+import { createFollowFunction } from '../../../../packages/cluster/src/storage/follow.ts'
 import { createWaker } from '../../../../packages/cluster/src/system/sleepers.ts'
 
 type State = Readonly<Record<string, number>>
@@ -10,7 +10,7 @@ function counting(names: readonly string[]) {
   let state: State = Object.fromEntries(names.map((name) => [name, 0]))
   const sleepers = new Set<() => void>()
   const wakeAll = createWaker(sleepers)
-  const follow = createFollow(() => state, sleepers)
+  const follow = createFollowFunction(() => state, sleepers)
   let asked = 0
   const concerned = (before: State, after: State): readonly string[] | null => {
     asked += 1

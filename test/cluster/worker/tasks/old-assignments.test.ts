@@ -1,7 +1,7 @@
 import { systemClock } from '@leastwise/identity/node'
 import type { AssignmentChange } from '@leastwise/swarm'
 import { describe, expect, it } from 'vitest'
-import { createAssignmentCheck } from '../../../../packages/cluster/src/worker/tasks/assignment-check.ts'
+import { createStaleAssignmentGuard } from '../../../../packages/cluster/src/worker/tasks/assignment-check.ts'
 import { until } from '../../../support/until.ts'
 import { secret, startExecutor, task } from '../../support/executor-support.ts'
 
@@ -33,7 +33,7 @@ describe('the check that assignments are still current', () => {
   /** @param answerMs - How long each answer takes on the clock. */
   function checkWith(answerMs: (request: number) => number) {
     const state = { now: 0, requests: 0 }
-    const check = createAssignmentCheck({ ...systemClock, now: () => state.now })
+    const check = createStaleAssignmentGuard({ ...systemClock, now: () => state.now })
     const receive = (): number =>
       check.received(async () => {
         state.requests += 1

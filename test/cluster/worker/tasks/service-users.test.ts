@@ -2,7 +2,7 @@ import { chmodSync, copyFileSync, existsSync, mkdirSync, readFileSync, writeFile
 import { join } from 'node:path'
 import type { ServiceDetails, TaskAnswer } from '@leastwise/cluster/operator'
 import { describe, expect, it } from 'vitest'
-import { chooseTaskUser, createTaskUsers } from '../../../../packages/cluster/src/worker/tasks/service-users.ts'
+import { chooseTaskUser, createTaskUidAllocator } from '../../../../packages/cluster/src/worker/tasks/service-users.ts'
 import { tempDir } from '../../../support/temp-dir.ts'
 import { until } from '../../../support/until.ts'
 import { isRoot, Sandbox } from '../../support/cluster-processes.ts'
@@ -19,12 +19,12 @@ describe('the Unix user of a service', () => {
       join(directory, 'service-users.json'),
     )
     const draws = [0, 1, 0, 1, 2].map((offset) => STORED_USER + offset)
-    const users = createTaskUsers(directory, () => draws.shift()!)
+    const users = createTaskUidAllocator(directory, () => draws.shift()!)
     expect(await Promise.all(['shop', 'mail', 'mail'].map(users.forService))).toEqual(
       [0, 1, 1].map((offset) => STORED_USER + offset),
     )
     expect(await users.forTask()).toBe(STORED_USER + 2)
-    expect(await createTaskUsers(directory).forService('mail')).toBe(STORED_USER + 1)
+    expect(await createTaskUidAllocator(directory).forService('mail')).toBe(STORED_USER + 1)
   })
 
   it.each(['', 'null', '{"version":2,"users":{}}', '{"version":1,"users":{"shop":0}}'])(
@@ -32,8 +32,8 @@ describe('the Unix user of a service', () => {
     async (text) => {
       const directory = tempDir()
       writeFileSync(join(directory, 'service-users.json'), text)
-      await expect(createTaskUsers(directory).forService('shop')).rejects.toThrowCode('JOURNAL_UNREADABLE')
-      expect(await createTaskUsers(directory).forTask()).toBeGreaterThan(2_000_000_000)
+      await expect(createTaskUidAllocator(directory).forService('shop')).rejects.toThrowCode('JOURNAL_UNREADABLE')
+      expect(await createTaskUidAllocator(directory).forTask()).toBeGreaterThan(2_000_000_000)
     },
   )
 
@@ -42,7 +42,7 @@ describe('the Unix user of a service', () => {
     const signed = (name: string, more = {}) => ({ [name]: { command: [name], ...more } })
     const service = { service: 'db' }
     await publisher.sign({ ...signed('v1', service), ...signed('v2', service), ...signed('plain'), ...signed('other') })
-    const users = createTaskUsers(tempDir())
+    const users = createTaskUidAllocator(tempDir())
     const userOf = async (name: string, serviceName = 'db'): Promise<number> => {
       const task = { ...wireTask({ command: [name] }), serviceName, slot: 1 }
       return (await chooseTaskUser(users, task, await admission(task))).uid

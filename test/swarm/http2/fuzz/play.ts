@@ -1,6 +1,6 @@
 import { Duplex } from 'node:stream'
 import type { CallStream } from '../../../../packages/swarm/src/node/http2/call-stream.ts'
-import { ServedConnection } from '../../../../packages/swarm/src/node/http2/connection.ts'
+import { Http2ServerConnection } from '../../../../packages/swarm/src/node/http2/connection.ts'
 import { MAX_LIST_BYTES } from './header-blocks.ts'
 import type { Handler, Input } from './inputs.ts'
 
@@ -70,7 +70,7 @@ export async function play({ bytes, cuts, deaf, roomBytes, handlers }: Input): P
   })
   const pieces = cuts.map((end, at) => new Uint8Array(bytes.subarray(cuts[at - 1] ?? 0, end)))
   const before = process.cpuUsage()
-  let connection: ServedConnection | null = new ServedConnection(socket, {
+  let connection: Http2ServerConnection | null = new Http2ServerConnection(socket, {
     ...{ maxStreams: MAX_STREAMS, maxHeaderBytes: MAX_LIST_BYTES, roomBytes },
     // A slow client, which regains its allowance of broken calls.
     now: () => held.arrived / 16,

@@ -27,7 +27,7 @@ function describeRootKeyLocation({ externalCa, rootKey }: CaAnswer): string {
 }
 
 /** These error codes mean that the manager left its keys unchanged, or never got the request. */
-const CODES_WITHOUT_NEW_KEY: ReadonlySet<string> = new Set([
+const KEYS_UNCHANGED_ERROR_CODES: ReadonlySet<string> = new Set([
   'ALREADY_LOCKED',
   'DATA_DIRECTORY_FOREIGN',
   'LOCKED',
@@ -139,7 +139,7 @@ export const clusterCommands: readonly OperatorCommand[] = [
     showUnsure: ({ body }, code) => {
       const made =
         body instanceof Uint8Array ? null : ((body as { readonly unlockKey?: string } | undefined)?.unlockKey ?? null)
-      return made === null || (code !== null && CODES_WITHOUT_NEW_KEY.has(code))
+      return made === null || (code !== null && KEYS_UNCHANGED_ERROR_CODES.has(code))
         ? null
         : `${made}\n\nThe manager may have taken this unlock key before that: keep it until ca info and a restart show whether it did.`
     },

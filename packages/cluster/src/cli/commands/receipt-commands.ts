@@ -8,7 +8,7 @@ import { ClusterError } from '../../errors.ts'
 import { callManager, streamFromManager } from '../../operator/client.ts'
 import { decodeText } from '../../system/typed-text.ts'
 import {
-  type LocalCall,
+  type LocallyComputedCall,
   type OperatorCommand,
   type OutputStyle,
   type ParsedArguments,
@@ -21,7 +21,11 @@ type ReceiptsOutputLine = Receipt | ReceiptsCheck | ReceiptsFileHeader | Receipt
 /** The size limit for a receipts file. It is large enough for all receipts that a manager keeps. */
 const MAX_RECEIPTS_FILE_BYTES = 256 * 1024 * 1024
 
-async function* verifyReceiptsFile(given: ParsedArguments, file: string, target: Parameters<LocalCall['parts']>[0]) {
+async function* verifyReceiptsFile(
+  given: ParsedArguments,
+  file: string,
+  target: Parameters<LocallyComputedCall['parts']>[0],
+) {
   const [{ readPemOption }, { readLimitedFile }, { checkReceipts }] = await Promise.all([
     import('../flags/file-flags.ts'),
     import('../../system/read-file.ts'),

@@ -1,5 +1,5 @@
 import type { RootAnswer } from '../../contract/answers/ca.ts'
-import { abortRootRotation, readRoot, rotateRoot } from '../../contract/operations/root.ts'
+import { abortRootRotation, readRootStatus, rotateRoot } from '../../contract/operations/root.ts'
 import { formatDuration } from '../../system/duration.ts'
 import type { OperatorCommand, OutputStyle } from '../flags/command.ts'
 import { describeRootRotation } from '../output/root-in-words.ts'
@@ -50,7 +50,7 @@ export const rootCommands: readonly OperatorCommand[] = [
         ? null
         : `The new root changes the digest with which workers join by ${joinRules.join(', ')}. When the root is replaced, give them the new --cluster from ${command} join-rule ls; the old one works as long as the old join tokens.`,
   }),
-  defineCommand(readRoot, {
+  defineCommand(readRootStatus, {
     name: 'root status',
     summary: 'show how far the root rotation is, how long it takes, and what holds it up',
     show: formatRootStatus,

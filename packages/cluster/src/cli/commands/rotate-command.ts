@@ -2,7 +2,12 @@ import { followRotation } from '../../contract/operations/secret-rotation.ts'
 import type { RotationEnd, SecretRotation } from '../../contract/rotation-stage.ts'
 import { ClusterError } from '../../errors.ts'
 import type { RotateOptions } from '../../operator/rotate-secret.ts'
-import { type LocalCall, type OperatorCommand, type ParsedArguments, readStringOption } from '../flags/command.ts'
+import {
+  type LocallyComputedCall,
+  type OperatorCommand,
+  type ParsedArguments,
+  readStringOption,
+} from '../flags/command.ts'
 import { defineCommand } from './define-command.ts'
 
 /** One byte more than the largest secret. A value that is too large then reaches the manager, which refuses it. */
@@ -34,7 +39,7 @@ async function runChangeScript(value: Uint8Array, script: string): Promise<void>
 async function* runSecretRotation(
   given: ParsedArguments,
   readInput: (maxBytes: number) => Promise<Uint8Array>,
-  target: Parameters<LocalCall['parts']>[0],
+  target: Parameters<LocallyComputedCall['parts']>[0],
 ): AsyncGenerator<FinishedRotation | SecretRotation, void, void> {
   const [secret = ''] = given.positionals
   const [script, unfinished] = [readStringOption(given, 'with'), readUnfinishedRotationFlag(given)]

@@ -6,7 +6,7 @@ import {
   importSecrets,
   inspectSecret,
   listSecrets,
-  readVersions,
+  readSecretVersions,
   removeSecret,
   retireVersion,
   revokeSecret,
@@ -121,7 +121,7 @@ export const secretCommands: readonly OperatorCommand[] = [
     summary: 'erase the value of a former version for good',
     show: formatSecretVersion,
   }),
-  defineCommand(readVersions, {
+  defineCommand(readSecretVersions, {
     name: 'secret versions',
     summary: 'list the versions of a secret, the newest first, never their values',
     show: (versions, { instant, list }) =>

@@ -2,7 +2,7 @@ import type { TaskDetails, TaskLine, TaskProgress, TaskWithNodeState } from '../
 import {
   inspectTask,
   listTasks,
-  readOutput,
+  readTaskOutput,
   removeTask,
   runTask,
   runTaskToItsEnd,
@@ -12,7 +12,7 @@ import { formatTimeLimit, TIME_LIMIT_ERROR_TEXT, WORKER_STOPPED_ERROR_TEXT } fro
 import { ClusterError } from '../../errors.ts'
 import { formatDuration } from '../../system/duration.ts'
 import type { OperatorCommand, OutputStyle } from '../flags/command.ts'
-import { readTaskWork } from '../flags/work-flags.ts'
+import { readRequiredWorkFromFlags } from '../flags/work-flags.ts'
 import { formatFieldList, formatHostName } from '../output/table.ts'
 import { describeTaskState, describeWaitForNode, formatCommandOrSpec, formatIdentity } from '../output/task-in-words.ts'
 import { formatTasks } from '../output/task-table.ts'
@@ -37,7 +37,7 @@ const describeTaskEnd = (task: TaskWithNodeState): string | null =>
 
 const joinOrDash = (words: readonly string[]): string => words.join(',') || '-'
 
-function headingOfWork({ handler, image, spec }: TaskDetails): string {
+function workColumnHeading({ handler, image, spec }: TaskDetails): string {
   if (handler !== undefined) return 'HANDLER'
   if (image !== undefined) return 'IMAGE'
   return spec === undefined ? 'COMMAND' : 'SPEC'
@@ -66,7 +66,7 @@ function formatTaskDetails(task: TaskDetails, { command: called, instant, isForS
     ['CREATED', instant(task.createdAt)],
     ['STARTED', instant(task.startedAt)],
     ['ENDED', instant(task.endedAt)],
-    [headingOfWork(task), formatCommandOrSpec(task)],
+    [workColumnHeading(task), formatCommandOrSpec(task)],
   ])
   const hasBegun = task.state !== 'rejected' && task.state !== 'orphaned' && (task.startedAt ?? task.endedAt) !== null
   return !hasBegun ? shown : `${shown}\n\nWhat it has printed: ${called} task logs ${task.id}`
@@ -84,7 +84,7 @@ export const taskCommands: readonly OperatorCommand[] = [
       if (input.nodeId !== undefined && input.zone !== undefined)
         throw new ClusterError('USAGE', 'name the node with --node, or its zone with --zone, not both')
       const operation = given.options['wait'] === true ? runTaskToItsEnd : runTask
-      return buildRequest<TaskRequest>(operation, await readTaskWork(input, given))
+      return buildRequest<TaskRequest>(operation, await readRequiredWorkFromFlags(input, given))
     },
     pem: ['text'],
     show: (answer) =>
@@ -113,7 +113,7 @@ export const taskCommands: readonly OperatorCommand[] = [
     summary: 'show everything about a task, and why it failed or was refused',
     show: formatTaskDetails,
   }),
-  defineCommand(readOutput, {
+  defineCommand(readTaskOutput, {
     name: 'task logs',
     summary:
       'print what a task has printed, and with --follow what it prints until it ends; with --json one object a line',

@@ -25,7 +25,7 @@ import { createOutputStyle } from '../output/style.ts'
 import { formatTable } from '../output/table.ts'
 import type { CommandProfile } from '../profile.ts'
 import { lockOperatorDirectory } from '../take-turn.ts'
-import { listUnsignedFlags, readWorkToSign, TASK_RUN_OPTIONS } from '../trust/sign-flags.ts'
+import { listFlagsOutsideSignature, readWorkToSign, TASK_RUN_OPTIONS } from '../trust/sign-flags.ts'
 import { formatSignedWork } from '../trust/work-table.ts'
 
 /** A draft that needs the signatures of other operators; null when everything is published. */
@@ -79,7 +79,7 @@ const TRUST_COMMANDS: Readonly<Record<string, TrustCommand>> = {
     options: { ...roleOption, ...TASK_RUN_OPTIONS, 'registry-auth': { type: 'string' } },
     words: [1, 1],
     takesRest: true,
-    listUnsigned: listUnsignedFlags,
+    listUnsigned: listFlagsOutsideSignature,
     act: async (publisher, [name = ''], given) =>
       await publisher.sign({ [name]: await readWorkToSign(given) }, readStringOption(given, 'role')),
   },

@@ -25,12 +25,12 @@ export interface ParsedArguments {
 }
 
 /** A command that computes its output in this process, part by part. It may also send requests to the manager. */
-export interface LocalCall {
+export interface LocallyComputedCall {
   /** @param target - Returns the manager that the command line names. Rejects if it names none. */
   readonly parts: (target: () => Promise<string | RemoteManager>) => AsyncIterable<unknown>
 }
 
-export type AnyCall = ListCall | LocalCall | OperatorCall | StreamingCall
+export type AnyCall = ListCall | LocallyComputedCall | OperatorCall | StreamingCall
 
 /** One operator command: how to read it, what to ask the manager, how to show the answer. */
 export interface OperatorCommand {

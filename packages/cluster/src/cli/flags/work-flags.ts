@@ -62,7 +62,7 @@ function readIdentityFlags(given: ParsedArguments): TaskIdentity | null {
  *
  * @throws ClusterError `USAGE`
  */
-export async function readGivenWork<Input extends TaskWorkRequest>(
+export async function completeWorkFromFlags<Input extends TaskWorkRequest>(
   input: Input,
   given: ParsedArguments,
 ): Promise<Input & Required<Pick<TaskWorkRequest, 'command' | 'secrets' | 'templates'>>> {
@@ -79,9 +79,9 @@ export async function readGivenWork<Input extends TaskWorkRequest>(
   }
 }
 
-/** Like {@link readGivenWork}, and refuses flags that name nothing to run. */
-export const readTaskWork: typeof readGivenWork = async (input, given) => {
+/** Like {@link completeWorkFromFlags}, and refuses flags that name nothing to run. */
+export const readRequiredWorkFromFlags: typeof completeWorkFromFlags = async (input, given) => {
   if (given.rest.length === 0 && (input.handler ?? input.image ?? readStringOption(given, 'spec')) === undefined)
     throw new ClusterError('USAGE', 'the command is missing; put it after --')
-  return await readGivenWork(input, given)
+  return await completeWorkFromFlags(input, given)
 }

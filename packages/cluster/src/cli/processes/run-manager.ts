@@ -4,7 +4,7 @@ import { ROOT_KEY_FILE_FLAG } from '../../manager/ca/root/root-key-file.ts'
 import { fileRoot, hsmRoot, type RootPlace } from '../../manager/ca/root/root-place.ts'
 import { connectOrThrowUsage } from '../../manager/log/etcd/etcd-client.ts'
 import { etcdLog } from '../../manager/startup/etcd-log.ts'
-import { isFounded } from '../../manager/startup/found.ts'
+import { hasClusterState } from '../../manager/startup/found.ts'
 import { type ManagerSettings, resolveManagerOptions } from '../../manager/startup/manager-settings.ts'
 import { startManager } from '../../manager/startup/start-manager.ts'
 import { parseHostAndPort } from '../../system/address.ts'
@@ -70,13 +70,13 @@ function readManagerSettings(given: ParsedArguments, command: CommandName): Mana
   // Without `--join` the manager would ignore the token and found its own cluster.
   if (
     join === undefined &&
-    !isFounded(directory) &&
+    !hasClusterState(directory) &&
     (given.options['token'] ?? given.options['token-file']) !== undefined
   )
     throw new ClusterError('USAGE', '--join is missing; give the address of a manager, or leave the join token out')
   const ownCa = readOwnCaFlags(given)
   const isElsewhere = root !== null && !(root.kind === 'external-ca' && root.settings.forNextRoot === true)
-  if (ownCa !== null && (isElsewhere || isFounded(directory) || join !== undefined))
+  if (ownCa !== null && (isElsewhere || hasClusterState(directory) || join !== undefined))
     throw new ClusterError(
       'USAGE',
       '--ca-cert and --ca-key are for a new cluster that keeps its key in the log; for this one, give them to root rotate',
@@ -118,7 +118,7 @@ export async function runManager(given: ParsedArguments, profile: CommandProfile
   }
   process.on('SIGTERM', halt)
   process.on('SIGINT', halt)
-  const isNew = settings.replicas === null && !isFounded(directory)
+  const isNew = settings.replicas === null && !hasClusterState(directory)
   const manager = await startManager({
     ...settings,
     tokensFor: profile.foundingTokens,

@@ -14,7 +14,7 @@ import type { CommandProfile } from '../profile.ts'
 
 export const restoreOptions = toParserOptions(restoreFlags)
 
-const DESTROY_DIRECTORY =
+const DESTROY_DIRECTORY_HINT =
   'Destroy the data directory once the replicas run: it still holds the root key and all secrets, readable unless autolock was on.'
 
 const formatRestoredManager = ({ clusterId, nodeId, entries }: Restored): string =>
@@ -41,7 +41,7 @@ export async function runRestore(given: ParsedArguments, { command, givesHints }
   const etcd = readEtcdFlags(given, command)
   if (given.options['postgres'] === true) {
     const restored = await restoreIntoPostgres(given, command)
-    const warning = readStringOption(given, 'data') === undefined ? RESTORED_TASK_KEYS_HINT : DESTROY_DIRECTORY
+    const warning = readStringOption(given, 'data') === undefined ? RESTORED_TASK_KEYS_HINT : DESTROY_DIRECTORY_HINT
     await printAndFlush(
       given.options['json'] === true ? toTerminalSafeJson(restored) : `${formatRestoredManager(restored)}\n${warning}`,
     )

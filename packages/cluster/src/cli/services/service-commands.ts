@@ -12,21 +12,21 @@ import {
 import { ClusterError } from '../../errors.ts'
 import { buildRequest, defineCommand } from '../commands/define-command.ts'
 import type { OperatorCommand } from '../flags/command.ts'
-import { readGivenWork, readTaskWork } from '../flags/work-flags.ts'
+import { completeWorkFromFlags, readRequiredWorkFromFlags } from '../flags/work-flags.ts'
 import { formatServiceDetails, formatServices, formatWaitingNotice } from './service-table.ts'
 
-const WORK_USAGE =
+const SERVICE_OPTIONS_USAGE =
   '[--replicas N] [--zone ZONE|--node NODE] [--secret source=NAME[,target=FILE] ...] [OPTION ...] [--image NAME|--handler NAME] [-- COMMAND [ARG ...]]'
 
 /** Commands accept this prefix of a task's id. */
 const TASK_ID_PREFIX_CHARS = 8
 
-const showName = ({ name }: { readonly name: string }): string => name
+const formatServiceName = ({ name }: { readonly name: string }): string => name
 
 export const serviceCommands: readonly OperatorCommand[] = [
   defineCommand(createService, {
     name: 'service create',
-    usage: `service create --name NAME ${WORK_USAGE}`,
+    usage: `service create --name NAME ${SERVICE_OPTIONS_USAGE}`,
     summary: 'keep copies of a command, an image or a function running; it can be repeated',
     takesRest: true,
     flags: [['--replace', 'if the service exists and differs, give it this definition']],
@@ -34,10 +34,10 @@ export const serviceCommands: readonly OperatorCommand[] = [
       if (given.options['name'] === undefined) throw new ClusterError('USAGE', '--name is missing; name the service')
       return buildRequest(
         given.options['replace'] === true ? applyService : createService,
-        await readTaskWork(input, given),
+        await readRequiredWorkFromFlags(input, given),
       )
     },
-    show: showName,
+    show: formatServiceName,
     notice: formatWaitingNotice,
   }),
   defineCommand(listServices, {
@@ -64,12 +64,12 @@ export const serviceCommands: readonly OperatorCommand[] = [
   }),
   defineCommand(updateService, {
     name: 'service update',
-    usage: `service update SERVICE ${WORK_USAGE}`,
+    usage: `service update SERVICE ${SERVICE_OPTIONS_USAGE}`,
     summary:
       'change what is given, and replace the copies one by one; --secret, --env, --template and --jwt replace all of their kind',
     takesRest: true,
-    ask: async (input, { given }) => buildRequest(updateService, await readGivenWork(input, given)),
-    show: showName,
+    ask: async (input, { given }) => buildRequest(updateService, await completeWorkFromFlags(input, given)),
+    show: formatServiceName,
     notice: formatWaitingNotice,
   }),
   {
@@ -83,7 +83,7 @@ export const serviceCommands: readonly OperatorCommand[] = [
           throw new ClusterError('USAGE', 'write the service and its number of copies as SERVICE=N')
         return buildRequest(updateService, { name, replicas: Number(replicas) })
       },
-      show: showName,
+      show: formatServiceName,
       notice: formatWaitingNotice,
     }),
     options: {},
@@ -92,7 +92,7 @@ export const serviceCommands: readonly OperatorCommand[] = [
   defineCommand(restartService, {
     name: 'service restart',
     summary: 'replace the copies one by one; this also continues a stopped update',
-    show: showName,
+    show: formatServiceName,
   }),
   defineCommand(removeService, {
     name: 'service rm',

@@ -5,7 +5,7 @@ import { formatFieldList, truncateEnd } from '../output/table.ts'
 import { formatCommandOrSpec, formatIdentity } from '../output/task-in-words.ts'
 import { formatTasks } from '../output/task-table.ts'
 
-const formatCopies = ({ running, replicas }: ServiceAnswer): string => `${running}/${replicas}`
+const formatRunningReplicaCount = ({ running, replicas }: ServiceAnswer): string => `${running}/${replicas}`
 
 /** Tells the user that a service cannot run as it is. */
 export const formatWaitingNotice = ({ state, reason = '' }: ServiceAnswer): string | null =>
@@ -16,7 +16,7 @@ export const formatServices = (services: readonly ServiceAnswer[], { list }: Out
   list(
     ['NAME', 'COPIES', 'STATE', 'ZONE', 'SECRETS', 'WORK', 'REASON'],
     services.map((service) => [
-      ...[service.name, formatCopies(service), service.state, service.zone ?? '-'],
+      ...[service.name, formatRunningReplicaCount(service), service.state, service.zone ?? '-'],
       truncateEnd(service.secrets.map(({ name }) => name).join(',') || '-', 24),
       ...[truncateEnd(formatCommandOrSpec(service), 32), truncateEnd(service.reason ?? '-', 120)],
     ]),
@@ -29,7 +29,7 @@ export function formatServiceDetails(service: ServiceDetails, style: OutputStyle
   const optional = (name: string, value: string | undefined) => (value === undefined ? [] : [[name, value] as const])
   const fields = formatFieldList([
     ['NAME', service.name],
-    ['COPIES', formatCopies(service)],
+    ['COPIES', formatRunningReplicaCount(service)],
     ['STATE', service.state],
     ...optional('REASON', reason),
     nodeId === undefined ? ['ZONE', service.zone ?? '-'] : ['NODE', nodeId],

@@ -6,13 +6,13 @@ import { parseSourcedReference } from '../../manager/secrets/sources/sourced-ref
 import { parseTask } from '../../manager/tasks/new-task.ts'
 import { type ParsedArguments, readListOption } from '../flags/command.ts'
 import { flagName, isRepeatableField, readFields } from '../flags/field-flags.ts'
-import { readTaskWork } from '../flags/work-flags.ts'
+import { readRequiredWorkFromFlags } from '../flags/work-flags.ts'
 
 /**
  * The fields of a task that are the manager's word. Each other field must be a member of `WorkToSign`. So a new field
  * does not compile until it is classed.
  */
-const UNSIGNED_FLAGS: Readonly<Record<Exclude<keyof TaskRequest, keyof WorkToSign>, string>> = {
+const FLAGS_OUTSIDE_SIGNATURE: Readonly<Record<Exclude<keyof TaskRequest, keyof WorkToSign>, string>> = {
   nodeId: '--node',
   zone: '--zone',
   key: '--key',
@@ -31,10 +31,10 @@ export const TASK_RUN_OPTIONS = {
   wait: { type: 'boolean' },
 } as const
 
-const isPattern = (secret: string): boolean => !/[=,]/.test(secret)
+const isSecretNamePattern = (secret: string): boolean => !/[=,]/.test(secret)
 
 /** Validates the work as a manager would, so that no signature is published for a task that cannot be created. */
-async function validateWork(request: TaskRequest, patterns: readonly string[]): Promise<void> {
+async function validateWorkToSign(request: TaskRequest, patterns: readonly string[]): Promise<void> {
   const { secrets = [], templates, env, ...rest } = request
   const files = secrets.map((secret) => parseSourcedReference(secret).target)
   const permitted = [...new Set(patterns)].filter((file) => !files.includes(file) && !(file in (templates ?? {})))
@@ -50,20 +50,20 @@ async function validateWork(request: TaskRequest, patterns: readonly string[]): 
  * @throws ClusterError `USAGE` or `TASK_INVALID`
  */
 export async function readWorkToSign(given: ParsedArguments): Promise<WorkToSign> {
-  const patterns = readListOption(given, 'secret').filter(isPattern)
+  const patterns = readListOption(given, 'secret').filter(isSecretNamePattern)
   const input = readFields(runTask, given, false) as TaskRequest
-  const request = await readTaskWork(
-    { ...input, secrets: (input.secrets ?? []).filter((one) => !isPattern(one)) },
+  const request = await readRequiredWorkFromFlags(
+    { ...input, secrets: (input.secrets ?? []).filter((one) => !isSecretNamePattern(one)) },
     given,
   )
   if (request.spec !== undefined && request.handler === undefined)
     throw new ClusterError('USAGE', 'only a function with a name can be signed; add --handler NAME')
-  await validateWork(request, patterns)
+  await validateWorkToSign(request, patterns)
   const secrets = request.secrets.map(parseSourcedReference).map(({ source, from, target, uid, gid, mode }) => {
     const owner = { ...(uid === null ? {} : { uid }), ...(gid === null ? {} : { gid }) }
     return [target, { name: from ?? source, mode, ...owner }] as const
   })
-  const signed = Object.entries(request).filter(([name]) => !Object.hasOwn(UNSIGNED_FLAGS, name))
+  const signed = Object.entries(request).filter(([name]) => !Object.hasOwn(FLAGS_OUTSIDE_SIGNATURE, name))
   return {
     ...Object.fromEntries(signed),
     secrets: Object.fromEntries(secrets),
@@ -72,7 +72,7 @@ export async function readWorkToSign(given: ParsedArguments): Promise<WorkToSign
 }
 
 /** Returns the flags that were given, and that a signature does not cover. */
-export const listUnsignedFlags = (given: ParsedArguments): readonly string[] => [
-  ...Object.values(UNSIGNED_FLAGS).filter((flag) => given.options[flagName(flag)] !== undefined),
+export const listFlagsOutsideSignature = (given: ParsedArguments): readonly string[] => [
+  ...Object.values(FLAGS_OUTSIDE_SIGNATURE).filter((flag) => given.options[flagName(flag)] !== undefined),
   ...(readListOption(given, 'secret').some((one) => /(?:^|,)version=/.test(one)) ? ['the version of a secret'] : []),
 ]

@@ -55,7 +55,7 @@ export const rotateRoot: CallOperation<
   },
 }
 
-export const readRoot: ReadOperation<NoFields, RootAnswer> = {
+export const readRootStatus: ReadOperation<NoFields, RootAnswer> = {
   path: 'root/status',
   form: 'read',
   method: 'root.status',
@@ -122,6 +122,6 @@ export const createRootCalls = <Where extends Place>({
 }: OperationCaller<Where>): RootMethods<Where> => ({
   rotate: async (options = {}) => await call(rotateRoot, {}, await convertKeyToDer(options)),
   rotated: async (options) => await readFirstPart(follow(awaitRootRotation, {}, options)),
-  status: () => read(readRoot, {}),
+  status: () => read(readRootStatus, {}),
   abort: async () => await call(abortRootRotation, {}),
 })

@@ -208,7 +208,7 @@ export const retireVersion: CallOperation<SecretNameInput & { readonly version: 
   fields: { secret: secretNameField, version: { kind: 'integer', argument: 'VERSION' } },
 }
 
-export const readVersions: ReadOperation<SecretNameInput, readonly SecretVersion[]> = {
+export const readSecretVersions: ReadOperation<SecretNameInput, readonly SecretVersion[]> = {
   path: 'secret/versions',
   form: 'read',
   method: 'secrets.versions',
@@ -394,7 +394,7 @@ export const createSecretCalls = <Where extends Place>({
   revoke: async (secret, from) => await call(revokeSecret, { secret }, from ?? {}),
   rollback: async (secret, options = {}) => await call(rollBackSecret, { secret }, options),
   retire: async (secret, version) => await call(retireVersion, { secret, version }),
-  versions: (secret) => read(readVersions, { secret }),
+  versions: (secret) => read(readSecretVersions, { secret }),
   list: (filter) => list(listSecrets, filter),
   inspect: (secret) =>
     read(inspectSecret, { secret, versions: true }, (answer) => ({ ...answer, versions: answer.versions ?? [] })),

@@ -167,7 +167,7 @@ export const awaitTask: StreamOperation<TaskIdInput & { readonly lostAfterMs?: n
   fields: { id: taskIdField, lostAfterMs: { kind: 'number', optional: true } },
 }
 
-export const readOutput: StreamOperation<TaskIdInput & { readonly follow?: boolean }, TaskLine> = {
+export const readTaskOutput: StreamOperation<TaskIdInput & { readonly follow?: boolean }, TaskLine> = {
   path: 'task/logs',
   form: 'stream',
   method: 'tasks.output',
@@ -242,7 +242,7 @@ export const createTaskCalls = <Where extends Place>({
   list: (filter) => list(listTasks, filter),
   inspect: (id) => read(inspectTask, { id }),
   ended: async (id, options) => await readFirstPart(follow(awaitTask, { id }, options)),
-  output: (id, options) => follow(readOutput, { id }, options),
+  output: (id, options) => follow(readTaskOutput, { id }, options),
   remove: async (id) => {
     await call(removeTask, { id })
   },

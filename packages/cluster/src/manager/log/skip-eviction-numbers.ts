@@ -8,10 +8,10 @@ import { openStore } from '../state/store.ts'
  * The first command after a restore or an accepted rollback. It skips ahead in the numbering of eviction lists. Nodes
  * may hold lists that the log has lost, and would ignore a new list that reuses the number of such a list.
  */
-export const SKIP_EVICTION_NUMBERS: ClusterCommand = { part: 'evictions', command: { type: 'restored' } }
+export const SKIP_EVICTION_NUMBERS_COMMAND: ClusterCommand = { part: 'evictions', command: { type: 'restored' } }
 
 /** Skips eviction numbers in a log on disk that has no open store. `more` commands go into the same entry. */
 export async function skipEvictionNumbers(log: SealedLog, ...more: readonly ClusterCommand[]): Promise<void> {
   const { state } = await openStore(log)
-  await log.append([encodePlainData(decideCluster(state(), [SKIP_EVICTION_NUMBERS, ...more]))])
+  await log.append([encodePlainData(decideCluster(state(), [SKIP_EVICTION_NUMBERS_COMMAND, ...more]))])
 }

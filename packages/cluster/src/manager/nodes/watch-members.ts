@@ -3,7 +3,7 @@ import type { ClusterState } from '../state/cluster-state.ts'
 import { followUntilAborted } from '../state/follow-until.ts'
 import type { ClusterStore } from '../state/store.ts'
 
-const affectedFollowers = (before: ClusterState, after: ClusterState): readonly string[] | null =>
+const followersOfMembershipChange = (before: ClusterState, after: ClusterState): readonly string[] | null =>
   before.membership === after.membership ? [] : null
 
 /**
@@ -14,4 +14,9 @@ export const watchMembers = (
   store: Pick<ClusterStore, 'follow'>,
   signal: AbortSignal,
 ): AsyncGenerator<{ readonly membership: Membership }, void, void> =>
-  followUntilAborted(store, affectedFollowers, { name: '', look: ({ membership }) => ({ membership }) }, signal)
+  followUntilAborted(
+    store,
+    followersOfMembershipChange,
+    { name: '', look: ({ membership }) => ({ membership }) },
+    signal,
+  )

@@ -21,11 +21,11 @@ import {
 } from '../../contract/operations/nodes.ts'
 import { ClusterError } from '../../errors.ts'
 import { pinKey, unpinnedAnswerField } from '../ca/issuing/pinned-key.ts'
-import { exposedRootCommands } from '../ca/root/exposed-root.ts'
+import { exposedRootRotationCommands } from '../ca/root/exposed-root.ts'
 import { findNode } from '../nodes/find-node.ts'
 import { hasDuplicatedIdentity } from '../nodes/two-holders.ts'
 import { evictionCommands } from '../state/eviction-commands.ts'
-import { requestRenewalsOfIssuedNodes } from '../state/withdraw-intermediates.ts'
+import { requestRenewalsUnderManager } from '../state/withdraw-intermediates.ts'
 import { defineHandler, type OperationHandler } from './handler.ts'
 import { answerListRequest, answerUnpagedList, timeSortKey } from './lists.ts'
 import { nodeStateOf, toNodeAnswer, toNodeDetails } from './node-answer.ts'
@@ -38,10 +38,10 @@ export async function removeNodeAndDisconnect(
 ): Promise<{ readonly id: string; readonly cutSessions: number }> {
   const { nodeId: id } = findNode(store.state(), given, { presence })
   if (id === self) throw new ClusterError('NODE_IS_THIS_MANAGER', 'a manager cannot remove itself; stop it instead')
-  await requestRenewalsOfIssuedNodes(store, id, now())
+  await requestRenewalsUnderManager(store, id, now())
   const open = connectionsOf(id)
   await store.commit((state) => [
-    ...exposedRootCommands(state, id, engine, now()),
+    ...exposedRootRotationCommands(state, id, engine, now()),
     { part: 'joinRules', command: { type: 'ban', nodeId: id } },
     ...evictionCommands(state, id, 'removed by the operator', now()),
   ])

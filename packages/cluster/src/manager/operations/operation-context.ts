@@ -4,7 +4,7 @@ import type { EventStream } from '../../events/event-stream.ts'
 import type { ManagerParts } from '../ports/parts.ts'
 import type { ExternalCaSettings } from '../ports/root-signer.ts'
 import type { ExternalSources } from '../secrets/sources/external-sources.ts'
-import type { ServiceKeeper } from '../services/service-keeper.ts'
+import type { ServiceReconciler } from '../services/service-keeper.ts'
 import type { PresenceTracker } from '../state/presence-board.ts'
 
 /** The dependencies of the operations of an unlocked manager. */
@@ -14,7 +14,7 @@ export interface OperationContext extends Omit<ManagerParts, 'announce' | 'prese
   readonly presence: Pick<PresenceTracker, 'abilitiesOf' | 'get' | 'isCurrent' | 'seen' | 'untilChange' | 'versionOf'>
   /** The sources of secret values that are stored outside the cluster. */
   readonly outside: ExternalSources
-  readonly keeper: ServiceKeeper
+  readonly keeper: ServiceReconciler
   /** Reads the output of tasks. */
   readonly logs: Pick<LogBroker, 'read'>
   /** Makes the manager trust the system clock again, without waiting for a correction. */

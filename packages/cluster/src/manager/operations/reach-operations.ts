@@ -10,7 +10,7 @@ import { listIdentityUses, tasksOnNode } from '../state/parts/task-list.ts'
 import { defineHandler, type OperationHandler } from './handler.ts'
 import { removeNodeAndDisconnect } from './node-operations.ts'
 import type { OperationContext } from './operation-context.ts'
-import { stepsAfterTheft } from './reach/blast-radius.ts'
+import { listCompromiseRecoverySteps } from './reach/blast-radius.ts'
 import { listSecretReaders } from './reach/explain-secret.ts'
 import { commitTokenRevocation } from './token-operations.ts'
 
@@ -36,7 +36,7 @@ export function secretAccessOperations(context: OperationContext): readonly Oper
       const nodeId = known(id)
       const state = store.state()
       const facts = { node: nodeOf(state.membership, nodeId), locked: keys.locked(), now: now() }
-      const steps = stepsAfterTheft(state, nodeId, facts)
+      const steps = listCompromiseRecoverySteps(state, nodeId, facts)
       if (!change) return { id: nodeId, steps }
       const after: RadiusStep[] = []
       for (const step of steps) {

@@ -1,8 +1,8 @@
 import { DEFAULT_ROTATION_POLICY, planRotation } from '@leastwise/identity'
 import type { RootAnswer } from '../../contract/answers/ca.ts'
-import { abortRootRotation, awaitRootRotation, readRoot, rotateRoot } from '../../contract/operations/root.ts'
+import { abortRootRotation, awaitRootRotation, readRootStatus, rotateRoot } from '../../contract/operations/root.ts'
 import { ClusterError } from '../../errors.ts'
-import { mapValues } from '../../storage/shared-map.ts'
+import { valuesOfMap } from '../../storage/shared-map.ts'
 import { listRotationMembers } from '../ca/root/rotation-driver.ts'
 import { startRotation } from '../ca/root/start-rotation.ts'
 import { requireFoundedAuthority } from '../state/founded-cluster.ts'
@@ -24,11 +24,11 @@ export function rootStatus({ nodeId, store, presence, now, rootSigner, issuing }
 export function rootOperations(context: OperationContext, signal: AbortSignal): readonly OperationHandler[] {
   const { store, now, rootSigner } = context
   const status = (): RootAnswer => {
-    const joinRules = [...mapValues(store.state().joinRules.rules)].map(({ name }) => name).sort()
+    const joinRules = [...valuesOfMap(store.state().joinRules.rules)].map(({ name }) => name).sort()
     return { ...rootStatus(context), ...(joinRules.length === 0 ? {} : { joinRules }) }
   }
   return [
-    defineHandler(readRoot, status),
+    defineHandler(readRootStatus, status),
     defineHandler(rotateRoot, async ({ exposed = false, evictAfterMs, tokenOverlapMs, certificates, privateKey }) => {
       if (certificates === undefined && privateKey !== undefined)
         throw new ClusterError('USAGE', 'the key of a root goes with its certificate; give both')

@@ -23,7 +23,7 @@ const PAUSE_PER_TASK_MS = 0.05
  * Refuses a rotation if a task is pinned to the current version. That task would stop the rotation at its last step,
  * after the source has changed.
  */
-function checkNotPinned(state: ClusterState, id: string): void {
+function checkNoTaskPinsCurrentVersion(state: ClusterState, id: string): void {
   const { users, valueVersion } = findSecret(state, id)
   const versions = secretVersions(state.secrets, id)
   const pinning = users.find(({ taskId }) =>
@@ -72,7 +72,7 @@ export function rotationOperations({
       let version = 0
       await change(secret, (id, state) => {
         checkNotFromSource(findSecret(state, id))
-        checkNotPinned(state, id)
+        checkNoTaskPinsCurrentVersion(state, id)
         const offered = secretRotationProgress(state, id)
         // Two concurrent rotations would each make a different value valid at the source.
         if (offered !== null && offered.version !== replaced)

@@ -14,7 +14,7 @@ import {
   inspectSecret,
   listReceipts,
   listSecrets,
-  readVersions,
+  readSecretVersions,
   removeSecret,
   retireVersion,
   revokeSecret,
@@ -120,7 +120,7 @@ export function secretOperations(context: OperationContext): readonly OperationH
       })
       return (answer.grants?.length ?? 0) === grantsBefore ? { ...answer, nothingRevoked: true as const } : answer
     }),
-    defineHandler(readVersions, ({ secret }) =>
+    defineHandler(readSecretVersions, ({ secret }) =>
       secretVersions(store.state().secrets, findSecret(store.state(), secret).id),
     ),
     defineHandler(listSecrets, (input) => {

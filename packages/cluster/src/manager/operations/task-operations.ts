@@ -6,28 +6,28 @@ import {
   awaitTask,
   inspectTask,
   listTasks,
-  readOutput,
+  readTaskOutput,
   removeTask,
   runTask,
   runTaskToItsEnd,
   type TaskRequest,
 } from '../../contract/operations/tasks.ts'
 import { ClusterError } from '../../errors.ts'
-import { mapValues } from '../../storage/shared-map.ts'
+import { valuesOfMap } from '../../storage/shared-map.ts'
 import { findNode } from '../nodes/find-node.ts'
 import type { FetchedTaskSecrets } from '../secrets/sources/take-values.ts'
 import type { ClusterState } from '../state/cluster-state.ts'
 import { findTask, TASK_STATES, type TaskRecord } from '../state/parts/task-list.ts'
-import { checkNamedNode, chooseNode } from '../tasks/choose-node.ts'
+import { checkRequestedNode, chooseNode } from '../tasks/choose-node.ts'
 import { findTaskByPrefix } from '../tasks/find-task.ts'
 import { prepareTaskKeys } from '../tasks/identities/change-task-keys.ts'
 import { type ParsedTask, parseTask, taskCreationCommands } from '../tasks/new-task.ts'
-import { taskNeedsOf } from '../tasks/node-fit.ts'
-import { findRepeatedTask, parseTaskKey } from '../tasks/task-key.ts'
+import { taskRequirementsOf } from '../tasks/node-fit.ts'
+import { findTaskOfRepeatedRequest, parseTaskKey } from '../tasks/task-key.ts'
 import { readTaskLines } from '../tasks/task-lines.ts'
 import { followTaskUntilEnd } from '../tasks/task-to-its-end.ts'
 import { waitForTaskEnd } from '../tasks/wait-for-end.ts'
-import { createFunctionWait } from '../tasks/wait-for-functions.ts'
+import { createHandlerWaiter } from '../tasks/wait-for-functions.ts'
 import { defineHandler, type OperationHandler, withoutLogCatchUp } from './handler.ts'
 import { answerListRequest, timeSortKey } from './lists.ts'
 import type { OperationContext } from './operation-context.ts'
@@ -42,24 +42,24 @@ function createNodeChooser({ nodeId, zone }: TaskRequest, task: ParsedTask, pres
     if (nodeId === undefined)
       return chooseNode(
         state,
-        taskNeedsOf(state, wanted, (id) => checkNode?.(state, id)),
+        taskRequirementsOf(state, wanted, (id) => checkNode?.(state, id)),
         presence,
       )
     const named = findNode(state, nodeId, { role: 'worker', presence }).nodeId
-    checkNamedNode(state, presence, named, task)
+    checkRequestedNode(state, presence, named, task)
     return named
   }
 }
 
 export function taskOperations(context: OperationContext): readonly OperationHandler[] {
   const { store, now, sleep, presence, logs, outside } = context
-  const waitForFunctions = createFunctionWait(store, presence, { now, sleep })
+  const waitForFunctions = createHandlerWaiter(store, presence, { now, sleep })
   const awaited = (task: TaskRecord): TaskWithNodeState => toTaskWithNodeState(context, task)
   const listed = (task: TaskRecord): ListedTask => toListedTask(context, task)
   const run = async (request: TaskRequest): Promise<TaskWithNodeState> => {
     const parsed = await parseTask(request)
     const key = parseTaskKey(request, parsed)
-    const earlier = findRepeatedTask(store.state().tasks, key)
+    const earlier = findTaskOfRepeatedRequest(store.state().tasks, key)
     if (earlier !== null) return awaited(earlier)
     await prepareTaskKeys(context, parsed)
     const id = createId(systemRandom)
@@ -74,7 +74,7 @@ export function taskOperations(context: OperationContext): readonly OperationHan
       })
     } catch (error) {
       // Another call with the same key may have been faster. Its task may also have filled the last free node.
-      const faster = findRepeatedTask(store.state().tasks, key)
+      const faster = findTaskOfRepeatedRequest(store.state().tasks, key)
       if (faster === null) throw error
       return awaited(faster)
     }
@@ -102,7 +102,7 @@ export function taskOperations(context: OperationContext): readonly OperationHan
     ),
     defineHandler(listTasks, (input) =>
       answerListRequest(input, {
-        items: mapValues(store.state().tasks.byId),
+        items: valuesOfMap(store.state().tasks.byId),
         keyOf: ({ createdAt, id }) => timeSortKey(createdAt, id),
         answerOf: listed,
         filters: {
@@ -127,7 +127,7 @@ export function taskOperations(context: OperationContext): readonly OperationHan
         endedAt,
       }
     }),
-    defineHandler(readOutput, ({ id: given, follow = false }) => {
+    defineHandler(readTaskOutput, ({ id: given, follow = false }) => {
       const { id } = findTaskByPrefix(store.state().tasks, given)
       return (signal: AbortSignal) => readTaskLines({ store, logs }, id, { follow, signal })
     }),

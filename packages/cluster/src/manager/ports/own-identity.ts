@@ -1,7 +1,7 @@
 import type { ManagerIdentity } from '../keys/manager-keys.ts'
 
 /** The functions that are available during a change of this manager's keys. */
-export interface IdentityChange {
+export interface IdentityChangeMethods {
   /**
    * Gets a new key and certificate. Both are durable and in use when the call resolves.
    *
@@ -22,7 +22,7 @@ export interface OwnIdentity {
    * Changes the key and certificate, or the wrapper of the key file. Changes run one at a time. Each starts from the
    * result of the previous one, so no change restores what another has replaced.
    */
-  readonly change: <T>(task: (parts: IdentityChange) => Promise<T>) => Promise<T>
+  readonly change: <T>(task: (parts: IdentityChangeMethods) => Promise<T>) => Promise<T>
   /** @param key - `new` requires a key that has never had a certificate. */
   readonly renew: (key?: 'new') => Promise<ManagerIdentity>
   /**

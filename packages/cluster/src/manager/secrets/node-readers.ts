@@ -1,7 +1,7 @@
 import { nodeOf } from '@leastwise/identity'
 import { secretByName, secretVersions } from '@leastwise/secrets'
 import type { SecretReport, SecretRequest } from '@leastwise/swarm'
-import { MAX_READ_SECRETS, READER_ID_PREFIX, valueIdForReader } from '../../contract/grantee.ts'
+import { MAX_SECRETS_READ_WITHOUT_TASK, READER_ID_PREFIX, valueIdForReader } from '../../contract/grantee.ts'
 import { errorCodeOf } from '../../errors.ts'
 import { checkIdentityNotDuplicated } from '../nodes/two-holders.ts'
 import type { ManagerParts } from '../ports/parts.ts'
@@ -11,14 +11,14 @@ import {
   findReader,
   indexEntriesOf,
   isReaderActive,
-  type NodeReader,
+  type NodeReaderRecord,
 } from '../state/parts/grant-book.ts'
 import { applySecretReport, EMPTY_SECRET_STATE, isNewReport } from '../state/parts/holdings.ts'
 import { readerReceiptCommands, readersOnNode, validVersionsSent } from '../state/reader-commands.ts'
 
 type NodeReaderDependencies = Pick<ManagerParts, 'now' | 'store'>
 
-const recordReaderCommand = (reader: NodeReader): ClusterCommand => ({
+const recordReaderCommand = (reader: NodeReaderRecord): ClusterCommand => ({
   part: 'grants',
   command: { type: 'reader-noted', reader },
 })
@@ -27,7 +27,8 @@ export const newestVersion = ({ secrets }: ClusterState, secretId: string): numb
   secretVersions(secrets, secretId)[0]?.valueVersion ?? 0
 
 /** Whether a node still receives values of the secret, or has not reported that it wiped them. */
-const isReaderOpen = (reader: NodeReader): boolean => isReaderActive(reader) || reader.holding.held.length > 0
+const canReaderStillHaveValues = (reader: NodeReaderRecord): boolean =>
+  isReaderActive(reader) || reader.holding.held.length > 0
 
 /**
  * Returns the commands that end the reads of a node that was closed or restarted. The node had the values only in
@@ -35,7 +36,7 @@ const isReaderOpen = (reader: NodeReader): boolean => isReaderActive(reader) || 
  */
 const endReaderCommands = (
   state: ClusterState,
-  readers: readonly NodeReader[],
+  readers: readonly NodeReaderRecord[],
   at: number,
 ): readonly ClusterCommand[] =>
   readers.flatMap((reader) => [
@@ -55,13 +56,13 @@ const endReaderCommands = (
  *
  * @param readerId - The id of the present process; undefined if it cannot read secrets without a task.
  */
-export function endEarlierReaders(
+export function prepareEndOfEarlierReaders(
   { store, now }: NodeReaderDependencies,
   nodeId: string,
   readerId: string | undefined,
 ): (() => Promise<void>) | null {
-  const earlier = (state: ClusterState): readonly NodeReader[] =>
-    readersOnNode(state, nodeId).filter((reader) => reader.readerId !== readerId && isReaderOpen(reader))
+  const earlier = (state: ClusterState): readonly NodeReaderRecord[] =>
+    readersOnNode(state, nodeId).filter((reader) => reader.readerId !== readerId && canReaderStillHaveValues(reader))
   if (earlier(store.state()).length === 0) return null
   return async () => {
     // A failed write is ignored, because a manager that cannot write still serves sessions. The node wipes any values
@@ -88,7 +89,9 @@ function decideSecretRequest(state: ClusterState, nodeId: string, { readerId, na
   const records = indexEntriesOf(state.grants.readersByNode, nodeId).size
   // The exact count is needed only near the limit.
   const reading =
-    records + names.length <= MAX_READ_SECRETS ? 0 : readersOnNode(state, nodeId).filter(isReaderActive).length
+    records + names.length <= MAX_SECRETS_READ_WITHOUT_TASK
+      ? 0
+      : readersOnNode(state, nodeId).filter(isReaderActive).length
   const refusals = names.map((name): string => {
     const secretId = findSecretIdByName(state, name)
     if (node === null || secretId === null || findGrantForNode(state.grants, secretId, node) === null)
@@ -97,7 +100,7 @@ function decideSecretRequest(state: ClusterState, nodeId: string, { readerId, na
     if (started.has(secretId) || (before?.readerId === readerId && isReaderActive(before))) return ''
     const current = secretVersions(state.secrets, secretId).find((one) => one.state === 'current')
     if ((current?.expiresAt ?? Infinity) <= at) return 'SECRET_EXPIRED'
-    if (reading + started.size >= MAX_READ_SECRETS) return 'NODE_FULL'
+    if (reading + started.size >= MAX_SECRETS_READ_WITHOUT_TASK) return 'NODE_FULL'
     started.add(secretId)
     const versions = validVersionsSent(state, { secretId, last: null })
     const first = Math.max(...versions)
@@ -125,7 +128,7 @@ export async function answerSecretRequest(
   // The log is read first, because the grant may just have been made through another manager.
   await store.upToDate()
   if (names.length === 0) {
-    const own = (reader: NodeReader): boolean => reader.readerId === readerId && isReaderOpen(reader)
+    const own = (reader: NodeReaderRecord): boolean => reader.readerId === readerId && canReaderStillHaveValues(reader)
     await store.commit((state) => endReaderCommands(state, readersOnNode(state, nodeId).filter(own), now()))
     return []
   }
@@ -150,7 +153,7 @@ export function readerReportCommands(
   reports: readonly SecretReport[],
   at: number,
 ): readonly ClusterCommand[] {
-  const changed = new Map<string, NodeReader>()
+  const changed = new Map<string, NodeReaderRecord>()
   const receipts = reports.flatMap(({ taskId, version, state: reached, at: nodeAt }) => {
     const secretId = taskId.slice(taskId.lastIndexOf('.') + 1)
     const reader = changed.get(secretId) ?? findReader(state.grants, secretId, nodeId)

@@ -26,7 +26,7 @@ interface TaskUsingSecret {
   readonly refusals: readonly Refusal[]
 }
 
-const createVersionLookup =
+const createVersionStatusLookup =
   (held: readonly HeldVersion[]): TaskUsingSecret['has'] =>
   (version) => {
     const ones = held.filter((one) => one.version === version)
@@ -46,7 +46,7 @@ function listTasksUsingSecret({ secrets, receipts, grants }: ClusterState, id: s
       pins: [],
       follows: true,
       refusals: [],
-      has: createVersionLookup(holding.held),
+      has: createVersionStatusLookup(holding.held),
     }),
   )
   const tasks = (inspectSecret(secrets, id)?.users ?? []).map(({ taskId, nodeId }) => {
@@ -59,7 +59,7 @@ function listTasksUsingSecret({ secrets, receipts, grants }: ClusterState, id: s
       pins: references.flatMap(({ version }) => version ?? []),
       follows: references.some(({ version }) => version === undefined),
       refusals: heldSecretStateOf(task, heldSecretKey(id, false)).refusals ?? [],
-      has: createVersionLookup(held),
+      has: createVersionStatusLookup(held),
     }
   })
   return [...tasks, ...nodes]

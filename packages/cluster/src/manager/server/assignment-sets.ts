@@ -22,19 +22,19 @@ import {
 } from '../../contract/labels.ts'
 import { DEFAULT_STOP_GRACE_MS } from '../../contract/stop-grace.ts'
 import type { Follower } from '../../storage/follow.ts'
-import { diffMaps, emptySharedMap, lookUpEntry, mapValues, type SharedMap } from '../../storage/shared-map.ts'
+import { diffMaps, emptyImmutableMap, type ImmutableMap, lookUpEntry, valuesOfMap } from '../../storage/shared-map.ts'
 import type { ClusterState } from '../state/cluster-state.ts'
 import { activeReadersOf } from '../state/parts/grant-book.ts'
 import { compareByAge, hasTaskEnded, type TaskRecord, tasksOnNode } from '../state/parts/task-list.ts'
 import type { ClusterStore } from '../state/store.ts'
-import { SentReaderValues } from './reader-assignments.ts'
+import { SentValueTracker } from './reader-assignments.ts'
 
 const isActiveTask = (task: TaskRecord | null): task is TaskRecord => task !== null && !hasTaskEnded(task)
 
 /**
  * Returns the active tasks that were removed and added, the oldest first. A status report does not count as a change.
  */
-function diffActiveTasks(before: SharedMap<TaskRecord>, after: SharedMap<TaskRecord>) {
+function diffActiveTasks(before: ImmutableMap<TaskRecord>, after: ImmutableMap<TaskRecord>) {
   const gone: TaskRecord[] = []
   const come: TaskRecord[] = []
   for (const one of diffMaps(before, after)) {
@@ -64,7 +64,7 @@ const secretIdsOf = (tasks: readonly TaskRecord[]): readonly string[] =>
 const rotationValueIds = (id: string): readonly string[] => [`${id}.next`, `${id}.previous`]
 
 /** Tracks the secrets that a node has: the version of each, and the number of the node's tasks that need it. */
-class HeldSecrets {
+class NodeSecretTracker {
   readonly #held = new Map<string, { readonly version: number | undefined; users: number }>()
 
   readonly has = (id: string): boolean => this.#held.has(id)
@@ -216,14 +216,14 @@ const affectedNodeIds = (before: ClusterState, after: ClusterState): readonly st
   ...findChangedSecrets(before.secrets, after.secrets).taskIds.keys(),
   ...(signingKeyIdOf(before) === signingKeyIdOf(after)
     ? []
-    : [...mapValues(after.tasks.byId)].filter(hasIdentity).map(({ nodeId }) => nodeId)),
+    : [...valuesOfMap(after.tasks.byId)].filter(hasIdentity).map(({ nodeId }) => nodeId)),
   ...findChangedSecrets(before.secrets, after.secrets).secretIds.flatMap((id) =>
     activeReadersOf(after.grants, id).map(({ nodeId }) => nodeId),
   ),
 ]
 
 /** Selects the tasks that a node must not get. */
-export interface Withholding {
+export interface TaskWithholdingRule {
   /** The answer for a task must not change while the node follows its assignments. */
   readonly applies: (task: TaskRecord) => boolean
   /** Called once for each such task. */
@@ -233,14 +233,14 @@ export interface Withholding {
 /** Tracks the tasks and secrets that were sent to one node. */
 class NodeAssignments implements Follower<ClusterState, AssignmentSet> {
   readonly name: string
-  readonly #held = new HeldSecrets()
-  readonly #read = new SentReaderValues()
-  readonly #withholding: Withholding | undefined
-  #tasks: SharedMap<TaskRecord> = emptySharedMap()
+  readonly #held = new NodeSecretTracker()
+  readonly #read = new SentValueTracker()
+  readonly #withholding: TaskWithholdingRule | undefined
+  #tasks: ImmutableMap<TaskRecord> = emptyImmutableMap()
   #number = 0
   #keyId = ''
 
-  constructor(nodeId: string, withholding: Withholding | undefined) {
+  constructor(nodeId: string, withholding: TaskWithholdingRule | undefined) {
     this.name = nodeId
     this.#withholding = withholding
   }
@@ -269,7 +269,7 @@ class NodeAssignments implements Follower<ClusterState, AssignmentSet> {
     const rekeyed =
       keyId === this.#keyId
         ? []
-        : [...mapValues(tasks)].filter((task) => hasIdentity(task) && isSent(task) && !stays.has(task.id))
+        : [...valuesOfMap(tasks)].filter((task) => hasIdentity(task) && isSent(task) && !stays.has(task.id))
     this.#keyId = keyId
     const changes = [
       ...fresh.map((secret) => toUpdateChange(toWireSecret(secret))),
@@ -297,6 +297,6 @@ export const followAssignmentSets = (
   store: Pick<ClusterStore, 'follow'>,
   nodeId: string,
   begin?: () => Promise<void>,
-  withholding?: Withholding,
+  withholding?: TaskWithholdingRule,
 ): AsyncIterableIterator<AssignmentSet, void, void> =>
   store.follow(affectedNodeIds, new NodeAssignments(nodeId, withholding), begin)

@@ -23,7 +23,7 @@ import {
   trustDigestOf,
 } from '@leastwise/tokens'
 import { systemDigest, systemRandom } from '@leastwise/tokens/node'
-import { checkRoomForRemoval } from '../nodes/temporary/departure.ts'
+import { checkEvictionListHasRoom } from '../nodes/temporary/departure.ts'
 import { checkIdentityNotDuplicated } from '../nodes/two-holders.ts'
 import type { ManagerParts } from '../ports/parts.ts'
 import type { ClusterState } from '../state/cluster-state.ts'
@@ -98,7 +98,7 @@ export function createCertificateCalls({
             throw new IdentityError('NODE_EVICTED', 'this node was removed from the cluster')
           return []
         }
-        if (granted?.removeAfterMs !== undefined) checkRoomForRemoval(state)
+        if (granted?.removeAfterMs !== undefined) checkEvictionListHasRoom(state)
         return [
           { part: 'tokens', command: { type: 'redeem', secretHash, publicKeyHash, nodeId, now: at } },
           {

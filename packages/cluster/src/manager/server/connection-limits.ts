@@ -8,13 +8,13 @@ export type ConnectionLimits = Partial<Pick<ServerLimits, 'maxConnections' | 'ma
  * proxy's address, so this limit equals the limit for all addresses together.
  */
 // Limit (Connections to a manager): callers that are not known yet, from one address to a manager with a `url` | $, or `maxConnectionsPerAddress` | `CONNECTIONS_TOO_MANY`: one of them is disconnected
-const MAX_UNKNOWN_BEHIND_PROXY = 2048
+const MAX_UNAUTHENTICATED_BEHIND_PROXY = 2048
 
 /** Picks the connection limits that are defined in the options. */
 export const pickConnectionLimits = ({
   url,
   maxConnections,
-  maxConnectionsPerAddress = url === undefined ? undefined : MAX_UNKNOWN_BEHIND_PROXY,
+  maxConnectionsPerAddress = url === undefined ? undefined : MAX_UNAUTHENTICATED_BEHIND_PROXY,
 }: {
   readonly [Name in keyof ConnectionLimits]?: number | undefined
 } & { readonly url?: string }): ConnectionLimits => ({

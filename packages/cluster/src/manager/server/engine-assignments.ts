@@ -5,7 +5,7 @@ import { containerFileMode } from '../../contract/container-task.ts'
 const escapeGoTemplate = (text: string): string => text.replaceAll('{{', '{{"{{"}}')
 
 /** Converts a task with an image to the form in which a stock Docker engine runs it as a worker would. */
-function toEngineTask(task: Task, sentSecretIds: ReadonlySet<string>): Task {
+function toDockerEngineTask(task: Task, sentSecretIds: ReadonlySet<string>): Task {
   const { container } = task
   if (container.image === '') return task
   return {
@@ -28,12 +28,12 @@ function toEngineTask(task: Task, sentSecretIds: ReadonlySet<string>): Task {
   }
 }
 
-function toEngineSet(set: AssignmentSet): AssignmentSet {
+function toDockerEngineAssignmentSet(set: AssignmentSet): AssignmentSet {
   const items = set.changes.flatMap((change) => (change.action === 'update' ? [change.item] : []))
   const secretIds = new Set(items.flatMap((item) => (item.kind === 'secret' ? [item.secret.id] : [])))
   const convert = (change: AssignmentChange): AssignmentChange =>
     change.action === 'update' && change.item.kind === 'task'
-      ? { action: 'update', item: { kind: 'task', task: toEngineTask(change.item.task, secretIds) } }
+      ? { action: 'update', item: { kind: 'task', task: toDockerEngineTask(change.item.task, secretIds) } }
       : change
   return { ...set, changes: set.changes.map(convert) }
 }
@@ -41,11 +41,11 @@ function toEngineSet(set: AssignmentSet): AssignmentSet {
 type AssignmentSets = AsyncIterableIterator<AssignmentSet, void, void>
 
 /** Converts the assignments of a stock engine. Unlike a generator, the result can be ended while it waits for a set. */
-export function toEngineAssignments(sets: AssignmentSets): AssignmentSets {
+export function toDockerEngineAssignments(sets: AssignmentSets): AssignmentSets {
   const converted: AssignmentSets = {
     next: async () => {
       const result = await sets.next()
-      return result.done === true ? result : { value: toEngineSet(result.value) }
+      return result.done === true ? result : { value: toDockerEngineAssignmentSet(result.value) }
     },
     return: async () => (await sets.return?.()) ?? { done: true, value: undefined },
     [Symbol.asyncIterator]: () => converted,

@@ -9,9 +9,9 @@ import {
 import type { Announce } from '../../contract/events.ts'
 import { errorCodeOf } from '../../errors.ts'
 import { PROOF_LIFETIME_MS } from '../../node-to-node/proofs/replay-guard.ts'
-import { createRequestVerifier, type OwnedRequestVerifier } from '../../node-to-node/proofs/request-verifier.ts'
-import type { ChangingTrust } from '../../node-to-node/service-connections.ts'
-import type { LogLag } from '../nodes/eviction/log-lag.ts'
+import { createRequestVerifier, type ManagedRequestVerifier } from '../../node-to-node/proofs/request-verifier.ts'
+import type { CurrentTrustProvider } from '../../node-to-node/service-connections.ts'
+import type { LogLagMonitor } from '../nodes/eviction/log-lag.ts'
 import type { PeerIdentifier } from '../nodes/identify.ts'
 import type { PeerAuthorization } from '../nodes/peer-authorization.ts'
 import { watchMembers } from '../nodes/watch-members.ts'
@@ -19,13 +19,13 @@ import { SUPERSEDED_GRACE_MS } from '../nodes/watch-membership.ts'
 import { createRevokedIssuerCheck } from '../state/revoked-issuers.ts'
 import type { ClusterStore } from '../state/store.ts'
 
-export interface ManagerProofsOptions {
+export interface ManagerProofVerifierOptions {
   readonly origins: readonly string[]
   readonly store: ClusterStore
   readonly identifying: PeerIdentifier
   readonly standing: PeerAuthorization
-  readonly logLag: Pick<LogLag, 'check'>
-  readonly roots: ChangingTrust<readonly Certificate[]>
+  readonly logLag: Pick<LogLagMonitor, 'check'>
+  readonly roots: CurrentTrustProvider<readonly Certificate[]>
   readonly clock: Clock
   readonly announce: Announce
   /** Fires when the manager stops. */
@@ -35,7 +35,7 @@ export interface ManagerProofsOptions {
 /** Records when each certificate stopped being accepted, by its fingerprint, for as long as a proof may need it. */
 async function recordSupersededCertificates(
   times: Map<string, number>,
-  { store, clock, signal }: ManagerProofsOptions,
+  { store, clock, signal }: ManagerProofVerifierOptions,
 ) {
   let before = store.state().membership
   for await (const { membership: after } of watchMembers(store, signal)) {
@@ -57,7 +57,7 @@ async function recordSupersededCertificates(
  * Creates a verifier that checks proofs against the members in the log. A proof stays valid if its node renews while
  * the request is in transit.
  */
-export function createManagerProofs(options: ManagerProofsOptions): OwnedRequestVerifier {
+export function createManagerProofVerifier(options: ManagerProofVerifierOptions): ManagedRequestVerifier {
   const { origins, store, identifying, standing, logLag, roots, clock, announce } = options
   const startedAt = Promise.resolve(clock.now())
   const isRevokedIssuer = createRevokedIssuerCheck(store.state, clock.now)

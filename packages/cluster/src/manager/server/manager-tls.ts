@@ -1,20 +1,20 @@
 import type { Membership } from '@leastwise/identity'
 import type { RequestVerifier } from '../../node-to-node/proofs/proof-types.ts'
 import { type CreateConnectionVerifier, createConnectionTrustCheck } from '../../node-to-node/service-connections.ts'
-import { createServiceTls, type OwnedServiceTls } from '../../node-to-node/service-tls.ts'
+import { createServiceTls, type ManagedServiceTls } from '../../node-to-node/service-tls.ts'
 import { toTlsIdentity } from '../keys/identity-views.ts'
 import type { ManagerIdentity } from '../keys/manager-keys.ts'
-import { createManagerProofs, type ManagerProofsOptions } from './manager-proofs.ts'
+import { createManagerProofVerifier, type ManagerProofVerifierOptions } from './manager-proofs.ts'
 
 /**
  * A manager's TLS and its verifier of request proofs, for the application's own services. A member node is identified
  * by its certificate. Every other peer is anonymous.
  */
-export interface ManagerTls extends Pick<OwnedServiceTls, 'end' | 'recheck' | 'tls'>, RequestVerifier {
+export interface ManagerTls extends Pick<ManagedServiceTls, 'end' | 'recheck' | 'tls'>, RequestVerifier {
   readonly adopt: (identity: ManagerIdentity) => void
 }
 
-export function createManagerTls(first: ManagerIdentity, options: ManagerProofsOptions): ManagerTls {
+export function createManagerTls(first: ManagerIdentity, options: ManagerProofVerifierOptions): ManagerTls {
   const { identifying, standing, logLag, store, roots, announce } = options
   const door: CreateConnectionVerifier = () => {
     const verified = createConnectionTrustCheck(roots)
@@ -37,7 +37,7 @@ export function createManagerTls(first: ManagerIdentity, options: ManagerProofsO
     }
   }
   const services = createServiceTls(toTlsIdentity(first), { door, announce })
-  const proofs = createManagerProofs(options)
+  const proofs = createManagerProofVerifier(options)
   const recheck = (): number => {
     proofs.recheck()
     return services.recheck()

@@ -1,34 +1,39 @@
 import type { NodeDescription } from '@leastwise/swarm'
-import { ABILITIES_LABEL, type NodeAbilities, parseAbilities, STOCK_ENGINE } from '../../contract/abilities.ts'
+import {
+  ABILITIES_LABEL,
+  DOCKER_ENGINE_ABILITIES,
+  type NodeAbilities,
+  parseAbilities,
+} from '../../contract/abilities.ts'
 import type { ManagerParts } from '../ports/parts.ts'
 import { hasTaskStarted } from '../state/parts/task-list.ts'
-import { ENGINE_LIMITS, wouldIgnoreFields } from '../tasks/node-fit.ts'
-import type { Withholding } from './assignment-sets.ts'
+import { DOCKER_ENGINE_LIMITS_TEXT, hasFieldsUnsupportedByNode } from '../tasks/node-fit.ts'
+import type { TaskWithholdingRule } from './assignment-sets.ts'
 
 export function abilitiesInDescription({ labels, plugins }: NodeDescription): NodeAbilities {
   // Only Docker engines report this network driver. They reject any task that is not a container.
   const isEngine = plugins.some(({ type, name }) => type === 'Network' && name === 'bridge')
-  return isEngine ? STOCK_ENGINE : parseAbilities(labels[ABILITIES_LABEL] ?? '')
+  return isEngine ? DOCKER_ENGINE_ABILITIES : parseAbilities(labels[ABILITIES_LABEL] ?? '')
 }
 
-const WITHHELD_MESSAGE =
+const TASK_WITHHELD_MESSAGE =
   'TASK_INVALID: the node would ignore the handler, the image, the identity or the time limit of the task; use a worker of release 0.3 or later'
 
 /**
  * Ends the tasks that a node would run without one of their fields, and keeps their secrets from it. Such a task has
  * named the node while it was away, or the node was started again with an older release.
  */
-export function withholdUnknownFields(
+export function withholdUnsupportedTasks(
   { store, now }: Pick<ManagerParts, 'now' | 'store'>,
   abilities: NodeAbilities,
-): Withholding | undefined {
+): TaskWithholdingRule | undefined {
   if (abilities.kind === 'worker') return undefined
   const isEngine = abilities.kind === 'engine'
   const message = isEngine
-    ? `TASK_INVALID: ${ENGINE_LIMITS}; change the task, or choose another node`
-    : WITHHELD_MESSAGE
+    ? `TASK_INVALID: ${DOCKER_ENGINE_LIMITS_TEXT}; change the task, or choose another node`
+    : TASK_WITHHELD_MESSAGE
   return {
-    applies: (task) => wouldIgnoreFields(abilities, task) || (isEngine && task.image === undefined),
+    applies: (task) => hasFieldsUnsupportedByNode(abilities, task) || (isEngine && task.image === undefined),
     onWithheld: (task) => {
       const { id, nodeId } = task
       const end = { state: hasTaskStarted(task) ? 'failed' : 'rejected', exitCode: null } as const

@@ -1,14 +1,14 @@
 import { type AssignedSecret, validValuesOf } from '@leastwise/secrets'
 import { valueIdForReader } from '../../contract/grantee.ts'
-import { diffMaps, emptySharedMap, lookUpEntry, type SharedMap } from '../../storage/shared-map.ts'
+import { diffMaps, emptyImmutableMap, type ImmutableMap, lookUpEntry } from '../../storage/shared-map.ts'
 import type { ClusterState } from '../state/cluster-state.ts'
-import { indexEntriesOf, isReaderActive, type NodeReader } from '../state/parts/grant-book.ts'
+import { indexEntriesOf, isReaderActive, type NodeReaderRecord } from '../state/parts/grant-book.ts'
 
-const NO_NODE_READERS = emptySharedMap<NodeReader>()
+const NO_NODE_READERS = emptyImmutableMap<NodeReaderRecord>()
 
 /** Tracks the values that were sent to a node because it reads them without a task. */
-export class SentReaderValues {
-  #readers: SharedMap<NodeReader> = NO_NODE_READERS
+export class SentValueTracker {
+  #readers: ImmutableMap<NodeReaderRecord> = NO_NODE_READERS
   /** For each secret, the versions by the ids under which they were sent. */
   readonly #sent = new Map<string, ReadonlyMap<string, number | undefined>>()
 

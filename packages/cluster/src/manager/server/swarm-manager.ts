@@ -9,17 +9,17 @@ import type {
   SwarmManager,
   Waiting,
 } from '@leastwise/swarm'
-import { OLDER_WORKER } from '../../contract/abilities.ts'
+import { OLDER_WORKER_ABILITIES } from '../../contract/abilities.ts'
 import { READER_LABEL } from '../../contract/grantee.ts'
 import { WORKER_STOPPING_MESSAGE } from '../../contract/task-message.ts'
 import type { Follower } from '../../storage/follow.ts'
-import { shouldDrainFormerRoots } from '../ca/root/exposed-root.ts'
+import { shouldDrainOldRootConnections } from '../ca/root/exposed-root.ts'
 import { createRuleJoinPort } from '../nodes/join-rules/rule-join-port.ts'
 import { createRecoveryPort } from '../nodes/recovering.ts'
-import { createDeparturePort, recordNodeReturn } from '../nodes/temporary/departure.ts'
+import { createDepartureHandlers, recordNodeReturn } from '../nodes/temporary/departure.ts'
 import { checkIdentityNotDuplicated, duplicatedIdentityCommands, hasDuplicatedIdentity } from '../nodes/two-holders.ts'
 import type { ManagerParts } from '../ports/parts.ts'
-import { answerSecretRequest, endEarlierReaders } from '../secrets/node-readers.ts'
+import { answerSecretRequest, prepareEndOfEarlierReaders } from '../secrets/node-readers.ts'
 import { expandAllSecretsReports, secretReportCommands } from '../secrets/take-reports.ts'
 import type { ClusterState } from '../state/cluster-state.ts'
 import { requireFoundedAuthority } from '../state/founded-cluster.ts'
@@ -29,8 +29,8 @@ import type { PresenceTracker } from '../state/presence-board.ts'
 import { createIdentityIssuer } from '../tasks/identities/issue-identity.ts'
 import { followAssignmentSets } from './assignment-sets.ts'
 import { createCertificateCalls } from './certificate-calls.ts'
-import { toEngineAssignments } from './engine-assignments.ts'
-import { abilitiesInDescription, withholdUnknownFields } from './node-abilities.ts'
+import { toDockerEngineAssignments } from './engine-assignments.ts'
+import { abilitiesInDescription, withholdUnsupportedTasks } from './node-abilities.ts'
 
 /** The longest time until all managers know that a node has moved from one manager to another. */
 const MAX_NODE_MOVE_DELAY_MS = 25_000
@@ -46,7 +46,7 @@ export interface SwarmManagerOptions extends Pick<ManagerParts, 'announce' | 'is
 }
 
 /** The number of task updates in one log entry. Each update may add a message of 3 KiB. */
-const UPDATES_PER_ENTRY = 100
+const TASK_UPDATES_PER_LOG_ENTRY = 100
 
 const trustBundleCache = new WeakMap<ClusterState['authority'], Uint8Array>()
 
@@ -68,7 +68,7 @@ function createCommonFieldsCache(managers: () => ManagerList): (state: ClusterSt
     const news = {
       managers: managers(),
       trustBundle: encodeTrustBundle(state),
-      formerRootsDrain: shouldDrainFormerRoots(requireFoundedAuthority(state)),
+      formerRootsDrain: shouldDrainOldRootConnections(requireFoundedAuthority(state)),
       ...(state.networkKeys === null ? {} : { networkKeys: toWireKeys(state.networkKeys) }),
     }
     const times = news.networkKeys?.map(({ lamportTime }) => String(lamportTime))
@@ -155,7 +155,7 @@ export function createSwarmManager(options: SwarmManagerOptions): SwarmManager {
       const { hostname, labels } = description
       presence.named(nodeId, hostname)
       presence.described(nodeId, abilitiesInDescription(description))
-      const begin = endEarlierReaders(options, nodeId, labels[READER_LABEL])
+      const begin = prepareEndOfEarlierReaders(options, nodeId, labels[READER_LABEL])
       return store.follow(affectedNodeIds, new SessionUpdateFollower(nodeId, commonNews), begin)
     },
 
@@ -170,9 +170,9 @@ export function createSwarmManager(options: SwarmManagerOptions): SwarmManager {
         await store.upToDate()
         checkIdentityNotDuplicated(store.state(), nodeId)
       }
-      const abilities = presence.abilitiesOf(nodeId) ?? OLDER_WORKER
-      const sets = followAssignmentSets(store, nodeId, begin, withholdUnknownFields({ store, now }, abilities))
-      return abilities.kind === 'engine' ? toEngineAssignments(sets) : sets
+      const abilities = presence.abilitiesOf(nodeId) ?? OLDER_WORKER_ABILITIES
+      const sets = followAssignmentSets(store, nodeId, begin, withholdUnsupportedTasks({ store, now }, abilities))
+      return abilities.kind === 'engine' ? toDockerEngineAssignments(sets) : sets
     },
 
     taskStatus: async ({ nodeId }, updates) => {
@@ -187,37 +187,39 @@ export function createSwarmManager(options: SwarmManagerOptions): SwarmManager {
       // node.
       if (isStopping) hear(nodeId, 'disconnected')
       // The reports of a thousand tasks would not fit into one entry of a log in etcd.
-      for (let at = 0; at < updates.length; at += UPDATES_PER_ENTRY)
+      for (let at = 0; at < updates.length; at += TASK_UPDATES_PER_LOG_ENTRY)
         await store.commit((state) =>
-          updates.slice(at, at + UPDATES_PER_ENTRY).flatMap(({ taskId, state: reached, exitCode, message, error }) => {
-            const task = findTask(state.tasks, taskId)
-            if (task?.nodeId !== nodeId || hasTaskEnded(task)) return []
-            const report = {
-              type: 'report',
-              id: taskId,
-              nodeId,
-              state: reached,
-              exitCode,
-              message: error === '' ? message : error,
-              now: now(),
-            } as const
-            // An ended task no longer needs its secrets, so its grant is released in the same entry.
-            const ended = hasTaskEnded({ ...task, state: reached })
-            return ended
-              ? [
-                  { part: 'tasks' as const, command: report },
-                  { part: 'secrets' as const, command: { type: 'release' as const, taskId } },
-                ]
-              : [{ part: 'tasks' as const, command: report }]
-          }),
+          updates
+            .slice(at, at + TASK_UPDATES_PER_LOG_ENTRY)
+            .flatMap(({ taskId, state: reached, exitCode, message, error }) => {
+              const task = findTask(state.tasks, taskId)
+              if (task?.nodeId !== nodeId || hasTaskEnded(task)) return []
+              const report = {
+                type: 'report',
+                id: taskId,
+                nodeId,
+                state: reached,
+                exitCode,
+                message: error === '' ? message : error,
+                now: now(),
+              } as const
+              // An ended task no longer needs its secrets, so its grant is released in the same entry.
+              const ended = hasTaskEnded({ ...task, state: reached })
+              return ended
+                ? [
+                    { part: 'tasks' as const, command: report },
+                    { part: 'secrets' as const, command: { type: 'release' as const, taskId } },
+                  ]
+                : [{ part: 'tasks' as const, command: report }]
+            }),
         )
     },
 
     secretReports: async (nodeId, given) => {
       const reports = expandAllSecretsReports(store.state(), given)
-      for (let at = 0; at < reports.length; at += UPDATES_PER_ENTRY)
+      for (let at = 0; at < reports.length; at += TASK_UPDATES_PER_LOG_ENTRY)
         await store.commit((state) =>
-          secretReportCommands(state, nodeId, reports.slice(at, at + UPDATES_PER_ENTRY), now()),
+          secretReportCommands(state, nodeId, reports.slice(at, at + TASK_UPDATES_PER_LOG_ENTRY), now()),
         )
     },
 
@@ -231,7 +233,7 @@ export function createSwarmManager(options: SwarmManagerOptions): SwarmManager {
 
     ruleJoin: createRuleJoinPort(options),
 
-    departure: createDeparturePort({ store, now }),
+    departure: createDepartureHandlers({ store, now }),
 
     presence: hear,
   }

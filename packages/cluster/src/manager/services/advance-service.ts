@@ -1,24 +1,25 @@
 import type { ClusterCommand, ClusterState } from '../state/cluster-state.ts'
 import { findService, type ServiceRecord } from '../state/parts/service-list.ts'
-import { stepCommands } from './copy-commands.ts'
+import { planStepCommands } from './copy-commands.ts'
 import { needsRestartForSecrets, serviceRestartCommand } from './define-service.ts'
-import { type ServiceView, type ViewSources, viewService } from './service-view.ts'
-import { type CopyStartParts, startCopy } from './start-copy.ts'
+import { buildServiceView, type ServiceView, type ServiceViewInputs } from './service-view.ts'
+import { type StartCopyDependencies, startServiceCopy } from './start-copy.ts'
 
 /** The steps have to fit into one entry of a log in etcd. */
-const STEPS_PER_ENTRY = 200
+const STEPS_PER_LOG_ENTRY = 200
 
-type AdvanceParts = CopyStartParts & ViewSources
+type AdvanceServiceDependencies = StartCopyDependencies & ServiceViewInputs
 
-const isReport = ({ part, command }: ClusterCommand): boolean => part === 'tasks' && command.type === 'report'
+const isTaskReportCommand = ({ part, command }: ClusterCommand): boolean =>
+  part === 'tasks' && command.type === 'report'
 
 /** Returns the commands for all next steps of a service, except its starts. */
-function nextCommands(state: ClusterState, service: ServiceRecord, view: ServiceView, now: number) {
+function nextServiceCommands(state: ClusterState, service: ServiceRecord, view: ServiceView, now: number) {
   if (needsRestartForSecrets(state, service)) return [serviceRestartCommand(state, service, now)]
-  const steps = view.plan.steps.slice(0, STEPS_PER_ENTRY)
-  const commands = steps.flatMap((step) => stepCommands(state, service, step, now))
+  const steps = view.plan.steps.slice(0, STEPS_PER_LOG_ENTRY)
+  const commands = steps.flatMap((step) => planStepCommands(state, service, step, now))
   // A report can drop old tasks from the history, and their removal would then be refused.
-  return [...commands.filter((one) => !isReport(one)), ...commands.filter(isReport)]
+  return [...commands.filter((one) => !isTaskReportCommand(one)), ...commands.filter(isTaskReportCommand)]
 }
 
 /**
@@ -29,7 +30,7 @@ function nextCommands(state: ClusterState, service: ServiceRecord, view: Service
  * @returns whether a step was tried.
  */
 export async function advanceService(
-  parts: AdvanceParts,
+  parts: AdvanceServiceDependencies,
   {
     service,
     view,
@@ -37,15 +38,15 @@ export async function advanceService(
   }: { readonly service: ServiceRecord; readonly view: ServiceView; readonly mayStart: boolean },
 ): Promise<boolean> {
   const { store, now } = parts
-  if (nextCommands(store.state(), service, view, now()).length > 0) {
+  if (nextServiceCommands(store.state(), service, view, now()).length > 0) {
     await store.commit((state) => {
       const newest = findService(state.services, service.name)
-      return newest === null ? [] : nextCommands(state, newest, viewService(state, newest, parts), now())
+      return newest === null ? [] : nextServiceCommands(state, newest, buildServiceView(state, newest, parts), now())
     })
     return true
   }
   const copies = view.plan.steps.flatMap((step) => (step.type === 'start' && mayStart ? step.copy : []))
-  const results = await Promise.allSettled(copies.map((copy) => startCopy(parts, service, copy)))
+  const results = await Promise.allSettled(copies.map((copy) => startServiceCopy(parts, service, copy)))
   for (const result of results) if (result.status === 'rejected') throw result.reason
   return copies.length > 0
 }

@@ -1,6 +1,6 @@
 import { changedNodes, nodeOf } from '@leastwise/identity'
 import { changedSecrets, inspectSecret } from '@leastwise/secrets'
-import { diffMaps, mapValues } from '../../storage/shared-map.ts'
+import { diffMaps, valuesOfMap } from '../../storage/shared-map.ts'
 import type { ManagerParts } from '../ports/parts.ts'
 import type { ClusterState } from '../state/cluster-state.ts'
 import { servicesOfSecret } from '../state/parts/service-list.ts'
@@ -9,7 +9,7 @@ import type { ConnectionTimes } from './connection-times.ts'
 import { listMemberIds } from './service-nodes.ts'
 
 /** What a change of the log means for services. The cost of finding it does not depend on their number. */
-interface ServiceNews {
+interface ChangesAffectingServices {
   /** The services whose definition, copies or tasks have changed. */
   readonly changed: readonly string[]
   /** The services with a secret that has a new value. */
@@ -20,24 +20,24 @@ interface ServiceNews {
   readonly freedNodeIds: readonly string[]
 }
 
-const serviceOfCopy = (task: TaskRecord | null): readonly string[] =>
+const serviceNamesOfTask = (task: TaskRecord | null): readonly string[] =>
   task?.slot === undefined || task.service === undefined ? [] : [task.service]
 
 const isActive = (task: TaskRecord | null): task is TaskRecord => task !== null && !hasTaskEnded(task)
 
 /** Returns the services that have an active task on a node. */
 const servicesOnNode = ({ tasks }: ClusterState, nodeId: string): readonly string[] =>
-  [...mapValues(tasksOnNode(tasks, nodeId))].filter(isActive).flatMap(serviceOfCopy)
+  [...valuesOfMap(tasksOnNode(tasks, nodeId))].filter(isActive).flatMap(serviceNamesOfTask)
 
 function servicesWithSecret(state: ClusterState, secretId: string): readonly string[] {
   const named = servicesOfSecret(state.services, secretId)
   if (named.length > 0) return named
   // A value from a source is a secret of one task.
   const users = inspectSecret(state.secrets, secretId)?.users ?? []
-  return users.flatMap(({ taskId }) => serviceOfCopy(findTask(state.tasks, taskId)))
+  return users.flatMap(({ taskId }) => serviceNamesOfTask(findTask(state.tasks, taskId)))
 }
 
-function findServiceNews(before: ClusterState, after: ClusterState): ServiceNews {
+function findChangesAffectingServices(before: ClusterState, after: ClusterState): ChangesAffectingServices {
   const tasks = [...diffMaps(before.tasks.byId, after.tasks.byId)]
   const members = [...changedNodes(before.membership, after.membership)].filter((id) => {
     const [old, now] = [nodeOf(before.membership, id), nodeOf(after.membership, id)]
@@ -46,7 +46,7 @@ function findServiceNews(before: ClusterState, after: ClusterState): ServiceNews
   return {
     changed: [
       ...[...diffMaps(before.services.byName, after.services.byName)].map(({ key }) => key),
-      ...tasks.flatMap((task) => serviceOfCopy(task.before ?? task.after)),
+      ...tasks.flatMap((task) => serviceNamesOfTask(task.before ?? task.after)),
     ],
     withNewValues: changedSecrets(before.secrets, after.secrets).flatMap((id) => servicesWithSecret(after, id)),
     nodeIds: [...members, ...[...diffMaps(before.drains, after.drains)].map(({ key }) => key)],
@@ -54,7 +54,7 @@ function findServiceNews(before: ClusterState, after: ClusterState): ServiceNews
   }
 }
 
-interface ChangeFollower {
+interface ServiceChangeListener {
   readonly times: ConnectionTimes
   /** Returns the services that could use another node of a zone. The empty string stands for any zone. */
   readonly lacking: (zone: string) => readonly string[]
@@ -62,12 +62,12 @@ interface ChangeFollower {
 }
 
 /** Calls `touch` for each service that a change of the log or of a node's connection concerns. */
-export function followChanges(
+export function followServiceChanges(
   { store, presence }: Pick<ManagerParts, 'presence' | 'store'>,
-  { times, lacking, touch }: ChangeFollower,
+  { times, lacking, touch }: ServiceChangeListener,
 ): void {
   const touchAll = (): void => {
-    for (const { name } of mapValues(store.state().services.byName)) touch(name)
+    for (const { name } of valuesOfMap(store.state().services.byName)) touch(name)
   }
   const touchLacking = (nodeId: string): void => {
     const zone = nodeOf(store.state().membership, nodeId)?.zone
@@ -80,7 +80,7 @@ export function followChanges(
   }
   store.onChange(({ before, after }) => {
     if (before.services.byName.size + after.services.byName.size === 0) return
-    const { changed, withNewValues, nodeIds, freedNodeIds } = findServiceNews(before, after)
+    const { changed, withNewValues, nodeIds, freedNodeIds } = findChangesAffectingServices(before, after)
     for (const name of changed) touch(name)
     for (const name of withNewValues) touch(name, true)
     nodeIds.forEach(touchNode)

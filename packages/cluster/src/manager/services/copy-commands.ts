@@ -5,13 +5,13 @@ import { findTask, type TaskRecord } from '../state/parts/task-list.ts'
 
 /** Older tasks of a copy are removed, so that a copy that keeps failing does not displace other tasks' history. */
 // Limit (Secrets and tasks): ended tasks that are remembered for each copy of a service | $ | the oldest is removed
-const MAX_ENDED_TASKS = 3
+const MAX_ENDED_TASKS_PER_COPY = 3
 const MAX_REASON_CHARS = 500
 
-const ABANDONED_MESSAGE = 'unknown end: its node was away for too long, and stops the task when it is back'
+const TASK_ABANDONED_MESSAGE = 'unknown end: its node was away for too long, and stops the task when it is back'
 
 /** Says how a task has ended. */
-export const describeEnd = (task: TaskRecord | null): string =>
+export const describeTaskEnd = (task: TaskRecord | null): string =>
   task === null || task.message === '' ? 'it has ended' : task.message.slice(0, MAX_REASON_CHARS)
 
 const toReleaseCommand = (taskId: string): ClusterCommand => ({ part: 'secrets', command: { type: 'release', taskId } })
@@ -23,7 +23,7 @@ export const taskRemovalCommands = ({ tasks }: ClusterState, ids: readonly strin
   )
 
 /** Returns the commands that store a copy with its new task, or without a task. */
-export function copyCommands(
+export function storeServiceCopyCommands(
   state: ClusterState,
   service: ServiceRecord,
   { state: _state, startedAt: _startedAt, ...copy }: ServiceCopy,
@@ -31,15 +31,15 @@ export function copyCommands(
 ): readonly ClusterCommand[] {
   const { taskId: lastId = null, endedTaskIds = [] } = findCopy(service, copy.slot) ?? {}
   const ended = lastId === null ? endedTaskIds : [...endedTaskIds, lastId]
-  const record = { ...copy, taskId, endedTaskIds: ended.slice(-MAX_ENDED_TASKS) }
+  const record = { ...copy, taskId, endedTaskIds: ended.slice(-MAX_ENDED_TASKS_PER_COPY) }
   return [
-    ...taskRemovalCommands(state, ended.slice(0, -MAX_ENDED_TASKS)),
+    ...taskRemovalCommands(state, ended.slice(0, -MAX_ENDED_TASKS_PER_COPY)),
     { part: 'services', command: { type: 'copy-set', name: service.name, copy: record } },
   ]
 }
 
 /** Returns the commands for a step of a plan. A start has none here, because it may need values from a source. */
-export function stepCommands(
+export function planStepCommands(
   state: ClusterState,
   service: ServiceRecord,
   step: ServiceStep,
@@ -60,16 +60,16 @@ export function stepCommands(
     case 'stop':
       return [{ part: 'tasks', command: { type: 'stop', id } }]
     case 'wait':
-      return copyCommands(state, service, copy, null)
+      return storeServiceCopyCommands(state, service, copy, null)
     case 'stop-update':
       return [
-        setUpdate({ state: 'stopped', reason: describeEnd(findTask(state.tasks, id)) }),
-        ...copyCommands(state, service, copy, null),
+        setUpdate({ state: 'stopped', reason: describeTaskEnd(findTask(state.tasks, id)) }),
+        ...storeServiceCopyCommands(state, service, copy, null),
       ]
     case 'abandon': {
-      const end = { state: 'orphaned', exitCode: null, message: ABANDONED_MESSAGE } as const
+      const end = { state: 'orphaned', exitCode: null, message: TASK_ABANDONED_MESSAGE } as const
       return [
-        ...copyCommands(state, service, copy, null),
+        ...storeServiceCopyCommands(state, service, copy, null),
         { part: 'tasks', command: { type: 'report', id, nodeId: copy.nodeId, ...end, now } },
         toReleaseCommand(id),
       ]

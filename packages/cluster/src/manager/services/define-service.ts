@@ -17,7 +17,7 @@ import {
   type ServiceWork,
   unknownServiceError,
 } from '../state/parts/service-list.ts'
-import { resolveTaskNames } from '../tasks/identities/task-names.ts'
+import { resolveTaskIdentityNames } from '../tasks/identities/task-names.ts'
 import { parseTask } from '../tasks/new-task.ts'
 import { taskRemovalCommands } from './copy-commands.ts'
 
@@ -25,8 +25,8 @@ import { taskRemovalCommands } from './copy-commands.ts'
 // Limit (Secrets and tasks): copies of a service | $ | `USAGE`
 const MAX_REPLICAS = 1000
 const DEFAULT_LOST_AFTER_MS = 30_000
-const DEFAULT_MONITOR_MS = 2000
-const MAX_MONITOR_MS = 3_600_000
+const DEFAULT_MONITOR_PERIOD_MS = 2000
+const MAX_MONITOR_PERIOD_MS = 3_600_000
 const SERVICE_NAME_PATTERN = /^[a-z](?:[0-9a-z-]{0,38}[0-9a-z])?$/
 
 /** A validated request for a service. */
@@ -42,7 +42,7 @@ export async function parseServiceRequest(given: ServiceRequest): Promise<Parsed
     nodeId,
     replicas = 1,
     lostAfterMs = DEFAULT_LOST_AFTER_MS,
-    monitorMs = DEFAULT_MONITOR_MS,
+    monitorMs = DEFAULT_MONITOR_PERIOD_MS,
     restartOnSecretChange = false,
     ...fields
   } = given
@@ -53,7 +53,7 @@ export async function parseServiceRequest(given: ServiceRequest): Promise<Parsed
     )
   if (replicas > MAX_REPLICAS)
     throw new ClusterError('USAGE', `a service has at most ${MAX_REPLICAS} copies; ask for fewer`)
-  if (monitorMs > MAX_MONITOR_MS)
+  if (monitorMs > MAX_MONITOR_PERIOD_MS)
     throw new ClusterError('USAGE', 'a new copy is monitored for at most one hour; give a shorter time')
   if (nodeId !== undefined && zone !== undefined)
     throw new ClusterError('USAGE', 'name the node of the service or its zone, not both')
@@ -77,7 +77,7 @@ export function mergeServiceRequest(service: ServiceRecord, changes: ServiceRequ
   const { zone, nodeId } = (changes.zone ?? changes.nodeId) === undefined ? service.current.work : changes
   return {
     ...service.request,
-    ...settingsOf(service),
+    ...pickServiceSettings(service),
     ...(zone === undefined ? {} : { zone }),
     ...(nodeId === undefined ? {} : { nodeId }),
     ...others,
@@ -87,7 +87,7 @@ export function mergeServiceRequest(service: ServiceRecord, changes: ServiceRequ
   }
 }
 
-export function settingsOf({
+export function pickServiceSettings({
   replicas,
   lostAfterMs,
   monitorMs,
@@ -110,22 +110,23 @@ function isSameWork(a: ServiceWork, b: ServiceWork): boolean {
 }
 
 export const isSameService = (service: ServiceRecord, wanted: ParsedService): boolean =>
-  isDeepStrictEqual(settingsOf(service), settingsOf(wanted)) && isSameWork(service.current.work, wanted.work)
+  isDeepStrictEqual(pickServiceSettings(service), pickServiceSettings(wanted)) &&
+  isSameWork(service.current.work, wanted.work)
 
-const namedReferencesOf = ({ references }: ServiceWork) => references.filter(({ from }) => from === null)
+const namedSecretReferencesOf = ({ references }: ServiceWork) => references.filter(({ from }) => from === null)
 
 /** Returns the sum of the present versions of the secrets that the work follows. */
 export const sumSecretVersions = (state: ClusterState, work: ServiceWork): number =>
-  namedReferencesOf(work).reduce(
+  namedSecretReferencesOf(work).reduce(
     (sum, { source, version }) => sum + (version === undefined ? findSecret(state, source).valueVersion : 0),
     0,
   )
 
 /** Returns the ids of the secrets of the work. It refuses a secret that no copy could get. */
-function resolveSecrets(state: ClusterState, service: string, work: ServiceWork): readonly string[] {
+function resolveSecretIds(state: ClusterState, service: string, work: ServiceWork): readonly string[] {
   const isPlaced = (work.zone ?? work.nodeId) !== undefined
   const zone = work.nodeId === undefined ? work.zone : nodeOf(state.membership, work.nodeId)?.zone
-  const ids = namedReferencesOf(work).map(({ source, target, version }) => {
+  const ids = namedSecretReferencesOf(work).map(({ source, target, version }) => {
     const { id, zones, services } = findSecret(state, source, target)
     checkPlace({ services, zones: isPlaced ? zones : undefined }, { service, ...(zone === undefined ? {} : { zone }) })
     const isKept = (one: { readonly valueVersion: number; readonly state: string }): boolean =>
@@ -140,7 +141,7 @@ function resolveSecrets(state: ClusterState, service: string, work: ServiceWork)
   return [...new Set(ids)]
 }
 
-function toSetCommand(
+function toSetServiceCommand(
   service: Omit<ServiceDefinition, 'current'>,
   current: ServiceRevision,
   at: number,
@@ -148,7 +149,7 @@ function toSetCommand(
   const { name, request } = service
   return {
     part: 'services',
-    command: { type: 'service-set', service: { name, ...settingsOf(service), request, current }, at },
+    command: { type: 'service-set', service: { name, ...pickServiceSettings(service), request, current }, at },
   }
 }
 
@@ -161,23 +162,23 @@ export function serviceDefinitionCommands(
   const { name, work } = wanted
   const before = findService(state.services, name)
   if (before !== null && isSameService(before, wanted)) return []
-  resolveTaskNames(state, { ...work, service: name })
+  resolveTaskIdentityNames(state, { ...work, service: name })
   // After an update that has stopped, most copies have a former revision. They keep running if it is wanted again.
   const known = before === null ? undefined : revisionsOf(before).find((one) => isSameWork(one.work, work))
   const revision = known ?? {
     number: (before?.lastRevision ?? 0) + 1,
     work,
-    secretIds: resolveSecrets(state, name, work),
+    secretIds: resolveSecretIds(state, name, work),
     secretVersions: sumSecretVersions(state, work),
   }
-  return [toSetCommand(wanted, revision, at)]
+  return [toSetServiceCommand(wanted, revision, at)]
 }
 
 /** Returns the command that replaces all copies: it gives the same work a new revision. */
 export function serviceRestartCommand(state: ClusterState, service: ServiceRecord, at: number): ClusterCommand {
   const { current, lastRevision } = service
   const revision = { ...current, number: lastRevision + 1, secretVersions: sumSecretVersions(state, current.work) }
-  return toSetCommand(service, revision, at)
+  return toSetServiceCommand(service, revision, at)
 }
 
 /** Whether the service asks for a restart because one of its secrets has a new value. */

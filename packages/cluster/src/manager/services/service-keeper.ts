@@ -5,14 +5,14 @@ import type { SteadyClock } from '../../system/steady-clock.ts'
 import type { ManagerParts } from '../ports/parts.ts'
 import { findService, type ServiceRecord } from '../state/parts/service-list.ts'
 import { advanceService } from './advance-service.ts'
-import { followChanges } from './affected-services.ts'
+import { followServiceChanges } from './affected-services.ts'
 import { createConnectionTimes } from './connection-times.ts'
-import { describeService, findTrouble } from './service-status.ts'
-import { type ServiceView, viewService } from './service-view.ts'
-import type { CopyStartParts } from './start-copy.ts'
+import { describeService, findServiceProblem } from './service-status.ts'
+import { buildServiceView, type ServiceView } from './service-view.ts'
+import type { StartCopyDependencies } from './start-copy.ts'
 
 /** Keeps the copies of all services running. A change wakes only the services that it concerns. */
-export interface ServiceKeeper {
+export interface ServiceReconciler {
   /** Returns the present state of a service. */
   readonly describe: (service: ServiceRecord) => ReturnType<typeof describeService>
   /** Resolves when the state of a service may have changed, or the signal fires. */
@@ -22,9 +22,9 @@ export interface ServiceKeeper {
   readonly start: (signal: AbortSignal) => void
 }
 
-export interface ServiceKeeperOptions extends Pick<ManagerParts, 'announce' | 'presence' | 'store'> {
+export interface ServiceReconcilerOptions extends Pick<ManagerParts, 'announce' | 'presence' | 'store'> {
   readonly clock: SteadyClock
-  readonly outside: CopyStartParts['outside']
+  readonly outside: StartCopyDependencies['outside']
 }
 
 /** The pause after a refused step doubles within these bounds. */
@@ -34,7 +34,7 @@ const MAX_RETRY_PAUSE_MS = 60_000
 const LONGEST_SLEEP_MS = 86_400_000
 
 /** What this manager remembers about one service. */
-interface Watch {
+interface ServiceReconcileState {
   isDue: boolean
   isBusy: boolean
   timer: AbortController | null
@@ -58,11 +58,11 @@ function createSetMap<Item>() {
   }
 }
 
-export function createServiceKeeper(options: ServiceKeeperOptions): ServiceKeeper {
+export function createServiceReconciler(options: ServiceReconcilerOptions): ServiceReconciler {
   const { store, presence, clock, announce } = options
   const times = createConnectionTimes(presence, clock)
   const parts = { ...options, times, now: clock.now }
-  const watches = new Map<string, Watch>()
+  const watches = new Map<string, ServiceReconcileState>()
   const troubled = new Map<string, Condition>()
   /** The services that could use another node, by their zone. The empty string stands for any zone. */
   const lacking = createSetMap<string>()
@@ -70,12 +70,17 @@ export function createServiceKeeper(options: ServiceKeeperOptions): ServiceKeepe
   let stopped = AbortSignal.abort()
 
   /** Records what others need to know about a service, and wakes the callers that wait for it. */
-  const publish = (name: string, watch: Watch, service: ServiceRecord | null, view: ServiceView | null): void => {
+  const publish = (
+    name: string,
+    watch: ServiceReconcileState,
+    service: ServiceRecord | null,
+    view: ServiceView | null,
+  ): void => {
     if (watch.lacksIn !== null) lacking.delete(watch.lacksIn, name)
     const zone = service?.former.length === 0 ? (service.current.work.zone ?? '') : ''
     watch.lacksIn = view?.wantsNode === true ? zone : null
     if (watch.lacksIn !== null) lacking.add(watch.lacksIn, name)
-    const reason = service && view && findTrouble(service, view, watch.refusal !== null, clock.now())
+    const reason = service && view && findServiceProblem(service, view, watch.refusal !== null, clock.now())
     const since = troubled.get(name)?.since ?? clock.now()
     if (reason === null) troubled.delete(name)
     else troubled.set(name, { kind: 'service-failing', service: name, reason, since })
@@ -86,7 +91,7 @@ export function createServiceKeeper(options: ServiceKeeperOptions): ServiceKeepe
     clock.sleep(Math.min(Math.ceil(ms), LONGEST_SLEEP_MS), { signal }).then(wake, () => undefined)
   }
 
-  const refuse = (name: string, watch: Watch, revision: number, error: unknown): void => {
+  const refuse = (name: string, watch: ServiceReconcileState, revision: number, error: unknown): void => {
     const { code, message } = toPublicError(error)
     if (watch.refusal === null) announce({ event: 'background-failed', code })
     if (watch.refusal?.isPaused === true) return
@@ -99,7 +104,7 @@ export function createServiceKeeper(options: ServiceKeeperOptions): ServiceKeepe
     })
   }
 
-  const visit = async (name: string, watch: Watch): Promise<void> => {
+  const visit = async (name: string, watch: ServiceReconcileState): Promise<void> => {
     watch.timer?.abort()
     watch.timer = null
     const state = store.state()
@@ -108,7 +113,7 @@ export function createServiceKeeper(options: ServiceKeeperOptions): ServiceKeepe
     let view: ServiceView | null = null
     try {
       if (service === null) return
-      view = viewService(state, service, parts)
+      view = buildServiceView(state, service, parts)
       const isPaused = watch.refusal?.isPaused === true
       const hasTried = await advanceService(parts, { service, view, mayStart: !isPaused })
       if (!isPaused || view.plan.steps.length === 0) watch.refusal = null
@@ -126,7 +131,7 @@ export function createServiceKeeper(options: ServiceKeeperOptions): ServiceKeepe
     }
   }
 
-  const work = async (name: string, watch: Watch): Promise<void> => {
+  const work = async (name: string, watch: ServiceReconcileState): Promise<void> => {
     // All changes of one log entry share one visit.
     await Promise.resolve()
     while (watch.isDue && !stopped.aborted) {
@@ -151,7 +156,7 @@ export function createServiceKeeper(options: ServiceKeeperOptions): ServiceKeepe
   return {
     describe: (service) => {
       const state = store.state()
-      const view = viewService(state, service, parts)
+      const view = buildServiceView(state, service, parts)
       const last = watches.get(service.name)?.refusal
       const refusal = view.plan.steps.length > 0 && last?.revision === service.current.number ? last.message : null
       return describeService(service, view, { ...options, state, now: clock.now(), refusal })
@@ -168,7 +173,7 @@ export function createServiceKeeper(options: ServiceKeeperOptions): ServiceKeepe
       signal.addEventListener('abort', () => {
         for (const { timer } of watches.values()) timer?.abort()
       })
-      followChanges(options, { times, lacking: lacking.get, touch })
+      followServiceChanges(options, { times, lacking: lacking.get, touch })
     },
   }
 }

@@ -8,17 +8,24 @@ import type { ClusterState } from '../state/cluster-state.ts'
 import { isDrained } from '../state/parts/drains.ts'
 import { revisionsOf, type ServiceRecord, type ServiceWork } from '../state/parts/service-list.ts'
 import { countActiveTasksOnNode } from '../state/parts/task-list.ts'
-import { checkNamedNode, chooseNode } from '../tasks/choose-node.ts'
-import { canRun, findObstacle, lacksFunctions, type NodeFacts, type Obstacle, taskNeedsOf } from '../tasks/node-fit.ts'
+import { checkRequestedNode, chooseNode } from '../tasks/choose-node.ts'
+import {
+  canNodeRunWork,
+  findPlacementObstacle,
+  hasNoHandlersYet,
+  type NodePresenceLookup,
+  type PlacementObstacle,
+  taskRequirementsOf,
+} from '../tasks/node-fit.ts'
 
 /** What decides, beside the log, whether a node can take a copy. */
 export interface NodeSources {
-  readonly presence: NodeFacts
+  readonly presence: NodePresenceLookup
   readonly outside: Pick<ExternalSources, 'reachFor'>
 }
 
 const copyNeedsOf = (state: ClusterState, { outside }: NodeSources, service: string, work: ServiceWork) =>
-  taskNeedsOf(state, { ...work, service }, (nodeId) => {
+  taskRequirementsOf(state, { ...work, service }, (nodeId) => {
     for (const { from } of work.references) if (from !== null) outside.reachFor(state, from, { nodeId, service })
   })
 
@@ -29,27 +36,32 @@ export function isNodeDrained(state: ClusterState, nodeId: string): boolean {
 }
 
 /** Whether a node is connected, and gets its assignments. */
-export const isNodeReady = (state: ClusterState, presence: NodeFacts, nodeId: string): boolean =>
+export const isNodeReady = (state: ClusterState, presence: NodePresenceLookup, nodeId: string): boolean =>
   presence.get(nodeId) === 'ready' && !hasDuplicatedIdentity(state, nodeId)
 
 /** Returns a function that says why a node cannot take a copy with this work; null if it can. */
-export function createObstacleFinder(
+export function createPlacementObstacleFinder(
   state: ClusterState,
   sources: NodeSources,
   service: string,
   work: ServiceWork,
-): (nodeId: string) => Obstacle | null {
+): (nodeId: string) => PlacementObstacle | null {
   const { presence } = sources
   const needs = copyNeedsOf(state, sources, service, work)
   return (nodeId) => {
     if ((work.nodeId ?? nodeId) !== nodeId) return 'zone'
-    const obstacle = findObstacle(state, presence, nodeId, needs)
+    const obstacle = findPlacementObstacle(state, presence, nodeId, needs)
     const abilities = presence.abilitiesOf(nodeId)
     // A stock engine gets only work that names it.
-    if (obstacle === 'unable' && work.nodeId === nodeId && abilities?.kind === 'engine' && canRun(abilities, work))
+    if (
+      obstacle === 'unable' &&
+      work.nodeId === nodeId &&
+      abilities?.kind === 'engine' &&
+      canNodeRunWork(abilities, work)
+    )
       return isNodeReady(state, presence, nodeId) ? null : 'away'
     // A single task can wait on a node for its function. A copy waits here, and so can still go to any node.
-    const lacksFunction = work.spec !== undefined && lacksFunctions(abilities)
+    const lacksFunction = work.spec !== undefined && hasNoHandlersYet(abilities)
     return lacksFunction && (obstacle === null || obstacle === 'full') ? 'unable' : obstacle
   }
 }
@@ -64,11 +76,11 @@ export function describeNodes(
   sources: NodeSources,
   service: ServiceRecord,
   ids: Iterable<string>,
-): readonly (ServiceNode & { readonly obstacle: Obstacle | null })[] {
+): readonly (ServiceNode & { readonly obstacle: PlacementObstacle | null })[] {
   const { presence } = sources
   const finders = revisionsOf(service).map(({ number, work }) => ({
     number,
-    find: createObstacleFinder(state, sources, service.name, work),
+    find: createPlacementObstacleFinder(state, sources, service.name, work),
   }))
   return [...ids].flatMap((id) => {
     if (nodeOf(state.membership, id) === null) return []
@@ -87,7 +99,11 @@ export function describeNodes(
 }
 
 /** Says why no node can take a copy of a service. */
-export function explainLackOfNode(state: ClusterState, sources: NodeSources, { name, current }: ServiceRecord): string {
+export function explainWhyNoNodeFits(
+  state: ClusterState,
+  sources: NodeSources,
+  { name, current }: ServiceRecord,
+): string {
   const { presence } = sources
   const { work } = current
   const { nodeId } = work
@@ -96,7 +112,7 @@ export function explainLackOfNode(state: ClusterState, sources: NodeSources, { n
   try {
     if (nodeId === undefined) chooseNode(state, needs, presence)
     else if (named === null) return `the node ${nodeId} was removed; name another node or a zone`
-    else checkNamedNode(state, presence, nodeId, work)
+    else checkRequestedNode(state, presence, nodeId, work)
   } catch (error) {
     if (error instanceof ClusterError || error instanceof SecretsError) return error.message
     throw error

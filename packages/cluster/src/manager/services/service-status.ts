@@ -2,38 +2,38 @@ import type { ServiceAnswer } from '../../contract/answers/services.ts'
 import type { ClusterState } from '../state/cluster-state.ts'
 import { findCopy, type ServiceRecord } from '../state/parts/service-list.ts'
 import { findTask } from '../state/parts/task-list.ts'
-import { describeEnd } from './copy-commands.ts'
+import { describeTaskEnd } from './copy-commands.ts'
 import { needsRestartForSecrets } from './define-service.ts'
-import { explainLackOfNode, isNodeDrained, type NodeSources } from './service-nodes.ts'
-import type { CopyView, ServiceView } from './service-view.ts'
+import { explainWhyNoNodeFits, isNodeDrained, type NodeSources } from './service-nodes.ts'
+import type { ServiceCopyView, ServiceView } from './service-view.ts'
 
 /** What keeps a service from its desired state. It has no message of a task, which may repeat a secret. */
-export type ServiceTrouble =
+export type ServiceProblem =
   | 'a copy cannot be created'
   | 'a copy has no node'
   | 'a copy keeps failing'
   | 'its update has stopped'
 
 /** Whether a copy of the present revision has failed, and has not run for `monitorMs` since. */
-function isFailing({ copy }: CopyView, { current, monitorMs }: ServiceRecord, now: number): boolean {
+function isCopyFailing({ copy }: ServiceCopyView, { current, monitorMs }: ServiceRecord, now: number): boolean {
   if (copy.revision !== current.number) return false
   const isProven = copy.state === 'running' && Math.abs(now - (copy.startedAt ?? now)) >= monitorMs
   return copy.failedOn.length > 1 && copy.state !== 'stopping' && !isProven
 }
 
-export function findTrouble(
+export function findServiceProblem(
   service: ServiceRecord,
   view: ServiceView,
   isRefused: boolean,
   now: number,
-): ServiceTrouble | null {
+): ServiceProblem | null {
   if (service.update.state === 'stopped') return 'its update has stopped'
   if (isRefused) return 'a copy cannot be created'
   if (view.plan.lacksNode) return 'a copy has no node'
-  return view.copies.some((copy) => isFailing(copy, service, now)) ? 'a copy keeps failing' : null
+  return view.copies.some((copy) => isCopyFailing(copy, service, now)) ? 'a copy keeps failing' : null
 }
 
-export interface StatusFacts extends NodeSources {
+export interface ServiceStatusInputs extends NodeSources {
   readonly state: ClusterState
   readonly now: number
   /** The message of the error that has refused the last start; null if there is none. */
@@ -44,12 +44,12 @@ export interface StatusFacts extends NodeSources {
 export function describeService(
   service: ServiceRecord,
   view: ServiceView,
-  facts: StatusFacts,
+  facts: ServiceStatusInputs,
 ): Pick<ServiceAnswer, 'reason' | 'running' | 'state'> {
   const { state, now, refusal } = facts
   const { copies, plan } = view
   const running = copies.filter(({ copy, isReachable }) => copy.state === 'running' && isReachable).length
-  const trouble = findTrouble(service, view, refusal !== null, now)
+  const trouble = findServiceProblem(service, view, refusal !== null, now)
   const staying = copies.find(({ copy }) => copy.state === 'running' && isNodeDrained(state, copy.nodeId))
   const explain = (reason: string): string =>
     staying === undefined ? reason : `a copy stays on the drained node ${staying.copy.nodeId}, because ${reason}`
@@ -59,11 +59,15 @@ export function describeService(
     case 'a copy cannot be created':
       return { running, state: 'waiting', reason: explain(`${trouble}: ${refusal ?? ''}`) }
     case 'a copy has no node':
-      return { running, state: 'waiting', reason: explain(explainLackOfNode(state, facts, service)) }
+      return { running, state: 'waiting', reason: explain(explainWhyNoNodeFits(state, facts, service)) }
     case 'a copy keeps failing': {
-      const slot = copies.find((copy) => isFailing(copy, service, now))?.copy.slot ?? 0
+      const slot = copies.find((copy) => isCopyFailing(copy, service, now))?.copy.slot ?? 0
       const lastId = findCopy(service, slot)?.endedTaskIds.at(-1) ?? ''
-      return { running, state: 'waiting', reason: explain(`${trouble}: ${describeEnd(findTask(state.tasks, lastId))}`) }
+      return {
+        running,
+        state: 'waiting',
+        reason: explain(`${trouble}: ${describeTaskEnd(findTask(state.tasks, lastId))}`),
+      }
     }
     case null: {
       const isUpdating = service.update.state === 'running' || needsRestartForSecrets(state, service)

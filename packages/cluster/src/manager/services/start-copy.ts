@@ -6,20 +6,20 @@ import type { ExternalSources } from '../secrets/sources/external-sources.ts'
 import type { ClusterState } from '../state/cluster-state.ts'
 import { findCopy, findService, revisionsOf, type ServiceRecord } from '../state/parts/service-list.ts'
 import { taskCreationCommands } from '../tasks/new-task.ts'
-import type { NodeFacts } from '../tasks/node-fit.ts'
-import { copyCommands } from './copy-commands.ts'
-import { createObstacleFinder } from './service-nodes.ts'
+import type { NodePresenceLookup } from '../tasks/node-fit.ts'
+import { storeServiceCopyCommands } from './copy-commands.ts'
+import { createPlacementObstacleFinder } from './service-nodes.ts'
 
-export interface CopyStartParts extends Pick<ManagerParts, 'now' | 'store'> {
-  readonly presence: NodeFacts
+export interface StartCopyDependencies extends Pick<ManagerParts, 'now' | 'store'> {
+  readonly presence: NodePresenceLookup
   readonly outside: Pick<ExternalSources, 'reachFor' | 'takeForTask'>
 }
 
 /** Ends a start that the log has overtaken. Values that were fetched for it are revoked. */
-class PlanOutdated extends Error {}
+class PlanOutdatedError extends Error {}
 
 /** Whether the facts on which a start was planned still hold. Of several managers, only the first one finds that. */
-function isStillDue(planned: ServiceRecord, service: ServiceRecord, copy: ServiceCopy): boolean {
+function isPlannedStartStillValid(planned: ServiceRecord, service: ServiceRecord, copy: ServiceCopy): boolean {
   const present = findCopy(service, copy.slot)
   const isFree =
     present === null
@@ -40,7 +40,11 @@ function isStillDue(planned: ServiceRecord, service: ServiceRecord, copy: Servic
  * @param planned - The service as the plan has seen it.
  * @throws the error that refuses the task, for example because a secret has expired or its source fails.
  */
-export async function startCopy(parts: CopyStartParts, planned: ServiceRecord, copy: ServiceCopy): Promise<void> {
+export async function startServiceCopy(
+  parts: StartCopyDependencies,
+  planned: ServiceRecord,
+  copy: ServiceCopy,
+): Promise<void> {
   const { store, outside, now } = parts
   const { name } = planned
   const { work } = revisionsOf(planned).find(({ number }) => number === copy.revision) ?? planned.current
@@ -48,8 +52,8 @@ export async function startCopy(parts: CopyStartParts, planned: ServiceRecord, c
   const task = { ...fields, id: createId(systemRandom), nodeId: copy.nodeId, service: name, slot: copy.slot }
   const confirm = (state: ClusterState): ServiceRecord => {
     const service = findService(state.services, name)
-    if (service === null || !isStillDue(planned, service, copy)) throw new PlanOutdated()
-    if (createObstacleFinder(state, parts, name, work)(copy.nodeId) !== null) throw new PlanOutdated()
+    if (service === null || !isPlannedStartStillValid(planned, service, copy)) throw new PlanOutdatedError()
+    if (createPlacementObstacleFinder(state, parts, name, work)(copy.nodeId) !== null) throw new PlanOutdatedError()
     return service
   }
   const place = (state: ClusterState): string => {
@@ -59,11 +63,11 @@ export async function startCopy(parts: CopyStartParts, planned: ServiceRecord, c
   try {
     await outside.takeForTask(work.references, { ...task, place }, async (own) => {
       await store.commit((state) => [
-        ...copyCommands(state, confirm(state), copy, task.id),
+        ...storeServiceCopyCommands(state, confirm(state), copy, task.id),
         ...taskCreationCommands(state, { ...task, now: now() }, own),
       ])
     })
   } catch (error) {
-    if (!(error instanceof PlanOutdated)) throw error
+    if (!(error instanceof PlanOutdatedError)) throw error
   }
 }

@@ -10,8 +10,8 @@ import type { ConditionBoard } from '../ports/condition-board.ts'
 import type { SecretEraser } from '../ports/eraser.ts'
 import { keepRotatingNetworkKeys } from '../secrets/change-keys.ts'
 import type { ExternalSources } from '../secrets/sources/external-sources.ts'
-import type { ServiceKeeper } from '../services/service-keeper.ts'
-import { keepTaskKeys } from '../tasks/identities/change-task-keys.ts'
+import type { ServiceReconciler } from '../services/service-keeper.ts'
+import { maintainTaskKeys } from '../tasks/identities/change-task-keys.ts'
 import { repeatGenerationAnnouncement } from './announce-again.ts'
 import type { ListenerParts } from './listen-for-nodes.ts'
 import type { ManagerSettings } from './manager-settings.ts'
@@ -23,7 +23,7 @@ export interface BackgroundJobParts extends LocalManagerParts, ListenerParts {
   readonly eraser: SecretEraser
   readonly conditions: ConditionBoard
   readonly outside: ExternalSources
-  readonly keeper: ServiceKeeper
+  readonly keeper: ServiceReconciler
 }
 
 /**
@@ -69,7 +69,7 @@ export function runBackgroundJobs(
     parts.eraser.run(signal),
     parts.conditions.run(signal),
     keepRotatingNetworkKeys({ store, now, sleep, announce, isAsked: settings.networkKeys === true }, signal),
-    keepTaskKeys({ store, engine, now, sleep, announce }, signal),
+    maintainTaskKeys({ store, engine, now, sleep, announce }, signal),
     repeatGenerationAnnouncement(store, { type: 'announce', nodeId, address }, signal),
     revokeAtExternalCa({ store, rootSigner, sleep, announce }, signal),
     parts.outside.follow(),

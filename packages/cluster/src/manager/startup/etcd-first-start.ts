@@ -6,9 +6,9 @@ import type { NewTokenAnswer } from '../../contract/answers/tokens.ts'
 import { joinWithRetries } from '../../contract/join-with-retries.ts'
 import { createManagerKeys, type ManagerIdentity } from '../keys/manager-keys.ts'
 import { claimCluster, refuseSecondCluster } from '../log/etcd/cluster-claim.ts'
-import { memberIdOf } from '../log/etcd/member-id.ts'
+import { logMemberIdOf } from '../log/etcd/member-id.ts'
 import { LOG_ID } from '../log/etcd/open-member.ts'
-import { encodeMembership, MEMBERSHIP_ENTRY_NAME, type OwnMembership } from '../log/etcd/own-membership.ts'
+import { encodeMembership, MEMBERSHIP_ENTRY_NAME, type OwnLogMembership } from '../log/etcd/own-membership.ts'
 import { openSharedStore } from '../log/etcd/shared-store.ts'
 import { createStateDirectory, type FoundClusterOptions } from './found.ts'
 import { createNewCluster } from './genesis.ts'
@@ -16,7 +16,7 @@ import type { SharedLog as ManagersLog } from './shared-log.ts'
 
 const FIRST_BOX_KEY_NUMBER = 1
 
-async function saveManagerKeyFile(founding: string, identity: ManagerIdentity, own: OwnMembership): Promise<void> {
+async function saveManagerKeyFile(founding: string, identity: ManagerIdentity, own: OwnLogMembership): Promise<void> {
   const file = await openKeyFile(join(founding, 'node.key'))
   const keys = createManagerKeys({ file, wrapper: clearWrapper, content: { ...identity, companion: {} } })
   await keys.saveCompanion(MEMBERSHIP_ENTRY_NAME, await encodeMembership(own, clearWrapper))
@@ -28,7 +28,7 @@ async function saveManagerKeyFile(founding: string, identity: ManagerIdentity, o
  * The cluster is registered in etcd last. A crash before that leaves an unused log, which does not block the next
  * attempt.
  */
-export async function foundInEtcd(
+export async function createClusterInEtcd(
   dataDirectory: string,
   etcd: EtcdClient,
   { now, signal, ...options }: FoundClusterOptions,
@@ -37,7 +37,7 @@ export async function foundInEtcd(
   return await createStateDirectory(dataDirectory, async (founding) => {
     const { clusterId, nodeId, identity, orders, tokens } = await createNewCluster(now, { signal, ...options })
     const key = createMemberKey(systemRandom)
-    const member = { id: memberIdOf(nodeId, FIRST_BOX_KEY_NUMBER), key }
+    const member = { id: logMemberIdOf(nodeId, FIRST_BOX_KEY_NUMBER), key }
     const log = await createEtcdLog({ etcd, clusterId, logId: LOG_ID, member }, { signal })
     try {
       const ends = new AbortController()

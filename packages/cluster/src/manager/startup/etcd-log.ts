@@ -4,7 +4,7 @@ import { type EtcdClientOptions, etcdClient } from '@leastwise/raftlog-etcd/node
 import { checkArgument, validateOptions } from '../../system/options.ts'
 import { openLogAsMember } from '../log/etcd/open-member.ts'
 import { decodeMembership, encodeMembership, MEMBERSHIP_ENTRY_NAME } from '../log/etcd/own-membership.ts'
-import { foundInEtcd, joinAsManager } from './etcd-first-start.ts'
+import { createClusterInEtcd, joinAsManager } from './etcd-first-start.ts'
 import type { SharedLog } from './shared-log.ts'
 
 /** The settings with which a manager reaches etcd. */
@@ -41,7 +41,7 @@ export function createEtcdSharedLog(connect: () => EtcdClient, accepted: number 
     connect,
     found: async (directory, founding) => {
       await using etcd = connect()
-      return await foundInEtcd(directory, etcd, founding)
+      return await createClusterInEtcd(directory, etcd, founding)
     },
     join: joinAsManager,
     open: async ({ wrapper, ...manager }) => {

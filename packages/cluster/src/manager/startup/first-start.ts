@@ -2,7 +2,7 @@ import { DEFAULT_LIFETIME_MS } from '@leastwise/identity'
 import type { NewTokenAnswer } from '../../contract/answers/tokens.ts'
 import { ClusterError } from '../../errors.ts'
 import { formatAddress } from '../../system/address.ts'
-import { foundOnExternalCa } from '../ca/root/external-ca.ts'
+import { openExternalFoundingAuthority } from '../ca/root/external-ca.ts'
 import { importOwnCa, makeRoot } from '../ca/root/new-root.ts'
 import type { ExternalRootKey, FoundingAuthority } from '../ports/root-signer.ts'
 import { foundCluster } from './found.ts'
@@ -22,7 +22,7 @@ export async function openFoundingAuthority(
 ): Promise<FoundingAuthority | null> {
   // An external CA that is meant for the next root is not used for founding.
   if (externalCa !== null && externalCa.forNextRoot !== true)
-    return await foundOnExternalCa(externalCa, { now, signal })
+    return await openExternalFoundingAuthority(externalCa, { now, signal })
   if (ownCa === null) return rootSigner === null ? null : await toFoundingAuthority(await makeRoot(rootSigner, { now }))
   const { certificates, privateKey } = ownCa
   if (privateKey === null)

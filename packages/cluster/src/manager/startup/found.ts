@@ -25,7 +25,7 @@ export const statePaths = (
   }
 }
 
-export const isFounded = (dataDirectory: string): boolean =>
+export const hasClusterState = (dataDirectory: string): boolean =>
   existsSync(statePaths(resolveDataDirectory(dataDirectory)).state)
 
 /**

@@ -8,11 +8,11 @@ import { parseOrigins } from '../../node-to-node/proofs/proof-url.ts'
 import { createOwnIdentity } from '../ca/issuing/own-identity.ts'
 import { findPinnedKey } from '../ca/issuing/pinned-key.ts'
 import { renewOwnCertificate } from '../ca/issuing/renew-own.ts'
-import { shouldDrainFormerRoots } from '../ca/root/exposed-root.ts'
+import { shouldDrainOldRootConnections } from '../ca/root/exposed-root.ts'
 import { createRotationDriver, type RotationDriverOptions } from '../ca/root/rotation-driver.ts'
 import { hasSpiffeId, toTlsIdentity } from '../keys/identity-views.ts'
 import type { ManagerIdentity } from '../keys/manager-keys.ts'
-import { createLogLag } from '../nodes/eviction/log-lag.ts'
+import { createLogLagMonitor } from '../nodes/eviction/log-lag.ts'
 import { createEvictionPusher } from '../nodes/eviction/pushing.ts'
 import { createPeerIdentifier } from '../nodes/identify.ts'
 import { recordCertificateUse } from '../nodes/note-use.ts'
@@ -51,7 +51,7 @@ export async function listenForNodes(parts: LocalManagerParts, { settings, signa
   const trustedRoots = createTrustedRoots(store)
   const identifying = createPeerIdentifier({ state: store.state, clusterId, trustedRoots, now })
   const standing = createPeerAuthorization(clusterId, () => store.state().membership, identifying.issuerCounts)
-  const logLag = createLogLag({ ...parts, recheck: () => recheck() })
+  const logLag = createLogLagMonitor({ ...parts, recheck: () => recheck() })
   const identify = (socket: TLSSocket): PeerIdentity | null => {
     logLag.check()
     const peer = identifying.identify(socket)
@@ -134,7 +134,7 @@ export async function listenForNodes(parts: LocalManagerParts, { settings, signa
     origins: parseOrigins('openManager', settings.origin ?? (url === '' ? [] : new URL(url).origin)),
     roots: {
       present: trustedRoots,
-      formerRootsDrain: () => shouldDrainFormerRoots(requireFoundedAuthority(store.state())),
+      formerRootsDrain: () => shouldDrainOldRootConnections(requireFoundedAuthority(store.state())),
     },
   })
   const recheck = (): number => swarm.recheck().length + services.recheck()

@@ -5,7 +5,7 @@ import type { IssueFrom } from '../../contract/issue-from.ts'
 import { parseOrigins } from '../../node-to-node/proofs/proof-url.ts'
 import type { SecretSource } from '../../sources/secret-source.ts'
 import type { AnyDecider } from '../../storage/own-state/any-decider.ts'
-import { checkHasMember, validateOptions } from '../../system/options.ts'
+import { checkHasProperty, validateOptions } from '../../system/options.ts'
 import type { RootPlace } from '../ca/root/root-place.ts'
 import { checkSources } from '../secrets/sources/external-sources.ts'
 import { isReplicaLog, type ReplicaLog } from './replicas/replica-log.ts'
@@ -168,9 +168,9 @@ export function validateManagerOptions(options: AnyManagerOptions): AnyManagerOp
   // An invalid value is refused. Otherwise it would be ignored, and the root key or the log would silently stay in this
   // directory.
   if (root !== undefined)
-    checkHasMember('openManager', 'as root what fileRoot, hsmRoot or externalRoot returns', root, 'kind')
+    checkHasProperty('openManager', 'as root what fileRoot, hsmRoot or externalRoot returns', root, 'kind')
   if (log !== undefined && !isReplica && !('anchor' in log))
-    checkHasMember('openManager', 'as log etcdLog(…) or { anchor }', log, 'found')
+    checkHasProperty('openManager', 'as log etcdLog(…) or { anchor }', log, 'found')
   if (sources !== undefined) checkSources(sources)
   if (listen === undefined && url === undefined)
     throw new TypeError('openManager: listen is undefined; give a string, or give url')

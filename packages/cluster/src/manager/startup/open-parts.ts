@@ -2,7 +2,7 @@ import { hostname } from 'node:os'
 import { type Clock, nodeOf, parseClusterId } from '@leastwise/identity'
 import type { Announce } from '../../contract/events.ts'
 import { errorCodeOf } from '../../errors.ts'
-import { createIssuing } from '../ca/issuing/issuing.ts'
+import { createCertificateIssuing } from '../ca/issuing/issuing.ts'
 import { createOwnIssuer } from '../ca/issuing/own-issuer.ts'
 import type { Refusal } from '../ca/issuing/retry-queue.ts'
 import { externalCaClientFactory } from '../ca/root/external-ca.ts'
@@ -19,7 +19,7 @@ import type { ManagerSettings } from './manager-settings.ts'
 import type { UnlockedManager } from './unlocking.ts'
 
 /** Options of {@link openLocalManagerParts}. */
-export interface OpenPartsOptions extends ExternalRootKey {
+export interface LocalManagerPartsOptions extends ExternalRootKey {
   readonly settings: ManagerSettings
   readonly announce: Announce
   /** Called when the log or the disk has failed, so that no more changes can be stored. */
@@ -34,7 +34,7 @@ export interface OpenPartsOptions extends ExternalRootKey {
 export type LocalManagerParts = Awaited<ReturnType<typeof openLocalManagerParts>>
 
 /** Opens the store, validates the settings against it, and creates the clock and the parts that issue certificates. */
-export async function openLocalManagerParts(opened: UnlockedManager, options: OpenPartsOptions) {
+export async function openLocalManagerParts(opened: UnlockedManager, options: LocalManagerPartsOptions) {
   const { settings, externalCa, rootSigner, announce, fail, signal } = options
   const { issueFrom, trustDomain } = settings
   const { engine, keys, nodeId } = opened
@@ -82,7 +82,7 @@ export async function openLocalManagerParts(opened: UnlockedManager, options: Op
     announce({ event: 'signing-delayed', code, retryable })
   }
   const own = issueFrom === 'intermediate' ? createOwnIssuer({ nodeId, store, keys, now, announce }) : null
-  const issuing = createIssuing({ store, now, outside, own, signal, onPutOff })
+  const issuing = createCertificateIssuing({ store, now, outside, own, signal, onPutOff })
   const presence = createPresenceTracker(now, (id) => nodeOf(store.state().membership, id) !== null)
   presence.named(nodeId, hostname())
   const file = opened.sightingsFile

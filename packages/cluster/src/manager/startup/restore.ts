@@ -7,7 +7,7 @@ import { ClusterError, errorCodeOf } from '../../errors.ts'
 import { wrapperFromUnlockKey } from '../../storage/lock-wrapper.ts'
 import { prepareDataDirectory } from '../../system/data-directory.ts'
 import { acquireSocketLock } from '../../system/listen-alone.ts'
-import { checkHasMember, refuseUndefinedOptions, validateOptions } from '../../system/options.ts'
+import { checkHasProperty, refuseUndefinedOptions, validateOptions } from '../../system/options.ts'
 import { operatorSocketPath } from '../../system/socket-paths.ts'
 import { extractCredential } from '../../system/typed-text.ts'
 import { resolveDataDirectory } from '../../system/volumes/adopt-directory.ts'
@@ -18,7 +18,7 @@ import { connectOrThrowUsage } from '../log/etcd/etcd-client.ts'
 import { moveIntoEtcd } from '../log/etcd/move-into-etcd.ts'
 import { encodeMembership, MEMBERSHIP_ENTRY_NAME } from '../log/etcd/own-membership.ts'
 import { skipEvictionNumbers } from '../log/skip-eviction-numbers.ts'
-import { createStateDirectory, isFounded } from './found.ts'
+import { createStateDirectory, hasClusterState } from './found.ts'
 import { isReplicaLog, type ReplicaLog } from './replicas/replica-log.ts'
 import { moveIntoDatabase, restoreIntoDatabase } from './replicas/restore-replicas.ts'
 import type { SharedLog } from './shared-log.ts'
@@ -81,7 +81,7 @@ function validateRestoreOptions(options: RestoreOptions): RestoreOptions {
   })
   // An `undefined` digest may come from an unset variable. It must not turn off the check of the digest.
   refuseUndefinedOptions('restoreManager', options)
-  if (log !== undefined) checkHasMember('restoreManager', 'as log etcdLog(…)', log, 'connect')
+  if (log !== undefined) checkHasProperty('restoreManager', 'as log etcdLog(…)', log, 'connect')
   return options
 }
 
@@ -121,9 +121,9 @@ async function restoreDirectory(
   const dataDirectory = resolveDataDirectory(directory)
   const removeNewDirectory = prepareDataDirectory(dataDirectory)
   try {
-    const release = isFounded(dataDirectory) ? null : await lockDirectory(dataDirectory)
+    const release = hasClusterState(dataDirectory) ? null : await lockDirectory(dataDirectory)
     using _lock = release === null ? null : { [Symbol.dispose]: release }
-    if (release === null || isFounded(dataDirectory))
+    if (release === null || hasClusterState(dataDirectory))
       throw new ClusterError(
         'ALREADY_FOUNDED',
         'the data directory holds a manager, or another process is making one there; restore into another directory',

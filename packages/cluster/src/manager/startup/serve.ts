@@ -13,16 +13,17 @@ import { withCallerChecks } from '../server/caller-check.ts'
 import { listenOnAddress } from '../server/listen.ts'
 import { createAttachMethod, createUrlTunnelServer } from '../server/manager-url.ts'
 import { createOperatorEndpoint, type OperatorEndpoint } from '../server/serve-operators.ts'
-import { createServiceKeeper } from '../services/service-keeper.ts'
+import { createServiceReconciler } from '../services/service-keeper.ts'
 import { createClusterLogReader } from '../tasks/logs-anywhere.ts'
 import { runBackgroundJobs } from './background-jobs.ts'
 import { type ListenOptions, listenForNodes } from './listen-for-nodes.ts'
-import { type OpenPartsOptions, openLocalManagerParts } from './open-parts.ts'
+import { type LocalManagerPartsOptions, openLocalManagerParts } from './open-parts.ts'
 import type { ServingManager } from './serving.ts'
 import type { UnlockedManager } from './unlocking.ts'
 
 /** Options of {@link serveCluster}. */
-export interface ServeOptions extends Omit<ListenOptions & OpenPartsOptions, 'announce' | 'signal' | 'tunnels'> {
+export interface ServeOptions
+  extends Omit<ListenOptions & LocalManagerPartsOptions, 'announce' | 'signal' | 'tunnels'> {
   readonly events: EventStream<ManagerAnnouncement>
   /** Routes the requests of remote operators. By default they get the manager's operations. */
   readonly find?: (path: string) => RequestResponder | undefined
@@ -48,7 +49,7 @@ export async function serveCluster(opened: UnlockedManager, options: ServeOption
 
   const outside = createExternalSources(settings.sources, { store, now, sleep, announce }, signal)
   const eraser = createEraser({ store, engine, now, sleep, announce })
-  const keeper = createServiceKeeper({ store, presence, clock, announce, outside })
+  const keeper = createServiceReconciler({ store, presence, clock, announce, outside })
   const conditions = createConditionBoard({ nodeId, store, engine, presence, outside, keeper, now, sleep, announce })
   const jobs = runBackgroundJobs(
     { ...parts, ...listening, settings, outside, eraser, conditions, keeper },

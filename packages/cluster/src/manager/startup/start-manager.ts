@@ -9,13 +9,13 @@ import { formatAddress } from '../../system/address.ts'
 import { describeSystemError, prepareDataDirectory } from '../../system/data-directory.ts'
 import { operatorSocketPath } from '../../system/socket-paths.ts'
 import { resolveDataDirectory } from '../../system/volumes/adopt-directory.ts'
-import { waitForDirectory } from '../../system/volumes/wait-for-directory.ts'
+import { retryUntilDirectoryFree } from '../../system/volumes/wait-for-directory.ts'
 import type { LocalRootSigner } from '../ports/root-signer.ts'
 import { checkAddressesAvailable } from '../server/listen.ts'
 import { serveOperatorSocket } from '../server/operator-server.ts'
 import { createMetadataPort } from '../server/public-metadata.ts'
 import { foundOrJoinCluster } from './first-start.ts'
-import { isFounded } from './found.ts'
+import { hasClusterState } from './found.ts'
 import type { ManagerJoinSettings, ManagerSettings } from './manager-settings.ts'
 import { routeRequests } from './route-requests.ts'
 import { serveCluster } from './serve.ts'
@@ -101,7 +101,7 @@ async function openManagerDirectory(
   return { close, giveUp }
 }
 
-async function startOnce(settings: ManagerSettings): Promise<RunningManager> {
+async function tryStartManager(settings: ManagerSettings): Promise<RunningManager> {
   const { directory = '', replicas, listen, operatorListen, shared, anchoring, join, root, trustPublic } = settings
   const metadata = trustPublic === undefined ? {} : { metadata: createMetadataPort(resolve(trustPublic)) }
   const stopped = new AbortController()
@@ -147,7 +147,7 @@ async function startOnce(settings: ManagerSettings): Promise<RunningManager> {
   }
   const startInDirectory = async (): Promise<void> => {
     if (root?.kind === 'signer') rootSigner = await root.open()
-    hadIdentity = isFounded(directory)
+    hadIdentity = hasClusterState(directory)
     if (!hadIdentity) {
       // Validates the unlock key before a cluster is created.
       settings.unlockKey(false)
@@ -219,5 +219,5 @@ export async function startManager(settings: ManagerSettings): Promise<RunningMa
   const located = directory === undefined ? settings : { ...settings, directory: resolveDataDirectory(directory) }
   // Each retry repeats the whole start. A stopping manager releases its socket before its log, so the log may still be
   // locked when the socket is free.
-  return await waitForDirectory(settings, async () => await startOnce(located))
+  return await retryUntilDirectoryFree(settings, async () => await tryStartManager(located))
 }

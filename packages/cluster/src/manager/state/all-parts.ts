@@ -1,7 +1,7 @@
 import { absencesPart } from './parts/absences.ts'
 import { drainsPart } from './parts/drains.ts'
 import { grantsPart } from './parts/grant-book.ts'
-import { hostStatesPart } from './parts/host-state.ts'
+import { appStatesPart } from './parts/host-state.ts'
 import { authorityPart } from './parts/identity/authority.ts'
 import { evictionsPart } from './parts/identity/evictions.ts'
 import { joinRulesPart } from './parts/identity/join-rules.ts'
@@ -37,7 +37,7 @@ export const STATE_PARTS = {
   spiffe: trustDomainPart,
   recoveries: recoveriesPart,
   networkKeys: networkKeysPart,
-  host: hostStatesPart,
+  host: appStatesPart,
   receipts: receiptsPart,
   absences: absencesPart,
   grants: grantsPart,

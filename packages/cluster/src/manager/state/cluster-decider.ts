@@ -1,7 +1,7 @@
 import { nodeOf } from '@leastwise/identity'
 import { SecretsError, secretCatalogue } from '@leastwise/secrets'
 import { ClusterError } from '../../errors.ts'
-import { mapValues } from '../../storage/shared-map.ts'
+import { valuesOfMap } from '../../storage/shared-map.ts'
 import { STATE_PARTS } from './all-parts.ts'
 import type {
   ClusterCommand,
@@ -21,7 +21,7 @@ import { withoutDrain } from './parts/drains.ts'
 import { indexEntriesOf } from './parts/grant-book.ts'
 import { JOIN_RULES_GENERATION, withoutRuleNode } from './parts/identity/join-rules.ts'
 import type { ListedManager } from './parts/manager-list.ts'
-import { afterTaskEvent, RECEIPTS_GENERATION } from './parts/receipt-book.ts'
+import { applyTaskEventToReceipts, RECEIPTS_GENERATION } from './parts/receipt-book.ts'
 import { servicesOfSecret } from './parts/service-list.ts'
 import { tasksOnNode } from './parts/task-records.ts'
 import { receiptCommands } from './receipt-commands.ts'
@@ -40,7 +40,7 @@ export const emptyCluster: ClusterState = {
   lastDrop: null,
 }
 
-const decidePart = <Part extends PartName>(
+const decideStatePart = <Part extends PartName>(
   state: StatesByPart,
   { part, command }: PartCommand<Part>,
 ): readonly PartEvent<Part>[] =>
@@ -56,7 +56,7 @@ const findOlderManager = (
  * Refuses to remove a secret that a service needs, or that is granted to nodes. Otherwise returns the event that
  * deletes the records of the secret's former readers.
  */
-function removeReadersOfSecret(state: ClusterState, secretId: string): readonly ClusterEvent[] {
+function decideSecretRemoval(state: ClusterState, secretId: string): readonly ClusterEvent[] {
   const [service] = servicesOfSecret(state.services, secretId)
   if (service !== undefined)
     throw new SecretsError(
@@ -65,7 +65,7 @@ function removeReadersOfSecret(state: ClusterState, secretId: string): readonly 
     )
   if (indexEntriesOf(state.grants.grants, secretId).size > 0)
     throw new SecretsError('SECRET_IN_USE', 'the secret is granted to nodes; update it, or revoke its grants first')
-  return decidePart(state, { part: 'grants', command: { type: 'readers-forgotten', secretId } })
+  return decideStatePart(state, { part: 'grants', command: { type: 'readers-forgotten', secretId } })
 }
 
 function decideSingleCommand(state: ClusterState, input: ClusterCommand): readonly ClusterEvent[] {
@@ -76,16 +76,16 @@ function decideSingleCommand(state: ClusterState, input: ClusterCommand): readon
   if (input.part === 'absences' && findOlderManager(state, TEMPORARY_NODES_GENERATION) !== null) return []
   // Such a manager must not block the hourly cleanup either.
   if (input.part === 'joinRules' && input.command.type === 'forget-ended')
-    return findOlderManager(state, JOIN_RULES_GENERATION) === null ? decidePart(state, input) : []
+    return findOlderManager(state, JOIN_RULES_GENERATION) === null ? decideStatePart(state, input) : []
   if (input.part === 'membership') return decideMembership(state, input.command, input.now ?? 0)
   if (input.part === 'operators') return decideOperators(state, input.command)
   if (input.part === 'secrets' && input.command.type === 'remove')
-    return [...removeReadersOfSecret(state, input.command.id), ...decidePart(state, input)]
-  if (input.part !== 'secrets' || input.command.type !== 'grant') return decidePart(state, input)
+    return [...decideSecretRemoval(state, input.command.id), ...decideStatePart(state, input)]
+  if (input.part !== 'secrets' || input.command.type !== 'grant') return decideStatePart(state, input)
   // The zone of a grant always comes from the node's record, never from the caller.
   const { zone: _, ...command } = input.command
   const zone = nodeOf(state.membership, command.nodeId)?.zone
-  return decidePart(state, { ...input, command: zone === undefined ? command : { ...command, zone } })
+  return decideStatePart(state, { ...input, command: zone === undefined ? command : { ...command, zone } })
 }
 
 function evolvePart<Part extends PartName>(state: ClusterState, { part, event }: PartEvent<Part>): ClusterState {
@@ -121,9 +121,9 @@ function applyEvent(state: ClusterState, change: ClusterEvent): ClusterState {
   if (change.part !== 'tasks') return after
   const taskIdsOfNode = (): readonly string[] =>
     change.event.type === 'node-forgotten'
-      ? [...mapValues(tasksOnNode(state.tasks, change.event.nodeId))].map(({ id }) => id)
+      ? [...valuesOfMap(tasksOnNode(state.tasks, change.event.nodeId))].map(({ id }) => id)
       : []
-  const receipts = afterTaskEvent(state.receipts, change.event, taskIdsOfNode)
+  const receipts = applyTaskEventToReceipts(state.receipts, change.event, taskIdsOfNode)
   if (change.event.type !== 'node-forgotten') return receipts === state.receipts ? after : { ...after, receipts }
   // One event releases the grants of all tasks of a node. An entry that listed each task could be too large for the
   // log.
@@ -141,7 +141,7 @@ function applyEvent(state: ClusterState, change: ClusterEvent): ClusterState {
  *
  * @throws {@link ClusterError} `MANAGER_TOO_OLD`
  */
-function checkManagersCanRead(state: ClusterState, events: readonly ClusterEvent[]): void {
+function checkManagersCanReadEvents(state: ClusterState, events: readonly ClusterEvent[]): void {
   const older = findOlderManager(
     state,
     events.reduce((most, event) => Math.max(most, requiredGenerationOf(event)), 1),
@@ -173,7 +173,7 @@ export function decideCluster(state: ClusterState, commands: readonly ClusterCom
     for (const receipt of receiptCommands(current, newEvents)) apply(receipt)
   }
   checkStoredSize(state.storedBytes, current.storedBytes)
-  checkManagersCanRead(current, events)
+  checkManagersCanReadEvents(current, events)
   return events
 }
 

@@ -20,7 +20,7 @@ import {
 import { errorCodeOf } from '../../errors.ts'
 import type { ClusterEvent, ClusterState } from './cluster-state.ts'
 
-type MembershipParts = Pick<ClusterState, 'evictions' | 'membership' | 'operators'>
+type MembershipStateParts = Pick<ClusterState, 'evictions' | 'membership' | 'operators'>
 
 const membershipEventTime = (event: MembershipEvent, now: number): number =>
   event.type === 'node-evicted' || event.type === 'role-changed' ? event.at : now
@@ -76,7 +76,7 @@ function decideEvictions(
 
 /** Decides a membership command. The evictions that follow from it go into the same log entry. */
 export function decideMembership(
-  parts: MembershipParts,
+  parts: MembershipStateParts,
   command: MembershipCommand,
   now: number,
 ): readonly ClusterEvent[] {
@@ -101,7 +101,7 @@ export function decideMembership(
 }
 
 /** Decides an operator command. The evictions that follow from it go into the same log entry. */
-export function decideOperators(parts: MembershipParts, command: OperatorCommand): readonly ClusterEvent[] {
+export function decideOperators(parts: MembershipStateParts, command: OperatorCommand): readonly ClusterEvent[] {
   const events = operators.decide(parts.operators, command)
   if (command.type === 'record-certificate' && events.length > 0)
     checkSerialIsUnique(

@@ -9,12 +9,12 @@ const EVENT_KINDS_BY_PART = new Map<unknown, ReadonlyMap<unknown, unknown>>(
   Object.entries(STATE_PARTS).map(([name, { kinds }]) => [name, new Map(Object.entries(kinds))]),
 ) as ReadonlyMap<unknown, ReadonlyMap<unknown, EventKind<unknown>>>
 
-const TOKENS_KEPT_EVENT_KIND = { effect: 'snapshot-only' } as const
+const TOKEN_SNAPSHOT_EVENT_KIND = { effect: 'snapshot-only' } as const
 
 /** Returns the kind of an event, or null if this release does not know the event. */
 function eventKindOf(change: unknown): EventKind<unknown> | null {
   const { part, event } = (change ?? {}) as { readonly part?: unknown; readonly event?: { readonly type?: unknown } }
-  return part === 'tokens-kept' ? TOKENS_KEPT_EVENT_KIND : (EVENT_KINDS_BY_PART.get(part)?.get(event?.type) ?? null)
+  return part === 'tokens-kept' ? TOKEN_SNAPSHOT_EVENT_KIND : (EVENT_KINDS_BY_PART.get(part)?.get(event?.type) ?? null)
 }
 
 /** Returns the generation (format version) that a manager must support to read this event. */

@@ -3,7 +3,7 @@ import { createTrigger, type Trigger } from '@leastwise/identity'
 import type { NodePresence } from '@leastwise/swarm'
 import { formatAbilities, type NodeAbilities } from '../../contract/abilities.ts'
 import { sleepUntilWoken } from '../../system/sleepers.ts'
-import { readSharedAbilities, type SharedAbilities } from './shared-abilities.ts'
+import { type GroupedNodeAbilities, readGroupedNodeAbilities } from './shared-abilities.ts'
 
 /** The longest DNS name. A node may report a longer name. */
 const MAX_HOST_CHARS = 253
@@ -22,7 +22,7 @@ export interface PresenceReport {
   /** The nodes' host names, in the same order. */
   readonly hosts?: readonly string[]
   /** Managers before release 0.3 omit this field. */
-  readonly abilities?: SharedAbilities
+  readonly abilities?: GroupedNodeAbilities
   readonly version?: string
 }
 
@@ -203,7 +203,7 @@ export function createPresenceTracker(
           abilities.delete(nodeId)
         }
       if (report === null) abilitiesElsewhere.delete(managerId)
-      else abilitiesElsewhere.set(managerId, readSharedAbilities(report.nodes, report.abilities))
+      else abilitiesElsewhere.set(managerId, readGroupedNodeAbilities(report.nodes, report.abilities))
       if (report === null) others.delete(managerId)
       else others.set(managerId, nodes)
       if (report?.version === undefined) versions.delete(managerId)

@@ -1,29 +1,29 @@
 import { inspectSecret, secretVersions } from '@leastwise/secrets'
 import type { Receipt } from '../../contract/receipt.ts'
 import { findOriginalVersion } from '../../contract/rotation-stage.ts'
-import { mapValues } from '../../storage/shared-map.ts'
+import { valuesOfMap } from '../../storage/shared-map.ts'
 import type { ClusterCommand, ClusterState } from './cluster-state.ts'
-import { indexEntriesOf, type NodeReader } from './parts/grant-book.ts'
+import { indexEntriesOf, type NodeReaderRecord } from './parts/grant-book.ts'
 
 /**
  * For one version of a secret, receipts are recorded for at most this many starts of a node. Otherwise a node that
  * restarts in a loop would displace all other receipts.
  */
 // Limit (Secrets and tasks): starts of a node with receipts for the same version of a granted secret | $ | later starts get none
-const MAX_STARTS_WITH_RECEIPTS = 10
+const MAX_NODE_STARTS_WITH_RECEIPTS = 10
 
 /** The records of all secrets that a node reads or has read. */
-export const readersOnNode = ({ grants }: ClusterState, nodeId: string): readonly NodeReader[] => [
-  ...mapValues(indexEntriesOf(grants.readersByNode, nodeId)),
+export const readersOnNode = ({ grants }: ClusterState, nodeId: string): readonly NodeReaderRecord[] => [
+  ...valuesOfMap(indexEntriesOf(grants.readersByNode, nodeId)),
 ]
 
 /** Returns the command that records a receipt for a node's reader, or none beyond the limit. */
 export function readerReceiptCommands(
   { secrets }: ClusterState,
-  { secretId, nodeId, first, starts }: NodeReader,
+  { secretId, nodeId, first, starts }: NodeReaderRecord,
   { at, state, version, nodeAt }: Pick<Receipt, 'at' | 'nodeAt' | 'state' | 'version'>,
 ): readonly ClusterCommand[] {
-  if (starts > MAX_STARTS_WITH_RECEIPTS && version <= first) return []
+  if (starts > MAX_NODE_STARTS_WITH_RECEIPTS && version <= first) return []
   const secret = inspectSecret(secrets, secretId)?.name ?? ''
   const receipt = { at, state, secretId, secret, version, nodeId, ...(nodeAt === undefined ? {} : { nodeAt }) }
   return [{ part: 'receipts', command: { type: 'note', receipt } }]
@@ -32,7 +32,7 @@ export function readerReceiptCommands(
 /** Returns the valid versions that the manager may have sent to a node, regardless of the node's reports. */
 export function validVersionsSent(
   { secrets }: ClusterState,
-  { secretId, last }: Pick<NodeReader, 'last' | 'secretId'>,
+  { secretId, last }: Pick<NodeReaderRecord, 'last' | 'secretId'>,
 ): readonly number[] {
   const versions = secretVersions(secrets, secretId)
   return versions.flatMap(({ state, valueVersion }) =>

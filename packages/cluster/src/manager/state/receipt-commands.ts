@@ -1,7 +1,7 @@
 import { inspectSecret } from '@leastwise/secrets'
 import type { ClusterCommand, ClusterEvent, ClusterState } from './cluster-state.ts'
 
-type CommandToReceipts = Extract<ClusterCommand, { readonly part: 'receipts' }>
+type ReceiptsPartCommand = Extract<ClusterCommand, { readonly part: 'receipts' }>
 
 /**
  * Returns the commands that record a receipt for each event that grants a version of a secret.
@@ -11,8 +11,8 @@ type CommandToReceipts = Extract<ClusterCommand, { readonly part: 'receipts' }>
 export const receiptCommands = (
   { secrets }: ClusterState,
   events: readonly ClusterEvent[],
-): readonly CommandToReceipts[] =>
-  events.flatMap((change): readonly CommandToReceipts[] => {
+): readonly ReceiptsPartCommand[] =>
+  events.flatMap((change): readonly ReceiptsPartCommand[] => {
     if (change.part === 'tasks' && change.event.type === 'task-created') {
       const { id: taskId, nodeId, createdAt: now, secrets: references } = change.event.task
       return references.map(({ secretId, name: secret, version: pinned }) => {

@@ -4,13 +4,13 @@ import { formatAbilities, type NodeAbilities, parseAbilities } from '../../contr
  * The abilities of the nodes in a manager's report. Each entry has the positions of all nodes with these abilities, so
  * a fleet of equal nodes takes little space.
  */
-export type SharedAbilities = readonly (readonly [abilities: string, positions: readonly number[]])[]
+export type GroupedNodeAbilities = readonly (readonly [abilities: string, positions: readonly number[]])[]
 
 /** Nodes choose their abilities, and must not be able to push the report over its size limit. */
 const MAX_ABILITIES_CHARS = 128 * 1024
 
 /** Groups the nodes by their abilities. If not all groups fit, the groups with the most nodes per character stay. */
-export function shareAbilities(nodes: readonly (NodeAbilities | null)[]): SharedAbilities {
+export function groupNodesByAbilities(nodes: readonly (NodeAbilities | null)[]): GroupedNodeAbilities {
   const groups = new Map<string, number[]>()
   for (const [position, abilities] of nodes.entries()) {
     if (abilities === null) continue
@@ -25,7 +25,7 @@ export function shareAbilities(nodes: readonly (NodeAbilities | null)[]): Shared
     .filter(([text]) => (chars += text.length) <= MAX_ABILITIES_CHARS)
 }
 
-export const isSharedAbilities = (value: unknown): value is SharedAbilities =>
+export const isGroupedNodeAbilities = (value: unknown): value is GroupedNodeAbilities =>
   Array.isArray(value) &&
   value.every(
     (entry: unknown) =>
@@ -36,9 +36,9 @@ export const isSharedAbilities = (value: unknown): value is SharedAbilities =>
   )
 
 /** Returns the abilities of a report's nodes, by node id. */
-export function readSharedAbilities(
+export function readGroupedNodeAbilities(
   nodes: readonly string[],
-  shared: SharedAbilities = [],
+  shared: GroupedNodeAbilities = [],
 ): ReadonlyMap<string, NodeAbilities> {
   const byNode = new Map<string, NodeAbilities>()
   for (const [text, positions] of shared) {

@@ -31,7 +31,11 @@ function parseIssuers(pem: string): readonly Certificate[] {
 /**
  * Returns the nodes whose certificate was issued by an intermediate of this manager, except by the intermediate `kept`.
  */
-function nodesIssuedByManager({ membership }: ClusterState, managerId: string, kept: string | null): readonly NodeId[] {
+function nodesCertifiedByManager(
+  { membership }: ClusterState,
+  managerId: string,
+  kept: string | null,
+): readonly NodeId[] {
   // Thousands of nodes share few issuers. The PEM after the leaf is the same string for all nodes of one issuer.
   const known = new Map<string, boolean>()
   const isBelow = (above: string): boolean => {
@@ -52,13 +56,13 @@ function nodesIssuedByManager({ membership }: ClusterState, managerId: string, k
 }
 
 /** The number of nodes in one log entry. The events for more nodes might exceed the entry size of etcd. */
-const NODES_PER_ENTRY = 1000
+const NODES_PER_LOG_ENTRY = 1000
 
 /**
  * Whether a node may have issued certificates, which requires that it was a manager. This check avoids a scan of all
  * nodes for each removed worker, and many workers may be removed at once.
  */
-function mayHaveIssued({ membership }: ClusterState, nodeId: string): boolean {
+function isPossibleCertificateIssuer({ membership }: ClusterState, nodeId: string): boolean {
   const node = nodeOf(membership, nodeId)
   return node?.role !== 'worker' || node.roleEpoch > 0
 }
@@ -68,18 +72,18 @@ function mayHaveIssued({ membership }: ClusterState, nodeId: string): boolean {
  * {@link withdrawIntermediates}. That function writes a single log entry, which then stays small, however many nodes
  * there are.
  */
-export async function requestRenewalsOfIssuedNodes(
+export async function requestRenewalsUnderManager(
   store: ClusterStore,
   managerId: string,
   now: number,
   kept: string | null = null,
 ): Promise<void> {
-  if (!mayHaveIssued(store.state(), managerId)) return
-  const below = nodesIssuedByManager(store.state(), managerId, kept).filter((nodeId) => nodeId !== managerId)
-  for (let at = NODES_PER_ENTRY; at < below.length; at += NODES_PER_ENTRY)
+  if (!isPossibleCertificateIssuer(store.state(), managerId)) return
+  const below = nodesCertifiedByManager(store.state(), managerId, kept).filter((nodeId) => nodeId !== managerId)
+  for (let at = NODES_PER_LOG_ENTRY; at < below.length; at += NODES_PER_LOG_ENTRY)
     await store.commit(({ membership }) =>
       below
-        .slice(at, at + NODES_PER_ENTRY)
+        .slice(at, at + NODES_PER_LOG_ENTRY)
         .filter((nodeId) => nodeOf(membership, nodeId) !== null)
         .map((nodeId) => ({ part: 'membership', command: { type: 'request-renewal', nodeId, now } })),
     )
@@ -97,7 +101,7 @@ export function withdrawIntermediates(
   now: number,
   kept: string | null = null,
 ): readonly ClusterCommand[] {
-  if (!mayHaveIssued(state, managerId)) return []
+  if (!isPossibleCertificateIssuer(state, managerId)) return []
   const at = Math.floor(now / SECOND_MS) * SECOND_MS
   const evictions = (state.issuers.get(managerId)?.issued ?? [])
     .filter(({ serial, notAfter }) => notAfter >= now && serial !== kept)
@@ -114,7 +118,7 @@ export function withdrawIntermediates(
   return [
     ...(evictions.length === 0 ? [] : [{ part: 'evictions', command: { type: 'add', evictions } } as const]),
     ...(kept === null ? [{ part: 'issuers', command: { type: 'forget', managerId } } as const] : []),
-    ...nodesIssuedByManager(state, managerId, kept)
+    ...nodesCertifiedByManager(state, managerId, kept)
       .filter((nodeId) => nodeId !== managerId)
       .map((nodeId): ClusterCommand => ({ part: 'membership', command: { type: 'request-renewal', nodeId, now } })),
   ]

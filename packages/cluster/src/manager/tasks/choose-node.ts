@@ -5,28 +5,28 @@ import type { ClusterState } from '../state/cluster-state.ts'
 import { isDrained } from '../state/parts/drains.ts'
 import { countActiveTasksOnNode } from '../state/parts/task-list.ts'
 import {
-  canRun,
-  ENGINE_LIMITS,
-  findObstacle,
-  lacksFunctions,
-  type NodeFacts,
-  type Obstacle,
-  type TaskNeeds,
-  type WorkKind,
+  canNodeRunWork,
+  DOCKER_ENGINE_LIMITS_TEXT,
+  type FieldsRequiringAbilities,
+  findPlacementObstacle,
+  hasNoHandlersYet,
+  type NodePresenceLookup,
+  type PlacementObstacle,
+  type TaskRequirements,
 } from './node-fit.ts'
 
-const noNodeError = (message: string): ClusterError => new ClusterError('NO_NODE_READY', message)
+const noNodeReadyError = (message: string): ClusterError => new ClusterError('NO_NODE_READY', message)
 
-interface Candidate {
+interface CandidateNode {
   readonly id: string
   readonly load: number
 }
 
-const lessLoaded = (a: Candidate | null, b: Candidate): Candidate =>
+const pickLessLoadedNode = (a: CandidateNode | null, b: CandidateNode): CandidateNode =>
   a === null || b.load < a.load || (b.load === a.load && b.id < a.id) ? b : a
 
 /** Names the ability that a task needs, and the remedy. */
-function describeWork({ handler, identity, image, spec, timeoutMs }: WorkKind): string {
+function describeWork({ handler, identity, image, spec, timeoutMs }: FieldsRequiringAbilities): string {
   if (image !== undefined) return 'containers; start a worker with --containers'
   if (handler !== undefined) return `the function ${handler}; register it with node.run('${handler}', fn)`
   const work =
@@ -38,25 +38,32 @@ function describeWork({ handler, identity, image, spec, timeoutMs }: WorkKind): 
 }
 
 /** Explains why no node can take a task, by the obstacle that is most likely to end. */
-function explainNoNode(state: ClusterState, needs: TaskNeeds, presence: NodeFacts, met: ReadonlySet<Obstacle>): Error {
+function explainWhyNoNodeFits(
+  state: ClusterState,
+  needs: TaskRequirements,
+  presence: NodePresenceLookup,
+  met: ReadonlySet<PlacementObstacle>,
+): Error {
   const { zone } = needs
   const workers = listNodes(state.membership).filter(({ role }) => role === 'worker')
-  if (workers.length === 0) return noNodeError('the cluster has no worker yet; let one join with a join token')
+  if (workers.length === 0) return noNodeReadyError('the cluster has no worker yet; let one join with a join token')
   const zones = new Set(workers.flatMap((node) => node.zone ?? []))
   if (zone !== undefined && !workers.some((node) => node.zone === zone))
-    return noNodeError(
+    return noNodeReadyError(
       `no worker belongs to zone ${zone}${zones.size === 0 ? '' : `, but to ${[...zones].sort().join(', ')}`}; let one join with a join token of this zone`,
     )
   const worker = zone === undefined ? 'worker' : `worker of zone ${zone}`
   const allowed = met.has('secrets') ? `${worker} that may have the secrets of the task` : worker
   if (met.has('full'))
-    return noNodeError(`each ready ${worker} that can take the task is at its limit of tasks; wait until one has ended`)
-  if (met.has('away')) return noNodeError(`no ${allowed} is ready; look at the list of nodes`)
+    return noNodeReadyError(
+      `each ready ${worker} that can take the task is at its limit of tasks; wait until one has ended`,
+    )
+  if (met.has('away')) return noNodeReadyError(`no ${allowed} is ready; look at the list of nodes`)
   if (met.has('drained'))
-    return noNodeError(`no ${allowed} is ready, except for drained ones; end a drain with node undrain`)
-  if (met.has('unable')) return noNodeError(`no ${allowed} can run ${describeWork(needs)}`)
+    return noNodeReadyError(`no ${allowed} is ready, except for drained ones; end a drain with node undrain`)
+  if (met.has('unable')) return noNodeReadyError(`no ${allowed} can run ${describeWork(needs)}`)
   const ready = workers.find((node) => (zone ?? node.zone) === node.zone && presence.get(node.nodeId) === 'ready')
-  return (ready && needs.secretRefusalAt(ready)) ?? noNodeError(`no ${worker} is ready; look at the list of nodes`)
+  return (ready && needs.secretRefusalAt(ready)) ?? noNodeReadyError(`no ${worker} is ready; look at the list of nodes`)
 }
 
 /**
@@ -66,13 +73,13 @@ function explainNoNode(state: ClusterState, needs: TaskNeeds, presence: NodeFact
  * @throws ClusterError `NO_NODE_READY`; SecretsError `SECRET_WRONG_ZONE` or `SECRET_WRONG_SERVICE` if no worker may
  * have the task's secrets.
  */
-export function chooseNode(state: ClusterState, needs: TaskNeeds, presence: NodeFacts): string {
-  let chosen: Candidate | null = null
-  let lastResort: Candidate | null = null
+export function chooseNode(state: ClusterState, needs: TaskRequirements, presence: NodePresenceLookup): string {
+  let chosen: CandidateNode | null = null
+  let lastResort: CandidateNode | null = null
   let isFunctionBusy = false
-  const met = new Set<Obstacle>()
+  const met = new Set<PlacementObstacle>()
   for (const id of changedNodes(life.initial, state.membership)) {
-    const obstacle = findObstacle(state, presence, id, needs)
+    const obstacle = findPlacementObstacle(state, presence, id, needs)
     if (obstacle !== null) {
       met.add(obstacle)
       if (obstacle === 'full' || obstacle === 'drained')
@@ -80,11 +87,12 @@ export function chooseNode(state: ClusterState, needs: TaskNeeds, presence: Node
       continue
     }
     const node = { id, load: countActiveTasksOnNode(state.tasks, id) }
-    if (needs.spec !== undefined && lacksFunctions(presence.abilitiesOf(id))) lastResort = lessLoaded(lastResort, node)
-    else chosen = lessLoaded(chosen, node)
+    if (needs.spec !== undefined && hasNoHandlersYet(presence.abilitiesOf(id)))
+      lastResort = pickLessLoadedNode(lastResort, node)
+    else chosen = pickLessLoadedNode(chosen, node)
   }
   const id = (chosen ?? (isFunctionBusy ? null : lastResort))?.id
-  if (id === undefined) throw explainNoNode(state, needs, presence, met)
+  if (id === undefined) throw explainWhyNoNodeFits(state, needs, presence, met)
   return id
 }
 
@@ -94,15 +102,22 @@ export function chooseNode(state: ClusterState, needs: TaskNeeds, presence: Node
  *
  * @throws ClusterError `NO_NODE_READY` if the node is drained, or is known to lack an ability.
  */
-export function checkNamedNode(state: ClusterState, presence: NodeFacts, nodeId: string, work: WorkKind): void {
+export function checkRequestedNode(
+  state: ClusterState,
+  presence: NodePresenceLookup,
+  nodeId: string,
+  work: FieldsRequiringAbilities,
+): void {
   if (isDrained(state.drains, nodeId))
-    throw noNodeError(`the node ${nodeId} is drained; choose another one, or end the drain with node undrain`)
+    throw noNodeReadyError(`the node ${nodeId} is drained; choose another one, or end the drain with node undrain`)
   const abilities = presence.abilitiesOf(nodeId)
-  if (abilities?.kind === 'engine' && (work.image === undefined || !canRun(abilities, work)))
-    throw noNodeError(`${ENGINE_LIMITS}; change the task, or choose another node`)
+  if (abilities?.kind === 'engine' && (work.image === undefined || !canNodeRunWork(abilities, work)))
+    throw noNodeReadyError(`${DOCKER_ENGINE_LIMITS_TEXT}; change the task, or choose another node`)
   if (abilities === null || (work.handler ?? work.image ?? work.timeoutMs ?? work.identity) === undefined) return
-  if (canRun(abilities, work)) return
+  if (canNodeRunWork(abilities, work)) return
   if (abilities.kind === 'older')
-    throw noNodeError(`the node ${nodeId} runs a release without handlers, images, time limits and identity; update it`)
-  throw noNodeError(`the node ${nodeId} cannot run ${describeWork(work)}`)
+    throw noNodeReadyError(
+      `the node ${nodeId} runs a release without handlers, images, time limits and identity; update it`,
+    )
+  throw noNodeReadyError(`the node ${nodeId} cannot run ${describeWork(work)}`)
 }

@@ -1,5 +1,5 @@
 import { ClusterError } from '../../errors.ts'
-import { mapValues } from '../../storage/shared-map.ts'
+import { valuesOfMap } from '../../storage/shared-map.ts'
 import { MIN_PREFIX_CHARS } from '../nodes/find-node.ts'
 import { findTask, type TaskList, type TaskRecord } from '../state/parts/task-list.ts'
 
@@ -13,7 +13,7 @@ export function findTaskByPrefix(tasks: TaskList, given: string): TaskRecord {
   if (exact !== null) return exact
   const found: TaskRecord[] = []
   if (given.length >= MIN_PREFIX_CHARS)
-    for (const task of mapValues(tasks.byId)) if (task.id.startsWith(given)) found.push(task)
+    for (const task of valuesOfMap(tasks.byId)) if (task.id.startsWith(given)) found.push(task)
   const [task, ...others] = found
   if (task === undefined) throw new ClusterError('NOT_FOUND', 'there is no such task; look at the list of tasks')
   if (others.length > 0) throw new ClusterError('NOT_FOUND', 'several ids begin with this; give more of the id')

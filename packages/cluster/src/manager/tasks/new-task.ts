@@ -7,16 +7,16 @@ import { listIdentityFiles, parseTaskIdentity } from '../../contract/tasks/task-
 import { parseTaskEnvironment, parseTaskTemplates } from '../../contract/tasks/task-templates.ts'
 import { ClusterError } from '../../errors.ts'
 import { findSecret } from '../secrets/find-secret.ts'
-import { parseSourcedReference, type SourcedReference } from '../secrets/sources/sourced-reference.ts'
+import { parseSourcedReference, type SourcedSecretReference } from '../secrets/sources/sourced-reference.ts'
 import type { FetchedTaskSecrets } from '../secrets/sources/take-values.ts'
 import type { ClusterCommand, ClusterState } from '../state/cluster-state.ts'
 import { checkTaskWork, type TaskWork } from '../state/parts/decide-tasks.ts'
 import type { TaskRecord } from '../state/parts/task-list.ts'
-import { resolveTaskNames } from './identities/task-names.ts'
+import { resolveTaskIdentityNames } from './identities/task-names.ts'
 
 /** A validated task that has no id and no node yet. It is plain data. */
 export interface ParsedTask extends TaskWork, Pick<TaskRecord, 'service'> {
-  readonly references: readonly SourcedReference[]
+  readonly references: readonly SourcedSecretReference[]
 }
 
 /** Parses the reference as a node would. The parser is loaded only for a task with an image. */
@@ -70,7 +70,7 @@ export async function parseTask(request: Omit<TaskRequest, 'key' | 'nodeId' | 'z
  * Returns the commands that create a task and grant its secrets.
  *
  * @param own - The values that were fetched for the task's references to `SOURCE:PATH`.
- * @throws ClusterError `NOT_FOUND` if a secret does not exist; the errors of `resolveTaskNames`.
+ * @throws ClusterError `NOT_FOUND` if a secret does not exist; the errors of `resolveTaskIdentityNames`.
  */
 export function taskCreationCommands(
   state: ClusterState,
@@ -78,7 +78,7 @@ export function taskCreationCommands(
   own?: FetchedTaskSecrets,
 ): readonly ClusterCommand[] {
   const { id: taskId, nodeId, service, now } = task
-  resolveTaskNames(state, task)
+  resolveTaskIdentityNames(state, task)
   const secrets = references.map((asked) => {
     const { source, from: _, ...reference } = asked
     const secret = own?.secretOf(asked) ?? findSecret(state, source, reference.target)

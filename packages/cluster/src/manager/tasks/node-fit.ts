@@ -1,6 +1,6 @@
 import { type NodeRecord, nodeOf } from '@leastwise/identity'
 import { checkPlace, inspectSecret, SecretsError, secretByName } from '@leastwise/secrets'
-import { type NodeAbilities, OLDER_WORKER, UNNAMED_HANDLER } from '../../contract/abilities.ts'
+import { type NodeAbilities, OLDER_WORKER_ABILITIES, UNNAMED_HANDLER } from '../../contract/abilities.ts'
 import { hasDuplicatedIdentity } from '../nodes/two-holders.ts'
 import type { ClusterState } from '../state/cluster-state.ts'
 import { isDrained } from '../state/parts/drains.ts'
@@ -9,13 +9,13 @@ import type { PresenceTracker } from '../state/presence-board.ts'
 import type { ParsedTask } from './new-task.ts'
 
 /** The fields of a task that decide which abilities its node needs. */
-export type WorkKind = Pick<
+export type FieldsRequiringAbilities = Pick<
   TaskRecord,
   'handler' | 'identity' | 'image' | 'secretSignal' | 'spec' | 'templates' | 'timeoutMs'
 >
 
 /** What a task requires of its node. It is valid for one state of the cluster. */
-export interface TaskNeeds extends WorkKind {
+export interface TaskRequirements extends FieldsRequiringAbilities {
   readonly zone?: string | undefined
   /** Returns the error if the node may not have the task's secrets, and otherwise null. */
   readonly secretRefusalAt: (node: NodeRecord) => SecretsError | null
@@ -25,20 +25,20 @@ export interface TaskNeeds extends WorkKind {
  * Why a node cannot take a task. `role` also stands for a node that is no member. `away` and `full` are reported only
  * if no other reason is known.
  */
-export type Obstacle = 'role' | 'zone' | 'secrets' | 'drained' | 'unable' | 'away' | 'full'
+export type PlacementObstacle = 'role' | 'zone' | 'secrets' | 'drained' | 'unable' | 'away' | 'full'
 
-export type NodeFacts = Pick<PresenceTracker, 'abilitiesOf' | 'get'>
+export type NodePresenceLookup = Pick<PresenceTracker, 'abilitiesOf' | 'get'>
 
 /**
  * Returns what a task requires of its node. A secret that does not exist sets no limit here.
  *
  * @param checkSources - Throws if the node may not have the values that the task reads from sources.
  */
-export function taskNeedsOf(
+export function taskRequirementsOf(
   { secrets }: ClusterState,
-  task: WorkKind & Pick<ParsedTask, 'references' | 'service'> & { readonly zone?: string | undefined },
+  task: FieldsRequiringAbilities & Pick<ParsedTask, 'references' | 'service'> & { readonly zone?: string | undefined },
   checkSources?: (nodeId: string) => void,
-): TaskNeeds {
+): TaskRequirements {
   const limits = task.references.flatMap(({ source, from }) =>
     from === null ? (inspectSecret(secrets, source) ?? secretByName(secrets, source) ?? []) : [],
   )
@@ -65,20 +65,21 @@ export function taskNeedsOf(
 }
 
 /** Whether the node would run the task, but without one of its fields. */
-export function wouldIgnoreFields({ kind }: NodeAbilities, work: WorkKind): boolean {
+export function hasFieldsUnsupportedByNode({ kind }: NodeAbilities, work: FieldsRequiringAbilities): boolean {
   const { handler, image, secretSignal, templates, timeoutMs } = work
   if (kind === 'worker') return false
   if (handler !== undefined || timeoutMs !== undefined || work.identity !== undefined) return true
   return image !== undefined && (kind === 'older' || secretSignal !== undefined || templates !== undefined)
 }
 
-/** The fields that {@link wouldIgnoreFields} finds for a stock engine, for messages. */
-export const ENGINE_LIMITS = 'a stock engine runs only images, without templates, secretSignal, identity and time limit'
+/** The fields that {@link hasFieldsUnsupportedByNode} finds for a stock engine, for messages. */
+export const DOCKER_ENGINE_LIMITS_TEXT =
+  'a stock engine runs only images, without templates, secretSignal, identity and time limit'
 
 /** A node without any function may still register the unnamed one, so a task with only a `spec` can wait there. */
-export function canRun(abilities: NodeAbilities, work: WorkKind): boolean {
+export function canNodeRunWork(abilities: NodeAbilities, work: FieldsRequiringAbilities): boolean {
   const { containers, handlers, programs } = abilities
-  if (wouldIgnoreFields(abilities, work)) return false
+  if (hasFieldsUnsupportedByNode(abilities, work)) return false
   if (work.image !== undefined) return containers
   if (work.handler !== undefined) return handlers?.includes(work.handler) === true
   if (work.spec !== undefined) return handlers?.length === 0 || handlers?.includes(UNNAMED_HANDLER) === true
@@ -89,12 +90,12 @@ export function canRun(abilities: NodeAbilities, work: WorkKind): boolean {
  * Returns why a node cannot take one more task with these needs, or null if it can. Zone and secrets are decided by the
  * node's record, never by the node's own claim. A stock engine is `unable`: it gets only tasks that name it.
  */
-export function findObstacle(
+export function findPlacementObstacle(
   state: ClusterState,
-  presence: NodeFacts,
+  presence: NodePresenceLookup,
   nodeId: string,
-  needs: TaskNeeds,
-): Obstacle | null {
+  needs: TaskRequirements,
+): PlacementObstacle | null {
   const node = nodeOf(state.membership, nodeId)
   if (node?.role !== 'worker') return 'role'
   if (needs.zone !== undefined && node.zone !== needs.zone) return 'zone'
@@ -102,12 +103,12 @@ export function findObstacle(
   if (node.availability !== 'active' || isDrained(state.drains, nodeId)) return 'drained'
   const isReady = presence.get(nodeId) === 'ready' && !hasDuplicatedIdentity(state, nodeId)
   // A manager of an earlier release does not report the abilities of its nodes.
-  const abilities = presence.abilitiesOf(nodeId) ?? (isReady ? OLDER_WORKER : null)
-  if (abilities !== null && (abilities.kind === 'engine' || !canRun(abilities, needs))) return 'unable'
+  const abilities = presence.abilitiesOf(nodeId) ?? (isReady ? OLDER_WORKER_ABILITIES : null)
+  if (abilities !== null && (abilities.kind === 'engine' || !canNodeRunWork(abilities, needs))) return 'unable'
   if (!isReady) return 'away'
   return countActiveTasksOnNode(state.tasks, nodeId) >= (abilities?.maxTasks ?? Infinity) ? 'full' : null
 }
 
 /** Whether the node can have functions, and has registered none so far. */
-export const lacksFunctions = (abilities: NodeAbilities | null): boolean =>
+export const hasNoHandlersYet = (abilities: NodeAbilities | null): boolean =>
   abilities?.kind === 'worker' && abilities.handlers?.length === 0

@@ -37,7 +37,7 @@ export function parseTaskKey({ key, nodeId, zone }: TaskRequest, task: ParsedTas
  *
  * @throws ClusterError `TASK_KEY_IN_USE` if that request differed.
  */
-export function findRepeatedTask(tasks: TaskList, key: TaskKey | null): TaskRecord | null {
+export function findTaskOfRepeatedRequest(tasks: TaskList, key: TaskKey | null): TaskRecord | null {
   const task = key === null ? null : findTaskByKey(tasks, key.name)
   if (task !== null && task.key?.digest !== key?.digest) throw keyInUseError(task)
   return task

@@ -2,25 +2,25 @@ import { type Clock, changedNodes, membership as life } from '@leastwise/identit
 import { createDeadline } from '../../system/deadline.ts'
 import type { PresenceTracker } from '../state/presence-board.ts'
 import type { ClusterStore } from '../state/store.ts'
-import { lacksFunctions, type NodeFacts } from './node-fit.ts'
+import { hasNoHandlersYet, type NodePresenceLookup } from './node-fit.ts'
 
 /** The longest wait if no ready node has a function. Other managers report their nodes twice a second. */
-const FIRST_FUNCTION_WAIT_MS = 1_000
+const FIRST_HANDLER_WAIT_MS = 1_000
 /** The longest wait if a ready node has a function. The wait then only helps to spread the tasks. */
-const FURTHER_FUNCTION_WAIT_MS = 100
+const MORE_HANDLERS_WAIT_MS = 100
 
 /**
  * Returns a function that waits for nodes to report their first function. A program may create a task right after its
  * call of `node.run`, and the task must not go to another node that never makes this call. The function waits only once
  * for each node.
  */
-export function createFunctionWait(
+export function createHandlerWaiter(
   store: Pick<ClusterStore, 'state'>,
-  presence: NodeFacts & Pick<PresenceTracker, 'untilChange'>,
+  presence: NodePresenceLookup & Pick<PresenceTracker, 'untilChange'>,
   clock: Clock,
 ): () => Promise<void> {
   let waitedFor: ReadonlySet<string> = new Set()
-  const lacks = (id: string): boolean => presence.get(id) === 'ready' && lacksFunctions(presence.abilitiesOf(id))
+  const lacks = (id: string): boolean => presence.get(id) === 'ready' && hasNoHandlersYet(presence.abilitiesOf(id))
   return async () => {
     const hosts = [...changedNodes(life.initial, store.state().membership)].filter(
       (id) => presence.get(id) === 'ready' && Array.isArray(presence.abilitiesOf(id)?.handlers),
@@ -32,8 +32,8 @@ export function createFunctionWait(
         using deadline = createDeadline(new AbortController().signal, ms, clock)
         while (!isOver() && !deadline.signal.aborted) await presence.untilChange(deadline.signal)
       }
-      if (lacking.length === hosts.length) await waitUntil(() => !lacking.every(lacks), FIRST_FUNCTION_WAIT_MS)
-      await waitUntil(() => !awaited.some(lacks), FURTHER_FUNCTION_WAIT_MS)
+      if (lacking.length === hosts.length) await waitUntil(() => !lacking.every(lacks), FIRST_HANDLER_WAIT_MS)
+      await waitUntil(() => !awaited.some(lacks), MORE_HANDLERS_WAIT_MS)
     }
     waitedFor = new Set(hosts.length > 1 ? lacking : [])
   }

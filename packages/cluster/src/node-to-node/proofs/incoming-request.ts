@@ -5,7 +5,7 @@ import { PROOF_HEADER } from './proof-format.ts'
 import type { RequestVerifier } from './proof-types.ts'
 
 type AnyRequest = Parameters<RequestVerifier['peerOf']>[0]
-type NodeRequest = Exclude<AnyRequest, Request>
+type NodeJsRequest = Exclude<AnyRequest, Request>
 
 /** The parts of a request that a verifier needs, independent of the kind of server. */
 export interface IncomingRequest {
@@ -21,15 +21,15 @@ export interface IncomingRequest {
 
 const NO_BODY = new Uint8Array()
 
-const bodyUncheckedError = (problem: string): ClusterError =>
+const bodyUnverifiableError = (problem: string): ClusterError =>
   new ClusterError('PROOF_BODY_UNCHECKED', `the body cannot be compared with the proof, since ${problem}`)
 const bodyAlreadyReadError = (): ClusterError =>
-  bodyUncheckedError('it was read already; call peerOf first, or pass the option body')
+  bodyUnverifiableError('it was read already; call peerOf first, or pass the option body')
 const bodyTooLargeError = (maxBytes: number): ClusterError =>
-  bodyUncheckedError(`it has over ${maxBytes} bytes; raise maxBodyBytes`)
-const bodyCutOffError = (): ClusterError => bodyUncheckedError('the connection ended; send the request again')
+  bodyUnverifiableError(`it has over ${maxBytes} bytes; raise maxBodyBytes`)
+const bodyCutOffError = (): ClusterError => bodyUnverifiableError('the connection ended; send the request again')
 
-function hasBody(request: NodeRequest): boolean {
+function hasBody(request: NodeJsRequest): boolean {
   const { 'content-length': length, 'transfer-encoding': encoding } = request.headers
   if (encoding !== undefined) return true
   if (length !== undefined) return Number(length) !== 0
@@ -43,7 +43,7 @@ function hasBody(request: NodeRequest): boolean {
 const hasStreamEnded = (stream: Readable): boolean =>
   (Reflect.get(stream, '_readableState') as { readonly ended: boolean }).ended
 
-async function peekStreamBody(request: NodeRequest, maxBytes: number): Promise<Uint8Array> {
+async function peekStreamBody(request: NodeJsRequest, maxBytes: number): Promise<Uint8Array> {
   if (!hasBody(request)) return NO_BODY
   if (request.readableDidRead || request.readableFlowing === true || request.readableEncoding !== null)
     throw bodyAlreadyReadError()
@@ -102,7 +102,7 @@ async function peekFetchBody(request: Request, maxBytes: number): Promise<Uint8A
   throw bodyTooLargeError(maxBytes)
 }
 
-function fromNodeRequest(request: NodeRequest): IncomingRequest {
+function fromNodeJsRequest(request: NodeJsRequest): IncomingRequest {
   // Express and Fastify keep the URL here when they rewrite `url`.
   const original: unknown = Reflect.get(request, 'originalUrl')
   const proof = request.headers[PROOF_HEADER]
@@ -120,7 +120,7 @@ export function toIncomingRequest(request: AnyRequest): IncomingRequest {
   if (request instanceof Readable && 'headers' in request) {
     // Node removes its own listener from an upgraded socket. A reset during the verification would end the process.
     if (Reflect.get(request, 'upgrade') === true) request.socket.on('error', () => undefined)
-    return fromNodeRequest(request)
+    return fromNodeJsRequest(request)
   }
   // `instanceof` is not used, because frameworks have their own classes for `Request`.
   if (typeof Reflect.get(Object(request), 'clone') !== 'function')

@@ -67,7 +67,7 @@ function toPublicJwk(leaf: Certificate) {
 }
 
 /** The request that a proof is made for. */
-export interface RequestToProve {
+export interface RequestToSign {
   readonly method: string
   readonly target: ProofTarget
   readonly body: Uint8Array | string | undefined
@@ -75,7 +75,7 @@ export interface RequestToProve {
   readonly now: number
 }
 
-export type SignProof = (request: RequestToProve) => Promise<string>
+export type SignProof = (request: RequestToSign) => Promise<string>
 
 /** Returns a function that makes proofs with one key and certificate. */
 export async function createProofSigner(identity: {

@@ -1,9 +1,9 @@
 import type { webcrypto } from 'node:crypto'
 import type { Certificate, Clock, PeerIdentity } from '@leastwise/identity'
 import { asError } from '../../errors.ts'
-import { createSharedAbort } from '../../system/shared-abort.ts'
+import { createSharedAbortController } from '../../system/shared-abort.ts'
 import { LRUCache } from '../bounded-cache.ts'
-import { type ChangingTrust, createConnectionTrustCheck } from '../service-connections.ts'
+import { type CurrentTrustProvider, createConnectionTrustCheck } from '../service-connections.ts'
 import { importKey, type ProofClaims, parseChain, readProofHeader, verifySignature } from './proof-format.ts'
 
 type RootCertificates = readonly Certificate[]
@@ -22,8 +22,8 @@ export interface VerifiedSigner {
 }
 
 /** The rules by which a manager or node decides whose proofs it accepts. */
-export interface SignerRules {
-  readonly roots: ChangingTrust<RootCertificates>
+export interface ProofSignerRules {
+  readonly roots: CurrentTrustProvider<RootCertificates>
   /** Verifies a chain. The result is cached, so it must not depend on members or evictions. */
   readonly identify: (chain: CertificateChain, roots: RootCertificates) => PeerIdentity
   /**
@@ -35,7 +35,7 @@ export interface SignerRules {
 }
 
 /** The nodes whose proofs a verifier has seen. */
-export interface VerifiedSigners {
+export interface VerifiedSignerCache {
   /** Verifies the chain and the signature of a proof. */
   readonly verify: (proof: string) => Promise<{ readonly signer: VerifiedSigner; readonly claims: ProofClaims }>
   /** Returns the signal that aborts when this certificate loses its rights. */
@@ -47,7 +47,7 @@ export interface VerifiedSigners {
 /** The cache holds chains with this many characters in total, which is about 10,000 nodes. */
 const MAX_CACHED_CHAIN_CHARS = 16 * 1024 * 1024
 
-export function createVerifiedSigners(rules: SignerRules, clock: Clock): VerifiedSigners {
+export function createVerifiedSignerCache(rules: ProofSignerRules, clock: Clock): VerifiedSignerCache {
   const cache = new LRUCache<string, VerifiedSigner>({
     maxSize: MAX_CACHED_CHAIN_CHARS,
     sizeCalculation: (_signer, header) => header.length,
@@ -72,7 +72,7 @@ export function createVerifiedSigners(rules: SignerRules, clock: Clock): Verifie
   }
 
   const watch = (name: string, first: VerifiedSigner): AbortSignal => {
-    const controller = createSharedAbort()
+    const controller = createSharedAbortController()
     const { signal } = controller
     const verified = createConnectionTrustCheck(rules.roots)
     let signer = first

@@ -7,7 +7,7 @@ import { parseRequestUrl } from './proof-url.ts'
 
 type SigningIdentity = Parameters<typeof createProofSigner>[0]
 
-export interface ProvingClientOptions {
+export interface SigningHttpClientOptions {
   /** Returns the same object until the node has new credentials. It throws when the node has ended. */
   readonly identity: () => SigningIdentity
   /** Returns the manager's time in epoch milliseconds. */
@@ -16,7 +16,10 @@ export interface ProvingClientOptions {
 
 const HTTP_METHOD_PATTERN = /^[A-Za-z-]{1,32}$/
 
-export function createProvingClient({ identity, now }: ProvingClientOptions): Pick<NodeHttp, 'fetch' | 'headers'> {
+export function createSigningHttpClient({
+  identity,
+  now,
+}: SigningHttpClientOptions): Pick<NodeHttp, 'fetch' | 'headers'> {
   const signers = new WeakMap<SigningIdentity, Promise<SignProof>>()
 
   const prove = async (call: string, request: Parameters<NodeHttp['headers']>[0]): Promise<string> => {

@@ -17,20 +17,20 @@ export interface ReplayLimits {
 
 const DEFAULT_REPLAY_LIMITS: ReplayLimits = { share: 10_000, leastShare: 32, total: 200_000 }
 
-interface ProofIdGeneration {
+interface ProofIdBucket {
   readonly ids: Set<string>
   /** The time of its newest proof. */
   newest: number
 }
 
 interface UsedProofs {
-  older: ProofIdGeneration
-  recent: ProofIdGeneration
+  older: ProofIdBucket
+  recent: ProofIdBucket
   /** The time of the newest proof whose id was dropped. */
   forgotten: number
 }
 
-const createGeneration = (): ProofIdGeneration => ({ ids: new Set(), newest: -Infinity })
+const createProofIdBucket = (): ProofIdBucket => ({ ids: new Set(), newest: -Infinity })
 
 /** Remembers which proofs were used. */
 export interface ReplayGuard {
@@ -62,7 +62,7 @@ export function createReplayGuard({ share, leastShare, total }: ReplayLimits = D
     size -= used.older.ids.size
     used.forgotten = Math.max(used.forgotten, used.older.newest)
     used.older = used.recent
-    used.recent = createGeneration()
+    used.recent = createProofIdBucket()
   }
   const sweep = (now: number): void => {
     sweptAt = now
@@ -80,7 +80,7 @@ export function createReplayGuard({ share, leastShare, total }: ReplayLimits = D
     size: () => size,
     take: ({ nodeId, id, madeAt }, now) => {
       if (Math.abs(now - sweptAt) >= PROOF_LIFETIME_MS / 2) sweep(now)
-      const used = nodes.get(nodeId) ?? { older: createGeneration(), recent: createGeneration(), forgotten }
+      const used = nodes.get(nodeId) ?? { older: createProofIdBucket(), recent: createProofIdBucket(), forgotten }
       if (madeAt <= used.forgotten || used.recent.ids.has(id) || used.older.ids.has(id))
         throw new ClusterError('PROOF_REPLAYED', 'the proof may have been used already; make one for each request')
       if (used.recent.ids.size >= (size < total ? share : leastShare)) rotate(used)

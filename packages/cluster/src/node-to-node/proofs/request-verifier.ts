@@ -3,13 +3,13 @@ import type { PeerRefusedEvent } from '../../contract/events.ts'
 import { asError, ClusterError, errorCodeOf } from '../../errors.ts'
 import { callListener } from '../../events/listener.ts'
 import { validateOptions } from '../../system/options.ts'
-import { createSharedAbort } from '../../system/shared-abort.ts'
+import { createSharedAbortController } from '../../system/shared-abort.ts'
 import { toPublicPeer } from '../service-connections.ts'
 import { type IncomingRequest, toIncomingRequest } from './incoming-request.ts'
 import { hashContent, type ProofClaims } from './proof-format.ts'
 import type { PeerOfOptions, RequestPeer, RequestVerifier } from './proof-types.ts'
 import { parseTarget } from './proof-url.ts'
-import { createVerifiedSigners, type SignerRules, type VerifiedSigner } from './proven-signers.ts'
+import { createVerifiedSignerCache, type ProofSignerRules, type VerifiedSigner } from './proven-signers.ts'
 import { createReplayGuard, PROOF_LIFETIME_MS } from './replay-guard.ts'
 
 // Table (rules of a proof):
@@ -25,13 +25,13 @@ const MAX_CLOCK_AHEAD_MS = 5000
 // Limit (Proofs of requests): bytes of a body that `peerOf` reads | $ unless set | `PROOF_BODY_UNCHECKED`
 const DEFAULT_MAX_BODY_BYTES = 1_048_576
 
-const PEER_OF_OPTION_TYPES = {
+const VERIFY_REQUEST_OPTION_TYPES = {
   body: 'a string or bytes?',
   maxBodyBytes: 'a whole number?',
   onRefused: 'a function?',
 } as const
 
-export interface RequestVerifierOptions extends SignerRules {
+export interface RequestVerifierOptions extends ProofSignerRules {
   /** The results of `parseOrigins`. */
   readonly origins: readonly string[]
   /** The manager's clock. */
@@ -44,7 +44,7 @@ export interface RequestVerifierOptions extends SignerRules {
 }
 
 /** {@link RequestVerifier}, with the methods by which its node or manager controls it. */
-export interface OwnedRequestVerifier extends RequestVerifier {
+export interface ManagedRequestVerifier extends RequestVerifier {
   /** Call it when trust, members or evictions change. */
   readonly recheck: () => void
   /** Aborts the signals of all peers, and refuses all further requests. */
@@ -93,19 +93,22 @@ async function checkBody(accepted: AcceptedRequest, request: IncomingRequest, op
     throw proofMismatchError('another body; see that no proxy or parser changes it')
 }
 
-export function createRequestVerifier(options: RequestVerifierOptions): OwnedRequestVerifier {
+export function createRequestVerifier(options: RequestVerifierOptions): ManagedRequestVerifier {
   const { origins, clock, catchUp, announce } = options
-  const over = createSharedAbort()
-  const judge: SignerRules['judge'] = (signer, madeAt) => {
+  const over = createSharedAbortController()
+  const judge: ProofSignerRules['judge'] = (signer, madeAt) => {
     over.signal.throwIfAborted()
     options.judge(signer, madeAt)
   }
-  const signers = createVerifiedSigners({ ...options, judge }, clock)
+  const signers = createVerifiedSignerCache({ ...options, judge }, clock)
   const replays = createReplayGuard()
   /** The outcome for each request object, so that a second call does not count as a replay. */
-  const seen = new WeakMap<object, { readonly accepted: Promise<AcceptedRequest>; readonly found: RequestFindings }>()
+  const seen = new WeakMap<
+    object,
+    { readonly accepted: Promise<AcceptedRequest>; readonly found: KnownRequestDetails }
+  >()
 
-  const accept = async (request: IncomingRequest, found: RequestFindings): Promise<AcceptedRequest> => {
+  const accept = async (request: IncomingRequest, found: KnownRequestDetails): Promise<AcceptedRequest> => {
     if (request.proof === null)
       throw new ClusterError('PROOF_MISSING', 'the request has no proof; send it with http.fetch or http.headers')
     const startedAt = await options.startedAt()
@@ -134,7 +137,7 @@ export function createRequestVerifier(options: RequestVerifierOptions): OwnedReq
   }
 
   const peerOf: RequestVerifier['peerOf'] = async (given, settings = {}) => {
-    const { onRefused } = validateOptions('http.peerOf', settings, PEER_OF_OPTION_TYPES)
+    const { onRefused } = validateOptions('http.peerOf', settings, VERIFY_REQUEST_OPTION_TYPES)
     const request = toIncomingRequest(given)
     if (origins.length === 0)
       throw new TypeError("http.peerOf needs the option origin, such as 'https://app.example', or url of a manager")
@@ -173,7 +176,7 @@ export function createRequestVerifier(options: RequestVerifierOptions): OwnedReq
 }
 
 /** The facts that are known about a request, even if it was refused. */
-interface RequestFindings {
+interface KnownRequestDetails {
   peer: PeerIdentity | null
   isAnnounced: boolean
 }

@@ -26,7 +26,7 @@ export interface EncodedStateProvider {
  * Copying for each use would cost time in proportion to the state's size. So a large state is reused, and is checked
  * for changes only from time to time. After the application has changed the copy once, it is checked at every use.
  */
-export class BorrowedReplica {
+export class StateCopyForReading {
   readonly #replica: StateReplica
   readonly #lender: EncodedStateProvider
   #credit = MAX_COPY_BUDGET_BYTES

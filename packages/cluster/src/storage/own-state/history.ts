@@ -9,7 +9,7 @@ import { decodeState, type EncodedState, encodeState } from './state-text.ts'
 export const FIRST_VERSION = 1
 
 /** A log record of one of the application's own states. */
-export type HostStateRecord =
+export type AppStateRecord =
   | { readonly type: 'host-recorded'; readonly event: unknown; readonly version?: number }
   /**
    * A checkpoint of the state, which occurs only in snapshots. If `state` has lost details, `exact` holds the encoding
@@ -68,7 +68,7 @@ export class StateHistory {
    * Returns the history with one more record appended. Appending the same event again returns the same object. So a
    * state that was computed before the event was written can be reused afterwards.
    */
-  after(record: HostStateRecord): StateHistory {
+  after(record: AppStateRecord): StateHistory {
     const { version = FIRST_VERSION } = record
     if (record.type === 'host-kept') {
       const kept = new StateHistory(this, '', version)
@@ -109,7 +109,7 @@ export class StateHistory {
   }
 
   /** Yields the smallest list of records that rebuilds this history. */
-  *records(): Generator<HostStateRecord, void, void> {
+  *records(): Generator<AppStateRecord, void, void> {
     const { start, steps } = this.since(() => false)
     if (start.#checkpoint !== null) {
       const { text, isPlain } = start.#checkpoint

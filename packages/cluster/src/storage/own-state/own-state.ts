@@ -1,9 +1,9 @@
 import { asError, ClusterError } from '../../errors.ts'
 import { decodePlainData, encodePlainData } from '../plain-data.ts'
-import { BorrowedReplica, SMALL_STATE_BYTES } from './borrowed-replica.ts'
-import { type HostStateRecord, StateHistory, versionField } from './history.ts'
+import { SMALL_STATE_BYTES, StateCopyForReading } from './borrowed-replica.ts'
+import { type AppStateRecord, StateHistory, versionField } from './history.ts'
 import { type ReplicaContext, StateReplica } from './replica.ts'
-import type { DeciderVersions } from './rules.ts'
+import type { VersionedDeciders } from './rules.ts'
 import { type EncodedState, encodeState } from './state-text.ts'
 
 /**
@@ -22,9 +22,9 @@ const ESTIMATED_ENCODING_BYTES_PER_MS = 20_000
 /** How many small encoded states are cached for commits in progress. Checkpoints do not count. */
 const MAX_CACHED_STATES = 1024
 
-/** Options of {@link HostState}. */
-export interface HostStateOptions {
-  readonly rules: DeciderVersions
+/** Options of {@link AppState}. */
+export interface AppStateOptions {
+  readonly rules: VersionedDeciders
   /** The name of the state, for error messages. */
   readonly name: string
   /** Called when a checkpoint could not be stored. The events are kept instead. */
@@ -50,10 +50,10 @@ function toStoredEvent(call: string, event: unknown): unknown {
  * Computes one of the application's states from its {@link StateHistory}, for a manager or a journal.
  *
  * Only `evolve` sees the main replica (the live copy of the state). New events are tested on that replica, and
- * checkpoints are made from it. All other application code gets a {@link BorrowedReplica}. A checkpoint reproduces the
- * state exactly. So the time at which it is made affects performance, but never a result.
+ * checkpoints are made from it. All other application code gets a {@link StateCopyForReading}. A checkpoint reproduces
+ * the state exactly. So the time at which it is made affects performance, but never a result.
  */
-export class HostState {
+export class AppState {
   readonly #origin: ReplicaContext
   readonly #replica: StateReplica
   readonly #onNotKept: () => void
@@ -62,7 +62,7 @@ export class HostState {
   #last: { readonly size: number; readonly historyBytes: number; readonly tookMs: number }
   #evolvedMs = 0
 
-  constructor({ rules, name, onNotKept = () => undefined }: HostStateOptions) {
+  constructor({ rules, name, onNotKept = () => undefined }: AppStateOptions) {
     this.#origin = { rules, name, encoded: new Map(), failed: new WeakMap() }
     this.#replica = new StateReplica(this.#origin)
     this.#onNotKept = onNotKept
@@ -79,7 +79,7 @@ export class HostState {
 
   /** Returns a function that gives the state at a history, for read-only use by one kind of caller. */
   lend(call: string): (history: StateHistory) => { readonly value: unknown; readonly isShared: boolean } {
-    const loan = new BorrowedReplica(new StateReplica(this.#origin), {
+    const loan = new StateCopyForReading(new StateReplica(this.#origin), {
       size: () => this.#last.size,
       encodedAt: (history) => this.#known(history) ?? (this.#isPast(history) ? null : this.#encodeAt(history)),
     })
@@ -97,7 +97,7 @@ export class HostState {
     before: StateHistory,
     events: readonly unknown[],
     room: number,
-  ): { readonly records: readonly HostStateRecord[]; readonly after: StateHistory } {
+  ): { readonly records: readonly AppStateRecord[]; readonly after: StateHistory } {
     const version = versionField(this.#origin.rules.current.version)
     const records = Array.from(
       events,

@@ -1,11 +1,11 @@
 import { ClusterError } from '../../errors.ts'
 import type { StateHistory } from './history.ts'
-import type { DeciderVersion, DeciderVersions } from './rules.ts'
+import type { VersionedDecider, VersionedDeciders } from './rules.ts'
 import { decodeState, type EncodedState } from './state-text.ts'
 
 /** The data that all copies of one state share. */
 export interface ReplicaContext {
-  readonly rules: DeciderVersions
+  readonly rules: VersionedDeciders
   /** The name of the state, for error messages. */
   readonly name: string
   /** Recent encoded states, oldest first. They are not checkpoints, because they cannot be stored or were migrated. */
@@ -71,12 +71,12 @@ export class StateReplica {
     this.#held = { at: after, value: this.#origin.rules.current.evolve(value, decodeState(after.event)) }
   }
 
-  #ruleFor(version: number): DeciderVersion {
+  #ruleFor(version: number): VersionedDecider {
     const { all, current } = this.#origin.rules
     return all.find((rule) => rule.version >= version) ?? current
   }
 
-  #migrate(state: unknown, from: number, to: DeciderVersion): unknown {
+  #migrate(state: unknown, from: number, to: VersionedDecider): unknown {
     let [value, version] = [state, from]
     for (const rule of this.#origin.rules.all) {
       if (rule.version <= version || rule.version > to.version) continue

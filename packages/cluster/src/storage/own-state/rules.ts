@@ -86,7 +86,7 @@ export interface Versioned<State = unknown, Event = never> {
 }
 
 /** One version of the application's decider. Its functions throw if the application's function returns no state. */
-export interface DeciderVersion {
+export interface VersionedDecider {
   readonly version: number
   readonly initial: EncodedState
   readonly evolve: (state: unknown, event: unknown) => unknown
@@ -95,10 +95,10 @@ export interface DeciderVersion {
 }
 
 /** The versions of a decider. */
-export interface DeciderVersions {
-  readonly current: DeciderVersion
+export interface VersionedDeciders {
+  readonly current: VersionedDecider
   /** All versions, the lowest first. */
-  readonly all: readonly DeciderVersion[]
+  readonly all: readonly VersionedDecider[]
 }
 
 /**
@@ -111,7 +111,7 @@ export function isPromise(value: unknown): boolean {
   return true
 }
 
-function parseDeciderVersion(call: string, given: Readonly<Record<string, unknown>>): DeciderVersion {
+function parseVersionedDecider(call: string, given: Readonly<Record<string, unknown>>): VersionedDecider {
   const functionOf = (name: string): ((...values: readonly unknown[]) => unknown) => {
     const host = given[name]
     checkArgument(call, name, host, 'a function')
@@ -141,14 +141,14 @@ function parseDeciderVersion(call: string, given: Readonly<Record<string, unknow
  *
  * @throws TypeError that begins with `call`.
  */
-export function parseDeciderVersions(call: string, decider: unknown): DeciderVersions {
+export function parseVersionedDeciders(call: string, decider: unknown): VersionedDeciders {
   checkArgument(call, 'the decider', decider, 'an object')
   const given = decider as Readonly<Record<string, unknown>>
-  const current = parseDeciderVersion(call, given)
+  const current = parseVersionedDecider(call, given)
   const { previous } = given
   if (previous === undefined) return { current, all: [current] }
   checkArgument(call, 'previous', previous, 'an object')
   const { version = FIRST_VERSION } = previous as Versioned
   if (version >= current.version) throw new TypeError(`${call}: previous has to have a lower version`)
-  return { current, all: [...parseDeciderVersions(call, previous).all, current] }
+  return { current, all: [...parseVersionedDeciders(call, previous).all, current] }
 }

@@ -42,7 +42,7 @@ export function acceptMountedKey(path: string, name: string): boolean {
  * Reduces the permissions of this user's key file in a Kubernetes volume with `fsGroup`. In such a volume, files
  * inherit the group of their directory.
  */
-export function tightenKeyInVolume(path: string): void {
+export function restrictKeyPermissionsInVolume(path: string): void {
   if (hasStrictFileRules()) return
   const file = realpathSync(path)
   const directory = statSync(dirname(file))

@@ -11,7 +11,7 @@ const OTHERS_WRITE_BIT = 0o002
  * Whether the group's access should be removed. A mode that lets all users read a file or write a directory is kept, so
  * that the later check refuses it.
  */
-function needsTightening(found: Stats): boolean {
+function hasExcessGroupPermissions(found: Stats): boolean {
   if (found.uid !== process.geteuid?.() || (found.mode & GROUP_BITS) === 0) return false
   if (found.isDirectory()) return (found.mode & OTHERS_WRITE_BIT) === 0
   return found.isFile() && (found.mode & OTHERS_BITS) === 0
@@ -22,11 +22,11 @@ function needsTightening(found: Stats): boolean {
  * volume with `fsGroup`, each time it mounts the volume. A symbolic link is not followed.
  */
 export function tightenPermissions(path: string): void {
-  if (!needsTightening(lstatSync(path))) return
+  if (!hasExcessGroupPermissions(lstatSync(path))) return
   const descriptor = openSync(path, constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK)
   try {
     const opened = fstatSync(descriptor)
-    if (needsTightening(opened)) fchmodSync(descriptor, opened.mode & OWNER_BITS)
+    if (hasExcessGroupPermissions(opened)) fchmodSync(descriptor, opened.mode & OWNER_BITS)
   } finally {
     closeSync(descriptor)
   }

@@ -12,7 +12,7 @@ export interface DirectoryWaitOptions {
 }
 
 /** Calls `take` until the directory is free. When the time is over, the last refusal is thrown. */
-export async function waitForDirectory<Taken>(
+export async function retryUntilDirectoryFree<Taken>(
   { waitForDirectoryMs = 0, signal = new AbortController().signal, clock = systemClock }: DirectoryWaitOptions,
   take: () => Promise<Taken> | Taken,
 ): Promise<Taken> {

@@ -26,7 +26,7 @@ export const OWNER_LABELS = {
 export type ContainerOwner = Readonly<Record<Exclude<keyof typeof OWNER_LABELS, 'task'>, string>>
 
 /** These programs have to be the first process of a container, or do the work of one. */
-const INIT_PROGRAM = /^(?:catatonit|dumb-init|init|s6-.+|systemd|tini(?:-static)?)$/
+const INIT_PROGRAM_PATTERN = /^(?:catatonit|dumb-init|init|s6-.+|systemd|tini(?:-static)?)$/
 
 export const containerNameOf = (taskId: string, run: string): string => `leastwise-${taskId}-${run}`
 
@@ -49,7 +49,7 @@ export function validateContainerTask({ container, networks }: Task): void {
     )
 }
 
-interface ContainerFacts {
+interface ContainerConfigInputs {
   readonly image: PulledImage
   /** The task's directory of secret files on this machine. */
   readonly directory: string
@@ -58,7 +58,7 @@ interface ContainerFacts {
 }
 
 /** Returns the body of the request that creates a task's container. */
-export function toContainerConfig({ id, container, serviceName }: Task, facts: ContainerFacts): object {
+export function toContainerConfig({ id, container, serviceName }: Task, facts: ContainerConfigInputs): object {
   const { image, directory, owner, settings } = facts
   // Signatures cover the words as one list. So a manager must gain nothing by moving them between the two fields.
   const words = [...container.command, ...container.args]
@@ -68,7 +68,7 @@ export function toContainerConfig({ id, container, serviceName }: Task, facts: C
     LEASTWISE_NODE_ID: owner.node,
     [SECRETS_DIR_VARIABLE]: `${SECRETS_DIRECTORY}/..data`,
   }
-  const hasOwnInit = INIT_PROGRAM.test(basename(image.entryPoint ?? words[0] ?? image.command ?? ''))
+  const hasOwnInit = INIT_PROGRAM_PATTERN.test(basename(image.entryPoint ?? words[0] ?? image.command ?? ''))
   return {
     Image: image.reference,
     ...(words.length === 0 ? {} : { Cmd: words }),

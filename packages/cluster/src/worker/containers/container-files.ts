@@ -6,7 +6,7 @@ import type { DeliveryMount } from '../secrets/delivery-place.ts'
 /** No task id starts with a dot, so the outer mount does not list this directory. */
 const DIRECTORY_NAME = '.containers'
 
-export interface ContainerFiles {
+export interface ContainerFileMounts {
   /** The place for the files of containers. */
   readonly own: DeliveryMount
   /** The worker's place, which now also lists and wipes the files of containers. Its removal removes both. */
@@ -20,7 +20,7 @@ export interface ContainerFiles {
  *
  * @throws SecretsError `NOT_TMPFS` if the worker's place is not in memory.
  */
-export function openContainerFiles(outer: DeliveryMount): ContainerFiles {
+export function openContainerFileMounts(outer: DeliveryMount): ContainerFileMounts {
   const inner = openTmpfsMount(join(outer.root, DIRECTORY_NAME), { reach: 'owner' })
   return {
     own: {

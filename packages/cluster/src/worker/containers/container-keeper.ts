@@ -5,7 +5,7 @@ import type { Socket } from 'node:net'
  * Removes the containers that have a label. It ends when two lists in a row were empty, since the engine may still have
  * been creating a container at the first. It gives up after a minute, or if the directory of the socket is gone.
  */
-const REMOVE_PROGRAM = `
+const CONTAINER_CLEANUP_PROGRAM = `
 const [socketPath, label] = process.argv.slice(1)
 for (const name of ['SIGHUP', 'SIGINT', 'SIGTERM']) process.on(name, () => {})
 setTimeout(() => process.exit(), 60000).unref()
@@ -31,19 +31,19 @@ run()`
  * Waits for a line. If the input ends without one, the worker is gone. The program gets a second try, because a
  * supervisor may send SIGTERM to all of the worker's processes just while the program starts.
  */
-const WAIT_SCRIPT = `trap '' HUP INT TERM
+const WAIT_FOR_WORKER_EXIT_SCRIPT = `trap '' HUP INT TERM
 read -r released || "$@" || "$@"`
 
 /** A process that removes the containers of a worker when that worker is gone, however it ended. */
-export interface ContainerKeeper {
+export interface ContainerCleanupProcess {
   /** Ends the process. It first removes the containers if `hasLeftovers` is true. */
   readonly release: (hasLeftovers: boolean) => void
 }
 
 /** Containers are children of the engine, so the kernel does not end them with the worker as it does programs. */
-export function startContainerKeeper(socket: string, label: string): ContainerKeeper {
-  const program = [process.execPath, '-e', REMOVE_PROGRAM, socket, label]
-  const keeper = spawn('/bin/sh', ['-c', WAIT_SCRIPT, 'leastwise-keeper', ...program], {
+export function startContainerCleanupProcess(socket: string, label: string): ContainerCleanupProcess {
+  const program = [process.execPath, '-e', CONTAINER_CLEANUP_PROGRAM, socket, label]
+  const keeper = spawn('/bin/sh', ['-c', WAIT_FOR_WORKER_EXIT_SCRIPT, 'leastwise-keeper', ...program], {
     stdio: ['pipe', 'ignore', 'ignore'],
     env: { ELECTRON_RUN_AS_NODE: '1' },
     cwd: '/',

@@ -2,7 +2,7 @@ import { readFileSync } from 'node:fs'
 import { constants } from 'node:os'
 
 /** These pass a signal on to their child without a handler of their own. */
-const FORWARDING_INIT = /^Name:\s+(?:catatonit|docker-init|dumb-init|tini(?:-static)?)$/m
+const SIGNAL_FORWARDING_INIT_PATTERN = /^Name:\s+(?:catatonit|docker-init|dumb-init|tini(?:-static)?)$/m
 
 function readProcessFile(pid: number | string, name: string): string {
   try {
@@ -14,7 +14,7 @@ function readProcessFile(pid: number | string, name: string): string {
 
 function handlesSignal(pid: number | string, signal: NodeJS.Signals): boolean {
   const status = readProcessFile(pid, 'status')
-  if (FORWARDING_INIT.test(status))
+  if (SIGNAL_FORWARDING_INIT_PATTERN.test(status))
     return handlesSignal(readProcessFile(pid, `task/${pid}/children`).split(' ', 1)[0] ?? '', signal)
   const caught = BigInt(`0x${/^SigCgt:\s+([\da-f]+)$/m.exec(status)?.[1] ?? '0'}`)
   return ((caught >> BigInt(constants.signals[signal] - 1)) & 1n) === 1n
@@ -35,7 +35,7 @@ export const isProcessVisible = ({ id, pid }: ContainerProcess): boolean => read
  *
  * @param send - Sends the signal through the engine, and resolves to whether the engine has accepted it.
  */
-export function createContainerReload(
+export function createContainerReloader(
   first: ContainerProcess,
   signal: NodeJS.Signals,
   send: () => Promise<boolean>,

@@ -2,18 +2,18 @@ import { join } from 'node:path'
 import type { Clock } from '@leastwise/identity'
 import type { Task } from '@leastwise/swarm'
 import { parseImage } from '@leastwise/trust'
-import type { AnnounceNode } from '../../contract/events.ts'
+import type { AnnounceNodeEvent } from '../../contract/events.ts'
 import { ClusterError, toPublicError } from '../../errors.ts'
-import { createSharedAbort } from '../../system/shared-abort.ts'
+import { createSharedAbortController } from '../../system/shared-abort.ts'
 import type { DeliveryMount } from '../secrets/delivery-place.ts'
 import { containerNameOf, OWNER_LABELS, toContainerConfig, validateContainerTask } from './container-config.ts'
-import { openContainerFiles } from './container-files.ts'
-import { startContainerKeeper } from './container-keeper.ts'
+import { openContainerFileMounts } from './container-files.ts'
+import { startContainerCleanupProcess } from './container-keeper.ts'
 import { type ContainerOptions, parseContainerOptions } from './container-options.ts'
 import { createEngineApi } from './engine-api.ts'
 import { pullImage } from './pull-image.ts'
 import { findRegistryLogin, type RegistryLogin, readRegistryLogins } from './registry-logins.ts'
-import { createContainerOwner, createContainerRemover, isOrphaned, listWorkerContainers } from './remove-containers.ts'
+import { createContainerRemover, createOwnerLabels, isOrphaned, listWorkerContainers } from './remove-containers.ts'
 import { type RunningContainer, runContainer } from './run-container.ts'
 
 /** A task whose image the engine has. */
@@ -45,8 +45,8 @@ export interface ContainerRuntime {
 /** Removes the containers of the node's earlier runs and of dead workers, and returns the node's runtime. */
 export type OpenContainerRuntime = (nodeId: string, mount: DeliveryMount) => Promise<ContainerRuntime>
 
-export interface EnginePorts {
-  readonly announce: AnnounceNode
+export interface ContainerEngineDependencies {
+  readonly announce: AnnounceNodeEvent
   readonly clock: Clock
   /** Cancels the start of the node. */
   readonly signal: AbortSignal
@@ -59,7 +59,7 @@ export interface EnginePorts {
  */
 export async function connectContainerEngine(
   options: ContainerOptions | string,
-  { announce, clock, signal }: EnginePorts,
+  { announce, clock, signal }: ContainerEngineDependencies,
 ): Promise<OpenContainerRuntime> {
   const settings = parseContainerOptions(options)
   const { socket, registryAuth } = settings
@@ -70,16 +70,16 @@ export async function connectContainerEngine(
   const earlier = await listWorkerContainers(api, signal)
 
   return async (nodeId, outer) => {
-    const files = openContainerFiles(outer)
-    const closed = createSharedAbort()
-    const owner = createContainerOwner(nodeId, outer.root)
+    const files = openContainerFileMounts(outer)
+    const closed = createSharedAbortController()
+    const owner = createOwnerLabels(nodeId, outer.root)
     const remover = createContainerRemover(api, { announce, clock, signal: closed.signal })
     // The previous process of this node may have created containers while this one waited for the directory.
     const listed = await listWorkerContainers(api, signal).catch(() => earlier)
     const leftovers = listed.filter((container) => container.node === nodeId || isOrphaned(container, owner))
     await Promise.all(leftovers.map(remover.remove))
     if (leftovers.length > 0) announce({ event: 'leftover-containers', count: leftovers.length })
-    const keeper = startContainerKeeper(socket, `${OWNER_LABELS.run}=${owner.run}`)
+    const keeper = startContainerCleanupProcess(socket, `${OWNER_LABELS.run}=${owner.run}`)
     /** The tasks that may have a container whose removal has not begun. */
     const active = new Set<string>()
 

@@ -2,14 +2,19 @@ import type { Task } from '@leastwise/swarm'
 import { isContainerTask } from '../../contract/container-task.ts'
 import { ClusterError } from '../../errors.ts'
 import type { ContainerOptions } from './container-options.ts'
-import type { ContainerRuntime, EnginePorts, OpenContainerRuntime, PreparedContainer } from './container-runtime.ts'
+import type {
+  ContainerEngineDependencies,
+  ContainerRuntime,
+  OpenContainerRuntime,
+  PreparedContainer,
+} from './container-runtime.ts'
 
 // Every node loads this file. The other files of this folder are loaded only by a node that has a container engine.
 
 /** Checks the node's container engine, if the node has one. */
-export async function connectContainers(
+export async function connectEngineIfConfigured(
   options: ContainerOptions | string | undefined,
-  ports: EnginePorts,
+  ports: ContainerEngineDependencies,
 ): Promise<OpenContainerRuntime | null> {
   if (options === undefined) return null
   const { connectContainerEngine } = await import('./container-runtime.ts')

@@ -79,7 +79,7 @@ async function* readLines(response: IncomingMessage): AsyncGenerator<string> {
 }
 
 /** Pulls a tag or a digest. Returns the digest that the engine reports, if it reports one. */
-async function pull(name: string, version: string, options: PullOptions): Promise<string | null> {
+async function pullTagOrDigest(name: string, version: string, options: PullOptions): Promise<string | null> {
   const { api, clock, signal } = options
   const login = options.login()
   const stalled = new AbortController()
@@ -139,11 +139,11 @@ export async function pullImage({ name, tag, sha256 }: ImageReference, options: 
   if (sha256 !== null) {
     const present = await inspectImage(`${name}@sha256:${sha256}`, options)
     if (present !== null) return present.image
-    await pull(name, `sha256:${sha256}`, options)
+    await pullTagOrDigest(name, `sha256:${sha256}`, options)
     return await findPulled(`sha256:${sha256}`)
   }
   const version = tag ?? 'latest'
-  const pulled = await pull(name, version, options).catch((error: unknown) => {
+  const pulled = await pullTagOrDigest(name, version, options).catch((error: unknown) => {
     if (error instanceof ClusterError && error.code === 'IMAGE_UNAVAILABLE') return error
     throw error
   })

@@ -8,7 +8,7 @@ export interface RegistryLogin {
   readonly password: string
 }
 
-const FILE_NAME = 'the file with the logins for registries'
+const LOGINS_FILE_DESCRIPTION = 'the file with the logins for registries'
 const DOCKER_HUB = /^(?:index\.|registry-1\.)?docker\.io$/
 
 /** Returns the host of a key such as `https://index.docker.io/v1/`, or of a canonical image name. */
@@ -26,14 +26,17 @@ function parseLogin(entry: unknown): RegistryLogin | null {
 const noPasswordError = (host: string): ClusterError =>
   new ClusterError(
     'USAGE',
-    `${FILE_NAME} has no user and password for ${JSON.stringify(host.slice(host.lastIndexOf('@') + 1))}; run docker login without a credential helper, or remove that entry`,
+    `${LOGINS_FILE_DESCRIPTION} has no user and password for ${JSON.stringify(host.slice(host.lastIndexOf('@') + 1))}; run docker login without a credential helper, or remove that entry`,
   )
 
 /** Returns the logins by the host of their registry. An entry without a password is null. */
 function readEntries(path: string): ReadonlyMap<string, RegistryLogin | null> {
-  const auths = fieldOf(parseJsonOrNull(decodeText(readSecretFile(path, FILE_NAME))), 'auths')
+  const auths = fieldOf(parseJsonOrNull(decodeText(readSecretFile(path, LOGINS_FILE_DESCRIPTION))), 'auths')
   if (typeof auths !== 'object' || auths === null)
-    throw new ClusterError('USAGE', `${FILE_NAME} has no "auths"; write it by docker login without a credential helper`)
+    throw new ClusterError(
+      'USAGE',
+      `${LOGINS_FILE_DESCRIPTION} has no "auths"; write it by docker login without a credential helper`,
+    )
   const entries = new Map<string, RegistryLogin | null>()
   for (const [key, entry] of Object.entries(auths)) {
     const host = registryHostOf(key)

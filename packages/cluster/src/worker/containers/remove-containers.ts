@@ -2,7 +2,7 @@ import { randomBytes } from 'node:crypto'
 import { readFileSync, statSync } from 'node:fs'
 import { dirname } from 'node:path'
 import type { Clock } from '@leastwise/identity'
-import type { AnnounceNode } from '../../contract/events.ts'
+import type { AnnounceNodeEvent } from '../../contract/events.ts'
 import { toPublicError } from '../../errors.ts'
 import { type ContainerOwner, containerNameOf, OWNER_LABELS } from './container-config.ts'
 import { CONFLICT, type EngineApi, engineRefusedError, fieldOf, isSuccess, NOT_FOUND } from './engine-api.ts'
@@ -52,7 +52,7 @@ export async function listWorkerContainers(api: EngineApi, signal: AbortSignal):
   })
 }
 
-const deviceAbove = (root: string): string => String(statSync(dirname(root)).dev)
+const deviceIdOfParentDirectory = (root: string): string => String(statSync(dirname(root)).dev)
 
 function readBootId(): string {
   try {
@@ -64,11 +64,11 @@ function readBootId(): string {
 }
 
 /** Returns the labels of a new run of a worker. */
-export const createContainerOwner = (node: string, root: string): ContainerOwner => ({
+export const createOwnerLabels = (node: string, root: string): ContainerOwner => ({
   node,
   run: randomBytes(RUN_ID_BYTES).toString('hex'),
   root,
-  device: deviceAbove(root),
+  device: deviceIdOfParentDirectory(root),
   boot: readBootId(),
 })
 
@@ -80,7 +80,7 @@ export const createContainerOwner = (node: string, root: string): ContainerOwner
 export function isOrphaned({ root, device, boot, state }: WorkerContainer, own: ContainerOwner): boolean {
   if (boot !== own.boot && boot !== '' && own.boot !== '' && state !== 'running') return true
   try {
-    return deviceAbove(root) === device && statSync(root, { throwIfNoEntry: false }) === undefined
+    return deviceIdOfParentDirectory(root) === device && statSync(root, { throwIfNoEntry: false }) === undefined
   } catch {
     return false
   }
@@ -89,7 +89,11 @@ export function isOrphaned({ root, device, boot, state }: WorkerContainer, own: 
 /** @param signal - Ends the retries. */
 export function createContainerRemover(
   api: EngineApi,
-  { announce, clock, signal }: { readonly announce: AnnounceNode; readonly clock: Clock; readonly signal: AbortSignal },
+  {
+    announce,
+    clock,
+    signal,
+  }: { readonly announce: AnnounceNodeEvent; readonly clock: Clock; readonly signal: AbortSignal },
 ): ContainerRemover {
   const pending = new Set<string>()
   const attempt = async (name: string): Promise<void> => {

@@ -3,9 +3,9 @@ import { constants } from 'node:os'
 import { PassThrough, type Readable } from 'node:stream'
 import type { Clock } from '@leastwise/identity'
 import type { RunningTask, TaskExit } from '@leastwise/secrets/node'
-import { createSharedAbort } from '../../system/shared-abort.ts'
+import { createSharedAbortController } from '../../system/shared-abort.ts'
 import { splitOutput } from './container-output.ts'
-import { createContainerReload, isProcessVisible } from './container-process.ts'
+import { createContainerReloader, isProcessVisible } from './container-process.ts'
 import {
   CONFLICT,
   type EngineApi,
@@ -56,12 +56,12 @@ const KILLED_EXIT_CODE = 128 + constants.signals.SIGKILL
 /** How long an ended container's output may take. The task's printer has given up on it by then. */
 const OUTPUT_TIMEOUT_MS = 5_000
 
-const ENDED_MEANWHILE = 'its container ended while the container engine was away'
+const ENDED_DURING_OUTAGE_MESSAGE = 'its container ended while the container engine was away'
 
 const unknownExit = (why: string): ContainerExit => ({ code: null, signal: null, message: why })
 
 /** The connections to one container. */
-function createContainerLink({ api, name }: RunOptions, signal: AbortSignal) {
+function createContainerConnections({ api, name }: RunOptions, signal: AbortSignal) {
   const path = `/containers/${name}`
   const output = { stdout: new PassThrough(), stderr: new PassThrough() }
   let copying = Promise.resolve()
@@ -105,11 +105,11 @@ function createContainerLink({ api, name }: RunOptions, signal: AbortSignal) {
   }
 }
 
-type ContainerLink = ReturnType<typeof createContainerLink>
+type ContainerConnections = ReturnType<typeof createContainerConnections>
 
 /** Waits for a container's exit. If the engine restarts, the container may have survived, so it is followed again. */
 async function waitForExit(
-  link: ContainerLink,
+  link: ContainerConnections,
   first: IncomingMessage,
   { clock, onEngineLost, signal }: Pick<RunOptions, 'clock' | 'onEngineLost' | 'signal'>,
   isProcessGone: () => boolean,
@@ -123,7 +123,11 @@ async function waitForExit(
         if (fieldOf(state, 'Running') !== true) {
           const code = fieldOf(state, 'ExitCode')
           // The engine may have stopped the container itself. So the code 0 does not show that the work is done.
-          return { code: typeof code === 'number' && code > 0 ? code : null, signal: null, message: ENDED_MEANWHILE }
+          return {
+            code: typeof code === 'number' && code > 0 ? code : null,
+            signal: null,
+            message: ENDED_DURING_OUTAGE_MESSAGE,
+          }
         }
         exit = await link.follow('not-running')
         absentSince = null
@@ -135,7 +139,7 @@ async function waitForExit(
       signal.throwIfAborted()
       exit = null
       if (absentSince === null) onEngineLost(error)
-      else if (isProcessGone()) return unknownExit(ENDED_MEANWHILE)
+      else if (isProcessGone()) return unknownExit(ENDED_DURING_OUTAGE_MESSAGE)
       absentSince ??= clock.now()
       if (clock.now() - absentSince >= MAX_ENGINE_ABSENCE_MS)
         return unknownExit('the container engine was away for a minute')
@@ -151,15 +155,15 @@ async function waitForExit(
  */
 export async function runContainer(options: RunOptions): Promise<RunningContainer> {
   const { api, name, config, stopSignal, remove, clock, signal, closed } = options
-  const connected = createSharedAbort()
-  const waiting = createSharedAbort()
+  const connected = createSharedAbortController()
+  const waiting = createSharedAbortController()
   const disconnect = (): void => {
     closed.removeEventListener('abort', disconnect)
     waiting.abort()
     connected.abort()
   }
   closed.addEventListener('abort', disconnect)
-  const link = createContainerLink(options, connected.signal)
+  const link = createContainerConnections(options, connected.signal)
   const start = async () => {
     // A cancelled request could still create the container after its removal. So the answer is always awaited.
     const creation = { method: 'POST', path: '/containers/create', query: { name }, body: config } as const
@@ -215,6 +219,6 @@ export async function runContainer(options: RunOptions): Promise<RunningContaine
     signal: (sent) => {
       if (!waiting.signal.aborted && !isKilled) (sent === 'SIGKILL' ? kill() : terminate()).catch(() => undefined)
     },
-    reload: (sent) => createContainerReload({ id, pid }, sent, async () => await link.send(sent)),
+    reload: (sent) => createContainerReloader({ id, pid }, sent, async () => await link.send(sent)),
   }
 }

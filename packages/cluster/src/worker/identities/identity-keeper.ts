@@ -1,24 +1,24 @@
 import type { Clock } from '@leastwise/identity'
 import { Secret, type SecretReader, SecretsError } from '@leastwise/secrets'
 import type { AskForTaskIdentity, Task } from '@leastwise/swarm'
-import type { AnnounceNode } from '../../contract/events.ts'
+import type { AnnounceNodeEvent } from '../../contract/events.ts'
 import { type IdentityFile, listIdentityFiles } from '../../contract/tasks/task-identity.ts'
 import { errorCodeOf, toPublicError } from '../../errors.ts'
 import { createDeadline } from '../../system/deadline.ts'
-import { createSharedAbort } from '../../system/shared-abort.ts'
+import { createSharedAbortController } from '../../system/shared-abort.ts'
 import { sleepUntilWoken } from '../../system/sleepers.ts'
 import { identityValueId, isIdentityValueId, readAssignedIdentity } from './identity-files.ts'
 import { type Credential, requestCredential, wipeCredential } from './identity-requests.ts'
 
 /** The values that a task's files are made from. */
-export interface TaskValues {
+export interface TaskFileValues {
   readonly reader: SecretReader
   /** Returns the versions of the values that the reader returns now. */
   readonly versions: () => ReadonlyMap<string, number>
 }
 
 /** Gets the JWTs and certificates of a worker's tasks, and renews them. */
-export interface IdentityKeeper {
+export interface TaskIdentityRenewer {
   /** Call it for each new session. */
   readonly connect: (ask: AskForTaskIdentity | null) => void
   /**
@@ -26,7 +26,7 @@ export interface IdentityKeeper {
    *
    * @throws ClusterError `TASK_INVALID` if the manager will not issue them; the reason of `signal`.
    */
-  readonly open: (task: Task, secrets: TaskValues, signal: AbortSignal) => Promise<TaskValues>
+  readonly open: (task: Task, secrets: TaskFileValues, signal: AbortSignal) => Promise<TaskFileValues>
   /** Resolves when no file of the task is due for its renewal. Throws as `open` does. */
   readonly whenFresh: (taskId: string, signal: AbortSignal) => Promise<void>
   /** Call it when the manager has sent a started task again. Its keys may have changed. */
@@ -37,14 +37,14 @@ export interface IdentityKeeper {
   readonly clear: () => void
 }
 
-interface IdentityKeeperOptions {
+interface TaskIdentityRenewerOptions {
   readonly clock: Clock
-  readonly announce: AnnounceNode
+  readonly announce: AnnounceNodeEvent
   /** Called when a task has a new value. */
   readonly onRenewed: (taskId: string) => void
 }
 
-interface KeptFile {
+interface IdentityFileState {
   readonly id: string
   readonly file: IdentityFile
   credential: Credential | null
@@ -55,8 +55,8 @@ interface KeptFile {
   failure: unknown
 }
 
-interface KeptTask {
-  readonly files: readonly KeptFile[]
+interface TaskIdentityState {
+  readonly files: readonly IdentityFileState[]
   readonly over: AbortController
   /** The renewals of the task, while they wait. */
   readonly renewals: Set<() => void>
@@ -76,13 +76,13 @@ function wakeAll(sleepers: ReadonlySet<() => void>): void {
 }
 
 /** Returns the time until a file has to be renewed; 0 if it is due. */
-function timeUntilRenewal({ credential, file, wantedKeyId }: KeptFile, now: number): number {
+function timeUntilRenewal({ credential, file, wantedKeyId }: IdentityFileState, now: number): number {
   if (credential === null || (wantedKeyId ?? credential.keyId) !== credential.keyId) return 0
   // A clock that was set back must not delay the renewal.
   return Math.max(0, file.lifetimeMs / 2 - Math.abs(now - credential.askedAt))
 }
 
-function withIdentityFiles({ reader, versions }: TaskValues, files: readonly KeptFile[]): TaskValues {
+function withIdentityFiles({ reader, versions }: TaskFileValues, files: readonly IdentityFileState[]): TaskFileValues {
   const entries = () =>
     files.flatMap(({ id, credential, version }) => [
       { id, version, value: credential?.content },
@@ -118,13 +118,21 @@ function createRequestQueue(): <Result>(call: () => Promise<Result>) => Promise<
   }
 }
 
-export function createIdentityKeeper({ clock, announce, onRenewed }: IdentityKeeperOptions): IdentityKeeper {
-  const tasks = new Map<string, KeptTask>()
+export function createTaskIdentityRenewer({
+  clock,
+  announce,
+  onRenewed,
+}: TaskIdentityRenewerOptions): TaskIdentityRenewer {
+  const tasks = new Map<string, TaskIdentityState>()
   const inTurn = createRequestQueue()
   let ask: AskForTaskIdentity | null = null
 
   /** Renews one file until its task is closed. */
-  const keepRenewed = async (taskId: string, kept: KeptFile, { over, renewals, starts }: KeptTask): Promise<void> => {
+  const keepRenewed = async (
+    taskId: string,
+    kept: IdentityFileState,
+    { over, renewals, starts }: TaskIdentityState,
+  ): Promise<void> => {
     const { signal } = over
     const isOver = (): boolean => signal.aborted
     const wait = async (ms: number): Promise<void> => {
@@ -161,7 +169,7 @@ export function createIdentityKeeper({ clock, announce, onRenewed }: IdentityKee
     }
   }
 
-  const whenFresh: IdentityKeeper['whenFresh'] = async (taskId, signal) => {
+  const whenFresh: TaskIdentityRenewer['whenFresh'] = async (taskId, signal) => {
     const task = tasks.get(taskId)
     if (task === undefined) return
     wakeAll(task.renewals)
@@ -195,9 +203,14 @@ export function createIdentityKeeper({ clock, announce, onRenewed }: IdentityKee
       signal.throwIfAborted()
       const empty = { credential: null, version: 0, wantedKeyId: null, failure: null }
       const files = listIdentityFiles(identity).map(
-        (file, at): KeptFile => ({ id: identityValueId(at), file, ...empty }),
+        (file, at): IdentityFileState => ({ id: identityValueId(at), file, ...empty }),
       )
-      const kept: KeptTask = { files, over: createSharedAbort(), renewals: new Set(), starts: new Set() }
+      const kept: TaskIdentityState = {
+        files,
+        over: createSharedAbortController(),
+        renewals: new Set(),
+        starts: new Set(),
+      }
       tasks.set(task.id, kept)
       for (const file of files) void keepRenewed(task.id, file, kept)
       await whenFresh(task.id, signal)

@@ -30,7 +30,7 @@ function toRefusalError(code: string): Error {
 }
 
 /** A manager must not be able to put other text into a file of signed work. */
-const wrongAnswerError = (): Error =>
+const wrongIdentityAnswerError = (): Error =>
   new ClusterError('TASK_INVALID', 'the manager has sent something other than the identity of the task; check it')
 
 function isJwtFor(audience: string, text: string): boolean {
@@ -50,7 +50,7 @@ function checkCertificate(text: string, publicKey: Uint8Array): string {
   } catch {
     // The error below covers this case.
   }
-  throw wrongAnswerError()
+  throw wrongIdentityAnswerError()
 }
 
 const toSecret = (text: string): Secret => new Secret(new TextEncoder().encode(text))
@@ -75,7 +75,7 @@ export async function requestCredential(
   }
   if (audience !== null) {
     const { credential, keyId } = await send(new Uint8Array())
-    if (!isJwtFor(audience, credential)) throw wrongAnswerError()
+    if (!isJwtFor(audience, credential)) throw wrongIdentityAnswerError()
     return { content: toSecret(credential), privateKey: null, keyId, askedAt }
   }
   const key = createNodeKey()

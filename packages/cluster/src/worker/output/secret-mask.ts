@@ -124,15 +124,15 @@ export function createSecretMask(secrets: readonly Secret[]): SecretMask {
 }
 
 /** At most this many characters of a message are read. That fits a secret of the largest size and the text after it. */
-const MAX_READ_CHARS = 1024 * 1024
+const MAX_SCANNED_MESSAGE_CHARS = 1024 * 1024
 
 /** Masks a result or an error, and then cuts it to the length that the manager keeps. */
 export function maskMessage(secrets: readonly Secret[], message: string): string {
   if (message === '') return message
   const mask = createSecretMask(secrets)
-  const shown = mask.next(Buffer.from(message.slice(0, MAX_READ_CHARS)))
+  const shown = mask.next(Buffer.from(message.slice(0, MAX_SCANNED_MESSAGE_CHARS)))
   // If the message was truncated, the bytes that the mask holds back are dropped. They may be the first part of a
   // secret.
-  const bytes = Buffer.concat([shown, message.length > MAX_READ_CHARS ? EMPTY_BUFFER : mask.end()])
+  const bytes = Buffer.concat([shown, message.length > MAX_SCANNED_MESSAGE_CHARS ? EMPTY_BUFFER : mask.end()])
   return truncateTaskMessage(bytes.toString('utf8', 0, 4 * MAX_MESSAGE_CHARS))
 }

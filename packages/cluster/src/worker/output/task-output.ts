@@ -14,7 +14,7 @@ const LINE_FEED = 10
 const MAX_UTF8_CHARACTER_BYTES = 4
 
 /** Passes the output of one task's programs to its readers. */
-export interface TaskPrinter {
+export interface TaskOutputForwarder {
   /** Reads a program's output until the streams close. */
   readonly take: (program: Readonly<Record<'stderr' | 'stdout', Readable | null>>) => void
   /** Masks a result or an error of the task. Call it before `end`, which wipes the secrets. */
@@ -40,10 +40,10 @@ function completeUtf8Length(bytes: Uint8Array): number {
  * @param echo - Receives the masked output as it arrives. If this stream is not read, the task blocks, but the worker
  * does not.
  */
-export function createTaskPrinter(
+export function createTaskOutputForwarder(
   writer: OutputWriter,
   { secrets, echo }: { readonly secrets: readonly Secret[]; readonly echo: Writable | null },
-): TaskPrinter {
+): TaskOutputForwarder {
   /** The open streams, each with the function that passes on its last bytes. */
   const streams = new Map<Readable, () => void>()
   const taken: Promise<void>[] = []

@@ -6,7 +6,7 @@ import { openNodeDirectory } from '../node-directory.ts'
 import type { JoinedNode, NodeSettings } from '../node-settings.ts'
 import { evictedError, runNode } from '../run-node.ts'
 import { openChannel } from './channel.ts'
-import { type FollowerMessage, type HolderMessage, PROTOCOL, type Update } from './messages.ts'
+import { type FollowerMessage, type NodeStateUpdate, PROTOCOL_VERSION, type SessionHolderMessage } from './messages.ts'
 import type { NodeMirror } from './node-mirror.ts'
 import { createSecretServer, type SecretServer } from './shared-secrets.ts'
 
@@ -14,29 +14,29 @@ import { createSecretServer, type SecretServer } from './shared-secrets.ts'
  * The events that every process of the node announces. All other events concern the session and the tasks, which only
  * the holder has.
  */
-const SHARED_EVENTS: ReadonlySet<NodeAnnouncement['event']> = new Set(['evicted', 'renewed', 'trust-bundle'])
+const EVENTS_FOR_ALL_PROCESSES: ReadonlySet<NodeAnnouncement['event']> = new Set(['evicted', 'renewed', 'trust-bundle'])
 
 /** Sends the state of the node to the `NodeMirror` of this process, and to each of the node's other processes. */
-function createPublisher(mirror: NodeMirror) {
+function createNodeStatePublisher(mirror: NodeMirror) {
   /** The first entry is the identity, which a mirror needs before the rest. */
-  const latest = new Map<Update['type'], Update>()
+  const latest = new Map<NodeStateUpdate['type'], NodeStateUpdate>()
   const receivers = new Set([mirror.take])
   const sockets = new Set<Socket>()
   let setSecrets = (_secrets: JoinedNode['secrets']): void => undefined
   const secrets = new Promise<JoinedNode['secrets']>((resolve) => {
     setSecrets = resolve
   })
-  const publish = (message: HolderMessage): void => {
+  const publish = (message: SessionHolderMessage): void => {
     for (const send of receivers) send(message)
   }
   const accept = (socket: Socket): void => {
     let server: Promise<SecretServer> | null = null
-    const send = openChannel<{ sent: HolderMessage; received: FollowerMessage }>(socket, (message) => {
+    const send = openChannel<{ sent: SessionHolderMessage; received: FollowerMessage }>(socket, (message) => {
       if (message.type !== 'hello')
         void server?.then(({ take }) => {
           take(message)
         })
-      else if (message.protocol === PROTOCOL) {
+      else if (message.protocol === PROTOCOL_VERSION) {
         server ??= secrets.then((source) => createSecretServer(source, send))
         for (const each of [message, ...latest.values()]) send(each)
         receivers.add(send)
@@ -55,7 +55,7 @@ function createPublisher(mirror: NodeMirror) {
     accept,
     publish,
     setSecrets,
-    update: (update: Update): void => {
+    update: (update: NodeStateUpdate): void => {
       latest.set(update.type, update)
       publish(update)
     },
@@ -72,8 +72,8 @@ function createPublisher(mirror: NodeMirror) {
  *
  * @throws ClusterError `ALREADY_RUNNING` if another process was faster.
  */
-export async function holdSession(settings: NodeSettings, mirror: NodeMirror): Promise<'evicted' | 'stopped'> {
-  const { accept, publish, update, setSecrets, close } = createPublisher(mirror)
+export async function runAsSessionHolder(settings: NodeSettings, mirror: NodeMirror): Promise<'evicted' | 'stopped'> {
+  const { accept, publish, update, setSecrets, close } = createNodeStatePublisher(mirror)
   const knownId = mirror.nodeId()
   const own: { server?: SecretServer; onEvictions?: (view: EvictionView) => void } = {}
   const joined = ({ credentials, evictions, secrets }: JoinedNode): void => {
@@ -106,7 +106,7 @@ export async function holdSession(settings: NodeSettings, mirror: NodeMirror): P
       },
       joined,
       announce: (event) => {
-        if (SHARED_EVENTS.has(event.event)) publish({ type: 'event', event })
+        if (EVENTS_FOR_ALL_PROCESSES.has(event.event)) publish({ type: 'event', event })
         else settings.announce(event)
       },
       onNetworkKeys: (keys) => {

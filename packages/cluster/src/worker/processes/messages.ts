@@ -6,10 +6,10 @@ import type { NodeAnnouncement } from '../../contract/events.ts'
  * The version of the protocol between a node's processes. Processes with different versions cannot share a node. Adding
  * a kind of message does not need a new version.
  */
-export const PROTOCOL = 1
+export const PROTOCOL_VERSION = 1
 
 /** A change of the node's state. A new follower gets the last one of each type. */
-export type Update =
+export type NodeStateUpdate =
   | { readonly type: 'identity'; readonly credentials: NodeCredentials }
   /** `view` is the form of the file `evictions`. */
   | { readonly type: 'evictions'; readonly view: Uint8Array }
@@ -31,7 +31,11 @@ interface Hello {
 }
 
 /** What the process that holds the session sends. */
-export type HolderMessage = Hello | SecretAnswer | Update | { readonly type: 'event'; readonly event: NodeAnnouncement }
+export type SessionHolderMessage =
+  | Hello
+  | SecretAnswer
+  | NodeStateUpdate
+  | { readonly type: 'event'; readonly event: NodeAnnouncement }
 
 /** `get` asks for one value. `next` begins a watch, or asks for its next value. `cancel` ends either. */
 export type SecretRequest =

@@ -8,11 +8,11 @@ import {
 import { systemClock, systemDigest, systemVerifier } from '@leastwise/identity/node'
 import type { NodeCredentials } from '@leastwise/swarm'
 import { parseOrigins } from '../../node-to-node/proofs/proof-url.ts'
-import { createSharedAbort } from '../../system/shared-abort.ts'
-import { createManagerTime } from '../manager-time.ts'
+import { createSharedAbortController } from '../../system/shared-abort.ts'
+import { createManagerSyncedClock } from '../manager-time.ts'
 import type { NodeSettings } from '../node-settings.ts'
 import { createNodeTls, type NodeTls } from '../node-tls.ts'
-import type { HolderMessage } from './messages.ts'
+import type { SessionHolderMessage } from './messages.ts'
 import { createSecretClient, type SecretClient } from './shared-secrets.ts'
 
 /**
@@ -21,7 +21,7 @@ import { createSecretClient, type SecretClient } from './shared-secrets.ts'
  * working.
  */
 export interface NodeMirror extends Pick<SecretClient, 'connect'> {
-  readonly take: (message: HolderMessage) => void
+  readonly take: (message: SessionHolderMessage) => void
   /** Null until the first identity has arrived. */
   readonly nodeId: () => string | null
   /** Fires when the node was removed, or its directory has the identity of another node. */
@@ -55,10 +55,10 @@ function mirrorEvictions(credentials: NodeCredentials): { held: HeldEvictions; t
 export function createNodeMirror(settings: NodeSettings): NodeMirror {
   const { announce, clock = systemClock } = settings
   const origins = parseOrigins('openNode', settings.origin)
-  const closed = createSharedAbort()
+  const closed = createSharedAbortController()
   const evicted = new AbortController()
   const client = createSecretClient(closed.signal, clock)
-  const time = createManagerTime(clock, closed.signal)
+  const time = createManagerSyncedClock(clock, closed.signal)
   let node: { readonly id: string; readonly own: NodeTls; readonly takeEvictions: (bytes: Uint8Array) => void } | null =
     null
 

@@ -11,8 +11,8 @@ import { resolveDataDirectory } from '../../system/volumes/adopt-directory.ts'
 import type { NodeSettings } from '../node-settings.ts'
 import { closedError, evictedError } from '../run-node.ts'
 import { openChannel } from './channel.ts'
-import { holdSession } from './hold-session.ts'
-import { type FollowerMessage, type HolderMessage, PROTOCOL } from './messages.ts'
+import { runAsSessionHolder } from './hold-session.ts'
+import { type FollowerMessage, PROTOCOL_VERSION, type SessionHolderMessage } from './messages.ts'
 import { createNodeMirror, type NodeMirror } from './node-mirror.ts'
 
 const RETRY_MS = 50
@@ -20,7 +20,7 @@ const RETRY_MS = 50
  * This many refusals are needed to conclude that a process does not share its node. One is not enough, because a holder
  * that is just ending also closes a connection without an answer.
  */
-const LEAST_REFUSALS = 5
+const REFUSALS_BEFORE_GIVING_UP = 5
 /** How long `openNode` waits for the holder's first answer if `waitForDirectoryMs` is 0. A holder may be busy. */
 // Limit (Members): wait of `openNode` with `multiProcess` for the process with the session | $, or `waitForDirectoryMs` | `ALREADY_RUNNING`
 const DEFAULT_ANSWER_WAIT_MS = 30_000
@@ -35,7 +35,7 @@ interface FollowOptions extends Pick<NodeSettings, 'announce' | 'signal'> {
   readonly timeoutMs: number | null
 }
 
-const silentHolderError = (directory: string): ClusterError =>
+const sessionHolderTimeoutError = (directory: string): ClusterError =>
   new ClusterError(
     'ALREADY_RUNNING',
     `the process that holds the node in ${directory} does not answer; end that process, or raise waitForDirectoryMs`,
@@ -47,7 +47,7 @@ const silentHolderError = (directory: string): ClusterError =>
  * @returns `absent` if no process listens, `refused` if the process does not share its node, and `silent` if its first
  * answer has not come in time.
  */
-async function follow(
+async function followSessionHolder(
   path: string,
   mirror: NodeMirror,
   { announce, signal, clock, timeoutMs }: FollowOptions,
@@ -55,7 +55,7 @@ async function follow(
   let outcome: FollowOutcome = 'absent'
   const timer = new AbortController()
   const socket = connect(path)
-  const send = openChannel<{ sent: FollowerMessage; received: HolderMessage }>(socket, (message) => {
+  const send = openChannel<{ sent: FollowerMessage; received: SessionHolderMessage }>(socket, (message) => {
     if (message.type !== 'hello') {
       mirror.take(message)
       return
@@ -76,7 +76,7 @@ async function follow(
   if (timeoutMs !== null) clock.sleep(timeoutMs, { signal: timer.signal }).then(giveUp, () => undefined)
   socket.on('connect', () => {
     outcome = 'refused'
-    send({ type: 'hello', protocol: PROTOCOL })
+    send({ type: 'hello', protocol: PROTOCOL_VERSION })
   })
   await new Promise((done) => socket.on('close', done))
   signal.removeEventListener('abort', stop)
@@ -89,7 +89,7 @@ async function follow(
  * Holds the node's session, or follows the process that holds it. The role can change repeatedly, until the signal
  * fires or the node is removed.
  */
-async function takeTurns(settings: NodeSettings, mirror: NodeMirror): Promise<'evicted' | 'stopped'> {
+async function holdOrFollowSession(settings: NodeSettings, mirror: NodeMirror): Promise<'evicted' | 'stopped'> {
   const { announce, clock = systemClock, waitForDirectoryMs = 0 } = settings
   // The program may change its working directory before this process takes over.
   const directory = resolve(resolveDataDirectory(settings.directory))
@@ -110,25 +110,30 @@ async function takeTurns(settings: NodeSettings, mirror: NodeMirror): Promise<'e
     const leftMs = Math.max(silentSince + answerWaitMs - clock.now(), MIN_ANSWER_WAIT_MS)
     // A node that is open already keeps its services, and waits for a holder without a limit.
     const timeoutMs = mirror.nodeId() === null ? leftMs : null
-    const outcome = await follow(workerSocketPath(home.path), mirror, { announce, signal, clock, timeoutMs })
+    const outcome = await followSessionHolder(workerSocketPath(home.path), mirror, {
+      announce,
+      signal,
+      clock,
+      timeoutMs,
+    })
     if (settings.signal.aborted || mirror.evicted.aborted) break
     if (outcome === 'ended') silentSince = clock.now()
-    if (outcome === 'silent') throw silentHolderError(directory)
+    if (outcome === 'silent') throw sessionHolderTimeoutError(directory)
     const count = outcome === 'refused' ? refusals.count + 1 : 0
     refusals = { count, since: count > 1 ? refusals.since : clock.now() }
-    if (count >= LEAST_REFUSALS && clock.now() - refusals.since >= waitForDirectoryMs)
+    if (count >= REFUSALS_BEFORE_GIVING_UP && clock.now() - refusals.since >= waitForDirectoryMs)
       throw new ClusterError(
         'ALREADY_RUNNING',
         `another worker runs in ${directory} and does not share its node; give it the option multiProcess, or stop it first`,
       )
     if (outcome === 'absent')
       try {
-        return await holdSession({ ...settings, directory }, mirror)
+        return await runAsSessionHolder({ ...settings, directory }, mirror)
       } catch (error) {
         if (errorCodeOf(error) === 'NODE_EVICTED' && mirror.nodeId() !== null) return 'evicted'
         if (errorCodeOf(error) !== 'ALREADY_RUNNING') throw error
         // A stopped holder also seems absent, once the backlog of its socket is full.
-        if (timeoutMs !== null && clock.now() - silentSince >= answerWaitMs) throw silentHolderError(directory)
+        if (timeoutMs !== null && clock.now() - silentSince >= answerWaitMs) throw sessionHolderTimeoutError(directory)
       }
     await clock.sleep(RETRY_MS, { signal }).catch(() => undefined)
   }
@@ -149,7 +154,7 @@ export async function runSharedNode(settings: NodeSettings): Promise<'evicted' |
     mirror.close(evictedError())
   })
   try {
-    const end = await takeTurns(settings, mirror)
+    const end = await holdOrFollowSession(settings, mirror)
     if (end === 'evicted') mirror.close(evictedError())
     return end
   } catch (error) {

@@ -79,9 +79,9 @@ export interface SecretClient {
 
 /** The holder waits 30 seconds for a manager. This wait is longer, so that the holder's own error arrives first. */
 // Limit (Secrets and tasks): wait of `node.secrets.get` for the process with the session | $ | `MANAGER_UNREACHABLE`
-const HOLDER_TIMEOUT_MS = 35_000
+const SESSION_HOLDER_TIMEOUT_MS = 35_000
 
-function errorOf({ name, code, message }: NonNullable<SecretAnswer['error']>): Error {
+function deserializeError({ name, code, message }: NonNullable<SecretAnswer['error']>): Error {
   if (name === 'SecretsError') return new SecretsError(code as SecretsError['code'], message)
   if (name === 'SwarmError') return new SwarmError(code as SwarmError['code'], message)
   return new ClusterError(code as ClusterError['code'], message)
@@ -115,7 +115,7 @@ export function createSecretClient(closed: AbortSignal, clock: Clock): SecretCli
       sleepers.delete(wake)
       waiting.delete(request.id)
       const { value, error } = outcome.answer ?? {}
-      if (error !== undefined) throw errorOf(error)
+      if (error !== undefined) throw deserializeError(error)
       if (value !== undefined) return Buffer.from(value.buffer)
     }
     return null
@@ -149,7 +149,7 @@ export function createSecretClient(closed: AbortSignal, clock: Clock): SecretCli
     secrets: {
       get: async (name, options = {}) => {
         const { id, signal } = begin('node.secrets.get', name, options)
-        using patience = createDeadline(signal, HOLDER_TIMEOUT_MS, clock)
+        using patience = createDeadline(signal, SESSION_HOLDER_TIMEOUT_MS, clock)
         try {
           const value = await ask({ type: 'get', id, name }, patience.signal)
           if (value !== null) return value

@@ -10,7 +10,7 @@ import type { IsolationCapabilities, TmpfsMount } from '@leastwise/secrets/node'
 /** The file system on which tasks find their secret files. */
 export type DeliveryMount = ExchangeableMount & Pick<TmpfsMount, 'remove' | 'root'>
 
-export interface DeliveryPlace {
+export interface SecretDeliveryLocation {
   readonly mount: DeliveryMount
   /** The isolation that tasks can get on this mount. */
   readonly capabilities: IsolationCapabilities

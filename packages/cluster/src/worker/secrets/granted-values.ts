@@ -1,6 +1,6 @@
 import { Secret, SecretsError } from '@leastwise/secrets'
 import type { AssignedSecret, AssignmentChange, AssignmentSet } from '@leastwise/swarm'
-import type { AnnounceNode } from '../../contract/events.ts'
+import type { AnnounceNodeEvent } from '../../contract/events.ts'
 import { READER_ID_PREFIX } from '../../contract/grantee.ts'
 import { VERSION_LABEL } from '../../contract/labels.ts'
 import type { SecretReporter } from './secret-reports.ts'
@@ -27,7 +27,7 @@ export interface GrantedValue {
 }
 
 /** Keeps the values for the node's own program in memory, apart from the values of its tasks. */
-export interface GrantedValues {
+export interface GrantedSecretStore {
   /** Applies the changes that are for the node's own program, and returns the set without them. */
   readonly apply: (set: AssignmentSet) => AssignmentSet
   /** Finds a value by `NAME`, `NAME.next` or `NAME.previous`, in lower case. */
@@ -36,10 +36,10 @@ export interface GrantedValues {
   readonly close: () => void
 }
 
-interface GrantedValuesOptions {
+interface GrantedSecretStoreOptions {
   readonly readerId: string
   readonly reporter: Pick<SecretReporter, 'held' | 'taken' | 'wiped'>
-  readonly announce: AnnounceNode
+  readonly announce: AnnounceNodeEvent
 }
 
 function changedSecretId(change: AssignmentChange): string {
@@ -48,12 +48,13 @@ function changedSecretId(change: AssignmentChange): string {
   return change.item.secret.id
 }
 
-const isForReader = (change: AssignmentChange): boolean => changedSecretId(change).startsWith(READER_ID_PREFIX)
+const isChangeForNodeReader = (change: AssignmentChange): boolean =>
+  changedSecretId(change).startsWith(READER_ID_PREFIX)
 
 const versionsOfSecret = ({ values }: Pick<GrantedSecret, 'values'>, only?: string): ReadonlyMap<string, number> =>
   new Map([...values].flatMap(([id, { version }]) => ((only ?? id) === id ? [[id, version] as const] : [])))
 
-function createGrantedSecret(id: string, name: string, reporter: GrantedValuesOptions['reporter']): GrantedSecret {
+function createGrantedSecret(id: string, name: string, reporter: GrantedSecretStoreOptions['reporter']): GrantedSecret {
   const values: GrantedSecret['values'] = new Map()
   const valueOf = (valueId: string): Secret => {
     const held = values.get(valueId)
@@ -74,7 +75,11 @@ function createGrantedSecret(id: string, name: string, reporter: GrantedValuesOp
   return { id, name, values, uptake, watchers: new Set() }
 }
 
-export function createGrantedValues({ readerId, reporter, announce }: GrantedValuesOptions): GrantedValues {
+export function createGrantedSecretStore({
+  readerId,
+  reporter,
+  announce,
+}: GrantedSecretStoreOptions): GrantedSecretStore {
   const byId = new Map<string, GrantedSecret>()
   const byName = new Map<string, GrantedSecret>()
   let isClosed = false
@@ -131,7 +136,7 @@ export function createGrantedValues({ readerId, reporter, announce }: GrantedVal
 
   return {
     apply: (set) => {
-      const own = set.changes.filter(isForReader)
+      const own = set.changes.filter(isChangeForNodeReader)
       const named = new Set(own.map(changedSecretId))
       const missing = set.kind === 'complete' ? allIds().filter((id) => !named.has(id)) : []
       for (const id of missing) drop(id)
@@ -142,7 +147,9 @@ export function createGrantedValues({ readerId, reporter, announce }: GrantedVal
         const secret = byId.get(id)
         if (secret !== undefined) report(secret)
       }
-      return own.length === 0 ? set : { ...set, changes: set.changes.filter((change) => !isForReader(change)) }
+      return own.length === 0
+        ? set
+        : { ...set, changes: set.changes.filter((change) => !isChangeForNodeReader(change)) }
     },
     find: (name) => {
       const base = baseSecretId(name)

@@ -3,7 +3,7 @@ import type { AssignmentSet, Task } from '@leastwise/swarm'
 import { VERSION_LABEL } from '../../contract/labels.ts'
 
 /** A task in the worker's in-memory store of secrets, with its full assignment. */
-export interface HeldTask extends AssignedTask {
+export interface TaskInSecretStore extends AssignedTask {
   readonly task: Task
 }
 const VERSION_NUMBER_PATTERN = /^[1-9]\d{0,14}$/
@@ -15,7 +15,7 @@ export const isPartialSet = (resultsIn: string): boolean => resultsIn.includes('
  * Converts a received assignment set to the form that the worker's secret store takes. Wiping the result also wipes the
  * received bytes.
  */
-export function toSecretSet({ kind, appliesTo, resultsIn, changes }: AssignmentSet): SecretSet<HeldTask> {
+export function toSecretSet({ kind, appliesTo, resultsIn, changes }: AssignmentSet): SecretSet<TaskInSecretStore> {
   return {
     type: kind,
     appliesTo,
@@ -45,7 +45,7 @@ export function toSecretSet({ kind, appliesTo, resultsIn, changes }: AssignmentS
   }
 }
 
-export function wipeSet(set: SecretSet<HeldTask>): void {
+export function wipeSecretSet(set: SecretSet<TaskInSecretStore>): void {
   for (const { action, item } of set.changes)
     if (action === 'update' && item.kind === 'secret') item.secret.value[Symbol.dispose]()
 }

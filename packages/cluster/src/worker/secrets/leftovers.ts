@@ -2,7 +2,7 @@ import { lchownSync, lstatSync, readdirSync } from 'node:fs'
 import { basename, dirname, join } from 'node:path'
 import { setTimeout as pause } from 'node:timers/promises'
 import { openTmpfsMount, tmpfsCandidates } from '@leastwise/secrets/node'
-import type { AnnounceNode } from '../../contract/events.ts'
+import type { AnnounceNodeEvent } from '../../contract/events.ts'
 import { toPublicError } from '../../errors.ts'
 import { acquireSocketLock } from '../../system/listen-alone.ts'
 
@@ -36,7 +36,7 @@ function listDirectoryOrEmpty(directory: string): readonly string[] {
  * Lists the delivery roots that have a socket, even if only the socket is left. A process that runs as root gets the
  * directories of all users. Any other process gets only those of its own user.
  */
-function listRootsWithSocket(): readonly string[] {
+function listDeliveryRootsWithSocket(): readonly string[] {
   const parents = tmpfsCandidates({ name: 'any' }, effectiveUid).map((path) => dirname(path))
   const users = effectiveUid === 0 ? listDirectoryOrEmpty('/run/user').map((name) => join('/run/user', name)) : []
   return [...new Set([...parents, ...users])].flatMap((parent) =>
@@ -50,7 +50,7 @@ function listRootsWithSocket(): readonly string[] {
  * Wipes a delivery root if its worker is dead. A directory without a socket is never passed here, because it may belong
  * to a running worker of an earlier release.
  */
-async function wipeRootOfDeadWorker(root: string): Promise<boolean> {
+async function wipeDeliveryRootIfWorkerDead(root: string): Promise<boolean> {
   const there = { throwIfNoEntry: false } as const
   const owner = (lstatSync(root, there) ?? lstatSync(root + SOCKET_SUFFIX, there))?.uid
   if (owner === undefined || (effectiveUid !== 0 && owner !== effectiveUid)) return false
@@ -76,17 +76,17 @@ async function wipeRootOfDeadWorker(root: string): Promise<boolean> {
  *
  * @returns a function that removes the mark.
  */
-export async function wipeFilesOfDeadWorkers(own: string, announce: AnnounceNode): Promise<() => void> {
+export async function wipeFilesOfDeadWorkers(own: string, announce: AnnounceNodeEvent): Promise<() => void> {
   let releaseSocket: (() => void) | null = null
   if (DELIVERY_ROOT_NAME_PATTERN.test(basename(own)))
     for (let tries = 0; releaseSocket === null && tries < MAX_BIND_ATTEMPTS; tries += 1) {
       releaseSocket = await acquireSocketLock(own + SOCKET_SUFFIX)
       if (releaseSocket === null) await pause(BIND_RETRY_PAUSE_MS)
     }
-  for (const root of listRootsWithSocket()) {
+  for (const root of listDeliveryRootsWithSocket()) {
     if (root === own) continue
     try {
-      if (await wipeRootOfDeadWorker(root)) announce({ event: 'leftovers-wiped', root })
+      if (await wipeDeliveryRootIfWorkerDead(root)) announce({ event: 'leftovers-wiped', root })
     } catch (error) {
       announce({ event: 'wipe-failed', root, ...toPublicError(error) })
     }

@@ -2,20 +2,20 @@ import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import type { ExchangeableMount } from '@leastwise/secrets'
 import { chooseTmpfs, probeIsolation, type TmpfsMount } from '@leastwise/secrets/node'
-import type { AnnounceNode } from '../../contract/events.ts'
-import type { DeliveryPlace } from './delivery-place.ts'
+import type { AnnounceNodeEvent } from '../../contract/events.ts'
+import type { SecretDeliveryLocation } from './delivery-place.ts'
 import { canVerifyTmpfs, NO_ISOLATION_CAPABILITIES, openTaskDirectories } from './disk-mount.ts'
 import { wipeFilesOfDeadWorkers } from './leftovers.ts'
 
-/** Options of {@link openDeliveryPlace}. */
-export interface DeliveryPlaceOptions {
+/** Options of {@link openDeliveryLocation}. */
+export interface DeliveryLocationOptions {
   readonly nodeId: string
   /** The mount that the operator chose; null lets the node choose one. */
   readonly chosen: ReturnType<typeof openMount> | null
   readonly dataDirectory: string
   /** Writes secrets to the data directory if the system has no in-memory file system. */
   readonly writeToDisk: boolean
-  readonly announce: AnnounceNode
+  readonly announce: AnnounceNodeEvent
   readonly signal: AbortSignal
 }
 
@@ -28,12 +28,12 @@ export function openMount(name: string, directory?: string): ExchangeableMount &
   return chooseTmpfs({ ...where, reach: process.geteuid?.() === 0 ? 'tasks' : 'owner' })
 }
 
-async function openInMemoryDeliveryPlace({
+async function openInMemoryDeliveryLocation({
   nodeId,
   chosen,
   announce,
   signal,
-}: DeliveryPlaceOptions): Promise<DeliveryPlace> {
+}: DeliveryLocationOptions): Promise<SecretDeliveryLocation> {
   let mount = chosen ?? openMount(nodeId)
   const releaseSocket = await wipeFilesOfDeadWorkers(mount.root, announce)
   try {
@@ -58,9 +58,9 @@ async function openInMemoryDeliveryPlace({
 }
 
 /** Opens the place for secret files, and wipes the files that dead workers have left on this machine. */
-export async function openDeliveryPlace(options: DeliveryPlaceOptions): Promise<DeliveryPlace> {
+export async function openDeliveryLocation(options: DeliveryLocationOptions): Promise<SecretDeliveryLocation> {
   const { chosen, dataDirectory, writeToDisk, announce } = options
-  if (chosen !== null || canVerifyTmpfs()) return await openInMemoryDeliveryPlace(options)
+  if (chosen !== null || canVerifyTmpfs()) return await openInMemoryDeliveryLocation(options)
   const mount = openTaskDirectories(join(dataDirectory, 'tasks'), { mayHoldSecrets: writeToDisk })
   const kind = writeToDisk ? 'disk' : 'none'
   announce({ event: 'delivery', root: mount.root, kind, swappable: writeToDisk, isolation: 'directory' })

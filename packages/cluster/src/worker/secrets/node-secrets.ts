@@ -4,15 +4,15 @@ import { type AskForSecrets, SwarmError, type Worker } from '@leastwise/swarm'
 import { createId } from '@leastwise/tokens'
 import { systemRandom } from '@leastwise/tokens/node'
 import type { Abortable } from '../../contract/caller.ts'
-import type { AnnounceNode } from '../../contract/events.ts'
+import type { AnnounceNodeEvent } from '../../contract/events.ts'
 import { READER_ID_PREFIX, READER_LABEL } from '../../contract/grantee.ts'
 import { createDeadline } from '../../system/deadline.ts'
 import { checkArgument, validateOptions } from '../../system/options.ts'
-import { createSharedAbort } from '../../system/shared-abort.ts'
+import { createSharedAbortController } from '../../system/shared-abort.ts'
 import { sleepUntilWoken } from '../../system/sleepers.ts'
-import { createGrantedValues, type GrantedSecret, type GrantedValue } from './granted-values.ts'
+import { createGrantedSecretStore, type GrantedSecret, type GrantedValue } from './granted-values.ts'
 import { createSecretReporter } from './secret-reports.ts'
-import { createSecretRequests, type SecretRequestOutcome } from './secret-requests.ts'
+import { createBatchingSecretRequester, type SecretRequestOutcome } from './secret-requests.ts'
 import { baseSecretId } from './task-contents.ts'
 
 /**
@@ -94,12 +94,12 @@ const managerUnreachableError = (cause: unknown): SwarmError =>
 
 export function createNodeSecretReader(
   worker: Worker,
-  { clock, announce }: { readonly clock: Clock; readonly announce: AnnounceNode },
+  { clock, announce }: { readonly clock: Clock; readonly announce: AnnounceNodeEvent },
 ): NodeSecretReader {
   const readerId = READER_ID_PREFIX + createId(systemRandom)
-  const closed = createSharedAbort()
+  const closed = createSharedAbortController()
   const reporter = createSecretReporter(clock.now, worker.secretReports)
-  const values = createGrantedValues({ readerId, reporter, announce })
+  const values = createGrantedSecretStore({ readerId, reporter, announce })
   /** The callbacks to call at each new session and each assignment set. */
   const sleepers = new Set<() => void>()
   let link: { readonly ask: AskForSecrets; readonly request: (name: string) => Promise<SecretRequestOutcome> } | null =
@@ -175,7 +175,7 @@ export function createNodeSecretReader(
       ...worker,
       onSession: (ask, askForIdentity) => {
         worker.onSession?.(ask, askForIdentity)
-        link = { ask, request: createSecretRequests(ask, { readerId, signal: closed.signal }) }
+        link = { ask, request: createBatchingSecretRequester(ask, { readerId, signal: closed.signal }) }
         for (const wake of [...sleepers]) wake()
       },
       applyAssignments: async (set, options) => {

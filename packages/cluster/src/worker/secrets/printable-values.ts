@@ -1,10 +1,10 @@
 import { type Placeholder, renderTemplate, type Secret, type Template } from '@leastwise/secrets'
 import { isIdentityValueId } from '../identities/identity-files.ts'
-import type { SharedSecretValues } from './shared-values.ts'
+import type { SecretValuePool } from './shared-values.ts'
 import { withoutTrailingLineBreaks } from './task-environment.ts'
 
 /** The current and former values of a task's secrets. They are masked in the task's output. */
-export interface ValuesToMask {
+export interface MaskedValueStore {
   /** All values, and each escaped form of a value in a template or a variable. The array is updated in place. */
   readonly all: readonly Secret[]
   /** Takes ownership of a value. Equal values of one secret get the same handle. */
@@ -15,8 +15,8 @@ export interface ValuesToMask {
   readonly clear: () => void
 }
 
-interface ValuesToMaskOptions {
-  readonly shared: SharedSecretValues
+interface MaskedValueStoreOptions {
+  readonly shared: SecretValuePool
   /** Returns the names of the task's files that hold this secret. */
   readonly namesOf: (secretId: string) => readonly string[]
   readonly templates: Iterable<Template>
@@ -50,7 +50,12 @@ function renderEscapedForms(
     })
 }
 
-export function createValuesToMask({ shared, namesOf, templates, variables }: ValuesToMaskOptions): ValuesToMask {
+export function createMaskedValueStore({
+  shared,
+  namesOf,
+  templates,
+  variables,
+}: MaskedValueStoreOptions): MaskedValueStore {
   const [inTemplates, inVariables] = [listPlaceholders(templates), listPlaceholders(variables)]
   const all: Secret[] = []
   /**

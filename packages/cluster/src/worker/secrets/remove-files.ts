@@ -1,9 +1,9 @@
 import type { Clock } from '@leastwise/identity'
 import { withdraw } from '@leastwise/secrets'
 import type { TmpfsMount } from '@leastwise/secrets/node'
-import type { AnnounceNode } from '../../contract/events.ts'
+import type { AnnounceNodeEvent } from '../../contract/events.ts'
 import { toPublicError } from '../../errors.ts'
-import { createSharedAbort } from '../../system/shared-abort.ts'
+import { createSharedAbortController } from '../../system/shared-abort.ts'
 
 const FIRST_PAUSE_MS = 100
 const LONGEST_PAUSE_MS = 60_000
@@ -23,10 +23,10 @@ export interface FileRemover {
 
 export function createFileRemover(
   mount: Pick<TmpfsMount, 'list' | 'place' | 'withdraw'>,
-  announce: AnnounceNode,
+  announce: AnnounceNodeEvent,
   clock: Clock,
 ): FileRemover {
-  const leaving = createSharedAbort()
+  const leaving = createSharedAbortController()
   const due = new Set<string>()
   const listeners = new Map<string, () => void>()
   const attempt = async (taskId: string): Promise<void> => {

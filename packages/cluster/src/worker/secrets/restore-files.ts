@@ -1,5 +1,5 @@
 import type { Clock } from '@leastwise/identity'
-import type { AnnounceNode } from '../../contract/events.ts'
+import type { AnnounceNodeEvent } from '../../contract/events.ts'
 import { toPublicError } from '../../errors.ts'
 import type { DeliveryMount } from './delivery-place.ts'
 
@@ -27,7 +27,7 @@ export interface DeletedFileWatcher {
 
 export function createDeletedFileWatcher(
   mount: Pick<DeliveryMount, 'list'>,
-  announce: AnnounceNode,
+  announce: AnnounceNodeEvent,
   clock: Clock,
 ): DeletedFileWatcher {
   const delivered = new Map<string, RestoreFiles>()

@@ -1,6 +1,6 @@
 import { SecretsError } from '@leastwise/secrets'
 import { type AskForSecrets, MAX_REQUESTED_SECRETS } from '@leastwise/swarm'
-import { MAX_READ_SECRETS } from '../../contract/grantee.ts'
+import { MAX_SECRETS_READ_WITHOUT_TASK } from '../../contract/grantee.ts'
 import { asError, ClusterError } from '../../errors.ts'
 
 /** The error does not repeat the name, because a secret value may have been passed as the name by mistake. */
@@ -14,7 +14,10 @@ function toRefusalError(code: string | undefined): Error | null {
   if (code === '') return null
   if (code === 'SECRET_EXPIRED') return new SecretsError(code, 'the value of the secret has expired; update it')
   if (code === 'NODE_FULL')
-    return new ClusterError(code, `a node reads at most ${MAX_READ_SECRETS} secrets; merge some, or revoke some`)
+    return new ClusterError(
+      code,
+      `a node reads at most ${MAX_SECRETS_READ_WITHOUT_TASK} secrets; merge some, or revoke some`,
+    )
   if (code === 'CLUSTER_FULL')
     return new ClusterError(code, 'the log has no room to note another reader; remove some secrets or tasks')
   return notGrantedError()
@@ -31,7 +34,7 @@ export interface SecretRequestOutcome {
  * Returns a function that asks a manager for one secret, and never rejects. Only one request is in progress at a time.
  * Names that are requested meanwhile are sent together in the next request.
  */
-export function createSecretRequests(
+export function createBatchingSecretRequester(
   ask: AskForSecrets,
   { readerId, signal }: { readonly readerId: string; readonly signal: AbortSignal },
 ): (name: string) => Promise<SecretRequestOutcome> {

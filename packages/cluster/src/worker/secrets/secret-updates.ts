@@ -1,5 +1,5 @@
 import type { Clock } from '@leastwise/identity'
-import type { AnnounceNode } from '../../contract/events.ts'
+import type { AnnounceNodeEvent } from '../../contract/events.ts'
 import { errorCodeOf, toPublicError } from '../../errors.ts'
 import type { SecretReporter } from './secret-reports.ts'
 import type { SecretUseTracker } from './secret-uptake.ts'
@@ -23,7 +23,7 @@ const FORMER_FILES_RETENTION_MS = 2_000
 const MAX_FORMER_FILE_SETS = 4
 const RETRY_PAUSE_MS = 2_000
 /** The longest time between two checks whether a revoked task is signed again. */
-const MAX_SIGNATURE_PAUSE_MS = 60_000
+const MAX_SIGNATURE_RECHECK_PAUSE_MS = 60_000
 /** How often to check a program that does not handle its signal yet. The program may have just started. */
 const POLL_INTERVAL_MS = 100
 const SIGNAL_UNHANDLED_AFTER_MS = 2_000
@@ -38,7 +38,7 @@ interface UpdaterOptions {
   /** Called when the task has new values. */
   readonly renewed: () => void
   readonly reporter: SecretReporter
-  readonly announce: AnnounceNode
+  readonly announce: AnnounceNodeEvent
   readonly clock: Clock
   /** Aborts when the task has ended. */
   readonly over: AbortSignal
@@ -146,7 +146,7 @@ export function createSecretUpdater(options: UpdaterOptions): SecretUpdater {
     signaturePauseMs = null
     pause(pauseMs).then(
       () => {
-        signaturePauseMs = Math.min(2 * pauseMs, MAX_SIGNATURE_PAUSE_MS)
+        signaturePauseMs = Math.min(2 * pauseMs, MAX_SIGNATURE_RECHECK_PAUSE_MS)
         requestRenewal()
       },
       () => undefined,

@@ -1,14 +1,14 @@
 import type { Secret } from '@leastwise/secrets'
 
 /** The secret values of all tasks of a worker. A value that several tasks use is in memory only once. */
-export interface SharedSecretValues {
+export interface SecretValuePool {
   /** Takes ownership of a value, and returns the shared handle for it. Each call needs one call of `release`. */
   readonly share: (secretId: string, value: Secret) => Secret
   /** Wipes the value when no task has it any more. */
   readonly release: (shared: Secret) => void
 }
 
-function createSharedValues(): SharedSecretValues {
+function createSecretValuePool(): SecretValuePool {
   /** A secret can have several values: former versions, and values for single tasks. */
   const valuesOf = new Map<string, Set<Secret>>()
   const usesOf = new Map<Secret, { readonly secretId: string; count: number }>()
@@ -38,11 +38,11 @@ function createSharedValues(): SharedSecretValues {
   }
 }
 
-const sharedValuesByMount = new WeakMap<object, SharedSecretValues>()
+const secretValuePoolsByMount = new WeakMap<object, SecretValuePool>()
 
 /** @param mount - Identifies the worker, since each worker has one mount. */
-export function sharedValuesOf(mount: object): SharedSecretValues {
-  const values = sharedValuesByMount.get(mount) ?? createSharedValues()
-  sharedValuesByMount.set(mount, values)
+export function secretValuePoolOf(mount: object): SecretValuePool {
+  const values = secretValuePoolsByMount.get(mount) ?? createSecretValuePool()
+  secretValuePoolsByMount.set(mount, values)
   return values
 }

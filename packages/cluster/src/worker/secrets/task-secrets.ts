@@ -8,8 +8,8 @@ import {
   type Template,
 } from '@leastwise/secrets'
 import type { DeliveryMount } from './delivery-place.ts'
-import { createValuesToMask } from './printable-values.ts'
-import { sharedValuesOf } from './shared-values.ts'
+import { createMaskedValueStore } from './printable-values.ts'
+import { secretValuePoolOf } from './shared-values.ts'
 import {
   baseSecretId,
   createTaskFileContents,
@@ -114,9 +114,9 @@ async function withholdNewValues(
 /** @throws the reader's error for a missing value, or a template's error. The task cannot start in that case. */
 export async function openTaskSecrets(options: TaskSecretsOptions): Promise<TaskSecrets> {
   const { mount, plan, templates, variables, reader, signal } = options
-  const shared = sharedValuesOf(mount)
+  const shared = secretValuePoolOf(mount)
   const contents = createTaskFileContents(plan, templates)
-  const printable = createValuesToMask({
+  const printable = createMaskedValueStore({
     shared,
     namesOf: contents.namesOf,
     templates: templates.values(),

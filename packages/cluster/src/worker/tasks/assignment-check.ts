@@ -13,14 +13,14 @@ const RETRY_PAUSE_MS = 1_000
  * Prevents a worker from starting a task from an outdated assignment. An assignment set can wait in a socket for
  * minutes while the worker is suspended or the network is down. The task may have been removed meanwhile.
  */
-export interface AssignmentCheck {
+export interface StaleAssignmentGuard {
   /** Records a new set of assignments, and returns its number. */
   readonly received: (confirm: ConfirmAssignments) => number
   /** Resolves when the manager has just confirmed this set or a later one. One confirmation can cover many tasks. */
   readonly confirmed: (setNumber: number, signal: AbortSignal) => Promise<void>
 }
 
-export function createAssignmentCheck(clock: Clock): AssignmentCheck {
+export function createStaleAssignmentGuard(clock: Clock): StaleAssignmentGuard {
   const sleepers = new Set<() => void>()
   let newest: { readonly number: number; readonly confirm: ConfirmAssignments } = { number: 0, confirm: undefined }
   let last = { number: 0, askedAt: 0 }

@@ -4,17 +4,17 @@ import type { AssignmentSet, Task, Worker } from '@leastwise/swarm'
 import { isContainerTask } from '../../contract/container-task.ts'
 import { sleepUntilWoken } from '../../system/sleepers.ts'
 import { hasIdentity } from '../identities/identity-files.ts'
-import { createIdentityKeeper } from '../identities/identity-keeper.ts'
+import { createTaskIdentityRenewer } from '../identities/identity-keeper.ts'
 import { createOutputStore } from '../output/output-store.ts'
-import { type HeldTask, isPartialSet, toSecretSet, wipeSet } from '../secrets/held-set.ts'
+import { isPartialSet, type TaskInSecretStore, toSecretSet, wipeSecretSet } from '../secrets/held-set.ts'
 import { createSecretReporter, type SecretReporter } from '../secrets/secret-reports.ts'
-import { createAssignmentCheck } from './assignment-check.ts'
+import { createStaleAssignmentGuard } from './assignment-check.ts'
 import { desiredActionOf, NOT_STARTED_STATES } from './desired-state.ts'
 import { createHandlerQueue } from './handler-queue.ts'
 import { createRemovedCopies } from './removed-copies.ts'
 import { createTaskStatusStore } from './status-board.ts'
 import { UNKNOWN_TASK_END } from './task-history.ts'
-import { createTaskRuns, stoppingError, type TaskRunOptions, type Waiting } from './task-runs.ts'
+import { createTaskRunner, nodeStoppingError, type TaskRunOptions, type Waiting } from './task-runs.ts'
 
 /** Runs exactly the tasks that are assigned to this node. */
 export interface TaskExecutor {
@@ -34,7 +34,7 @@ export interface TaskExecutor {
 const FINAL_REPORT_TIMEOUT_MS = 2_000
 
 interface RefusalParts extends Pick<TaskRunOptions, 'announce'> {
-  readonly hold: Hold<HeldTask>
+  readonly hold: Hold<TaskInSecretStore>
   readonly reporter: SecretReporter
 }
 
@@ -59,9 +59,9 @@ function refuseSecrets(
 
 export function createExecutor(options: TaskRunOptions): TaskExecutor {
   const { history, announce, clock } = options
-  const hold = createHold<HeldTask>()
+  const hold = createHold<TaskInSecretStore>()
   const board = createTaskStatusStore()
-  const check = createAssignmentCheck(clock)
+  const check = createStaleAssignmentGuard(clock)
   const outputs = createOutputStore(clock.now)
   const reporter = createSecretReporter(clock.now)
   const copies = createRemovedCopies()
@@ -69,14 +69,14 @@ export function createExecutor(options: TaskRunOptions): TaskExecutor {
     copies.ended(taskId)
     if (waiting.size > 0) starting = starting.then(startWaiting)
   }
-  const identities = createIdentityKeeper({
+  const identities = createTaskIdentityRenewer({
     clock,
     announce,
     onRenewed: (taskId) => {
       runs.renew(taskId)
     },
   })
-  const runs = createTaskRuns(options, { hold, board, check, outputs, reporter, identities, onEnded })
+  const runs = createTaskRunner(options, { hold, board, check, outputs, reporter, identities, onEnded })
   const { post } = runs
   const waiting = new Map<string, Waiting>()
   const stopping = new AbortController()
@@ -150,7 +150,7 @@ export function createExecutor(options: TaskRunOptions): TaskExecutor {
       try {
         return hold.apply(held)
       } finally {
-        wipeSet(held)
+        wipeSecretSet(held)
       }
     })()
     for (const taskId of change.removed) remove(taskId)
@@ -161,7 +161,7 @@ export function createExecutor(options: TaskRunOptions): TaskExecutor {
   }
 
   const stopAccepting = (): void => {
-    stopping.abort(stoppingError())
+    stopping.abort(nodeStoppingError())
     waiting.clear()
     withoutHandler.clear()
   }

@@ -1,7 +1,7 @@
 import type { ChildProcess } from 'node:child_process'
 import { constants } from 'node:os'
 import { type IsolationPlan, type RunningTask, startTask, type TaskExit } from '@leastwise/secrets/node'
-import type { TaskPrinter } from '../output/task-output.ts'
+import type { TaskOutputForwarder } from '../output/task-output.ts'
 import type { TaskSecrets } from '../secrets/task-secrets.ts'
 import type { HandledTask, ProgramOutput } from './task-handler.ts'
 import type { TrackedTask } from './track-task.ts'
@@ -19,7 +19,7 @@ export interface ProgramOptions {
   readonly tracked: Pick<TrackedTask, 'started'>
   /** Resolves when the secret files exist. */
   readonly planProgram: (program: string, args: readonly string[], where: ProgramCwdAndEnv) => Promise<IsolationPlan>
-  readonly printer: Pick<TaskPrinter, 'take'>
+  readonly printer: Pick<TaskOutputForwarder, 'take'>
   /** Aborts when the task is told to stop. */
   readonly stop: AbortSignal
   /** Aborts when the task has ended. */

@@ -5,7 +5,7 @@ import type { TaskRunOptions, Waiting } from './task-runs.ts'
  * The delay before the event `handler-missing`. Tasks can arrive before a program that has just reopened its node has
  * set the handler.
  */
-const ANNOUNCE_AFTER_MS = 1000
+const HANDLER_MISSING_EVENT_DELAY_MS = 1000
 
 /**
  * The tasks that wait for a call of `node.run`. They have not started, so they still run after a restart of the worker.
@@ -38,7 +38,7 @@ export function createHandlerQueue(
   }
   const announceLater = (taskId: string): AbortController => {
     const timer = new AbortController()
-    clock.sleep(ANNOUNCE_AFTER_MS, { signal: timer.signal }).then(
+    clock.sleep(HANDLER_MISSING_EVENT_DELAY_MS, { signal: timer.signal }).then(
       () => {
         announce({ event: 'handler-missing', taskId })
       },

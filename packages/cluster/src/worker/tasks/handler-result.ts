@@ -44,7 +44,7 @@ const MAX_LIST_DEPTH = 3
  * Returns the first failed program in a result of `Promise.all` or `Promise.allSettled`. If all succeeded, returns the
  * first program.
  */
-function findDecidingProgramEnd(list: readonly unknown[]): UnknownFields | undefined {
+function findFirstFailedOrFirstExit(list: readonly unknown[]): UnknownFields | undefined {
   const items = list
     .flat(MAX_LIST_DEPTH)
     .map((item) => Object(item) as UnknownFields)
@@ -71,7 +71,7 @@ export function parseHandlerResult(
   programCodes: ReadonlySet<unknown>,
 ): HandlerResult {
   if (isError(given)) throw given
-  const deciding = Array.isArray(given) ? findDecidingProgramEnd(given) : undefined
+  const deciding = Array.isArray(given) ? findFirstFailedOrFirstExit(given) : undefined
   if (deciding !== undefined) return parseHandlerResult(handler, deciding, programCodes)
   const isRecord = typeof given === 'object' && !Array.isArray(given) && !ArrayBuffer.isView(given)
   const fields = (isRecord ? (given ?? {}) : {}) as UnknownFields

@@ -4,14 +4,14 @@ import type { Clock } from '@leastwise/identity'
 import { filesOf, type SecretReader } from '@leastwise/secrets'
 import type { RunningTask } from '@leastwise/secrets/node'
 import type { Task } from '@leastwise/swarm'
-import type { AnnounceNode } from '../../contract/events.ts'
+import type { AnnounceNodeEvent } from '../../contract/events.ts'
 import { SIGNAL_LABEL, SPEC_LABEL } from '../../contract/labels.ts'
 import { parseSignal } from '../../contract/secret-signal.ts'
 import { ClusterError } from '../../errors.ts'
 import type { PreparedContainer } from '../containers/container-runtime.ts'
 import { hasIdentity } from '../identities/identity-files.ts'
 import type { OutputWriter } from '../output/output-store.ts'
-import { createTaskPrinter, type TaskPrinter } from '../output/task-output.ts'
+import { createTaskOutputForwarder, type TaskOutputForwarder } from '../output/task-output.ts'
 import type { RestoreFiles } from '../secrets/restore-files.ts'
 import type { SecretReporter } from '../secrets/secret-reports.ts'
 import { buildEnvironment } from '../secrets/task-environment.ts'
@@ -21,7 +21,7 @@ import { type PlanOptions, planTask } from './plan-task.ts'
 import { runHandler } from './run-handler.ts'
 import type { TaskUser } from './service-users.ts'
 import type { TaskWorkExit } from './task-end.ts'
-import { containerStarter, programStarter, type StartTaskProcess } from './task-process.ts'
+import { createContainerStarter, createProgramStarter, type StartTaskProcess } from './task-process.ts'
 import { type TrackedTask, trackTask } from './track-task.ts'
 
 /** The options that a worker needs to start tasks. */
@@ -30,7 +30,7 @@ export interface LaunchOptions extends PlanOptions {
   readonly handlers?: HandlerRegistry
   /** Receives a copy of the output of commands; null for no copy. */
   readonly echo: Writable | null
-  readonly announce: AnnounceNode
+  readonly announce: AnnounceNodeEvent
   readonly reporter: SecretReporter
   readonly clock: Clock
 }
@@ -58,7 +58,7 @@ export interface LaunchCallbacks {
 export interface LaunchedTask {
   readonly running: Pick<RunningTask, 'pid' | 'signal'>
   readonly exited: Promise<TaskWorkExit>
-  readonly printer: TaskPrinter
+  readonly printer: TaskOutputForwarder
   /** Call it when the task's secrets may have changed. */
   readonly renew: () => void
 }
@@ -125,8 +125,8 @@ export async function launchTask(
     )
     await placing
   }
-  const begin = async (): Promise<TaskPrinter> => {
-    const printer = createTaskPrinter(openOutput(), {
+  const begin = async (): Promise<TaskOutputForwarder> => {
+    const printer = createTaskOutputForwarder(openOutput(), {
       secrets: secrets.printable,
       echo: handler === undefined ? options.echo : null,
     })
@@ -177,12 +177,12 @@ export async function launchTask(
   }
   const prepare = async (): Promise<StartTaskProcess> => {
     await placeOnce()
-    if (prepared !== null) return containerStarter(prepared)
+    if (prepared !== null) return createContainerStarter(prepared)
     const [command = '', ...args] = [...container.command, ...container.args]
     const inVariables = [...variables.values()].flatMap(filesOf)
     reporter.fixed(id, new Map(inVariables.flatMap((name) => [...secrets.versions(name)])))
     const env = buildEnvironment(container.env, variables, secrets.valueOf)
-    return programStarter(planProgram(command, args, { env }), signal)
+    return createProgramStarter(planProgram(command, args, { env }), signal)
   }
   const start = await prepare().catch((error: unknown) => {
     secrets.end()

@@ -1,7 +1,7 @@
 import type { Secret } from '@leastwise/secrets'
 import type { RunningTask } from '@leastwise/secrets/node'
 import { ClusterError } from '../../errors.ts'
-import { createSharedAbort } from '../../system/shared-abort.ts'
+import { createSharedAbortController } from '../../system/shared-abort.ts'
 import { sleepUntilWoken } from '../../system/sleepers.ts'
 import type { TaskSecrets } from '../secrets/task-secrets.ts'
 import { createProgramRunner, type ProgramOptions } from './handler-programs.ts'
@@ -20,7 +20,7 @@ export interface HandlerRunOptions
   readonly tracked: Pick<TrackedTask, 'read' | 'started' | 'watch'>
 }
 
-const exitBySignal = (signal: NodeJS.Signals): TaskWorkExit => ({
+const toSignalExit = (signal: NodeJS.Signals): TaskWorkExit => ({
   code: null,
   signal,
   message: '',
@@ -28,7 +28,7 @@ const exitBySignal = (signal: NodeJS.Signals): TaskWorkExit => ({
 })
 
 const ABANDONED_EXIT: TaskWorkExit = {
-  ...exitBySignal('SIGKILL'),
+  ...toSignalExit('SIGKILL'),
   message: 'the function has not returned, and may still run',
   isAbandoned: true,
 }
@@ -68,8 +68,8 @@ export function runHandler(
   /** Call it when the task's secrets have changed. */
   readonly renewed: () => void
 } {
-  const stop = createSharedAbort()
-  const over = createSharedAbort()
+  const stop = createSharedAbortController()
+  const over = createSharedAbortController()
   const { copyOf, wipe } = createSecretCopies(secrets)
   const watchers = new Set<() => void>()
   /** Whether the function could have noticed a stop signal. If not, its work counts as complete when it returns. */
@@ -129,7 +129,7 @@ export function runHandler(
     },
   }
   let hasBegun = false
-  const aborted = (): TaskWorkExit => ({ ...exitBySignal('SIGTERM'), isAbortOnly: !programs.wereTerminated() })
+  const aborted = (): TaskWorkExit => ({ ...toSignalExit('SIGTERM'), isAbortOnly: !programs.wereTerminated() })
   const act = async (): Promise<TaskWorkExit> => {
     const work = await handler
     if (isStopping()) return aborted()

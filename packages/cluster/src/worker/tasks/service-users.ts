@@ -15,7 +15,7 @@ export interface TaskUser {
 }
 
 /** Chooses the users of a worker's tasks. Only a worker that is root needs them. */
-export interface TaskUsers {
+export interface TaskUidAllocator {
   /** Returns a new user, which no service has. */
   readonly forTask: () => Promise<number>
   /**
@@ -54,7 +54,7 @@ function parseUsers(text: string): ReadonlyMap<string, number> {
   throw unreadableError()
 }
 
-export function createTaskUsers(dataDirectory: string, draw: () => number = drawTaskUser): TaskUsers {
+export function createTaskUidAllocator(dataDirectory: string, draw: () => number = drawTaskUser): TaskUidAllocator {
   const path = join(dataDirectory, USERS_FILE_NAME)
   let known: ReadonlyMap<string, number> | null = null
   let last: Promise<unknown> = Promise.resolve()
@@ -104,7 +104,7 @@ export function createTaskUsers(dataDirectory: string, draw: () => number = draw
 
 /** Returns the user of its service for a copy, and a new user for every other task. */
 export async function chooseTaskUser(
-  users: TaskUsers,
+  users: TaskUidAllocator,
   task: Task,
   admitted: AdmittedTask | undefined,
 ): Promise<TaskUser> {

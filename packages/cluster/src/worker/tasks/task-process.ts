@@ -2,7 +2,7 @@ import type { IsolationLevel, IsolationPlan, RunningTask, TaskExit } from '@leas
 import { startTask } from '@leastwise/secrets/node'
 import type { PreparedContainer } from '../containers/container-runtime.ts'
 import { openOutputPipes } from '../output/output-pipes.ts'
-import type { TaskPrinter } from '../output/task-output.ts'
+import type { TaskOutputForwarder } from '../output/task-output.ts'
 
 /** The program or the container of a task, after its start. */
 export interface TaskProcess extends Pick<RunningTask, 'pid' | 'reload' | 'signal'> {
@@ -14,9 +14,9 @@ export interface TaskProcess extends Pick<RunningTask, 'pid' | 'reload' | 'signa
 }
 
 /** Starts a task's program or container, and passes its output to the printer. */
-export type StartTaskProcess = (printer: TaskPrinter) => Promise<TaskProcess>
+export type StartTaskProcess = (printer: TaskOutputForwarder) => Promise<TaskProcess>
 
-export const programStarter =
+export const createProgramStarter =
   (plan: IsolationPlan, signal: AbortSignal): StartTaskProcess =>
   async (printer) => {
     // If the machine has no space or no `mkfifo` for the pipes, the command uses Node's pipes.
@@ -34,7 +34,7 @@ export const programStarter =
     }
   }
 
-export const containerStarter =
+export const createContainerStarter =
   ({ image, start }: PreparedContainer): StartTaskProcess =>
   async (printer) => {
     const { output, ...running } = await start()

@@ -23,7 +23,14 @@ interface ReportOptions extends Pick<LaunchOptions, 'announce' | 'clock' | 'data
 }
 
 /** Reports the states of tasks, and stores their ends in the history. */
-export function createTaskReports({ history, board, isStopping, dataDirectory, announce, clock }: ReportOptions) {
+export function createTaskStatusReporter({
+  history,
+  board,
+  isStopping,
+  dataDirectory,
+  announce,
+  clock,
+}: ReportOptions) {
   const post: PostTaskStatus = (taskId, state, facts = {}) => {
     const { exitCode = null, error = '', pid = 0, message = state } = facts
     // The history of an earlier release may hold an exit code that does not fit into 32 bits.

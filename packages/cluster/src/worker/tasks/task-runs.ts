@@ -8,22 +8,22 @@ import { createDeadline } from '../../system/deadline.ts'
 import { sleepUntilWoken } from '../../system/sleepers.ts'
 import type { ContainerRuntime } from '../containers/container-runtime.ts'
 import { prepareContainer } from '../containers/prepare-container.ts'
-import type { IdentityKeeper } from '../identities/identity-keeper.ts'
+import type { TaskIdentityRenewer } from '../identities/identity-keeper.ts'
 import type { OutputStore } from '../output/output-store.ts'
-import type { HeldTask } from '../secrets/held-set.ts'
+import type { TaskInSecretStore } from '../secrets/held-set.ts'
 import { createFileRemover } from '../secrets/remove-files.ts'
 import { createDeletedFileWatcher } from '../secrets/restore-files.ts'
 import { checkSecretRestrictions } from '../secrets/secret-reach.ts'
 import type { SecretReporter } from '../secrets/secret-reports.ts'
 import type { Admission } from '../trust/admission.ts'
-import type { AssignmentCheck } from './assignment-check.ts'
+import type { StaleAssignmentGuard } from './assignment-check.ts'
 import { type LaunchedTask, type LaunchOptions, launchTask } from './launch-task.ts'
-import { chooseTaskUser, createTaskUsers } from './service-users.ts'
+import { chooseTaskUser, createTaskUidAllocator } from './service-users.ts'
 import type { TaskStatusStore } from './status-board.ts'
 import { type StopReason, toTaskEnd, toTimedOutEnd } from './task-end.ts'
 import type { TaskHistory } from './task-history.ts'
-import { createTaskReports, type PostTaskStatus } from './task-reports.ts'
-import { outlasts, timeLimitOf } from './time-limit.ts'
+import { createTaskStatusReporter, type PostTaskStatus } from './task-reports.ts'
+import { timeLimitOf, timesOutBeforeExit } from './time-limit.ts'
 
 export interface TaskRunOptions extends Omit<LaunchOptions, 'reporter'> {
   readonly history: TaskHistory
@@ -39,12 +39,12 @@ export interface TaskRunOptions extends Omit<LaunchOptions, 'reporter'> {
 
 /** The parts that this module shares with the executor. */
 interface WorkerParts {
-  readonly hold: Hold<HeldTask>
+  readonly hold: Hold<TaskInSecretStore>
   readonly board: TaskStatusStore
-  readonly check: AssignmentCheck
+  readonly check: StaleAssignmentGuard
   readonly outputs: OutputStore
   readonly reporter: SecretReporter
-  readonly identities: IdentityKeeper
+  readonly identities: TaskIdentityRenewer
   /** Called when a started task has ended. */
   readonly onEnded: (taskId: string) => void
 }
@@ -56,7 +56,7 @@ export interface Waiting {
 }
 
 /** The tasks of a worker, from their start to their reported end. */
-export interface TaskRuns {
+export interface TaskRunner {
   /** Resolves when the files from the worker's previous run are wiped. */
   readonly ready: Promise<void>
   readonly post: PostTaskStatus
@@ -98,7 +98,7 @@ interface StartedTask {
 /** How long a stopping worker waits for the tasks that it has killed. */
 const KILL_WAIT_TIMEOUT_MS = 10_000
 
-export const stoppingError = (): Error => new Error('this node is stopping its tasks')
+export const nodeStoppingError = (): Error => new Error('this node is stopping its tasks')
 
 /** Returns the function that admits a task, records its start in the history, and launches it. */
 function createLauncher(
@@ -115,7 +115,7 @@ function createLauncher(
   },
 ) {
   const { history } = options
-  const users = createTaskUsers(options.dataDirectory)
+  const users = createTaskUidAllocator(options.dataDirectory)
   return async ({ task, setNumber }: Waiting, signal: AbortSignal): Promise<LaunchedTask> => {
     const { id } = task
     // Removes the files of an earlier run. This also cancels pending retries, which would wipe the new files.
@@ -165,7 +165,7 @@ function createLauncher(
   }
 }
 
-export function createTaskRuns(options: TaskRunOptions, parts: WorkerParts): TaskRuns {
+export function createTaskRunner(options: TaskRunOptions, parts: WorkerParts): TaskRunner {
   const { hold, board, reporter } = parts
   const { mount, history, announce, clock } = options
   const files = createFileRemover(mount, announce, clock)
@@ -174,7 +174,7 @@ export function createTaskRuns(options: TaskRunOptions, parts: WorkerParts): Tas
   const killing = new AbortController()
   const ready = files.removeAll()
   let isStopping = false
-  const { post, store, report, reject } = createTaskReports({ ...options, board, isStopping: () => isStopping })
+  const { post, store, report, reject } = createTaskStatusReporter({ ...options, board, isStopping: () => isStopping })
   const launch = createLauncher(options, parts, { files, fileWatch, post })
 
   const wipeTask = async (taskId: string): Promise<void> => {
@@ -203,7 +203,7 @@ export function createTaskRuns(options: TaskRunOptions, parts: WorkerParts): Tas
   const stop = (run: StartedTask, reason: StopReason): void => {
     if (run.stopReason !== null) return
     run.stopReason = reason
-    if (run.launched === null) run.cancelled.abort(stoppingError())
+    if (run.launched === null) run.cancelled.abort(nodeStoppingError())
     else terminate(run, run.launched)
   }
 
@@ -213,7 +213,7 @@ export function createTaskRuns(options: TaskRunOptions, parts: WorkerParts): Tas
     post(run.id, 'running', { pid: running.pid, ...(isStopping ? { message: WORKER_STOPPING_MESSAGE } : {}) })
     if (run.hasNewSecrets) renew()
     if (run.stopReason !== null) terminate(run, launched)
-    const isLate = limitMs !== null && (await outlasts(exited, limitMs, clock)) && run.stopReason === null
+    const isLate = limitMs !== null && (await timesOutBeforeExit(exited, limitMs, clock)) && run.stopReason === null
     if (isLate) stop(run, 'unwanted')
     const exit = await exited
     run.launched = null
@@ -304,7 +304,7 @@ export function createTaskRuns(options: TaskRunOptions, parts: WorkerParts): Tas
       killing.abort()
       const ended = stopAll()
       for (const { cancelled, launched } of started.values()) {
-        cancelled.abort(stoppingError())
+        cancelled.abort(nodeStoppingError())
         launched?.running.signal('SIGKILL')
       }
       await fileWatch.close()

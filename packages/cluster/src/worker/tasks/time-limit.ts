@@ -16,7 +16,11 @@ export function timeLimitOf({ container }: Task): number | null {
 }
 
 /** Resolves with true if the time passes before the work has exited, and otherwise with false. */
-export async function outlasts(exited: Promise<unknown>, ms: number, clock: Pick<Clock, 'sleep'>): Promise<boolean> {
+export async function timesOutBeforeExit(
+  exited: Promise<unknown>,
+  ms: number,
+  clock: Pick<Clock, 'sleep'>,
+): Promise<boolean> {
   const over = new AbortController()
   const cancel = (): void => {
     over.abort()

@@ -1,7 +1,7 @@
 import { isDeepStrictEqual } from 'node:util'
 import type { Clock } from '@leastwise/identity'
 import type { IsolationLevel, RunningTask } from '@leastwise/secrets/node'
-import type { AnnounceNode } from '../../contract/events.ts'
+import type { AnnounceNodeEvent } from '../../contract/events.ts'
 import { stopGracefully } from '../../contract/stop-grace.ts'
 import type { SecretReporter } from '../secrets/secret-reports.ts'
 import { createSecretUpdater } from '../secrets/secret-updates.ts'
@@ -31,7 +31,7 @@ interface TrackOptions {
   /** Called when the task has new values. */
   readonly renewed: () => void
   readonly reporter: SecretReporter
-  readonly announce: AnnounceNode
+  readonly announce: AnnounceNodeEvent
   readonly clock: Clock
 }
 

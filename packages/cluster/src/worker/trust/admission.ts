@@ -4,8 +4,8 @@ import type { Credentials } from '@leastwise/trust/node'
 import { ClusterError } from '../../errors.ts'
 import type { SignedPolicy } from '../../trust/node-trust.ts'
 import { hashFiles } from './file-digests.ts'
-import { formatReasons, refusalOf } from './refusal.ts'
-import { describeForSignatures } from './signed-texts.ts'
+import { formatReasons, toUntrustedTaskError } from './refusal.ts'
+import { describeTaskForSignatureCheck } from './signed-texts.ts'
 import { readTaskWork, type TaskWork } from './task-fields.ts'
 
 /** A task that the operators have signed. */
@@ -40,10 +40,10 @@ export interface AdmittedTask {
 export type Admission = (task: Task, signal?: AbortSignal) => Promise<AdmittedTask>
 
 /** Returns the login for the registry of an image. */
-export type LoginFor = (image: string) => Credentials | undefined
+export type RegistryLoginLookup = (image: string) => Credentials | undefined
 
 /** The facts that a verdict needs from this machine and from the registry. They are fetched when `admit` asks. */
-interface Facts {
+interface AdmissionInputs {
   files: Readonly<Record<string, string>>
   signatures?: ImageSignatures | null
   /** Ends the requests that fetch them. */
@@ -56,10 +56,10 @@ const VERDICT_VALID_MS = 1_000
 const RESOLVE_TIMEOUT_MS = 5_000
 
 /** The code for registries is large, and most nodes run no images. */
-const loadImages = async () => await import('@leastwise/trust/node/images')
+const importImagesModule = async () => await import('@leastwise/trust/node/images')
 
 /** Returns a function that waits for a refresh which starts after the call. Callers share refreshes. */
-function createRefresher(policy: SignedPolicy): () => Promise<void> {
+function createPolicyRefresher(policy: SignedPolicy): () => Promise<void> {
   let last = Promise.resolve()
   let next: Promise<void> | null = null
   return async () => {
@@ -75,9 +75,9 @@ function createRefresher(policy: SignedPolicy): () => Promise<void> {
 const reasonCount = (verdict: Verdict): number => (verdict.allowed ? 0 : verdict.reasons.length)
 
 /** Admits only the tasks that the node's operators have signed. */
-export function createAdmission(policy: SignedPolicy, loginFor?: LoginFor): Admission {
-  const refresh = createRefresher(policy)
-  const accessTo = (image: string, { signal }: Facts) => {
+export function createSignedTaskAdmission(policy: SignedPolicy, loginFor?: RegistryLoginLookup): Admission {
+  const refresh = createPolicyRefresher(policy)
+  const accessTo = (image: string, { signal }: AdmissionInputs) => {
     const credentials = loginFor?.(image)
     const [host = ''] = parseImage(image)?.name.split('/') ?? []
     return {
@@ -86,13 +86,13 @@ export function createAdmission(policy: SignedPolicy, loginFor?: LoginFor): Admi
     }
   }
 
-  const fetchSignatures = async (image: string, facts: Facts): Promise<ImageSignatures | null> => {
-    const { imageSignatures } = await loadImages()
+  const fetchSignatures = async (image: string, facts: AdmissionInputs): Promise<ImageSignatures | null> => {
+    const { imageSignatures } = await importImagesModule()
     return await imageSignatures(policy.repository(), image, { ...accessTo(image, facts), now: policy.now })
   }
 
   /** Fetches the metadata again, and the signatures outside it. An unreachable server changes nothing. */
-  const update = async ({ image }: TaskWork, facts: Facts): Promise<void> => {
+  const update = async ({ image }: TaskWork, facts: AdmissionInputs): Promise<void> => {
     await refresh()
     const known = facts.signatures
     if (image === undefined || known === undefined) return
@@ -102,9 +102,13 @@ export function createAdmission(policy: SignedPolicy, loginFor?: LoginFor): Admi
   }
 
   /** Returns the verdict on a task. It adds the facts that are missing for that. */
-  const judge = async (work: TaskWork, facts: Facts, state: Pick<SignedTask, 'isRunning'> = {}): Promise<Verdict> => {
+  const judge = async (
+    work: TaskWork,
+    facts: AdmissionInputs,
+    state: Pick<SignedTask, 'isRunning'> = {},
+  ): Promise<Verdict> => {
     const repository = policy.repository()
-    const descriptions = await describeForSignatures(repository, work)
+    const descriptions = await describeTaskForSignatureCheck(repository, work)
     const node = { zone: policy.zone ?? null }
     const askAll = () =>
       descriptions.map((task) => admit(repository, { ...task, ...facts, ...state }, node, policy.now()))
@@ -126,30 +130,30 @@ export function createAdmission(policy: SignedPolicy, loginFor?: LoginFor): Admi
   }
 
   /** Returns the digest of the task's image, or null for other work. */
-  const requireSignature = async (work: TaskWork, facts: Facts): Promise<string | null> => {
+  const requireSignature = async (work: TaskWork, facts: AdmissionInputs): Promise<string | null> => {
     const verdict = await judge(work, facts)
     if (verdict.allowed) return verdict.sha256
-    throw refusalOf(work, verdict.reasons, policy.failure())
+    throw toUntrustedTaskError(work, verdict.reasons, policy.failure())
   }
 
   /** Fixes the digest of an admitted image. The registry is asked only now, so an unsigned name causes no request. */
-  const pinImage = async (work: TaskWork, signed: string, facts: Facts) => {
+  const pinImage = async (work: TaskWork, signed: string, facts: AdmissionInputs) => {
     const { image = '' } = work
     const { name = '', tag = null, sha256: given } = parseImage(image) ?? {}
     const resolve = async (): Promise<string> => {
-      const { resolveImage } = await loadImages()
+      const { resolveImage } = await importImagesModule()
       return (await resolveImage(image, { ...accessTo(image, facts), timeoutMs: RESOLVE_TIMEOUT_MS })).sha256
     }
     // The signed digest is safe to run without an answer of the registry. The engine may have that image.
     const sha256 = given ?? facts.signatures?.sha256 ?? (await resolve().catch(() => signed))
     const pinned = { ...work, image: `${name}${tag === null ? '' : `:${tag}`}@sha256:${sha256}` }
     if (sha256 !== signed && !(await judge(pinned, facts)).allowed)
-      throw refusalOf(work, [{ code: 'TAG_MOVED', subject: `sha256:${sha256}` }], policy.failure())
+      throw toUntrustedTaskError(work, [{ code: 'TAG_MOVED', subject: `sha256:${sha256}` }], policy.failure())
     return { work: pinned, image: `${name}@sha256:${sha256}` }
   }
 
   /** Whether a new task would run another digest. The signatures in the facts belong to the running digest. */
-  const isReplaced = async (asked: TaskWork, running: string | null, { signatures: _, ...facts }: Facts) => {
+  const isReplaced = async (asked: TaskWork, running: string | null, { signatures: _, ...facts }: AdmissionInputs) => {
     const verdict = running === null ? null : await judge(asked, facts).catch(() => null)
     return verdict?.allowed === true && running?.endsWith(`@sha256:${verdict.sha256}`) === false
   }
@@ -157,7 +161,7 @@ export function createAdmission(policy: SignedPolicy, loginFor?: LoginFor): Admi
   return async (task, signal) => {
     const asked = readTaskWork(task)
     await refresh()
-    const facts: Facts = { files: {}, ...(signal === undefined ? {} : { signal }) }
+    const facts: AdmissionInputs = { files: {}, ...(signal === undefined ? {} : { signal }) }
     const digest = await requireSignature(asked, facts)
     const { work, image } = digest === null ? { work: asked, image: null } : await pinImage(asked, digest, facts)
     const admittedAt = policy.now()

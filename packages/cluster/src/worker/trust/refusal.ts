@@ -8,7 +8,7 @@ import { formatVariableValue } from './signed-texts.ts'
 import type { TaskWork } from './task-fields.ts'
 
 /** A reason against a task. */
-export interface Reason extends Omit<Denial, 'code'> {
+export interface RefusalReason extends Omit<Denial, 'code'> {
   readonly code: Denial['code'] | 'TAG_MOVED'
 }
 
@@ -23,7 +23,7 @@ export class UnsignedWorkError extends ClusterError {
   }
 }
 
-const REASON_TEXTS: Readonly<Partial<Record<Reason['code'], string>>> = {
+const REASON_TEXTS: Readonly<Partial<Record<RefusalReason['code'], string>>> = {
   NOT_VERIFIED: 'this node has no signed metadata that it could verify',
   NO_RULE: 'the policy has no rule for it',
   SIGNERS_MISSING: 'not all signers that the policy requires have signed it',
@@ -39,7 +39,7 @@ const REASON_TEXTS: Readonly<Partial<Record<Reason['code'], string>>> = {
 }
 
 /** The reasons that a new signature can remove. */
-const SIGNABLE_CODES: ReadonlySet<Reason['code']> = new Set([
+const CODES_FIXABLE_BY_SIGNING: ReadonlySet<RefusalReason['code']> = new Set([
   'FIELD_DIFFERS',
   'NOT_PERMITTED',
   'NOT_SIGNED',
@@ -51,15 +51,15 @@ const SIGNABLE_CODES: ReadonlySet<Reason['code']> = new Set([
 const MAX_SUBJECTS = 4
 const KEY_END_CHARS = 12
 /** A manager keeps this much of the message, after the error's code. */
-const KEPT_CHARS = MAX_MESSAGE_CHARS - 'TASK_UNTRUSTED: '.length
+const MAX_REFUSAL_MESSAGE_CHARS = MAX_MESSAGE_CHARS - 'TASK_UNTRUSTED: '.length
 
-function describeUnsigned({ handler, image }: TaskWork): string {
+function describeUnsignedWork({ handler, image }: TaskWork): string {
   if (handler !== undefined) return 'this function'
   return image === undefined ? 'this command with these arguments' : 'this image with this command'
 }
 
 /** The names that do not match at all say nothing if another name nearly does. */
-function selectSpecific(reasons: readonly Reason[]): readonly Reason[] {
+function selectSpecific(reasons: readonly RefusalReason[]): readonly RefusalReason[] {
   const specific = reasons.filter(({ code }) => code !== 'NOT_SIGNED' && code !== 'NO_RULE')
   return specific.length > 0 ? specific : reasons
 }
@@ -70,17 +70,18 @@ const isKey = (signer: string): boolean => signer.includes('-----BEGIN ')
 const formatSigner = (signer: string): string =>
   isKey(signer) ? `the key that ends in ${signer.replaceAll(/-----[^-]*-----|\s/g, '').slice(-KEY_END_CHARS)}` : signer
 
-const listMissingSigners = (reasons: readonly Reason[]): readonly string[] => [
+const listMissingSigners = (reasons: readonly RefusalReason[]): readonly string[] => [
   ...new Set(reasons.flatMap(({ missing = [] }) => missing)),
 ]
 
 /** Lists each code once, with its first subjects and the missing signers. */
-export function formatReasons(all: readonly Reason[], work: TaskWork): string {
+export function formatReasons(all: readonly RefusalReason[], work: TaskWork): string {
   const reasons = selectSpecific(all)
-  const format = (code: Reason['code']): string => {
+  const format = (code: RefusalReason['code']): string => {
     const subjects = [...new Set(reasons.flatMap((one) => (one.code === code ? (one.subject ?? []) : [])))]
     const shown = subjects.length > MAX_SUBJECTS ? [...subjects.slice(0, MAX_SUBJECTS), 'and more'] : subjects
-    const text = code === 'NOT_SIGNED' ? `the operators have not signed ${describeUnsigned(work)}` : REASON_TEXTS[code]
+    const text =
+      code === 'NOT_SIGNED' ? `the operators have not signed ${describeUnsignedWork(work)}` : REASON_TEXTS[code]
     return `${code}: ${text ?? 'the signed metadata is not valid now'}${shown.map((one) => ` (${one})`).join('')}`
   }
   const texts = [...new Set(reasons.map(({ code }) => code))].map(format)
@@ -105,7 +106,7 @@ function inferFormat(file: string, template: Template, command: readonly string[
 }
 
 /** Returns the command line that signs exactly this work, with `DIR` and `NAME` to fill in. */
-function formatSigningLine(work: TaskWork, missing: readonly string[]): string {
+function formatSigningCommand(work: TaskWork, missing: readonly string[]): string {
   // These three fields need no signature. But the service decides as whom a task with an identity logs in.
   const { service, stopGraceMs: _grace, timeoutMs: _limit, templates = [], variables = [], ...rest } = work
   const sources = [...templates].map(([file, template]) => {
@@ -131,7 +132,7 @@ const hasPlainFileNames = ({ templates = new Map() }: TaskWork): boolean =>
   [...templates.keys()].every((file: string) => !/[/,]/.test(file))
 
 /** Says why `trust sign` cannot help. Returns an empty string if the reasons say that themselves. */
-function explainUnsignable(reasons: readonly Reason[], { command = [] }: TaskWork): string {
+function explainUnsignable(reasons: readonly RefusalReason[], { command = [] }: TaskWork): string {
   if (reasons.some(({ code }) => code === 'NOT_PERMITTED')) return `; the policy's rule has to permit it, in "may"`
   if (command.length > 0 && reasons.some(({ missing }) => missing !== undefined))
     return "; the policy's rule needs a key, and a key cannot sign a command"
@@ -145,17 +146,17 @@ function explainUnsignable(reasons: readonly Reason[], { command = [] }: TaskWor
  *
  * @param failure - The reason why the metadata may be outdated, or an empty string.
  */
-export function refusalOf(work: TaskWork, reasons: readonly Reason[], failure: string): ClusterError {
+export function toUntrustedTaskError(work: TaskWork, reasons: readonly RefusalReason[], failure: string): ClusterError {
   const why = `${formatReasons(reasons, work)}${failure}`
   const specific = selectSpecific(reasons)
   const unsignable = specific.filter((reason) => reason.unsignable === true)
   if (unsignable.length > 0) return new ClusterError('TASK_UNTRUSTED', `${why}${explainUnsignable(unsignable, work)}`)
-  if (!specific.some(({ code }) => SIGNABLE_CODES.has(code)) || !hasPlainFileNames(work))
+  if (!specific.some(({ code }) => CODES_FIXABLE_BY_SIGNING.has(code)) || !hasPlainFileNames(work))
     return new ClusterError('TASK_UNTRUSTED', why)
-  const line = formatSigningLine(work, listMissingSigners(specific))
+  const line = formatSigningCommand(work, listMissingSigners(specific))
   const paths = (work.templates?.size ?? 0) === 0 ? '' : ", with the path of each template's file as PATH"
   const whole = `${why}; to sign it${paths}: ${line}`
   // A line that a manager has truncated could sign other work.
   const pointer = `${why}; to sign it, give trust sign the flags of the task, or see the worker's event task-rejected`
-  return new UnsignedWorkError(whole.length <= KEPT_CHARS ? whole : pointer, line)
+  return new UnsignedWorkError(whole.length <= MAX_REFUSAL_MESSAGE_CHARS ? whole : pointer, line)
 }

@@ -5,7 +5,7 @@ import { parseTemplateSource, parseVariableValue } from '../../contract/tasks/ta
 import type { TaskWork } from './task-fields.ts'
 
 /** The signed templates and variables that can be parsed, by name. */
-interface ParsedTexts {
+interface ParsedSignedTemplates {
   readonly templates: ReadonlyMap<string, Template>
   readonly variables: ReadonlyMap<string, Template>
 }
@@ -13,7 +13,7 @@ interface ParsedTexts {
 /** No signature has an empty text. */
 const UNSIGNED_TEMPLATE = ''
 
-const parsed = new WeakMap<ExactFields, Promise<ParsedTexts>>()
+const parsedTemplatesCache = new WeakMap<ExactFields, Promise<ParsedSignedTemplates>>()
 
 /** Formats a variable with its secret placeholders, as permissions match it. */
 export const formatVariableValue = (value: Template, formatText = (text: string) => text): string =>
@@ -36,13 +36,20 @@ async function parseEach<Source>(
   return all
 }
 
-const parseTexts = async ({ templates, env }: ExactFields, command: readonly string[]): Promise<ParsedTexts> => ({
+const parseSignedTemplates = async (
+  { templates, env }: ExactFields,
+  command: readonly string[],
+): Promise<ParsedSignedTemplates> => ({
   templates: await parseEach(templates, async (file, source) => await parseTemplateSource(file, source, command)),
   variables: await parseEach(env, parseVariableValue),
 })
 
 /** Describes a task with each signed text that parses to the task's own template or variable. */
-function describeTask(work: TaskWork, signed: ExactFields, texts: ParsedTexts | null): SignedTask {
+function describeTaskWithSignedTexts(
+  work: TaskWork,
+  signed: ExactFields,
+  texts: ParsedSignedTemplates | null,
+): SignedTask {
   const { image = null, handler, command = [], templates = [], variables = [], ...fields } = work
   const sources = [...templates].map(([file, template]) => {
     const source = isDeepStrictEqual(texts?.templates.get(file), template) ? signed.templates?.[file] : undefined
@@ -70,17 +77,17 @@ function describeTask(work: TaskWork, signed: ExactFields, texts: ParsedTexts | 
  * Operators sign the text of a template, and a manager sends its parsed form. This node parses the signed text itself.
  * So a manager can change neither the text nor the escaping of a secret in it.
  */
-export async function describeForSignatures(
+export async function describeTaskForSignatureCheck(
   repository: Repository | null,
   work: TaskWork,
 ): Promise<readonly SignedTask[]> {
-  const plain = describeTask(work, {}, null)
+  const plain = describeTaskWithSignedTexts(work, {}, null)
   const hasTexts = (work.templates?.size ?? 0) + (work.variables?.size ?? 0) > 0
   const descriptions = new Map<string, SignedTask>()
   for (const signed of hasTexts && repository !== null ? signedFieldsFor(repository, plain) : []) {
-    const texts = parsed.get(signed) ?? parseTexts(signed, plain.command)
-    parsed.set(signed, texts)
-    const description = describeTask(work, signed, await texts)
+    const texts = parsedTemplatesCache.get(signed) ?? parseSignedTemplates(signed, plain.command)
+    parsedTemplatesCache.set(signed, texts)
+    const description = describeTaskWithSignedTexts(work, signed, await texts)
     descriptions.set(JSON.stringify(description), description)
   }
   return descriptions.size === 0 ? [plain] : [...descriptions.values()]

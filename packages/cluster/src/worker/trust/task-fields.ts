@@ -19,29 +19,29 @@ export interface TaskWork extends Omit<ExactFields, 'env' | 'templates'> {
 
 /**
  * Decides what one field of a task means for its signature. A rule returns the part of the work that has to be signed,
- * or is `refused`, `unchecked` or `readWith`.
+ * or is `refused`, `unchecked` or `coveredByOtherRule`.
  */
 type FieldRule<Value> = (value: Value, task: Task, name: string) => TaskWork
 
 /** Each field needs a rule. So a new field of a task does not compile until it is classed in this file. */
 type FieldRules<Fields> = { readonly [Name in keyof Required<Fields>]: FieldRule<Required<Fields>[Name]> }
 
-type Label = (typeof labels)[Extract<keyof typeof labels, `${string}_LABEL`>]
+type TaskLabelName = (typeof labels)[Extract<keyof typeof labels, `${string}_LABEL`>]
 
 const unsignableError = (what: string): ClusterError =>
   new ClusterError('TASK_UNTRUSTED', `NOT_SIGNED: this node runs signed work only, and ${what} cannot be signed`)
 
 /** The field cannot be signed, so it has to be empty. */
-const refused: FieldRule<string | readonly unknown[]> = (value, _, name) => {
+const requireEmptyField: FieldRule<string | readonly unknown[]> = (value, _, name) => {
   if (value.length > 0) throw unsignableError(`a task with ${name}`)
   return {}
 }
 
 /** The field does not change what runs, or which rights it has. */
-const unchecked = (): TaskWork => ({})
+const ignoreField = (): TaskWork => ({})
 
 /** The rule of another field includes this field. */
-const readWith = unchecked
+const coveredByOtherRule = ignoreField
 
 function toMap<Value>(entries: readonly (readonly [string, Value])[], what: string): ReadonlyMap<string, Value> {
   const map = new Map(entries)
@@ -72,7 +72,7 @@ function readPlainVariable(text: string): readonly [string, Template] {
   return [text.slice(0, at), [text.slice(at + 1)]]
 }
 
-const LABEL_RULES: Readonly<Record<Label, FieldRule<string>>> = {
+const LABEL_RULES: Readonly<Record<TaskLabelName, FieldRule<string>>> = {
   [labels.HANDLER_LABEL]: (handler, { container: { image, command, args } }) => {
     if (image !== '' || command.length + args.length > 0) throw unsignableError('a handler with an image or a command')
     return { handler }
@@ -83,19 +83,19 @@ const LABEL_RULES: Readonly<Record<Label, FieldRule<string>>> = {
     return {}
   },
   [labels.TEMPLATES_LABEL]: (json) => ({ templates: readTemplates(json) }),
-  [labels.ENV_LABEL]: readWith,
+  [labels.ENV_LABEL]: coveredByOtherRule,
   // The id of the keys only says when the files are renewed.
   [labels.IDENTITY_LABEL]: (label) => ({ identity: parseAssignedIdentity(label).identity }),
   [labels.SIGNAL_LABEL]: (signal) => ({ secretSignal: parseSignal(signal) }),
   [labels.TIMEOUT_LABEL]: (_, task) => ({ timeoutMs: timeLimitOf(task) ?? 0 }),
   // Restrictions can only refuse a task.
-  [labels.RESTRICTIONS_LABEL]: unchecked,
+  [labels.RESTRICTIONS_LABEL]: ignoreField,
   // This label belongs to secrets.
-  [labels.VERSION_LABEL]: refused,
+  [labels.VERSION_LABEL]: requireEmptyField,
 }
 
 /** Applies the rule of each field. A field without a rule refuses the task. */
-function readFields(fields: object, rules: object, task: Task, kind: string): TaskWork {
+function applyFieldRules(fields: object, rules: object, task: Task, kind: string): TaskWork {
   let work: TaskWork = {}
   for (const [name, value] of Object.entries(fields)) {
     const field = `the ${kind} ${JSON.stringify(name.slice(0, 64))}`
@@ -108,33 +108,33 @@ function readFields(fields: object, rules: object, task: Task, kind: string): Ta
 
 const CONTAINER_RULES: FieldRules<ContainerSpec> = {
   image: (image, task) => (isContainerTask(task) ? { image } : {}),
-  labels: (given, task) => readFields(given, LABEL_RULES, task, 'label'),
+  labels: (given, task) => applyFieldRules(given, LABEL_RULES, task, 'label'),
   command: (command, { container: { args } }) => ({ command: [...command, ...args] }),
-  args: readWith,
+  args: coveredByOtherRule,
   env: (env, { container }) => {
     const withSecrets = readTemplates(container.labels[labels.ENV_LABEL] ?? '{}')
     return { variables: toMap([...env.map(readPlainVariable), ...withSecrets], 'variables') }
   },
   secrets: (files) => ({ secrets: Object.fromEntries(toMap(files.map(readSecretFile), 'secret files')) }),
   stopGraceMs: (stopGraceMs) => ({ stopGraceMs }),
-  hostname: refused,
-  dir: refused,
-  user: refused,
-  unsupported: (names, task) => refused(names, task, names.join(', ')),
+  hostname: requireEmptyField,
+  dir: requireEmptyField,
+  user: requireEmptyField,
+  unsupported: (names, task) => requireEmptyField(names, task, names.join(', ')),
 }
 
 const TASK_RULES: FieldRules<Task> = {
-  container: (container, task) => readFields(container, CONTAINER_RULES, task, 'field'),
+  container: (container, task) => applyFieldRules(container, CONTAINER_RULES, task, 'field'),
   serviceName: (service) => (service === '' ? {} : { service }),
-  serviceId: readWith,
+  serviceId: coveredByOtherRule,
   // The manager decides where, when and how often signed work runs.
-  id: unchecked,
-  nodeId: unchecked,
-  slot: unchecked,
-  state: unchecked,
-  desiredState: unchecked,
+  id: ignoreField,
+  nodeId: ignoreField,
+  slot: ignoreField,
+  state: ignoreField,
+  desiredState: ignoreField,
   // The worker's own options decide the network.
-  networks: unchecked,
+  networks: ignoreField,
 }
 
 /**
@@ -142,4 +142,4 @@ const TASK_RULES: FieldRules<Task> = {
  *
  * @throws ClusterError `TASK_UNTRUSTED` if the task has a part that cannot be signed.
  */
-export const readTaskWork = (task: Task): TaskWork => readFields(task, TASK_RULES, task, 'field')
+export const readTaskWork = (task: Task): TaskWork => applyFieldRules(task, TASK_RULES, task, 'field')

@@ -7,16 +7,16 @@ import { runUnaryCall } from './manager-link.ts'
 import type { RunAgentOptions } from './run-agent-options.ts'
 
 /** The number of attempts to leave. An answer may be lost with its connection, and one manager may be down. */
-const LEAVE_ATTEMPTS = 4
+const MAX_LEAVE_ATTEMPTS = 4
 
-interface DepartureParts {
+interface DepartureDependencies {
   readonly identity: AgentIdentity
   readonly pool: ManagerPool
   /** Returns the address of the current manager. */
   readonly address: () => string
 }
 
-const unsupportedError = (cause?: unknown): SwarmError =>
+const leaveUnsupportedError = (cause?: unknown): SwarmError =>
   new SwarmError(
     'MANAGER_REFUSED',
     'the manager runs a release in which a node cannot leave; update it, or remove the node with node rm',
@@ -27,16 +27,19 @@ const unsupportedError = (cause?: unknown): SwarmError =>
  * Gives the host application the functions by which its node announces that it stops or leaves. Each call opens its own
  * connection.
  */
-export function offerDeparture({ onDeparture, random }: RunAgentOptions, parts: DepartureParts): void {
+export function provideDepartureFunctions(
+  { onDeparture, random }: RunAgentOptions,
+  parts: DepartureDependencies,
+): void {
   const { identity, pool, address } = parts
   const send = async (method: 'leave' | 'stop', to: string, signal: AbortSignal): Promise<void> => {
     using link = identity.linkTo(to, identity.current())
     const { departure } = link
-    if (departure === undefined) throw unsupportedError()
+    if (departure === undefined) throw leaveUnsupportedError()
     try {
       await runUnaryCall<unknown>(signal, async (within) => await departure[method]({}, within))
     } catch (error) {
-      if (!isEvictionError(error)) throw isUnimplemented(error) ? unsupportedError(error) : error
+      if (!isEvictionError(error)) throw isUnimplemented(error) ? leaveUnsupportedError(error) : error
     }
   }
   onDeparture?.({
@@ -49,7 +52,7 @@ export function offerDeparture({ onDeparture, random }: RunAgentOptions, parts: 
           await send('leave', to, signal)
           return
         } catch (error) {
-          if (attempt === LEAVE_ATTEMPTS || signal.aborted) throw error
+          if (attempt === MAX_LEAVE_ATTEMPTS || signal.aborted) throw error
           pool.observe(to, 'bad')
         }
     },

@@ -6,14 +6,14 @@ import { acceptTrustBundle } from '../../agent/acceptance.ts'
 import { randomFraction } from '../../agent/backoff.ts'
 import type { AgentEvent, NodeCredentials } from '../../agent/events.ts'
 import { raceJobs } from '../../agent/first-of.ts'
-import { KNOWN_MANAGER_TIMEOUT_MS } from '../../agent/session-timeout.ts'
-import { buildTlsReport, isSameReport } from '../../agent/tls-report.ts'
+import { RESPONSIVE_MANAGER_TIMEOUT_MS } from '../../agent/session-timeout.ts'
+import { buildTlsReport, isSameTlsReport } from '../../agent/tls-report.ts'
 import { SwarmError } from '../../errors.ts'
 import { errorCodeOf, eventCodeOf } from '../../wire/status.ts'
 import { fetchCrossSignedRoots, findOwnCrossSignedRoots, isUntrustedManager } from '../server/bridges.ts'
 import { obtainCredentials } from './certificate-request.ts'
 import { type ManagerLink, openManagerLink } from './manager-link.ts'
-import { createNextKey } from './next-key.ts'
+import { createPendingKeyStore } from './next-key.ts'
 import { RECOVERY_POLL_MS, recoverWhenApproved } from './recover.ts'
 import type { RunAgentOptions } from './run-agent-options.ts'
 
@@ -72,7 +72,7 @@ export function createAgentIdentity(options: RunAgentOptions): AgentIdentity {
       credentials = next
       // The node must register again, because a manager learns a node's issuer and trust bundle only from a
       // registration. Docker's root rotation waits for that registration.
-      if (description.tls === null && !isSameReport(buildTlsReport(before), buildTlsReport(next)))
+      if (description.tls === null && !isSameTlsReport(buildTlsReport(before), buildTlsReport(next)))
         trustChanged.request()
       return next
     })
@@ -97,7 +97,7 @@ export function createAgentIdentity(options: RunAgentOptions): AgentIdentity {
 }
 
 /** The parts of an agent that its renewals use. */
-interface RenewalParts {
+interface RenewalDependencies {
   readonly identity: AgentIdentity
   /** Returns the address of the current manager. */
   readonly address: () => string
@@ -129,7 +129,7 @@ async function waitForHandshake(
 ): Promise<void> {
   using handshakeWait = linkSignals(signal)
   await awaitUnlessAborted(
-    Promise.race([link.open?.(), clock.sleep(KNOWN_MANAGER_TIMEOUT_MS, handshakeWait)]),
+    Promise.race([link.open?.(), clock.sleep(RESPONSIVE_MANAGER_TIMEOUT_MS, handshakeWait)]),
     signal,
   ).finally(() => {
     handshakeWait.abort(new DOMException('the wait for the handshake is over', 'AbortError'))
@@ -139,7 +139,7 @@ async function waitForHandshake(
 /** Renews the certificate when it is due or when a manager asks for it, and recovers an expired one. */
 export function createRenewal(
   options: RunAgentOptions,
-  { identity, address, emit, onEvicted }: RenewalParts,
+  { identity, address, emit, onEvicted }: RenewalDependencies,
 ): AgentRenewal {
   const { clock, random } = options
   const { current, expired, linkTo, learnBridges } = identity
@@ -151,7 +151,7 @@ export function createRenewal(
   // Several sessions may ask before the renewal begins. They cause only one renewal.
   let requested = false
   let clockSkew: ClockSkew | null = null
-  const nextKey = createNextKey({
+  const nextKey = createPendingKeyStore({
     kept: options.recoveryKey ?? null,
     save: async (key) => {
       await options.saveRecoveryKey?.(key)

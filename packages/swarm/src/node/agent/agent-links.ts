@@ -29,7 +29,7 @@ export interface SessionLinksOptions {
  * A session moves to a new connection one to two times this long before the manager's certificate expires, in
  * milliseconds.
  */
-const MOVE_BEFORE_EXPIRY_MS = 300_000
+const RECONNECT_BEFORE_EXPIRY_MS = 300_000
 
 /** Whether a manager has refused the caller's certificate. A manager returns these codes before it does any work. */
 const isCallerRefusedError = (error: unknown): boolean =>
@@ -145,10 +145,13 @@ export function openSessionLinks(options: SessionLinksOptions): SessionLinks {
   const checkExpiry = (): void => {
     const notAfter = streams.managerNotAfter?.() ?? Infinity
     const leftMs = notAfter - clock.now()
-    if (leftMs > 2 * MOVE_BEFORE_EXPIRY_MS) return
+    if (leftMs > 2 * RECONNECT_BEFORE_EXPIRY_MS) return
     // The connection is kept for at least half of the time from its start to the certificate's expiry. Moving at once
     // could repeat endlessly, because the manager may present the same certificate again.
-    noticeMs ??= Math.min(MOVE_BEFORE_EXPIRY_MS + randomUpTo(MOVE_BEFORE_EXPIRY_MS, random), (notAfter - beganAt) / 2)
+    noticeMs ??= Math.min(
+      RECONNECT_BEFORE_EXPIRY_MS + randomUpTo(RECONNECT_BEFORE_EXPIRY_MS, random),
+      (notAfter - beganAt) / 2,
+    )
     if (leftMs <= noticeMs && noticeMs > CALL_TIMEOUT_MS) onExpiring()
   }
   return {

@@ -5,13 +5,13 @@ import type { AgentEvent } from '../../agent/events.ts'
 import { raceJobs } from '../../agent/first-of.ts'
 import { createManagerPool, type ManagerPool } from '../../agent/manager-pool.ts'
 import { createRegistrationRateLimit } from '../../agent/registration-pace.ts'
-import { planSessionMove } from '../../agent/session-move.ts'
-import { createSessionTimeout, KNOWN_MANAGER_TIMEOUT_MS } from '../../agent/session-timeout.ts'
+import { planSessionReconnect } from '../../agent/session-move.ts'
+import { createSessionTimeout, RESPONSIVE_MANAGER_TIMEOUT_MS } from '../../agent/session-timeout.ts'
 import { randomUpTo } from '../../agent/spread.ts'
 import { type PreparedSession, runConsecutiveSessions } from '../../agent/succession.ts'
 import { buildTlsReport } from '../../agent/tls-report.ts'
 import { errorCodeOf, eventCodeOf } from '../../wire/status.ts'
-import { offerDeparture } from './agent-departure.ts'
+import { provideDepartureFunctions } from './agent-departure.ts'
 import {
   type AgentIdentity,
   type AgentRenewal,
@@ -33,7 +33,7 @@ import { runSession } from './session/agent-session.ts'
  *
  * @returns false when there is no former session, or when it has ended meanwhile.
  */
-async function connectDuringFormerSession(link: ManagerLink, formerEnd: Promise<void> | null, signal: AbortSignal) {
+async function connectWhileOldSessionRuns(link: ManagerLink, formerEnd: Promise<void> | null, signal: AbortSignal) {
   if (formerEnd === null) return false
   return await awaitUnlessAborted(
     Promise.race([formerEnd.then(() => false), Promise.resolve(link.open?.()).then(() => true)]),
@@ -42,7 +42,7 @@ async function connectDuringFormerSession(link: ManagerLink, formerEnd: Promise<
 }
 
 /** The parts of an agent that its sessions use. */
-interface SessionParts {
+interface SessionDependencies {
   readonly pool: ManagerPool
   readonly identity: AgentIdentity
   readonly renewal: AgentRenewal
@@ -51,7 +51,7 @@ interface SessionParts {
 }
 
 /** Keeps a session with one manager of the pool. After a failure it waits, and picks a manager again. */
-function createSessions(options: RunAgentOptions, { pool, identity, renewal, notices, emit }: SessionParts) {
+function createSessionLoop(options: RunAgentOptions, { pool, identity, renewal, notices, emit }: SessionDependencies) {
   const { clock, random, worker, description, evictions = null } = options
   const { current, expired, trustChanged, linkTo, learnBridges } = identity
   const { certified, expiryEnded } = renewal
@@ -71,11 +71,11 @@ function createSessions(options: RunAgentOptions, { pool, identity, renewal, not
   /** Prepares a session with the current certificate and trust bundle. */
   const session = (): PreparedSession => {
     const began = current()
-    const move = planSessionMove({ current, trustChanged, certified, registrations, clock, random })
+    const move = planSessionReconnect({ current, trustChanged, certified, registrations, clock, random })
     return {
       run: async ({ signal, takeOver, formerEnd }) => {
         using links = openSessionLinks({ address, current, linkTo, onExpiring: move.request, clock, random })
-        const isMove = await connectDuringFormerSession(links.streams, formerEnd, signal)
+        const isMove = await connectWhileOldSessionRuns(links.streams, formerEnd, signal)
         await runSession({
           address,
           nodeId: began.nodeId,
@@ -87,7 +87,7 @@ function createSessions(options: RunAgentOptions, { pool, identity, renewal, not
             tls: description.tls ?? buildTlsReport(began),
           },
           lastSessionId,
-          startTimeoutMs: isMove ? KNOWN_MANAGER_TIMEOUT_MS : sessionTimeout.take(),
+          startTimeoutMs: isMove ? RESPONSIVE_MANAGER_TIMEOUT_MS : sessionTimeout.take(),
           takeOver,
           worker,
           evictions,
@@ -204,8 +204,8 @@ export async function* runAgent(options: RunAgentOptions): AsyncGenerator<AgentE
     clock,
     random,
   })
-  const sessions = createSessions(options, { pool, identity, renewal, notices, emit })
-  offerDeparture(options, { identity, pool, address: sessions.address })
+  const sessions = createSessionLoop(options, { pool, identity, renewal, notices, emit })
+  provideDepartureFunctions(options, { identity, pool, address: sessions.address })
 
   const watchEvictions = async (signal: AbortSignal): Promise<void> => {
     if (evictions === null) await listenForAbort(signal).aborted

@@ -3,7 +3,7 @@ import { createNodeKey, exportPrivateKey, systemVerifier } from '@leastwise/iden
 import { awaitUnlessAborted } from '../../abortable.ts'
 import { acceptCertificate } from '../../agent/acceptance.ts'
 import type { NodeCredentials } from '../../agent/events.ts'
-import { type IssuingManager, obtainCertificate } from '../../agent/obtain.ts'
+import { type CertificateIssuanceClient, obtainCertificate } from '../../agent/obtain.ts'
 import { SwarmError } from '../../errors.ts'
 import type { Availability, NodeRole } from '../../node-description.ts'
 import type { Clock, RandomSource } from '../../ports.ts'
@@ -33,10 +33,10 @@ export async function createPendingKey(): Promise<PendingKey> {
 }
 
 /** Options of {@link obtainCredentials}. */
-export interface CertifyOptions {
+export interface ObtainCredentialsOptions {
   readonly key: PendingKey
   /** Sends the request and returns the node id. Default: `NodeCA/IssueNodeCertificate`. */
-  readonly issue?: IssuingManager['issue']
+  readonly issue?: CertificateIssuanceClient['issue']
   /**
    * Set this if an earlier attempt with the same request may have been granted. The function is called when a manager
    * refuses the request because the certificate was already issued. It returns the node id, with which that certificate
@@ -71,7 +71,7 @@ export interface CertifyOptions {
  * manager sees an anonymous caller without a token. If it is still accepted, the manager sees a key that was used
  * before.
  */
-const ALREADY_GRANTED_CODES: ReadonlySet<string> = new Set([
+const ALREADY_ISSUED_ERROR_CODES: ReadonlySet<string> = new Set([
   'CALLER_ANONYMOUS',
   'JOIN_TOKEN_REJECTED',
   'NODE_KEY_REUSED',
@@ -82,10 +82,10 @@ export function requireRuleJoin({ ruleJoin }: ManagerLink): NonNullable<ManagerL
   throw new SwarmError('MANAGER_REFUSED', 'this connection has no calls for join rules; use openManagerLink')
 }
 
-function createIssuingManager(
+function createIssuanceClient(
   link: ManagerLink,
-  { key, token = '', proof, expected, availability = 'active', issue, fetchInstead, reopen }: CertifyOptions,
-): IssuingManager {
+  { key, token = '', proof, expected, availability = 'active', issue, fetchInstead, reopen }: ObtainCredentialsOptions,
+): CertificateIssuanceClient {
   let isSilent = false
   return {
     issue: async ({ signal }) => {
@@ -102,7 +102,7 @@ function createIssuingManager(
         return await requireRuleJoin(link)[method]({ ...proof, csr: key.csr }, options)
       })
       const answer = await asking.catch((error: unknown) => {
-        if (fetchInstead === undefined || !ALREADY_GRANTED_CODES.has(errorCodeOf(error) ?? '')) throw error
+        if (fetchInstead === undefined || !ALREADY_ISSUED_ERROR_CODES.has(errorCodeOf(error) ?? '')) throw error
         return { nodeId: fetchInstead() }
       })
       return validateIdField(answer.nodeId, 'manager', 'node id')
@@ -127,11 +127,14 @@ function createIssuingManager(
 }
 
 /** Requests a certificate for a key over an open connection, and validates the result. */
-export async function obtainCredentials(link: ManagerLink, options: CertifyOptions): Promise<NodeCredentials> {
+export async function obtainCredentials(
+  link: ManagerLink,
+  options: ObtainCredentialsOptions,
+): Promise<NodeCredentials> {
   const { key, trustBundle, expected, clock, random, signal } = options
   // When thousands of nodes connect at once, the manager may delay the handshake beyond the timeout of a call.
   if (link.open !== undefined) await awaitUnlessAborted(link.open(), signal)
-  const { nodeId, certificate, temporary } = await obtainCertificate(createIssuingManager(link, options), {
+  const { nodeId, certificate, temporary } = await obtainCertificate(createIssuanceClient(link, options), {
     csr: key.csr,
     clock,
     random,

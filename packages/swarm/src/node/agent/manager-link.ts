@@ -38,7 +38,7 @@ import { Recovery } from '../../gen/leastwise/v1/recovery_pb.ts'
 import { RuleJoin } from '../../gen/leastwise/v1/rule_join_pb.ts'
 import { SecretReports } from '../../gen/leastwise/v1/secret_reports_pb.ts'
 import { TaskIdentities } from '../../gen/leastwise/v1/task_identities_pb.ts'
-import { toNodeError } from '../../wire/answer.ts'
+import { toManagerCallError } from '../../wire/answer.ts'
 import { MAX_ANSWER_BYTES, MAX_BOOTSTRAP_ANSWER_BYTES, MAX_METADATA_PART_BYTES } from '../../wire/limits.ts'
 import { createCallTransport } from '../grpc/call-transport.ts'
 import { enableKeepAlive } from '../keep-alive.ts'
@@ -145,7 +145,7 @@ function sessionOptions(trust: LinkTrust): SecureClientSessionOptions {
 }
 
 /** Creates a check that closes the connection when the manager's certificate expires or the manager is evicted. */
-function createManagerGate(trust: LinkTrust): PeerGate | null {
+function createManagerValidityGate(trust: LinkTrust): PeerGate | null {
   if (trust.kind !== 'identity') return null
   const { clusterId, trustBundle } = trust.credentials
   const { roots } = parseTrustBundle(trustBundle)
@@ -196,7 +196,7 @@ function createDialer(address: string): (options: ConnectionOptions) => TLSSocke
 export function openManagerLink(address: string, trust: LinkTrust): ManagerLink {
   const dial = createDialer(address)
   const options = sessionOptions(trust)
-  const gate = createManagerGate(trust)
+  const gate = createManagerValidityGate(trust)
   const createConnection = (): TLSSocket => {
     const socket = secureWithin(MAX_HANDSHAKE_MS, dial(options))
     socket.once('secureConnect', () => {
@@ -220,7 +220,7 @@ export function openManagerLink(address: string, trust: LinkTrust): ManagerLink 
     managerNotAfter: () => gate?.peers()[0]?.notAfter ?? null,
     open: async () => {
       if ((await sessionManager.connect()) !== 'error') return
-      throw toNodeError(
+      throw toManagerCallError(
         new ConnectError('no connection', Code.Unavailable, undefined, undefined, sessionManager.error()),
       )
     },
@@ -241,7 +241,7 @@ export async function runUnaryCall<T>(
     return await run({ signal, timeoutMs: CALL_TIMEOUT_MS })
   } catch (error) {
     signal.throwIfAborted()
-    throw toNodeError(error)
+    throw toManagerCallError(error)
   }
 }
 
@@ -259,7 +259,7 @@ export async function* runStreamingCall<T>(
     yield* open({ signal: stream.signal })
   } catch (error) {
     signal.throwIfAborted()
-    throw toNodeError(error)
+    throw toManagerCallError(error)
   } finally {
     stream.abort(new DOMException('this node has stopped reading the stream', 'AbortError'))
   }

@@ -4,8 +4,8 @@ import type { NodeCredentials } from '../../agent/events.ts'
 import { errorCodeOf } from '../../wire/status.ts'
 import { createPendingKey, type PendingKey } from './certificate-request.ts'
 
-/** Options of {@link createNextKey}. */
-export interface NextKeyOptions {
+/** Options of {@link createPendingKeyStore}. */
+export interface PendingKeyStoreOptions {
   /** The key that an earlier run saved. */
   readonly kept: PendingKey | null
   /** Saves the key. It must be durable when the promise resolves. */
@@ -17,7 +17,7 @@ export interface NextKeyOptions {
  * The key for a node's next certificate. All attempts use the same key, because the previous certificate may stop
  * working as soon as the manager has granted the request.
  */
-export interface NextKey {
+export interface PendingKeyStore {
   /** True if an earlier attempt may have been granted. */
   readonly wasAsked: () => boolean
   /** Returns the key for the request. A new key is saved before it is returned. */
@@ -43,7 +43,7 @@ const FINAL_ERROR_CODES: ReadonlySet<string> = new Set([
   'TRUST_BUNDLE_UNRELATED',
 ])
 
-export function createNextKey({ kept, save, own }: NextKeyOptions): NextKey {
+export function createPendingKeyStore({ kept, save, own }: PendingKeyStoreOptions): PendingKeyStore {
   let current = kept
   let held = false
   const drop = (): void => {

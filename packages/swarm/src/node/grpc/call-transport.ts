@@ -33,13 +33,13 @@ function encodeFramed<I extends DescMessage>(input: I, message: MessageInitShape
   }
 }
 
-const isOrdinaryHeader = (header: ResponseHeadersAndTrailers['header']): boolean =>
+const isPlainSuccessHeader = (header: ResponseHeadersAndTrailers['header']): boolean =>
   header[':status'] === 200 &&
   /^application\/grpc(?:\+proto)?$/.test(header['content-type'] ?? '') &&
   header['grpc-status'] === undefined &&
   header['grpc-encoding'] === undefined
 
-const isOrdinaryTrailer = (trailer: IncomingHttpHeaders): boolean =>
+const isPlainSuccessTrailer = (trailer: IncomingHttpHeaders): boolean =>
   trailer['grpc-status'] === '0' && trailer['grpc-status-details-bin'] === undefined
 
 /** Returns the message of a plain successful answer, or null for any other answer. */
@@ -48,7 +48,7 @@ function decodePlainAnswer<O extends DescMessage>(
   { header, trailer }: ResponseHeadersAndTrailers,
   body: Buffer,
 ): MessageShape<O> | null {
-  if (!isOrdinaryHeader(header) || !isOrdinaryTrailer(trailer) || body.length < GRPC_PREFIX_BYTES) return null
+  if (!isPlainSuccessHeader(header) || !isPlainSuccessTrailer(trailer) || body.length < GRPC_PREFIX_BYTES) return null
   if (body[0] !== 0 || body.readUInt32BE(1) !== body.length - GRPC_PREFIX_BYTES) return null
   try {
     return fromBinary(output, body.subarray(GRPC_PREFIX_BYTES))
@@ -58,7 +58,7 @@ function decodePlainAnswer<O extends DescMessage>(
 }
 
 /** Creates a Connect transport that parses an answer which has already arrived. */
-const replayThroughConnect = (
+const createReplayTransport = (
   received: ResponseHeadersAndTrailers,
   body: AsyncIterable<Uint8Array>,
   readMaxBytes: number,
@@ -140,7 +140,7 @@ export function createCallTransport(session: ClientSession, readMaxBytes: number
       const body = Buffer.concat(parts)
       const message = decodePlainAnswer(method.output, received, body)
       if (message === null)
-        return await replayThroughConnect(received, createAsyncIterable([body]), readMaxBytes).unary(
+        return await createReplayTransport(received, createAsyncIterable([body]), readMaxBytes).unary(
           ...([method, undefined, undefined, undefined, input] as const),
         )
       return {
@@ -207,8 +207,8 @@ export function createCallTransport(session: ClientSession, readMaxBytes: number
       const messages = async function* (): AsyncGenerator<MessageShape<(typeof method)['output']>, void, void> {
         try {
           while (received.header[':status'] === undefined && !state.isOver) await waitForChange()
-          if (state.failure === null && !isOrdinaryHeader(received.header)) {
-            const fallback = replayThroughConnect(received, parts(), readMaxBytes)
+          if (state.failure === null && !isPlainSuccessHeader(received.header)) {
+            const fallback = createReplayTransport(received, parts(), readMaxBytes)
             yield* (await fallback.stream(method, undefined, undefined, undefined, createAsyncIterable([]))).message
             return
           }
@@ -218,7 +218,7 @@ export function createCallTransport(session: ClientSession, readMaxBytes: number
             transformDecompressEnvelope(null, readMaxBytes),
             transformParseEnvelope(serialization.getO(true)),
           )
-          if (!isOrdinaryTrailer(received.trailer))
+          if (!isPlainSuccessTrailer(received.trailer))
             validateTrailer(toFetchHeaders(received.trailer), toFetchHeaders(received.header))
         } finally {
           finish()

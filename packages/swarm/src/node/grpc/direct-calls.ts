@@ -14,11 +14,11 @@ import {
   parseTimeout,
   setTrailerStatus,
 } from '@connectrpc/connect/protocol-grpc'
-import { accessCheckOf, callerKey, serverCallsReturnKey } from '../../access.ts'
+import { accessCheckOf, callerKey, serverStopsIteratorKey } from '../../access.ts'
 import { toConnectError } from '../../wire/status.ts'
 import type { CallStream } from '../http2/call-stream.ts'
 import type { RequestMessage } from './request-body.ts'
-import { type AnswerCutoff, PIECE_BYTES, writeChunk } from './write-answer.ts'
+import { PIECE_BYTES, type UnreadAnswerCutoff, writeChunk } from './write-answer.ts'
 
 /** One gRPC request that the fast path may handle. */
 export interface FastPathCall {
@@ -26,7 +26,7 @@ export interface FastPathCall {
   readonly headers: IncomingHttpHeaders
   readonly url: string
   readonly values: ContextValues
-  readonly cut: AnswerCutoff
+  readonly cut: UnreadAnswerCutoff
 }
 
 /**
@@ -232,7 +232,7 @@ export function createFastPathMethod(
     stream: CallStream,
     messages: AsyncIterator<MessageInitShape<DescMessage>>,
     metadata: ResponseMetadata,
-    cut: AnswerCutoff,
+    cut: UnreadAnswerCutoff,
   ): Promise<void> => {
     let hasBegun = false
     try {
@@ -259,7 +259,7 @@ export function createFastPathMethod(
     try {
       // Check access again: a caller that delays its request message may have lost its rights since the headers.
       checkCaller(call)
-      call.values.set(serverCallsReturnKey, true)
+      call.values.set(serverStopsIteratorKey, true)
       messages = spec.impl(request, new FastPathContext(method, call, metadata))[Symbol.asyncIterator]()
     } catch (thrown) {
       setErrorTrailer(metadata, thrown)

@@ -11,7 +11,7 @@ export interface GrpcAnswer {
 }
 
 /** Ends an answer that its caller does not read. */
-export class AnswerCutoff {
+export class UnreadAnswerCutoff {
   readonly #call: CallStream
   #isDone = false
 
@@ -45,7 +45,7 @@ export class AnswerCutoff {
 export const PIECE_BYTES = 65_536
 
 /** Writes a chunk of the body in pieces. Returns false if the call has ended. */
-export async function writeChunk(call: CallStream, chunk: Uint8Array, cut: AnswerCutoff): Promise<boolean> {
+export async function writeChunk(call: CallStream, chunk: Uint8Array, cut: UnreadAnswerCutoff): Promise<boolean> {
   for (let at = 0; at < chunk.length; at += PIECE_BYTES) {
     if (call.isOver) return false
     call.write(chunk.subarray(at, at + PIECE_BYTES))
@@ -57,7 +57,7 @@ export async function writeChunk(call: CallStream, chunk: Uint8Array, cut: Answe
 export async function writeAnswer(
   call: CallStream,
   { header, body, trailer }: GrpcAnswer,
-  cut: AnswerCutoff,
+  cut: UnreadAnswerCutoff,
 ): Promise<void> {
   let hasBegun = false
   for await (const chunk of body ?? []) {

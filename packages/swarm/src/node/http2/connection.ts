@@ -15,10 +15,10 @@ import {
 import { type HeaderBlock, HeaderBlockAssembler } from './header-frames.ts'
 import { createHeaderReader, type HeaderReader, MalformedHeaders } from './hpack.ts'
 import { FrameSender } from './sender.ts'
-import { INITIAL_WINDOW_BYTES, ServedStream, type StreamConnection } from './stream.ts'
+import { INITIAL_WINDOW_BYTES, ServerCallStream, type StreamConnection } from './stream.ts'
 
 /** The limits and callbacks of one connection. */
-export interface ServedConnectionOptions {
+export interface Http2ServerConnectionOptions {
   readonly maxStreams: number
   /** The size limit for the headers of one call. */
   readonly maxHeaderBytes: number
@@ -51,13 +51,13 @@ const CLOSE_GRACE_MS = 1000
  * The server side of HTTP/2: the part of RFC 9113 that gRPC needs. `node:http2` uses several times the memory and
  * processor time for a mostly idle connection, and a manager has thousands of those.
  */
-export class ServedConnection implements StreamConnection {
+export class Http2ServerConnection implements StreamConnection {
   readonly #socket: Duplex
-  readonly #options: ServedConnectionOptions
+  readonly #options: Http2ServerConnectionOptions
   readonly #lists: HeaderBlockAssembler
   readonly #headers: HeaderReader
   readonly #sender: FrameSender
-  readonly #streams = new Map<number, ServedStream>()
+  readonly #streams = new Map<number, ServerCallStream>()
   #state: 'open' | 'leaving' | 'over' = 'open'
   #hasSettings = false
   #lastId = 0
@@ -71,7 +71,7 @@ export class ServedConnection implements StreamConnection {
   #brokenAt = 0
   #unsentReplies = 0
 
-  constructor(socket: Duplex, options: ServedConnectionOptions) {
+  constructor(socket: Duplex, options: Http2ServerConnectionOptions) {
     this.#socket = socket
     this.#options = options
     this.#lists = new HeaderBlockAssembler(4 * options.maxHeaderBytes)
@@ -167,7 +167,7 @@ export class ServedConnection implements StreamConnection {
       })
   }
 
-  #removeStream(stream: ServedStream): void {
+  #removeStream(stream: ServerCallStream): void {
     this.#streams.delete(stream.id)
     this.#sender.forget(stream)
     stream.markEnded()
@@ -176,15 +176,15 @@ export class ServedConnection implements StreamConnection {
 
   // Methods that streams call
 
-  send(stream: ServedStream): void {
+  send(stream: ServerCallStream): void {
     if (this.#state !== 'over') this.#sender.send(stream)
   }
 
-  admit(stream: ServedStream, bytes: number): void {
+  admit(stream: ServerCallStream, bytes: number): void {
     this.#reply(buildFrame(FRAME_TYPE.windowUpdate, 0, stream.id, bytes))
   }
 
-  reset(stream: ServedStream, reason: number): void {
+  reset(stream: ServerCallStream, reason: number): void {
     if (this.#state === 'over') return
     this.#reply(buildFrame(FRAME_TYPE.reset, 0, stream.id, reason))
     this.#removeStream(stream)
@@ -266,7 +266,7 @@ export class ServedConnection implements StreamConnection {
     return this.#onRequestPart(stream, (flags & FLAG.endStream) !== 0)
   }
 
-  #onRequestPart(stream: ServedStream, isLast: boolean): Http2ErrorCode | null {
+  #onRequestPart(stream: ServerCallStream, isLast: boolean): Http2ErrorCode | null {
     // Without a `content-length`, `missing` is NaN, so both comparisons are false.
     if (stream.missing < 0 || (isLast && stream.missing > 0)) return this.#resetBroken(stream, ERROR_CODE.protocol)
     if (isLast) stream.hasEnded = true
@@ -293,7 +293,7 @@ export class ServedConnection implements StreamConnection {
     if (id <= this.#lastId) return this.#countBroken()
     this.#lastId = id
     if (this.#state !== 'open') return this.#countBroken()
-    const stream = new ServedStream(id, this.#room, this.#streamWindow, this)
+    const stream = new ServerCallStream(id, this.#room, this.#streamWindow, this)
     this.#streams.set(id, stream)
     stream.hasEnded = endsStream
     if (headers === undefined) return this.#resetBroken(stream, ERROR_CODE.protocol)
@@ -348,7 +348,7 @@ export class ServedConnection implements StreamConnection {
   }
 
   /** Resets a call because of its caller's error. */
-  #resetBroken(stream: ServedStream, reason: Http2ErrorCode): Http2ErrorCode | null {
+  #resetBroken(stream: ServerCallStream, reason: Http2ErrorCode): Http2ErrorCode | null {
     this.reset(stream, reason)
     return this.#countBroken()
   }

@@ -1,7 +1,7 @@
 import type { Duplex } from 'node:stream'
 import { addHeaderFrames, encodeFrames, FRAME_TYPE, type Frame, MAX_FRAME_BYTES, MAX_UINT31 } from './frames.ts'
 import { encodeHeaderBlock } from './hpack.ts'
-import { INITIAL_WINDOW_BYTES, type ServedStream } from './stream.ts'
+import { INITIAL_WINDOW_BYTES, type ServerCallStream } from './stream.ts'
 
 const NO_ERROR_PAYLOAD = new Uint8Array(4)
 
@@ -9,21 +9,21 @@ const NO_ERROR_PAYLOAD = new Uint8Array(4)
 export class FrameSender {
   readonly #socket: Duplex
   /** Called for a stream whose answer has been sent completely. */
-  readonly #onSent: (stream: ServedStream) => void
+  readonly #onSent: (stream: ServerCallStream) => void
   readonly #onProgress: () => void
   /** The send window of the connection. */
   #window = INITIAL_WINDOW_BYTES
   /** The streams that have more to send. The one that has waited longest is first. */
-  #waiting: Set<ServedStream> | null = null
+  #waiting: Set<ServerCallStream> | null = null
 
-  constructor(socket: Duplex, onSent: (stream: ServedStream) => void, onProgress: () => void) {
+  constructor(socket: Duplex, onSent: (stream: ServerCallStream) => void, onProgress: () => void) {
     this.#socket = socket
     this.#onSent = onSent
     this.#onProgress = onProgress
   }
 
   /** Enlarges the send window of the connection or of one stream. Returns false if the window overflows. */
-  widen(bytes: number, stream?: ServedStream): boolean {
+  widen(bytes: number, stream?: ServerCallStream): boolean {
     if (stream === undefined) this.#window += bytes
     else stream.window += bytes
     if ((stream?.window ?? this.#window) > MAX_UINT31) return false
@@ -39,12 +39,12 @@ export class FrameSender {
     }
   }
 
-  forget(stream: ServedStream): void {
+  forget(stream: ServerCallStream): void {
     this.#waiting?.delete(stream)
   }
 
   /** Sends as much as the windows allow, in one write. A stream that has more goes to the end of the queue. */
-  send(stream: ServedStream): void {
+  send(stream: ServerCallStream): void {
     this.#waiting?.delete(stream)
     if (this.#socket.writableNeedDrain) {
       this.#wait(stream)
@@ -68,12 +68,12 @@ export class FrameSender {
     else this.#wait(stream)
   }
 
-  #wait(stream: ServedStream): void {
+  #wait(stream: ServerCallStream): void {
     this.#waiting ??= new Set()
     this.#waiting.add(stream)
   }
 
-  #takePiece(stream: ServedStream, frames: Frame[]): void {
+  #takePiece(stream: ServerCallStream, frames: Frame[]): void {
     while (stream.piece !== null) {
       const { piece } = stream
       // A window can be negative, because a peer may reduce the window size after data was already sent.

@@ -7,14 +7,14 @@ export const INITIAL_WINDOW_BYTES = 65_535
 /** The methods that a stream calls on its connection. */
 export interface StreamConnection {
   /** Sends the stream's pending data, as far as flow control allows. */
-  send(stream: ServedStream): void
+  send(stream: ServerCallStream): void
   /** Allows the peer to send this many more bytes. */
-  admit(stream: ServedStream, bytes: number): void
-  reset(stream: ServedStream, reason: number): void
+  admit(stream: ServerCallStream, bytes: number): void
+  reset(stream: ServerCallStream, reason: number): void
 }
 
-/** One call on a {@link ServedConnection}. */
-export class ServedStream implements CallStream {
+/** One call on a {@link Http2ServerConnection}. */
+export class ServerCallStream implements CallStream {
   readonly id: number
   readonly #carrier: StreamConnection
   onChange: (() => void) | null = null

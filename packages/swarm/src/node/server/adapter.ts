@@ -16,7 +16,7 @@ import {
   requestBody,
   requestMessages,
 } from '../grpc/request-body.ts'
-import { AnswerCutoff, writeAnswer } from '../grpc/write-answer.ts'
+import { UnreadAnswerCutoff, writeAnswer } from '../grpc/write-answer.ts'
 import type { CallStream } from '../http2/call-stream.ts'
 import type { PeerQuota } from './peer-quotas.ts'
 
@@ -48,7 +48,7 @@ interface MethodRoute {
  * Closes the stream if the answer fails. Callers do not await the answer, because that would keep the request in memory
  * until the answer ends.
  */
-function closeOnFault(stream: CallStream, answered: Promise<void>): void {
+function closeStreamOnFailure(stream: CallStream, answered: Promise<void>): void {
   answered.catch(() => {
     stream.close()
   })
@@ -124,7 +124,7 @@ export function createCallHandler({ routes, maxCallMs }: CallHandlerOptions): Ca
     headers: IncomingHttpHeaders,
     { peer, share, reached }: AuthenticatedCaller,
   ): Promise<void> => {
-    const cut = new AnswerCutoff(stream)
+    const cut = new UnreadAnswerCutoff(stream)
     const reservation = new MemoryReservation(share)
     const values = createContextValues().set(callerKey, peer).set(localAddressKey, reached).set(resetCallKey, cut.now)
     const call = { stream, headers, url, values, cut }
@@ -138,7 +138,7 @@ export function createCallHandler({ routes, maxCallMs }: CallHandlerOptions): Ca
     // A long-lived stream releases the memory of its request at once.
     if (answered !== null && directly.isStreaming) reservation.end()
     else stream.whenOver(reservation.end)
-    closeOnFault(
+    closeStreamOnFailure(
       stream,
       answered ?? answerWithConnect(handler, call, reservation, async () => await Promise.resolve(message)),
     )

@@ -10,7 +10,7 @@ import type { Server, TLSSocket } from 'node:tls'
 import type { PeerIdentity } from '@leastwise/identity'
 import { dangerouslyExposeManagerToTheInternet, isExposedConnection, systemClock } from '@leastwise/identity/node'
 import { toCallStream } from '../http2/call-stream.ts'
-import { ServedConnection } from '../http2/connection.ts'
+import { Http2ServerConnection } from '../http2/connection.ts'
 import { enableKeepAlive } from '../keep-alive.ts'
 import { DEFAULT_SERVER_LIMITS, type ServerLimits } from '../limits.ts'
 import { acceptWithoutAlpn } from './alpn.ts'
@@ -48,8 +48,8 @@ export interface SwarmServer {
  * How many bytes of a request a peer may send before the server reads them. For an unauthenticated peer, this fits a
  * certificate request.
  */
-const UNKNOWN_PEER_WINDOW_BYTES = 16_384
-const MEMBER_WINDOW_BYTES = 65_535
+const UNAUTHENTICATED_WINDOW_BYTES = 16_384
+const AUTHENTICATED_WINDOW_BYTES = 65_535
 
 const isHttp2 = (server: Server): server is Http2SecureServer => 'updateSettings' in server
 
@@ -86,7 +86,7 @@ export function createSwarmServer(options: SwarmServerOptions): SwarmServer {
 
   const serveSession = (session: ServerHttp2Session, connected: ConnectedPeer): void => {
     const { member } = connected
-    if (member !== null) session.settings({ initialWindowSize: MEMBER_WINDOW_BYTES })
+    if (member !== null) session.settings({ initialWindowSize: AUTHENTICATED_WINDOW_BYTES })
     peers.enter(session, connected)
     session.once('close', () => {
       peers.leave(session, connected)
@@ -117,10 +117,10 @@ export function createSwarmServer(options: SwarmServerOptions): SwarmServer {
       if (late !== null) clearTimeout(late)
       late = null
     }
-    const connection = new ServedConnection(socket, {
+    const connection = new Http2ServerConnection(socket, {
       maxStreams: limits.maxStreamsPerConnection,
       maxHeaderBytes: limits.maxHeaderBytes,
-      roomBytes: connected.member === null ? UNKNOWN_PEER_WINDOW_BYTES : MEMBER_WINDOW_BYTES,
+      roomBytes: connected.member === null ? UNAUTHENTICATED_WINDOW_BYTES : AUTHENTICATED_WINDOW_BYTES,
       now: systemClock.now,
       onCall: (call, headers) => {
         stopTimer()
@@ -146,7 +146,7 @@ export function createSwarmServer(options: SwarmServerOptions): SwarmServer {
     handshakeTimeout: limits.handshakeTimeoutMs,
     maxSessionMemory: 64,
     settings: {
-      initialWindowSize: UNKNOWN_PEER_WINDOW_BYTES,
+      initialWindowSize: UNAUTHENTICATED_WINDOW_BYTES,
       maxConcurrentStreams: limits.maxStreamsPerConnection,
       maxHeaderListSize: limits.maxHeaderBytes,
     },

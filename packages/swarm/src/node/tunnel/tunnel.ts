@@ -34,7 +34,8 @@ const MAX_SILENT_PERIODS = 3
 
 const connectionError = (code: string, message: string): Error => Object.assign(new Error(message), { code })
 
-const isSmallView = (data: unknown): data is Buffer => Buffer.isBuffer(data) && 4 * data.length < data.buffer.byteLength
+const isSmallViewOfLargeBuffer = (data: unknown): data is Buffer =>
+  Buffer.isBuffer(data) && 4 * data.length < data.buffer.byteLength
 
 /** The byte stream inside a WebSocket. Writes wait until {@link Tunnel.carry} is called with an open WebSocket. */
 export class Tunnel extends Duplex {
@@ -60,7 +61,7 @@ export class Tunnel extends Duplex {
       this.#silentPeriods = 0
       if (!isBinary) this.destroy(connectionError('EPROTO', 'the peer sent text into the tunnel'))
       // A small message is a view into a large read buffer, and would keep all of that in memory.
-      else if (!this.push(isSmallView(data) ? Buffer.from(data) : data)) socket.pause()
+      else if (!this.push(isSmallViewOfLargeBuffer(data) ? Buffer.from(data) : data)) socket.pause()
     })
     socket.on('ping', (data) => {
       this.#silentPeriods = 0

@@ -14,11 +14,11 @@ import { decodePlainData, encodePlainData, readTypedFields } from '../../../stor
 import { systemCrypto } from '../root/root-at-hand.ts'
 
 /** A key that is used only for issuing (PKCS #8 DER), with its pending certificate request. */
-export interface RequestedKey {
+export interface KeyWithCsr {
   readonly privateKey: Uint8Array
   readonly csr: string
 }
-export interface CertifiedKey {
+export interface KeyWithCertificate {
   readonly privateKey: Uint8Array
   /** The intermediate's certificate, in PEM. */
   readonly certificate: string
@@ -26,8 +26,8 @@ export interface CertifiedKey {
 
 /** The keys and certificate of a manager's own intermediate CA. They are stored encrypted in the key file. */
 export interface StoredIssuer {
-  readonly current: CertifiedKey | null
-  readonly pending: RequestedKey | null
+  readonly current: KeyWithCertificate | null
+  readonly pending: KeyWithCsr | null
   /** Serial number of the intermediate that must be replaced and revoked because its key was exposed, or null. */
   readonly exposed: string | null
 }
@@ -64,7 +64,7 @@ export function decodeIssuer(bytes: Uint8Array | null): StoredIssuer {
  * @throws IdentityError `AUTHORITY_KEY_MISMATCH` or `AUTHORITY_CHAIN_INVALID` if they do not belong together.
  */
 export async function openIntermediate(
-  { privateKey, certificate: pem }: CertifiedKey,
+  { privateKey, certificate: pem }: KeyWithCertificate,
   { certificate: root, intermediates }: IssuingParts,
 ): Promise<Authority> {
   const parts = { certificate: parseCertificate(pem), signer: openSigner(privateKey) }
@@ -92,5 +92,5 @@ const areBytesEqual = (a: Uint8Array | null, b: Uint8Array | null): boolean =>
   a !== null && b !== null && Buffer.compare(a, b) === 0
 
 /** Whether `lower` names `upper` as its issuer. The signature is verified later, when the intermediate is opened. */
-export const namesAsIssuer = (lower: Certificate, upper: Certificate): boolean =>
+export const isIssuerNamedInCertificate = (lower: Certificate, upper: Certificate): boolean =>
   areBytesEqual(lower.issuer.der, upper.subject.der) && areBytesEqual(lower.authorityKeyId, upper.subjectKeyId)

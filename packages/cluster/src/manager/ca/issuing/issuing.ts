@@ -32,7 +32,9 @@ import { listUnsignedNodeIds } from './unsigned.ts'
 //   `ROOT_KEY_OUTSIDE`
 
 /** The dependencies for issuing certificates. */
-export interface IssuingOptions extends Pick<ManagerParts, 'now' | 'store'>, Partial<Pick<ManagerParts, 'sleep'>> {
+export interface CertificateIssuingOptions
+  extends Pick<ManagerParts, 'now' | 'store'>,
+    Partial<Pick<ManagerParts, 'sleep'>> {
   /** Signs with the root key if that key is not in the log; otherwise null. */
   readonly outside: RootSigner | null
   /**
@@ -56,7 +58,7 @@ const openIssuer = async (parts: IssuingParts, outside: RootSigner | null): Prom
       { ...outside.ca(parts.certificate), intermediates: parts.intermediates }
     : localAuthority(await openLocalIssuer(parts, outside), systemCrypto)
 
-export function createIssuing(options: IssuingOptions): CertificateIssuing {
+export function createCertificateIssuing(options: CertificateIssuingOptions): CertificateIssuing {
   const { store, now, outside, own = null, signal, onPutOff = () => undefined, sleep = systemClock.sleep } = options
   let signing: { readonly issuerId: string; readonly open: Promise<SigningAuthority> } | null = null
   let issueLatencyMs = 0

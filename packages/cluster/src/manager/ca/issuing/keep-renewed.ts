@@ -4,12 +4,14 @@ import { errorCodeOf } from '../../../errors.ts'
 import { certificateValidity } from '../../keys/identity-views.ts'
 import type { ManagerParts } from '../../ports/parts.ts'
 
-interface RenewalParts extends Pick<ManagerParts, 'announce' | 'identity' | 'keys' | 'nodeId'>, Pick<Trigger, 'wake'> {
+interface RenewalDependencies
+  extends Pick<ManagerParts, 'announce' | 'identity' | 'keys' | 'nodeId'>,
+    Pick<Trigger, 'wake'> {
   readonly clock: Clock
 }
 
 /** Renews this manager's own certificate before it expires, and whenever `wake` resolves. */
-export async function keepOwnCertificateRenewed(parts: RenewalParts, signal: AbortSignal): Promise<void> {
+export async function keepOwnCertificateRenewed(parts: RenewalDependencies, signal: AbortSignal): Promise<void> {
   // The schedule starts again whenever another replica has renewed the certificate.
   for (;;) {
     const replaced = parts.identity.replacedElsewhere?.()
@@ -24,7 +26,7 @@ export async function keepOwnCertificateRenewed(parts: RenewalParts, signal: Abo
 }
 
 async function renewOnSchedule(
-  { nodeId, keys, identity, announce, clock, wake }: RenewalParts,
+  { nodeId, keys, identity, announce, clock, wake }: RenewalDependencies,
   signal: AbortSignal,
 ): Promise<void> {
   const schedule = renewals(certificateValidity(keys.identity()), {

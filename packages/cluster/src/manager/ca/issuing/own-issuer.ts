@@ -18,13 +18,13 @@ import type { OwnIssuer } from '../../ports/issuing.ts'
 import type { ManagerParts } from '../../ports/parts.ts'
 import { requireFoundedAuthority } from '../../state/founded-cluster.ts'
 import { allowsSpiffeIdsOf } from '../../state/parts/trust-domain.ts'
-import { requestRenewalsOfIssuedNodes, withdrawIntermediates } from '../../state/withdraw-intermediates.ts'
+import { requestRenewalsUnderManager, withdrawIntermediates } from '../../state/withdraw-intermediates.ts'
 import {
-  type CertifiedKey,
   decodeIssuer,
   encodeIssuer,
   ISSUER_ENTRY_NAME,
-  namesAsIssuer,
+  isIssuerNamedInCertificate,
+  type KeyWithCertificate,
   openIntermediate,
   type StoredIssuer,
   toSigningAuthority,
@@ -44,7 +44,7 @@ const RETRY_PAUSE_MS = 2_000
  * A pending request is sent again after this time. This is long before the request expires, because the clocks of
  * managers may differ.
  */
-const REPEAT_REQUEST_MS = REQUEST_LIFETIME_MS / 2
+const RESEND_REQUEST_AFTER_MS = REQUEST_LIFETIME_MS / 2
 
 const intermediateMissingError = (): ClusterError =>
   new ClusterError(
@@ -61,8 +61,11 @@ const renewalTimeOf = ({ notBefore, notAfter }: Certificate): number => (notBefo
 export function createOwnIssuer(options: OwnIssuerOptions): OwnIssuer {
   const { nodeId, store, keys, now, sleep = systemClock.sleep, announce } = options
   let kept: StoredIssuer = decodeIssuer(keys.sealed(ISSUER_ENTRY_NAME))
-  let opened: { readonly of: CertifiedKey; readonly issuerId: string; readonly by: Promise<SigningAuthority> } | null =
-    null
+  let opened: {
+    readonly of: KeyWithCertificate
+    readonly issuerId: string
+    readonly by: Promise<SigningAuthority>
+  } | null = null
   const inTurn = createSerialQueue()
 
   const keep = async (next: StoredIssuer): Promise<void> => {
@@ -74,11 +77,11 @@ export function createOwnIssuer(options: OwnIssuerOptions): OwnIssuer {
    * Returns the current intermediate, if the certificates that it issues are accepted and it is valid for at least
    * another hour.
    */
-  const usable = ({ certificate: root }: IssuingParts): CertifiedKey | null => {
+  const usable = ({ certificate: root }: IssuingParts): KeyWithCertificate | null => {
     const { current } = kept
     const certificate = current === null ? null : parseCertificate(current.certificate)
     return certificate !== null &&
-      namesAsIssuer(certificate, root) &&
+      isIssuerNamedInCertificate(certificate, root) &&
       certificate.notAfter - now() > MIN_LIFETIME_MS &&
       !isRevoked(certificate)
       ? current
@@ -113,7 +116,7 @@ export function createOwnIssuer(options: OwnIssuerOptions): OwnIssuer {
     const isAsking = kept.pending !== null && asked?.csr === kept.pending.csr
     // The signature of a request is no longer accepted after this manager's certificate has changed.
     const isProven = (asked?.proof.chain ?? '') === keys.identity().certificateChain
-    if (isAsking && isProven && now() - asked.at < REPEAT_REQUEST_MS) return
+    if (isAsking && isProven && now() - asked.at < RESEND_REQUEST_AFTER_MS) return
     // The key is saved before the request is sent, since the answer is useless without the key.
     if (kept.pending === null) {
       const key = createNodeKey()
@@ -142,7 +145,7 @@ export function createOwnIssuer(options: OwnIssuerOptions): OwnIssuer {
   const endExposed = async (): Promise<void> => {
     const serial = inUse()
     if (kept.exposed === null || serial === null || serial === kept.exposed) return
-    await requestRenewalsOfIssuedNodes(store, nodeId, now(), serial)
+    await requestRenewalsUnderManager(store, nodeId, now(), serial)
     await store.commit((state) => withdrawIntermediates(state, nodeId, now(), serial))
     await keep({ ...kept, exposed: null })
   }

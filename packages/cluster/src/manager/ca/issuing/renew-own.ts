@@ -5,9 +5,9 @@ import { ClusterError, errorCodeOf } from '../../../errors.ts'
 import { createDeadline } from '../../../system/deadline.ts'
 import type { ManagerIdentity } from '../../keys/manager-keys.ts'
 import type { ManagerParts } from '../../ports/parts.ts'
-import { rootKeyOutsideError } from '../root/root-at-hand.ts'
+import { rootKeyUnavailableError } from '../root/root-at-hand.ts'
 
-export interface RenewOwnOptions extends Pick<ManagerParts, 'nodeId' | 'store'> {
+export interface OwnCertificateRenewalOptions extends Pick<ManagerParts, 'nodeId' | 'store'> {
   readonly issueNow: (nodeId: string) => Promise<void>
   readonly trustBundle: string
   /** The key to keep. By default a new key is created. */
@@ -26,7 +26,7 @@ const supersededError = (): ClusterError =>
 /** Waits until another manager has signed this manager's request. */
 async function waitForOtherManagerToSign(
   csr: string,
-  { nodeId, store, waitMs = OWN_RENEWAL_WAIT_MS, signal }: RenewOwnOptions,
+  { nodeId, store, waitMs = OWN_RENEWAL_WAIT_MS, signal }: OwnCertificateRenewalOptions,
 ): Promise<void> {
   using patience = createDeadline(signal, waitMs)
   try {
@@ -37,13 +37,13 @@ async function waitForOtherManagerToSign(
     }
   } catch (error) {
     signal.throwIfAborted()
-    if (patience.signal.aborted) throw rootKeyOutsideError()
+    if (patience.signal.aborted) throw rootKeyUnavailableError()
     throw error
   }
 }
 
 /** Gets a new certificate for the manager itself. It is recorded in the log, but not yet saved in the key file. */
-export async function renewOwnCertificate(options: RenewOwnOptions): Promise<ManagerIdentity> {
+export async function renewOwnCertificate(options: OwnCertificateRenewalOptions): Promise<ManagerIdentity> {
   const { nodeId, store, issueNow, trustBundle, kept } = options
   const key = kept ?? createNodeKey()
   const keepsKey = kept === undefined ? {} : ({ keepsKey: true } as const)

@@ -14,13 +14,13 @@ const logHasRootKey = ({ roots: [inForce], rotation }: FoundedAuthority): boolea
  * Whether old connections may finish their requests. Returns false while the replacement of a root with an exposed key
  * is planned or in progress.
  */
-export const mayDrainConnections = ({ rotation }: FoundedAuthority): boolean =>
+export const allowsConnectionDraining = ({ rotation }: FoundedAuthority): boolean =>
   rotation === null ||
   (rotation.policy.isExposed !== true && (rotation.policy.drains === true || rotation.phase === 'finishing'))
 
 /** Whether connections under a former root may finish their open requests. Otherwise they are closed at once. */
-export const shouldDrainFormerRoots = (authority: FoundedAuthority): boolean =>
-  authority.bridges[0]?.drains === true && mayDrainConnections(authority)
+export const shouldDrainOldRootConnections = (authority: FoundedAuthority): boolean =>
+  authority.bridges[0]?.drains === true && allowsConnectionDraining(authority)
 
 /**
  * Returns the commands that plan a root rotation when a manager that could read the root key in the log is removed or
@@ -30,7 +30,7 @@ export const shouldDrainFormerRoots = (authority: FoundedAuthority): boolean =>
  *
  * Commit them together with the commands that remove or demote the manager.
  */
-export function exposedRootCommands(
+export function exposedRootRotationCommands(
   state: ClusterState,
   nodeId: string,
   { kind }: Pick<LogEngine, 'kind'>,

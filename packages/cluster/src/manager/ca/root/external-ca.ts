@@ -53,7 +53,7 @@ export async function testExternalCa(
  *
  * @throws ClusterError `USAGE` without a root; also the errors of parsing the root and of the dry run.
  */
-export async function foundOnExternalCa(
+export async function openExternalFoundingAuthority(
   settings: ExternalCaSettings,
   { now, signal }: { readonly now: number; readonly signal: AbortSignal },
 ): Promise<FoundingAuthority> {

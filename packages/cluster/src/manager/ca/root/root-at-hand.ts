@@ -34,7 +34,7 @@ export const hasRootKey = ({ privateKey }: IssuingParts, rootSigner: RootSigner 
 export async function openLocalIssuer(
   { certificate, privateKey, intermediates }: Omit<IssuingParts, 'issuerId'>,
   rootSigner: RootSigner | null,
-  refusal: () => ClusterError = rootKeyOutsideError,
+  refusal: () => ClusterError = rootKeyUnavailableError,
 ): Promise<Authority> {
   let signer: Signer
   if (privateKey !== null) signer = openSigner(privateKey)
@@ -43,7 +43,7 @@ export async function openLocalIssuer(
   return await openAuthority({ certificate, signer, intermediates }, systemCrypto)
 }
 
-export const rootKeyOutsideError = (): ClusterError =>
+export const rootKeyUnavailableError = (): ClusterError =>
   new ClusterError(
     'ROOT_KEY_OUTSIDE',
     'this manager does not have the key of the root; start the one that has it, which then does this by itself',

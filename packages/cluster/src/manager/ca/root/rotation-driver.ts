@@ -24,7 +24,7 @@ import type { ClusterCommand, ClusterState } from '../../state/cluster-state.ts'
 import { evictionCommands } from '../../state/eviction-commands.ts'
 import { requireFoundedAuthority } from '../../state/founded-cluster.ts'
 import type { PresenceTracker } from '../../state/presence-board.ts'
-import { exposedRootCommands } from './exposed-root.ts'
+import { exposedRootRotationCommands } from './exposed-root.ts'
 import { watchPresentedRoots } from './presented-roots.ts'
 import { startRotation } from './start-rotation.ts'
 
@@ -56,7 +56,7 @@ const POLL_INTERVAL_MS = 500
 /** The delay before the next attempt when a new root could not be created. */
 const RETRY_PAUSE_MS = 60_000
 /** The number of nodes in one log entry. The events for more nodes might exceed the entry size of etcd. */
-const NODES_PER_ENTRY = 1000
+const NODES_PER_LOG_ENTRY = 1000
 
 /** Lists the members, and whether each is reachable. */
 export const listRotationMembers = (
@@ -78,7 +78,7 @@ export const pauseBetweenSteps = async (ms: number, signal: AbortSignal): Promis
  * Returns the commands that finish a rotation. Each current join token names the old root, and stops working at the end
  * of the overlap. So it gets that time as its expiry.
  */
-function finishCommands(state: ClusterState, members: RotationMembers, now: number): readonly ClusterCommand[] {
+function rotationFinishCommands(state: ClusterState, members: RotationMembers, now: number): readonly ClusterCommand[] {
   const { rotation, roots } = requireFoundedAuthority(state)
   const finish: ClusterCommand = { part: 'authority', command: { type: 'finish-rotation', members, now } }
   // The root stays after an abort, and when only an imported intermediate is replaced.
@@ -146,25 +146,25 @@ export function createRotationDriver(options: RotationDriverOptions): RotationDr
   const bringOver = async (authority: FoundedAuthority): Promise<void> => {
     const goal = authority.rotation?.target?.rootId ?? rootIdOf(parseCertificate(authority.roots[0].certificate))
     const nodes = await presented(authority)
-    for (let at = 0; at < nodes.length; at += NODES_PER_ENTRY) {
-      const some = nodes.slice(at, at + NODES_PER_ENTRY)
+    for (let at = 0; at < nodes.length; at += NODES_PER_LOG_ENTRY) {
+      const some = nodes.slice(at, at + NODES_PER_LOG_ENTRY)
       await order(() => [{ part: 'authority', command: { type: 'observe', nodes: some, now: now() } }])
     }
     if (nodes.findLast(({ nodeId }) => nodeId === self)?.rootId !== goal) await identity.renew()
     const due = evictionsDue(authority, members(store.state()), now())
-    for (let at = 0; at < due.length; at += NODES_PER_ENTRY)
+    for (let at = 0; at < due.length; at += NODES_PER_LOG_ENTRY)
       await order((state) =>
         due
-          .slice(at, at + NODES_PER_ENTRY)
+          .slice(at, at + NODES_PER_LOG_ENTRY)
           .flatMap((nodeId) => [
-            ...exposedRootCommands(state, nodeId, engine, now()),
+            ...exposedRootRotationCommands(state, nodeId, engine, now()),
             ...evictionCommands(state, nodeId, 'did not come over to the new root in time', now()),
           ]),
       )
     if (due.length > 0) recheck()
     await askNext()
     if (countBehind(requireFoundedAuthority(store.state()), members(store.state()), now()) > 0) return
-    await order((state) => [...finishCommands(state, members(state), now()), ...stillExposed(state)])
+    await order((state) => [...rotationFinishCommands(state, members(state), now()), ...stillExposed(state)])
     announce({ event: 'root-rotation', phase: requireFoundedAuthority(store.state()).rotation?.phase ?? 'idle' })
   }
 

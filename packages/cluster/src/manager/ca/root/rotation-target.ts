@@ -23,14 +23,14 @@ export interface RotationTarget {
   readonly discard: () => Promise<void>
 }
 
-export interface TargetOptions {
+export interface RotationTargetOptions {
   readonly authority: FoundedAuthority
   readonly rootSigner: RootSigner | null
   readonly now: number
   readonly signal: AbortSignal
 }
 
-const rootKeyOutsideError = (what: string): ClusterError => new ClusterError('ROOT_KEY_OUTSIDE', what)
+const rootKeyUnavailableError = (what: string): ClusterError => new ClusterError('ROOT_KEY_OUTSIDE', what)
 
 /**
  * Creates or validates the target root of a rotation, and has the current root cross-sign it. Nothing is written to the
@@ -40,17 +40,20 @@ const rootKeyOutsideError = (what: string): ClusterError => new ClusterError('RO
  * @throws ClusterError `ROOT_KEY_OUTSIDE` if this manager cannot sign with the current root or with the new one; also
  * the errors of importing and cross-signing.
  */
-export async function prepareRotationTarget(brought: OwnCa | null, options: TargetOptions): Promise<RotationTarget> {
+export async function prepareRotationTarget(
+  brought: OwnCa | null,
+  options: RotationTargetOptions,
+): Promise<RotationTarget> {
   const { authority, rootSigner, now } = options
   const [inForce] = authority.roots
   if ((inForce.intermediates ?? []).length > 0)
-    throw rootKeyOutsideError(
+    throw rootKeyUnavailableError(
       'the cluster issues from an intermediate that was brought along, whose root would have to vouch for a new one; found a cluster on the new root',
     )
-  if (inForce.privateKey === null && rootSigner === null) throw rootKeyOutsideError(ROOT_KEY_MISSING_MESSAGE)
+  if (inForce.privateKey === null && rootSigner === null) throw rootKeyUnavailableError(ROOT_KEY_MISSING_MESSAGE)
   const isElsewhere = inForce.privateKey === null && !rootSigner?.signer
   if (isElsewhere && brought === null)
-    throw rootKeyOutsideError(
+    throw rootKeyUnavailableError(
       'the key of the root is with an external ca; name the new root with --ca-cert and --ca-key',
     )
   // The counter makes the name unique among this cluster's roots. The name distinguishes the certificate chains of the
@@ -72,13 +75,13 @@ export async function prepareRotationTarget(brought: OwnCa | null, options: Targ
 /** Imports a root that the operator supplied. Its key goes into the log, unless the external CA has the key. */
 async function importTargetRoot(
   brought: OwnCa,
-  { authority, rootSigner, now, signal }: TargetOptions,
+  { authority, rootSigner, now, signal }: RotationTargetOptions,
 ): Promise<Omit<NewRoot, 'signer'> & { readonly signer: Signer | null }> {
   const { certificates, privateKey } = brought
   const { lifetimeMs } = authority
   if (privateKey !== null) return await importOwnCa({ certificates, privateKey }, { now, lifetimeMs })
   if (!rootSigner?.ca)
-    throw rootKeyOutsideError(
+    throw rootKeyUnavailableError(
       'nobody here has the key of the new root; name it with --ca-key, or start the manager with --external-ca for it',
     )
   const refusal = '--ca-cert without --ca-key names one root certificate and no other'
@@ -89,7 +92,7 @@ async function importTargetRoot(
 
 async function crossSignLocally(
   root: Certificate,
-  { authority, rootSigner, now }: TargetOptions,
+  { authority, rootSigner, now }: RotationTargetOptions,
 ): Promise<Certificate> {
   const { certificate: issuer, signer } = await openCurrentIssuer(authority, rootSigner, '')
   const serial = systemCrypto.random.bytes(SERIAL_BYTES)
@@ -99,10 +102,10 @@ async function crossSignLocally(
 async function crossSignWithExternalCa(
   root: Certificate,
   signer: Signer | null,
-  { authority, rootSigner, now, signal }: TargetOptions,
+  { authority, rootSigner, now, signal }: RotationTargetOptions,
 ): Promise<Certificate> {
   if (signer === null || !rootSigner?.ca)
-    throw rootKeyOutsideError(
+    throw rootKeyUnavailableError(
       'one external ca signs the new root of another only with its key at hand; name it with --ca-key',
     )
   return await rootSigner.ca(parseCertificate(authority.roots[0].certificate)).crossSign(root, signer, { now, signal })

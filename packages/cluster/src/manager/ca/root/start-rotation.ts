@@ -2,7 +2,7 @@ import { type FoundedAuthority, IdentityError, type RotationPolicy } from '@leas
 import type { ManagerParts } from '../../ports/parts.ts'
 import { requireFoundedAuthority } from '../../state/founded-cluster.ts'
 import { listActiveIssuers } from '../../state/parts/issuer-list.ts'
-import { mayDrainConnections } from './exposed-root.ts'
+import { allowsConnectionDraining } from './exposed-root.ts'
 import type { OwnCa } from './new-root.ts'
 import { prepareRotationTarget } from './rotation-target.ts'
 
@@ -38,7 +38,7 @@ export async function startRotation(
       if (!start.isUsed) return []
       // This rotation may replace one that was planned because the root key was exposed. In that case, the old
       // connections must still be closed at once.
-      const drains = policy.drains === true && mayDrainConnections(requireFoundedAuthority(state))
+      const drains = policy.drains === true && allowsConnectionDraining(requireFoundedAuthority(state))
       return [
         { part: 'authority', command: { type: 'plan-rotation', policy: { ...policy, drains }, now: at } },
         { part: 'authority', command: { type: 'start-rotation', root, crossSigned: crossSigned.pem, now: at } },

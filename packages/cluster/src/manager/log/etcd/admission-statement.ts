@@ -70,14 +70,14 @@ export function decodeLabelledStatement(
   return Array.isArray(pair) && pair.length === 2 && pair[0] === label ? pair[1] : null
 }
 
-const requireValidBoxKey = <Said extends { readonly boxKey: Uint8Array }>(said: Said | null): Said | null =>
+const nullIfBoxKeyInvalid = <Said extends { readonly boxKey: Uint8Array }>(said: Said | null): Said | null =>
   said?.boxKey.length === 32 ? said : null
 
 export const decodeSignedStatement = (bytes: Uint8Array, maxBytes: number = MAX_RECORD_BYTES): SignedStatement | null =>
   readTypedFields(tryDecodeValue(bytes, maxBytes), { statement: 'bytes', signature: 'bytes', chain: 'string' })
 
 export const decodeAdmissionRequest = (bytes: Uint8Array): AdmissionRequest | null =>
-  requireValidBoxKey(
+  nullIfBoxKeyInvalid(
     readTypedFields(decodeLabelledStatement(bytes, ADMISSION_REQUEST_LABEL), {
       clusterId: 'string',
       nodeId: 'string',
@@ -88,7 +88,7 @@ export const decodeAdmissionRequest = (bytes: Uint8Array): AdmissionRequest | nu
   )
 
 export const decodeAdmissionAnswer = (bytes: Uint8Array): AdmissionAnswer | null =>
-  requireValidBoxKey(
+  nullIfBoxKeyInvalid(
     readTypedFields(decodeLabelledStatement(bytes, ADMISSION_ANSWER_LABEL), {
       clusterId: 'string',
       memberId: 'string',

@@ -19,7 +19,7 @@ import {
   encodeSignedStatement,
   MAX_REQUEST_AGE_MS,
 } from './admission-statement.ts'
-import { isMemberOf } from './member-id.ts'
+import { isLogMemberIdOfNode } from './member-id.ts'
 
 const etcdKeyPrefix = (clusterId: string, name: string): string => `/leastwise-orchestrator/${clusterId}/${name}/`
 const requestKeyRange = (clusterId: string): KeyRange => {
@@ -161,14 +161,14 @@ async function answerAdmissionRequest(
   if (record === null || request === null) return
   // The requester may just have joined through another manager, or may have been removed.
   await store.upToDate()
-  if (!(await mayBeAdmitted(request, record, store, now()))) return
+  if (!(await isAdmissionRequestValid(request, record, store, now()))) return
   const { clusterId, memberId, boxKey } = request
   await log.refresh({ signal })
   // A manager that already has a box key (its public key in the log) gets no second one. Otherwise a replayed request
   // could restore an old key.
   const { members } = log.membership
   const isIn = members.some(({ id, publicKey }) => id === memberId && areBytesEqual(publicKey, boxKey))
-  if (!isIn && members.some(({ id }) => id !== memberId && isMemberOf(id, request.nodeId))) return
+  if (!isIn && members.some(({ id }) => id !== memberId && isLogMemberIdOfNode(id, request.nodeId))) return
   try {
     await log.membership.admit({ id: memberId, publicKey: boxKey })
   } catch (error) {
@@ -189,7 +189,7 @@ async function answerAdmissionRequest(
 }
 
 /** Whether the request is recent and comes from a current manager. */
-async function mayBeAdmitted(
+async function isAdmissionRequestValid(
   request: AdmissionRequest,
   record: SignedStatement,
   store: ClusterStore,
@@ -199,5 +199,5 @@ async function mayBeAdmitted(
   if (request.clusterId !== requireFoundedAuthority(state).clusterId || Math.abs(now - request.at) > MAX_REQUEST_AGE_MS)
     return false
   const peer = await verifyCurrentManager(record, state, now)
-  return peer?.nodeId === request.nodeId && isMemberOf(request.memberId, request.nodeId)
+  return peer?.nodeId === request.nodeId && isLogMemberIdOfNode(request.memberId, request.nodeId)
 }

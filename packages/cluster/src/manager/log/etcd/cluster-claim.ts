@@ -6,7 +6,7 @@ const CLUSTER_CLAIM_KEY = '/leastwise-orchestrator/cluster'
 type EtcdChange = Parameters<EtcdClient['txn']>[0]['success'][number]
 
 /** Applies a change only if no cluster is registered in this etcd. */
-async function applyIfUnclaimed(
+async function applyIfEtcdHasNoCluster(
   etcd: EtcdClient,
   change: EtcdChange,
   options: { readonly signal: AbortSignal },
@@ -26,7 +26,7 @@ export async function claimCluster(
   clusterId: string,
   options: { readonly signal: AbortSignal },
 ): Promise<void> {
-  await applyIfUnclaimed(
+  await applyIfEtcdHasNoCluster(
     etcd,
     { kind: 'put', key: CLUSTER_CLAIM_KEY, value: new TextEncoder().encode(clusterId) },
     options,
@@ -59,11 +59,11 @@ export async function refuseSecondCluster(etcd: EtcdClient, options: { readonly 
  *
  * @throws {@link ClusterError} `CLUSTER_EXISTS`
  */
-export async function deleteKeysIfUnclaimed(
+export async function deleteKeysIfEtcdHasNoCluster(
   etcd: EtcdClient,
   path: string,
   options: { readonly signal: AbortSignal },
 ): Promise<void> {
   // '0' is the character after '/', so the range has exactly the keys below the path.
-  await applyIfUnclaimed(etcd, { kind: 'delete', key: `${path}/`, end: `${path}0` }, options)
+  await applyIfEtcdHasNoCluster(etcd, { kind: 'delete', key: `${path}/`, end: `${path}0` }, options)
 }

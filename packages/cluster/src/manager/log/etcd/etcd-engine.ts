@@ -9,9 +9,9 @@ import { duplicatedIdentityError } from '../../nodes/two-holders.ts'
 import type { LogEngine } from '../../ports/engine.ts'
 import { replaceEntriesWithSnapshot } from './drop-entries.ts'
 import { isReadableOnlyByManagers, runJobsWithRestart, runLeaderJobs } from './leading.ts'
-import { isMemberOf, memberIdOf } from './member-id.ts'
+import { isLogMemberIdOfNode, logMemberIdOf } from './member-id.ts'
 import type { EtcdMember } from './open-log.ts'
-import { encodeMembership, MEMBERSHIP_ENTRY_NAME, type OwnMembership } from './own-membership.ts'
+import { encodeMembership, MEMBERSHIP_ENTRY_NAME, type OwnLogMembership } from './own-membership.ts'
 import { removeMembers } from './remove-members.ts'
 import { publishPresence, receivePresence } from './shared-presence.ts'
 import { openSharedStore } from './shared-store.ts'
@@ -48,7 +48,7 @@ function createPresenceSharing({ nodeId, keys, etcd }: EtcdMember): LogEngine['s
 }
 
 /** Creates the log engine for several managers that share a log in etcd. */
-export function createEtcdEngine(member: EtcdMember, own: OwnMembership): LogEngine {
+export function createEtcdEngine(member: EtcdMember, own: OwnLogMembership): LogEngine {
   const { nodeId, log, keys, etcd } = member
   let membership = own
   const closing = new AbortController()
@@ -58,7 +58,7 @@ export function createEtcdEngine(member: EtcdMember, own: OwnMembership): LogEng
    * (this manager's key for the log).
    */
   const inTurn = createSerialQueue()
-  const keep = async (next: OwnMembership, wrapper = keys.wrapper()): Promise<void> => {
+  const keep = async (next: OwnLogMembership, wrapper = keys.wrapper()): Promise<void> => {
     await keys.saveCompanion(MEMBERSHIP_ENTRY_NAME, await encodeMembership(next, wrapper), wrapper)
     membership = next
   }
@@ -94,12 +94,12 @@ export function createEtcdEngine(member: EtcdMember, own: OwnMembership): LogEng
     const { signal } = closing
     await inTurn(async () => {
       settledUnder = null
-      const id = memberIdOf(nodeId, membership.number)
+      const id = logMemberIdOf(nodeId, membership.number)
       const key = openMemberKey(membership.secretKey)
       await log.membership.become({ id, key }, { signal })
       await log.refresh({ signal })
       const { generation } = log.membership.pin
-      await removeMembers(log, (other) => isMemberOf(other, nodeId) && other !== id, { snapshot, signal })
+      await removeMembers(log, (other) => isLogMemberIdOfNode(other, nodeId) && other !== id, { snapshot, signal })
       await keep({ ...membership, pin: log.membership.pin, head: log.head })
       settledUnder = generation
     })
@@ -130,7 +130,7 @@ export function createEtcdEngine(member: EtcdMember, own: OwnMembership): LogEng
       await inTurn(async () => {
         const key = createMemberKey(systemRandom)
         const number = membership.number + 1
-        await log.membership.admit({ id: memberIdOf(nodeId, number), publicKey: key.publicKey })
+        await log.membership.admit({ id: logMemberIdOf(nodeId, number), publicKey: key.publicKey })
         const { pin } = log.membership
         await keys.withIdentity(identity, async () => {
           await keep({ number, secretKey: key.secretKey, pin, head: log.head }, wrapper)
@@ -151,9 +151,10 @@ export function createEtcdEngine(member: EtcdMember, own: OwnMembership): LogEng
     expel: async (expelled, { snapshot }) => {
       await inTurn(async () => {
         await log.refresh()
-        const own = memberIdOf(nodeId, membership.number)
+        const own = logMemberIdOf(nodeId, membership.number)
         // The removed manager may have added other log members whose ids contain this manager's node id.
-        const isGone = (id: string): boolean => isMemberOf(id, expelled) || (isMemberOf(id, nodeId) && id !== own)
+        const isGone = (id: string): boolean =>
+          isLogMemberIdOfNode(id, expelled) || (isLogMemberIdOfNode(id, nodeId) && id !== own)
         await removeMembers(log, isGone, { snapshot })
       })
       // This also saves the fingerprint of the new data key. The next start trusts only data keys that descend from

@@ -7,7 +7,7 @@ import { ENTRIES_PER_SNAPSHOT } from '../../../storage/log-store.ts'
 import { listUnsignedNodeIds } from '../../ca/issuing/unsigned.ts'
 import type { BackgroundDependencies } from '../../ports/engine.ts'
 import { admitManagers } from './admission.ts'
-import { isMemberOf } from './member-id.ts'
+import { isLogMemberIdOfNode } from './member-id.ts'
 import type { EtcdMember } from './open-log.ts'
 import { removeMembers } from './remove-members.ts'
 
@@ -125,7 +125,7 @@ export async function signPendingRequests(
 
 function isManager(members: Membership, memberId: string): boolean {
   const node = nodeOf(members, memberId.slice(0, memberId.lastIndexOf('.')))
-  return node?.role === 'manager' && isMemberOf(memberId, node.nodeId)
+  return node?.role === 'manager' && isLogMemberIdOfNode(memberId, node.nodeId)
 }
 
 /** Whether every member of the log is a current manager, and no former member knows the current data key. */

@@ -2,6 +2,6 @@
  * Returns the id of a manager as a member of the log. The id contains the node id. A manager has one member id, or two
  * while it changes its box key.
  */
-export const memberIdOf = (nodeId: string, number: number): string => `${nodeId}.${number}`
-export const isMemberOf = (memberId: string, nodeId: string): boolean =>
+export const logMemberIdOf = (nodeId: string, number: number): string => `${nodeId}.${number}`
+export const isLogMemberIdOfNode = (memberId: string, nodeId: string): boolean =>
   memberId.startsWith(`${nodeId}.`) && /^\d{1,15}$/.test(memberId.slice(nodeId.length + 1))

@@ -2,10 +2,10 @@ import type { SealedLog } from '@leastwise/raftlog'
 import { systemRandom } from '@leastwise/raftlog/node'
 import { createMemberKey, type EtcdClient } from '@leastwise/raftlog-etcd'
 import { createEtcdLog } from '@leastwise/raftlog-etcd/node'
-import { deleteKeysIfUnclaimed } from './cluster-claim.ts'
-import { memberIdOf } from './member-id.ts'
+import { deleteKeysIfEtcdHasNoCluster } from './cluster-claim.ts'
+import { logMemberIdOf } from './member-id.ts'
 import { LOG_ID } from './open-member.ts'
-import type { OwnMembership } from './own-membership.ts'
+import type { OwnLogMembership } from './own-membership.ts'
 
 const FIRST_BOX_KEY_NUMBER = 1
 
@@ -26,10 +26,10 @@ export interface MoveIntoEtcdOptions {
 export async function moveIntoEtcd(
   source: SealedLog,
   { etcd, clusterId, nodeId, signal }: MoveIntoEtcdOptions,
-): Promise<OwnMembership> {
-  await deleteKeysIfUnclaimed(etcd, `/leastwise/${clusterId}/${LOG_ID}`, { signal })
+): Promise<OwnLogMembership> {
+  await deleteKeysIfEtcdHasNoCluster(etcd, `/leastwise/${clusterId}/${LOG_ID}`, { signal })
   const key = createMemberKey(systemRandom)
-  const member = { id: memberIdOf(nodeId, FIRST_BOX_KEY_NUMBER), key }
+  const member = { id: logMemberIdOf(nodeId, FIRST_BOX_KEY_NUMBER), key }
   await using log = await createEtcdLog({ etcd, clusterId, logId: LOG_ID, member }, { signal })
   const snapshot = await source.loadSnapshot()
   if (snapshot !== null) await log.installSnapshot(snapshot)

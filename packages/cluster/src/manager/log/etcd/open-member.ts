@@ -10,10 +10,10 @@ import { openEtcdLog } from '@leastwise/raftlog-etcd/node'
 import { errorCodeOf } from '../../../errors.ts'
 import { encodePlainData } from '../../../storage/plain-data.ts'
 import type { LogEngine, LogMember } from '../../ports/engine.ts'
-import { acceptRollbackOf } from './accept-rollback.ts'
+import { prepareLogAfterRollback } from './accept-rollback.ts'
 import { askForAdmission } from './admission.ts'
 import { createEtcdEngine } from './etcd-engine.ts'
-import { memberIdOf } from './member-id.ts'
+import { logMemberIdOf } from './member-id.ts'
 import { decodeMembership, decodePin, encodeMembership, MEMBERSHIP_ENTRY_NAME } from './own-membership.ts'
 
 /** Name of the cluster's one log in etcd. */
@@ -37,7 +37,7 @@ export async function openLogAsMember(parts: OpenMemberOptions): Promise<LogEngi
   const { etcd, clusterId, nodeId, keys, now, signal, accepted } = parts
   let own = await decodeMembership(parts.bytes, keys.wrapper())
   const key = openMemberKey(own.secretKey)
-  const id = memberIdOf(nodeId, own.number)
+  const id = logMemberIdOf(nodeId, own.number)
   const ask = async (): Promise<KeyPin> =>
     await askForAdmission({
       etcd,
@@ -93,7 +93,7 @@ export async function openLogAsMember(parts: OpenMemberOptions): Promise<LogEngi
       own = { ...own, epoch }
       const older = await open({})
       try {
-        await acceptRollbackOf(older, { signal, trustBundle: keys.identity().trustBundle })
+        await prepareLogAfterRollback(older, { signal, trustBundle: keys.identity().trustBundle })
       } catch (error) {
         await older.close()
         throw error

@@ -7,7 +7,7 @@ import { decodePlainData, encodePlainData, readTypedFields } from '../../../stor
  * A manager's data as a member of the shared log. It is stored in the key file, where the secret key is encrypted with
  * the unlock key.
  */
-export interface OwnMembership {
+export interface OwnLogMembership {
   /**
    * The number of the manager's current box key, from 1. The box key is the key pair with which the manager receives
    * the log's data key.
@@ -36,7 +36,7 @@ export const MEMBERSHIP_ENTRY_NAME = 'etcd-member'
  * encrypt them.
  */
 export async function encodeMembership(
-  { number, secretKey, pin, head, epoch }: OwnMembership,
+  { number, secretKey, pin, head, epoch }: OwnLogMembership,
   wrapper: KeyWrapper,
 ): Promise<Uint8Array> {
   return encodePlainData({
@@ -60,7 +60,7 @@ export function decodePin(bytes: Uint8Array | null): KeyPin | null {
 }
 
 /** @throws {@link ClusterError} `JOURNAL_UNREADABLE` */
-export async function decodeMembership(bytes: Uint8Array, wrapper: KeyWrapper): Promise<OwnMembership> {
+export async function decodeMembership(bytes: Uint8Array, wrapper: KeyWrapper): Promise<OwnLogMembership> {
   const { number, wrappedKey, pin, head, epoch } = Object(decodePlainData(bytes)) as Readonly<Record<string, unknown>>
   const secretKey = wrappedKey instanceof Uint8Array ? await wrapper.unwrap(wrappedKey) : null
   if (

@@ -1,5 +1,5 @@
 import { encodePlainData, readTypedFields } from '../../../storage/plain-data.ts'
-import { isSharedAbilities, type SharedAbilities } from '../../state/shared-abilities.ts'
+import { type GroupedNodeAbilities, isGroupedNodeAbilities } from '../../state/shared-abilities.ts'
 import { decodeLabelledStatement } from './admission-statement.ts'
 
 /** A manager's list of the nodes that are connected to it. The manager signs it with its node key. */
@@ -13,7 +13,7 @@ export interface PresenceStatement {
    */
   readonly hosts?: readonly string[]
   /** What the nodes can run. It is omitted in the same cases as `hosts`, but only if that is not enough. */
-  readonly abilities?: SharedAbilities
+  readonly abilities?: GroupedNodeAbilities
   /** The time of the statement, in epoch milliseconds. A later statement replaces an earlier one. */
   readonly at: number
   /**
@@ -57,7 +57,7 @@ export function decodePresence(bytes: Uint8Array): PresenceStatement | null {
     nodes,
     ...(typeof holder === 'string' ? { holder } : {}),
     ...(isStringArray(hosts) ? { hosts } : {}),
-    ...(isSharedAbilities(abilities) ? { abilities } : {}),
+    ...(isGroupedNodeAbilities(abilities) ? { abilities } : {}),
     ...(isVersion(version) ? { version } : {}),
   }
 }

@@ -5,7 +5,7 @@ import type { ManagerIdentity } from '../../keys/manager-keys.ts'
 import { signStatement, verifyCurrentManager } from '../../keys/signed-statements.ts'
 import type { ManagerParts } from '../../ports/parts.ts'
 import { requireFoundedAuthority } from '../../state/founded-cluster.ts'
-import { shareAbilities } from '../../state/shared-abilities.ts'
+import { groupNodesByAbilities } from '../../state/shared-abilities.ts'
 import { decodeSignedStatement, encodeSignedStatement } from './admission-statement.ts'
 import { decodePresence, encodePresence, MAX_PRESENCE_BYTES, type PresenceStatement } from './presence-statement.ts'
 
@@ -58,7 +58,7 @@ export async function publishPresence(options: SharedPresenceOptions): Promise<v
         managerId: nodeId,
         nodes,
         hosts: nodes.map((node) => presence.seen(node).host ?? ''),
-        abilities: shareAbilities(nodes.map(presence.abilitiesOf)),
+        abilities: groupNodesByAbilities(nodes.map(presence.abilitiesOf)),
         at: clock.now(),
         holder,
         version: VERSION,

@@ -3,9 +3,9 @@ import { trustBundleOf } from '@leastwise/identity'
 import type { Snapshot } from '@leastwise/raftlog'
 import type { SharedLog } from '@leastwise/raftlog-etcd'
 import { asError } from '../../../errors.ts'
-import { createFollow } from '../../../storage/follow.ts'
+import { createFollowFunction } from '../../../storage/follow.ts'
 import type { StateChange } from '../../../storage/log-store.ts'
-import { createWaker, createWatch, sleepUntilWoken } from '../../../system/sleepers.ts'
+import { createWaker, createWatchFunction, sleepUntilWoken } from '../../../system/sleepers.ts'
 import { emptyCluster } from '../../state/cluster-decider.ts'
 import type { ClusterEvent, ClusterState } from '../../state/cluster-state.ts'
 import { hasRevokingEvent } from '../../state/event-kinds.ts'
@@ -158,7 +158,7 @@ export async function openSharedStore(
     onChange: (listener) => {
       listeners.push(listener)
     },
-    watch: createWatch(() => durable, sleepers),
-    follow: createFollow(() => durable, sleepers),
+    watch: createWatchFunction(() => durable, sleepers),
+    follow: createFollowFunction(() => durable, sleepers),
   }
 }

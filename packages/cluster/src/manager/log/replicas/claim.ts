@@ -172,7 +172,7 @@ export async function openClaimedLog(
 }
 
 /** Gives another unlock key access to the log, and continues with that key. The call can be repeated. */
-export async function switchToKey(claimed: ClaimedLog, key: ReplicaKey, signal: AbortSignal): Promise<void> {
+export async function switchToUnlockKey(claimed: ClaimedLog, key: ReplicaKey, signal: AbortSignal): Promise<void> {
   const { client, log } = claimed
   const retired =
     readUnlockKeyRow(await readClaim(client, signal), claimed.key)?.retired.filter((id) => id !== key.id) ?? []

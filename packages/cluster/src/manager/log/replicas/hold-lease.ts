@@ -7,13 +7,13 @@ const LEASE_KEEP_ALIVE_MS = 2000
 const LEASE_REVOKE_TIMEOUT_MS = 1000
 
 /** A lease that is renewed until it is disposed. Its rows are deleted then, or soon after this process has died. */
-export interface RenewedLease extends AsyncDisposable {
+export interface AutoRenewedLease extends AsyncDisposable {
   readonly id: bigint
   /** Aborts when the lease is lost or disposed, or when the caller's signal aborts. */
   readonly signal: AbortSignal
 }
 
-export async function holdLease(client: EtcdClient, given: AbortSignal): Promise<RenewedLease> {
+export async function holdLease(client: EtcdClient, given: AbortSignal): Promise<AutoRenewedLease> {
   const { lease: id } = await client.grantLease(PRESENCE_TTL_MS, { signal: given })
   const over = new AbortController()
   const signal = AbortSignal.any([given, over.signal])

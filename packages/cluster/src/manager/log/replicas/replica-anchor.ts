@@ -9,7 +9,7 @@ import { rolledBackError } from './stop-mark.ts'
 /** The limit on attempts to advance the anchor. Each conflict means that another replica has advanced it. */
 const MAX_ADVANCE_ATTEMPTS = 16
 /** The error codes of a race: another replica has advanced the anchor, or has changed the data key during a read. */
-const RACES = ['ANCHOR_CONFLICT', 'RECORD_UNKNOWN_KEY']
+const RACE_ERROR_CODES = ['ANCHOR_CONFLICT', 'RECORD_UNKNOWN_KEY']
 
 /** The data key and the position that the log must have, according to a rollback anchor. */
 export interface AnchorRequirements {
@@ -35,7 +35,7 @@ export const toAnchorRequirements = ({
  * @param anchored - Read it from the anchor before this call. A log that was not rolled back is then never older than
  * this position.
  */
-async function headAfter(
+async function readHeadAndCheckAnchor(
   log: SharedLog,
   { pin, remembered }: AnchorRequirements,
   signal: AbortSignal,
@@ -66,7 +66,7 @@ export async function advanceAnchor(
     try {
       const { frames, index, term, tag } =
         stored?.epoch === epoch
-          ? await headAfter(log, toAnchorRequirements(stored), signal)
+          ? await readHeadAndCheckAnchor(log, toAnchorRequirements(stored), signal)
           : await log.refresh({ signal })
       const { generation, mark } = log.membership.pin
       if (stored?.epoch === epoch && stored.sequence === frames && stored.offset === generation) return
@@ -75,7 +75,7 @@ export async function advanceAnchor(
       await anchor.advance(head, stored, { signal })
       return
     } catch (error) {
-      if (!RACES.includes(errorCodeOf(error) ?? '') || tries === MAX_ADVANCE_ATTEMPTS) throw error
+      if (!RACE_ERROR_CODES.includes(errorCodeOf(error) ?? '') || tries === MAX_ADVANCE_ATTEMPTS) throw error
     }
   }
 }

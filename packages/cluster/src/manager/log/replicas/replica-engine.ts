@@ -11,7 +11,13 @@ import { replaceEntriesWithSnapshot } from '../etcd/drop-entries.ts'
 import { runJobsWithRestart, runLeaderJobs, saveSnapshotsPeriodically, signPendingRequests } from '../etcd/leading.ts'
 import type { EtcdMember } from '../etcd/open-log.ts'
 import { openSharedStore } from '../etcd/shared-store.ts'
-import { type ClaimedLog, retireOtherKeys, rewordErrorForPostgres, switchToKey, wrongUnlockKeyError } from './claim.ts'
+import {
+  type ClaimedLog,
+  retireOtherKeys,
+  rewordErrorForPostgres,
+  switchToUnlockKey,
+  wrongUnlockKeyError,
+} from './claim.ts'
 import { answerOutputRequests, createOutputReader } from './output-relay.ts'
 import { deriveReplicaKey } from './replica-key.ts'
 import { createReplicaKeys, replicasUnsupportedError } from './replica-keys.ts'
@@ -83,7 +89,7 @@ export interface ReplicaParts extends Pick<ManagerParts, 'engine' | 'keys'> {
 }
 
 /** The dependencies of a replica, in addition to its log. */
-export interface ReplicaPorts {
+export interface ReplicaDependencies {
   /** Opens another client, which creates the tables again if they are gone. */
   readonly connect: () => EtcdClient
   /** Saves the log's position in the rollback anchor, if there is one. */
@@ -91,7 +97,7 @@ export interface ReplicaPorts {
 }
 
 /** Creates the log engine and the keys for identical replicas of one manager. */
-export function createReplicaParts(claimed: ClaimedLog, { connect, remember }: ReplicaPorts): ReplicaParts {
+export function createReplicaParts(claimed: ClaimedLog, { connect, remember }: ReplicaDependencies): ReplicaParts {
   const { client, log, nodeId } = claimed
   let { key } = claimed
   const keys = createReplicaKeys(log, nodeId, () => key.wrapper)
@@ -187,7 +193,7 @@ export function createReplicaParts(claimed: ClaimedLog, { connect, remember }: R
             'REPLICA_LACKS_KEY',
             `the new unlock key is not the first key of ${lacking} of the other replicas; start each with unlockKey: [next, old] first`,
           )
-        await switchToKey({ ...claimed, key }, next, closed)
+        await switchToUnlockKey({ ...claimed, key }, next, closed)
         key = next
         await retireOtherKeys({ ...claimed, key }, snapshot, closed)
         await rememberOrStop()

@@ -6,7 +6,7 @@ import type { ManagerKeys } from '../../keys/manager-keys.ts'
 import type { PresenceDependencies } from '../../ports/engine.ts'
 import { EVENT_GENERATION } from '../../state/event-generation.ts'
 import type { PresenceReport } from '../../state/presence-board.ts'
-import { isSharedAbilities, shareAbilities } from '../../state/shared-abilities.ts'
+import { groupNodesByAbilities, isGroupedNodeAbilities } from '../../state/shared-abilities.ts'
 import { MAX_PRESENCE_BYTES } from '../etcd/presence-statement.ts'
 import { PRESENCE_TTL_MS } from '../etcd/shared-presence.ts'
 import { holdLease } from './hold-lease.ts'
@@ -48,7 +48,7 @@ function decryptReplicaStatement({ keys }: Replica, key: string, value: Uint8Arr
     ...known,
     nodes,
     hosts,
-    ...(isSharedAbilities(abilities) ? { abilities } : {}),
+    ...(isGroupedNodeAbilities(abilities) ? { abilities } : {}),
     left: left.flatMap((one) => readTypedFields(one, { nodeId: 'string', heardAt: 'number' }) ?? []),
   }
 }
@@ -73,7 +73,7 @@ export async function publishPresence(
     // replica still runs.
     const statement = { nodes, keyId: keyId(), version: VERSION, reads: EVENT_GENERATION }
     const seal = (details: object) => encryptRow(keys.identity().privateKey, key, { ...statement, ...details })
-    const abilities = shareAbilities(nodes.map(presence.abilitiesOf))
+    const abilities = groupNodesByAbilities(nodes.map(presence.abilitiesOf))
     let value = seal({ abilities, left, hosts: nodes.map((nodeId) => presence.seen(nodeId).host ?? '') })
     if (value.length > MAX_PRESENCE_BYTES) value = seal({ abilities, left: [], hosts: [] })
     if (value.length > MAX_PRESENCE_BYTES) value = seal({ left: [], hosts: [] })

@@ -10,7 +10,7 @@ export const LOG_READ_INTERVAL_MS = 15_000
 const MAX_LAG_MS = EVICTION_LIST_LIFETIME_MS
 
 /** Measures how long this manager has been unable to read its log. Other managers may have evicted nodes meanwhile. */
-export interface LogLag {
+export interface LogLagMonitor {
   /** Returns 0 while the log can be read. */
   readonly ms: () => number
   /** @throws IdentityError `EVICTIONS_STALE` if the log has been unreachable for too long. */
@@ -19,7 +19,7 @@ export interface LogLag {
   readonly run: (signal: AbortSignal) => Promise<void>
 }
 
-interface LogLagOptions {
+interface LogLagMonitorOptions {
   readonly engine: Pick<LogEngine, 'kind'>
   readonly store: Pick<ClusterStore, 'upToDate'>
   readonly clock: SteadyClock
@@ -28,7 +28,7 @@ interface LogLagOptions {
 }
 
 /** The lag is a sum of timer pauses, so changing the clock does not affect it. */
-export function createLogLag({ engine, store, clock, recheck }: LogLagOptions): LogLag {
+export function createLogLagMonitor({ engine, store, clock, recheck }: LogLagMonitorOptions): LogLagMonitor {
   let lagMs = 0
   return {
     ms: () => lagMs,

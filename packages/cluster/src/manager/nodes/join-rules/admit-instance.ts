@@ -3,7 +3,7 @@ import { RULE_NODE_REMOVE_AFTER_MS } from '../../../contract/temporary-nodes.ts'
 import { lookUpEntry } from '../../../storage/shared-map.ts'
 import type { ClusterCommand, ClusterState } from '../../state/cluster-state.ts'
 import { countRuleNodes, type JoinRule, type RuleNode, ruleNodeOf } from '../../state/parts/identity/join-rules.ts'
-import { checkRoomForRemoval, nodeRemovalCommands } from '../temporary/departure.ts'
+import { checkEvictionListHasRoom, nodeRemovalCommands } from '../temporary/departure.ts'
 import { JoinRefusal } from './refusal.ts'
 import type { VerifiedJwt } from './verify-jwt.ts'
 
@@ -52,7 +52,7 @@ export function planRuleJoin(
   const freed = ruleNodeOf(state.joinRules, formerId)?.rule === rule.name ? 1 : 0
   if (countRuleNodes(state.joinRules, rule.name) - freed >= rule.maxNodes)
     throw new JoinRefusal('rule-full', `the rule has reached its limit of ${rule.maxNodes} nodes`)
-  checkRoomForRemoval(state)
+  checkEvictionListHasRoom(state)
   const node = { nodeId, keyHash, rule: rule.name, subject: jwt.subject, instance: jwt.instance, isPod: jwt.isPod }
   const zone = rule.zone === undefined ? {} : { zone: parseZone(rule.zone) }
   const terms = { role: 'worker', removeAfterMs: RULE_NODE_REMOVE_AFTER_MS, ...zone } as const

@@ -1,7 +1,7 @@
 import { createLocalJWKSet, errors, type JSONWebKeySet, type JWTVerifyGetKey } from 'jose'
 import { readUnverifiedClaims } from '../../../contract/joining/rule-join.ts'
 import { ClusterError, errorCodeOf } from '../../../errors.ts'
-import { createBoundedRequest } from '../../../sources/bounded-request.ts'
+import { createSizeLimitedRequester } from '../../../sources/bounded-request.ts'
 import { readCredentialFile } from '../../../sources/credential-file.ts'
 import { readLimitedFile } from '../../../system/read-file.ts'
 import type { JoinRule } from '../../state/parts/identity/join-rules.ts'
@@ -31,7 +31,7 @@ async function readBearerToken(path: string, issuer: string): Promise<string> {
 /** Fetches the keys by OIDC discovery. Only the rule and the issuer's own document name the addresses. */
 async function fetchKeys({ issuer, caFile, tokenFile }: JoinRule): Promise<JWTVerifyGetKey> {
   const signal = AbortSignal.timeout(FETCH_TIMEOUT_MS)
-  const send = createBoundedRequest(
+  const send = createSizeLimitedRequester(
     caFile === undefined ? undefined : await readCredentialFile(caFile, "the issuer's CA file", readLimitedFile),
   )
   const token = tokenFile === undefined ? null : await readBearerToken(tokenFile, issuer)

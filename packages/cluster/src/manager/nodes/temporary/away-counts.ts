@@ -1,6 +1,6 @@
 import { changedNodes, listNodes, type NodeRecord, nodeOf, recoveryClaimOf } from '@leastwise/identity'
 import { DEFAULT_STOP_GRACE_MS } from '../../../contract/stop-grace.ts'
-import { mapValues } from '../../../storage/shared-map.ts'
+import { valuesOfMap } from '../../../storage/shared-map.ts'
 import type { ClusterState } from '../../state/cluster-state.ts'
 import { type Absence, absenceOf } from '../../state/parts/absences.ts'
 import { isBeingStopped, tasksOnNode } from '../../state/parts/task-records.ts'
@@ -11,7 +11,7 @@ import { isOutageSuspected } from './suspect-outage.ts'
  * The interval at which the length of a node's absence is written to the log. If all managers restart, the recorded
  * absence is too short by at most this interval.
  */
-const SAVE_EVERY_MS = 3_600_000
+const ABSENCE_SAVE_INTERVAL_MS = 3_600_000
 /**
  * After a start or an outage, a manager gives every node this long to reconnect, or the node's `removeAfterMs` if that
  * is shorter.
@@ -47,7 +47,7 @@ interface AbsenceCounter {
 }
 
 /** The changes that must be written to the log after a check. */
-export interface AbsenceFindings {
+export interface AbsenceChanges {
   /** The nodes that have been disconnected for their `removeAfterMs`, and must be removed. */
   readonly due: readonly string[]
   readonly toSave: readonly Absence[]
@@ -60,7 +60,7 @@ export interface AbsenceCounters {
   /** Applies the changes of the membership. Returns the number of temporary nodes. */
   readonly follow: (state: ClusterState, now: number) => number
   /** Adds time during which this manager was running and knew which nodes were connected to the other managers. */
-  readonly count: (state: ClusterState, passedMs: number, now: number) => AbsenceFindings
+  readonly count: (state: ClusterState, passedMs: number, now: number) => AbsenceChanges
   /** Records that this manager was not working normally. The nodes then get time to reconnect. */
   readonly interrupt: () => void
   /** Whether there was no contact with the node since the last check. */
@@ -73,7 +73,7 @@ export interface AbsenceCounters {
  */
 function longestStopGraceOnNode({ tasks }: ClusterState, nodeId: string): number {
   let graceMs = 0
-  for (const task of mapValues(tasksOnNode(tasks, nodeId)))
+  for (const task of valuesOfMap(tasksOnNode(tasks, nodeId)))
     if (isBeingStopped(task)) graceMs = Math.max(graceMs, task.stopGraceMs ?? DEFAULT_STOP_GRACE_MS)
   return graceMs
 }
@@ -160,7 +160,8 @@ export function createAbsenceCounters(
         // The first comparison avoids reading the tasks of most nodes.
         const isOver = count.awayMs >= limitMs && count.awayMs >= limitMs + longestStopGraceOnNode(state, nodeId)
         if (isOver && undisturbedMs >= returnMs) findings.due.push(nodeId)
-        else if (count.awayMs >= (saved ?? 0) + SAVE_EVERY_MS) findings.toSave.push({ nodeId, awayMs: count.awayMs })
+        else if (count.awayMs >= (saved ?? 0) + ABSENCE_SAVE_INTERVAL_MS)
+          findings.toSave.push({ nodeId, awayMs: count.awayMs })
       }
       return findings
     },

@@ -11,11 +11,11 @@ import type { ClusterStore } from '../../state/store.ts'
  * current members and for evictions by operators, so that no eviction is ever left out.
  */
 // Limit (Members): evictions at which no temporary node can join | $; a removed node usually has two | `MANAGER_REFUSED`
-const MAX_EVICTIONS_FOR_JOINS = MAX_EVICTIONS / 4
+const MAX_EVICTIONS_FOR_TEMPORARY_JOIN = MAX_EVICTIONS / 4
 
 /** @throws IdentityError `MEMBERSHIP_FULL` if the list of evictions may have no room for another temporary node. */
-export function checkRoomForRemoval({ evictions }: Pick<ClusterState, 'evictions'>): void {
-  if (evictions.size < MAX_EVICTIONS_FOR_JOINS) return
+export function checkEvictionListHasRoom({ evictions }: Pick<ClusterState, 'evictions'>): void {
+  if (evictions.size < MAX_EVICTIONS_FOR_TEMPORARY_JOIN) return
   throw new IdentityError('MEMBERSHIP_FULL', 'too many nodes were removed lately; wait until their evictions expire')
 }
 
@@ -42,7 +42,7 @@ export function recordNodeReturn(store: ClusterStore, nodeId: string): void {
 }
 
 /** Implements the calls by which a worker announces that it stops or leaves the cluster. */
-export const createDeparturePort = ({
+export const createDepartureHandlers = ({
   store,
   now,
 }: Pick<ManagerParts, 'now' | 'store'>): NonNullable<SwarmManager['departure']> => ({

@@ -3,7 +3,7 @@ import { errorCodeOf } from '../../../errors.ts'
 import { type SteadyClock, sleepAndMeasure } from '../../../system/steady-clock.ts'
 import type { ManagerParts } from '../../ports/parts.ts'
 import { watchMembers } from '../watch-members.ts'
-import { type AbsenceCounters, type AbsenceFindings, createAbsenceCounters } from './away-counts.ts'
+import { type AbsenceChanges, type AbsenceCounters, createAbsenceCounters } from './away-counts.ts'
 import { nodeRemovalCommands, recordNodeReturn } from './departure.ts'
 
 /** The pause between two checks of the temporary nodes. */
@@ -14,8 +14,8 @@ const MAX_CHECK_DELAY_MS = 10_000
  * The number of removals in one log entry, which must fit the entry size of etcd. These removals also share one update
  * of the eviction list.
  */
-export const REMOVALS_PER_ENTRY = 100
-const ABSENCES_PER_ENTRY = 2000
+export const REMOVALS_PER_LOG_ENTRY = 100
+const ABSENCES_PER_LOG_ENTRY = 2000
 
 export interface RemoveAbsentOptions extends Pick<ManagerParts, 'announce' | 'presence' | 'store'> {
   readonly clock: SteadyClock
@@ -27,20 +27,20 @@ function* inBatches<Item>(items: readonly Item[], size: number): Generator<reado
   for (let at = 0; at < items.length; at += size) yield items.slice(at, at + size)
 }
 
-async function commitFindings(
+async function commitAbsenceChanges(
   { store, presence, clock }: RemoveAbsentOptions,
   { isStillAway }: AbsenceCounters,
-  { due, toSave, returned }: AbsenceFindings,
+  { due, toSave, returned }: AbsenceChanges,
 ): Promise<void> {
   for (const nodeId of returned) recordNodeReturn(store, nodeId)
   // A commit may have to wait for the log. So each commit checks again whether its nodes are still disconnected.
-  for (const batch of inBatches(due, REMOVALS_PER_ENTRY))
+  for (const batch of inBatches(due, REMOVALS_PER_LOG_ENTRY))
     await store.commit((state) =>
       batch
         .filter((nodeId) => presence.isCurrent() && isStillAway(nodeId))
         .flatMap((nodeId) => nodeRemovalCommands(state, nodeId, 'away for too long', clock.now())),
     )
-  for (const batch of inBatches(toSave, ABSENCES_PER_ENTRY))
+  for (const batch of inBatches(toSave, ABSENCES_PER_LOG_ENTRY))
     await store.commit(({ membership }) => {
       const absences = batch.filter(({ nodeId }) => isStillAway(nodeId) && nodeOf(membership, nodeId) !== null)
       return [{ part: 'absences', command: { type: 'note', absences } }]
@@ -66,7 +66,7 @@ export async function removeAbsentNodes(options: RemoveAbsentOptions, signal: Ab
       await store.upToDate()
       follow()
       if (!presence.isCurrent() || Math.abs(clock.now() - before - passedMs) > MAX_CHECK_DELAY_MS) counts.interrupt()
-      else await commitFindings(options, counts, counts.count(store.state(), passedMs, clock.now()))
+      else await commitAbsenceChanges(options, counts, counts.count(store.state(), passedMs, clock.now()))
       isFailing = false
     } catch (error) {
       counts.interrupt()

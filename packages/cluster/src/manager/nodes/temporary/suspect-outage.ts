@@ -3,7 +3,7 @@ import { type Absences, absenceOf } from '../../state/parts/absences.ts'
 import type { PresenceTracker } from '../../state/presence-board.ts'
 
 /** Nodes whose last contacts are within this time of each other count as disconnected by one event. */
-const LOST_TOGETHER_WINDOW_MS = 30_000
+const SAME_OUTAGE_WINDOW_MS = 30_000
 
 /** The connection data that a manager has about its workers. */
 export interface WorkerConnectivity {
@@ -33,7 +33,7 @@ export function isOutageSuspected(connectivity: WorkerConnectivity): boolean {
   for (const nodeId of workers.keys()) last = Math.max(last, lostAt(nodeId))
   if (last === -Infinity || joinedAt > last) return false
   const lost = [...workers.values()].filter(
-    ({ nodeId }) => lostAt(nodeId) >= last - LOST_TOGETHER_WINDOW_MS && absenceOf(absences, nodeId) === null,
+    ({ nodeId }) => lostAt(nodeId) >= last - SAME_OUTAGE_WINDOW_MS && absenceOf(absences, nodeId) === null,
   )
   return (hasUrl || lost.length > 1) && lost.some(({ removeAfterMs }) => removeAfterMs !== undefined)
 }

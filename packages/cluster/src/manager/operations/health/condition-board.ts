@@ -5,12 +5,12 @@ import type { ConditionBoard } from '../../ports/condition-board.ts'
 import type { ManagerParts } from '../../ports/parts.ts'
 import type { ExternalSources } from '../../secrets/sources/external-sources.ts'
 import { toSourcedSecret } from '../../secrets/sources/sourced-secrets.ts'
-import type { ServiceKeeper } from '../../services/service-keeper.ts'
+import type { ServiceReconciler } from '../../services/service-keeper.ts'
 import {
   expiringSecretConditions,
-  findStaleTrust,
+  findTrustRefreshFailures,
   findZonesNotReady,
-  heldBackTaskConditions,
+  refusedSecretConditions,
   staleSecretConditions,
 } from './find-conditions.ts'
 
@@ -26,7 +26,7 @@ import {
 export interface ConditionBoardOptions
   extends Pick<ManagerParts, 'announce' | 'engine' | 'nodeId' | 'now' | 'presence' | 'sleep' | 'store'> {
   readonly outside: Pick<ExternalSources, 'stale'>
-  readonly keeper: Pick<ServiceKeeper, 'conditions'>
+  readonly keeper: Pick<ServiceReconciler, 'conditions'>
 }
 
 /**
@@ -38,7 +38,7 @@ const BACKGROUND_LOG_TIMEOUT_MS = 5_000
 /** The pause between a change and the next check. */
 const MIN_CHECK_PAUSE_MS = 1_000
 /** A check scans all nodes and secrets. In a large cluster the pause is this many times as long as a check takes. */
-const PAUSE_TO_CHECK_RATIO = 50
+const PAUSE_TO_CHECK_DURATION_RATIO = 50
 const LONGEST_PAUSE_MS = 15_000
 /** The longest single sleep. A longer wait is split into steps, because timers have a maximum delay. */
 const LONGEST_SLEEP_MS = 86_400_000
@@ -74,8 +74,8 @@ export function createConditionBoard(parts: ConditionBoardOptions): ConditionBoa
       ...findZonesNotReady(parts, startedAt).filter(isKnown),
       ...staleSecretConditions(state, outside.stale()),
       ...expiringSecretConditions(state),
-      ...heldBackTaskConditions(state),
-      ...findStaleTrust(parts),
+      ...refusedSecretConditions(state),
+      ...findTrustRefreshFailures(parts),
       ...parts.keeper.conditions(),
     ]
     const [before, at] = [standing, now()]
@@ -105,7 +105,7 @@ export function createConditionBoard(parts: ConditionBoardOptions): ConditionBoa
     return [
       ...staleSecretConditions(state, toSourcedSecret(secret) === null ? [] : outside.stale()),
       ...expiringSecretConditions(state, [secret.id]),
-      ...heldBackTaskConditions(state),
+      ...refusedSecretConditions(state),
     ].filter((one) => one.secretId === secret.id && hasConditionBegun(one, now()))
   }
 
@@ -134,7 +134,7 @@ export function createConditionBoard(parts: ConditionBoardOptions): ConditionBoa
       const began = performance.now()
       list()
       pauseMs = Math.min(
-        Math.max(MIN_CHECK_PAUSE_MS, (performance.now() - began) * PAUSE_TO_CHECK_RATIO),
+        Math.max(MIN_CHECK_PAUSE_MS, (performance.now() - began) * PAUSE_TO_CHECK_DURATION_RATIO),
         LONGEST_PAUSE_MS,
       )
       timer.abort()

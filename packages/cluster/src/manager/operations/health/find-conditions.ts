@@ -1,7 +1,7 @@
 import { listNodes } from '@leastwise/identity'
 import { changedSecrets, grantOf, inspectSecret, secretCatalogue, secretVersions } from '@leastwise/secrets'
 import type { Condition } from '../../../contract/condition.ts'
-import { mapValues } from '../../../storage/shared-map.ts'
+import { valuesOfMap } from '../../../storage/shared-map.ts'
 import type { ManagerParts } from '../../ports/parts.ts'
 import { toSourcedSecret } from '../../secrets/sources/sourced-secrets.ts'
 import type { StaleSecret } from '../../secrets/sources/staleness.ts'
@@ -77,8 +77,8 @@ export const expiringSecretConditions = (
   })
 
 /** Returns conditions for the active tasks whose node has refused a secret version that the task should have now. */
-export const heldBackTaskConditions = (state: ClusterState): readonly Condition[] =>
-  [...mapValues(state.receipts.refusing)].flatMap(({ taskId, nodeId, secrets }) => {
+export const refusedSecretConditions = (state: ClusterState): readonly Condition[] =>
+  [...valuesOfMap(state.receipts.refusing)].flatMap(({ taskId, nodeId, secrets }) => {
     const granted = grantOf(state.secrets, taskId)?.secretIds ?? []
     return granted.flatMap((secretId): readonly Condition[] => {
       const refusals = Object.hasOwn(secrets, secretId) ? secrets[secretId]?.refusals : undefined
@@ -94,7 +94,7 @@ export const heldBackTaskConditions = (state: ClusterState): readonly Condition[
   })
 
 /** Returns a condition for each connected node whose last refresh of the signed metadata has failed. */
-export const findStaleTrust = ({
+export const findTrustRefreshFailures = ({
   now,
   presence,
   store,

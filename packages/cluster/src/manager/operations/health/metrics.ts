@@ -2,7 +2,7 @@ import { listNodes } from '@leastwise/identity'
 import type { TaskState } from '@leastwise/swarm'
 import type { NodeAnswer } from '../../../contract/answers/nodes.ts'
 import { CONDITION_KINDS, type Condition } from '../../../contract/condition.ts'
-import { mapValues } from '../../../storage/shared-map.ts'
+import { valuesOfMap } from '../../../storage/shared-map.ts'
 import { certificateValidity } from '../../keys/identity-views.ts'
 import { currentRootCertificate } from '../../state/founded-cluster.ts'
 import { MAX_STORED_BYTES } from '../../state/stored-size.ts'
@@ -81,7 +81,7 @@ export function formatMetrics(context: OperationContext): string {
     if (notAfter !== null) ends.push(notAfter)
   }
   const tasks = new Map<TaskState, number>()
-  for (const task of mapValues(state.tasks.byId)) tasks.set(task.state, (tasks.get(task.state) ?? 0) + 1)
+  for (const task of valuesOfMap(state.tasks.byId)) tasks.set(task.state, (tasks.get(task.state) ?? 0) + 1)
   const valid = ends.filter((end) => end > now)
   const { phase, remaining } = rootStatus(context)
   return [

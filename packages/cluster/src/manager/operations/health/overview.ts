@@ -1,7 +1,7 @@
 import { listNodes, listRecoveryClaims, type NodeRecord } from '@leastwise/identity'
 import { listSecrets, secretVersions } from '@leastwise/secrets'
 import type { OverviewAnswer, Warning } from '../../../contract/answers/health.ts'
-import { lookUpEntry, mapValues } from '../../../storage/shared-map.ts'
+import { lookUpEntry, valuesOfMap } from '../../../storage/shared-map.ts'
 import { VERSION } from '../../../system/version.ts'
 import { hasDuplicatedIdentity } from '../../nodes/two-holders.ts'
 import type { ClusterState } from '../../state/cluster-state.ts'
@@ -35,7 +35,7 @@ function createWarningIfAny(kind: Warning['kind'], all: readonly string[], at?: 
  */
 function findUnusedSecrets({ secrets, tasks, grants, services }: ClusterState): readonly string[] {
   const used = new Set<string>()
-  for (const task of mapValues(tasks.byId)) for (const { secretId } of task.secrets) used.add(secretId)
+  for (const task of valuesOfMap(tasks.byId)) for (const { secretId } of task.secrets) used.add(secretId)
   return listSecrets(secrets).flatMap(({ id, name }) =>
     used.has(id) || (lookUpEntry(grants.grants, id) ?? lookUpEntry(services.bySecret, id)) !== null ? [] : [name],
   )
@@ -108,7 +108,7 @@ export async function currentOverview(context: OperationContext): Promise<Overvi
 
 function countTasks({ tasks }: ClusterState): NonNullable<OverviewAnswer['tasks']> {
   const counts = new Map(TASK_STATES.map((state) => [state, 0]))
-  for (const { state } of mapValues(tasks.byId)) counts.set(state, (counts.get(state) ?? 0) + 1)
+  for (const { state } of valuesOfMap(tasks.byId)) counts.set(state, (counts.get(state) ?? 0) + 1)
   return [...counts].flatMap(([state, count]) => (count === 0 ? [] : [{ state, count }]))
 }
 

@@ -6,10 +6,10 @@ import type { JoinRuleAnswer } from '../../../contract/answers/join-rules.ts'
 import { joinAudienceOf, publicHalfOf } from '../../../contract/joining/rule-join.ts'
 import { createJoinRule, listJoinRules, removeJoinRule } from '../../../contract/operations/join-rules.ts'
 import { ClusterError } from '../../../errors.ts'
-import { lookUpEntry, mapValues } from '../../../storage/shared-map.ts'
+import { lookUpEntry, valuesOfMap } from '../../../storage/shared-map.ts'
 import { defineJoinRule } from '../../nodes/join-rules/define-rule.ts'
 import { nodeRemovalCommands } from '../../nodes/temporary/departure.ts'
-import { REMOVALS_PER_ENTRY } from '../../nodes/temporary/remove-absent.ts'
+import { REMOVALS_PER_LOG_ENTRY } from '../../nodes/temporary/remove-absent.ts'
 import type { ClusterCommand, ClusterState } from '../../state/cluster-state.ts'
 import { requireFoundedAuthority } from '../../state/founded-cluster.ts'
 import { countRuleNodes, type JoinRule } from '../../state/parts/identity/join-rules.ts'
@@ -64,7 +64,7 @@ export function joinRuleOperations({ store, now, recheck }: OperationContext): r
     }),
     defineHandler(listJoinRules, (input) => {
       const state = store.state()
-      const rules = [...mapValues(state.joinRules.rules)].sort((a, b) => (a.name < b.name ? -1 : 1))
+      const rules = [...valuesOfMap(state.joinRules.rules)].sort((a, b) => (a.name < b.name ? -1 : 1))
       return answerUnpagedList(
         input,
         rules.map((rule) => toRuleAnswer(state, rule, now())),
@@ -79,9 +79,9 @@ export function joinRuleOperations({ store, now, recheck }: OperationContext): r
       for (let left = 1; left > 0; ) {
         const after = await store.commit((state) => [
           { part: 'joinRules', command: { type: 'remove', name } },
-          ...[...mapValues(state.joinRules.nodes)]
+          ...[...valuesOfMap(state.joinRules.nodes)]
             .filter(({ rule }) => rule === name)
-            .slice(0, REMOVALS_PER_ENTRY)
+            .slice(0, REMOVALS_PER_LOG_ENTRY)
             .flatMap(({ nodeId }) => nodeRemovalCommands(state, nodeId, 'its join rule was removed', now())),
         ])
         left = countRuleNodes(after.joinRules, name)

@@ -3,7 +3,7 @@ import { listSecrets, secretVersions } from '@leastwise/secrets'
 import { listTokens } from '@leastwise/tokens'
 import type { RadiusStep } from '../../../contract/answers/secrets.ts'
 import { findOriginalVersion } from '../../../contract/rotation-stage.ts'
-import { mapValues } from '../../../storage/shared-map.ts'
+import { valuesOfMap } from '../../../storage/shared-map.ts'
 import type { ClusterState } from '../../state/cluster-state.ts'
 import { requireFoundedAuthority } from '../../state/founded-cluster.ts'
 import { findGrantForNode } from '../../state/parts/grant-book.ts'
@@ -65,7 +65,7 @@ function secretsExposedToNode(state: ClusterState, nodeId: string): ReadonlyMap<
   }
   for (const reader of readersOnNode(state, nodeId))
     if (validVersionsSent(state, reader).length > 0) reached.set(reader.secretId, 'the node has read it')
-  for (const task of mapValues(tasksOnNode(state.tasks, nodeId)))
+  for (const task of valuesOfMap(tasksOnNode(state.tasks, nodeId)))
     for (const { secretId, version } of task.secrets) {
       // The manager sent each new value to the task until the task ended, regardless of the node's reports.
       const wasSentIt = version === undefined && (task.endedAt ?? Infinity) >= validOf(secretId).since
@@ -98,7 +98,7 @@ function listExposedIdentities({ tasks, taskKeys: { ring } }: ClusterState, node
  *
  * @param node - The node's membership record; null if it was evicted before.
  */
-export function stepsAfterTheft(
+export function listCompromiseRecoverySteps(
   state: ClusterState,
   nodeId: string,
   { node, locked, now }: { readonly node: NodeRecord | null; readonly locked: boolean; readonly now: number },

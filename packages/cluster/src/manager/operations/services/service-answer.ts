@@ -1,5 +1,5 @@
 import type { ServiceAnswer, ServiceDetails } from '../../../contract/answers/services.ts'
-import { settingsOf } from '../../services/define-service.ts'
+import { pickServiceSettings } from '../../services/define-service.ts'
 import { listCopies, type ServiceRecord } from '../../state/parts/service-list.ts'
 import { compareByAge, findTask, hasTaskEnded } from '../../state/parts/task-list.ts'
 import type { OperationContext } from '../operation-context.ts'
@@ -10,7 +10,7 @@ export function toServiceAnswer({ keeper }: OperationContext, service: ServiceRe
   const { zone, nodeId, references } = current.work
   return {
     name,
-    ...settingsOf(service),
+    ...pickServiceSettings(service),
     ...keeper.describe(service),
     ...(zone === undefined ? {} : { zone }),
     ...(nodeId === undefined ? {} : { nodeId }),

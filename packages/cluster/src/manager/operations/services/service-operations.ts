@@ -11,7 +11,7 @@ import {
   updateService,
 } from '../../../contract/operations/services.ts'
 import { ClusterError } from '../../../errors.ts'
-import { mapValues } from '../../../storage/shared-map.ts'
+import { valuesOfMap } from '../../../storage/shared-map.ts'
 import { createDeadline } from '../../../system/deadline.ts'
 import { findNode } from '../../nodes/find-node.ts'
 import {
@@ -43,7 +43,11 @@ const SERVICE_STATES: readonly ServiceAnswer['state'][] = [
 /** A command that opens the database of replicas for one call keeps no services, so nothing wakes its wait. */
 const POLL_INTERVAL_MS = 1000
 
-async function waitUntilSettled(context: OperationContext, name: string, signal: AbortSignal): Promise<ServiceDetails> {
+async function waitUntilServiceSettled(
+  context: OperationContext,
+  name: string,
+  signal: AbortSignal,
+): Promise<ServiceDetails> {
   const { store, keeper } = context
   for (;;) {
     signal.throwIfAborted()
@@ -121,7 +125,7 @@ export function serviceOperations(context: OperationContext): readonly Operation
     ),
     defineHandler(listServices, (input) =>
       answerListRequest(input, {
-        items: mapValues(store.state().services.byName),
+        items: valuesOfMap(store.state().services.byName),
         keyOf: ({ name }) => name,
         answerOf: (service) => toServiceAnswer(context, service),
         filters: {
@@ -138,7 +142,7 @@ export function serviceOperations(context: OperationContext): readonly Operation
       awaitService,
       ({ name }) =>
         async function* (signal) {
-          yield await waitUntilSettled(context, name, signal)
+          yield await waitUntilServiceSettled(context, name, signal)
         },
     ),
     defineHandler(removeService, async ({ name }) => {

@@ -9,7 +9,7 @@ import { findSourcedSecret, type SourcedSecret } from './sourced-secrets.ts'
 import type { StaleSecretTracker, SyncOutcome } from './staleness.ts'
 
 /** The result of one read of a group. A group is a set of source paths that change together. */
-export interface GroupReading {
+export interface GroupReadResult {
   /** The secrets that get their values from these paths, as they were before the read. */
   readonly secrets: readonly SourcedSecret[]
   readonly readings: SourceReadResults
@@ -17,13 +17,13 @@ export interface GroupReading {
   readonly includes: (from: string) => boolean
 }
 
-export interface CommitOptions extends Pick<ManagerParts, 'now' | 'store'> {
+export interface CommitReadResultsOptions extends Pick<ManagerParts, 'now' | 'store'> {
   readonly limits: SourceRestrictions
   readonly staleness: StaleSecretTracker
 }
 
 interface SecretValueChange {
-  readonly group: GroupReading
+  readonly group: GroupReadResult
   readonly secret: SourcedSecret
   readonly value: Secret
 }
@@ -76,7 +76,10 @@ function findSecretsAddedDuringRead(
  * one of the group's secrets meanwhile, and that read may be newer. In the second, a task has received another secret
  * of the group, which this commit would not update.
  */
-function findOutdatedReadings(state: ClusterState, changes: readonly SecretValueChange[]): ReadonlySet<GroupReading> {
+function findOutdatedReadResults(
+  state: ClusterState,
+  changes: readonly SecretValueChange[],
+): ReadonlySet<GroupReadResult> {
   const groups = new Set(changes.map(({ group }) => group))
   const known = new Set([...groups].flatMap(({ secrets }) => secrets.map(({ id }) => id)))
   const isOvertaken = (change: SecretValueChange): boolean => {
@@ -92,14 +95,14 @@ function findOutdatedReadings(state: ClusterState, changes: readonly SecretValue
 }
 
 /** Commits the changed values in one step, and returns the groups that must be read again. It never rejects. */
-export type CommitReadings = (groups: readonly GroupReading[]) => Promise<ReadonlySet<GroupReading>>
+export type CommitReadResults = (groups: readonly GroupReadResult[]) => Promise<ReadonlySet<GroupReadResult>>
 
-export function createReadingsCommit(options: CommitOptions): CommitReadings {
+export function createReadResultCommitter(options: CommitReadResultsOptions): CommitReadResults {
   const { store, now, limits, staleness } = options
   /** For each secret id, the last value that this manager read from the source and that matched the stored value. */
   const agreed = new Map<string, { readonly digest: string; readonly at: number }>()
   const digests = new WeakMap<Secret, string>()
-  const again = new WeakSet<GroupReading>()
+  const again = new WeakSet<GroupReadResult>()
 
   const digestOf = (value: Secret): string => {
     const digest = digests.get(value) ?? value.expose((bytes) => createHash('sha256').update(bytes).digest('base64'))
@@ -124,7 +127,7 @@ export function createReadingsCommit(options: CommitOptions): CommitReadings {
   ) => {
     results.clear()
     const present = changes.filter(({ secret }) => findSourcedSecret(state, secret.id) !== null)
-    const overtaken = findOutdatedReadings(state, present)
+    const overtaken = findOutdatedReadResults(state, present)
     for (const group of overtaken) again.add(group)
     return present.flatMap((change): readonly ClusterCommand[] => {
       const { group, secret, value } = change

@@ -1,11 +1,11 @@
 import { setMaxListeners } from 'node:events'
 import type { SecretSource } from '../../../sources/secret-source.ts'
-import { checkHasMember } from '../../../system/options.ts'
+import { checkHasProperty } from '../../../system/options.ts'
 import type { ManagerParts } from '../../ports/parts.ts'
 import { followSources } from './follow-sources.ts'
 import { createSourceClient, type SourceClient } from './source-client.ts'
 import { createSourceRestrictions, type SourceRestrictions } from './source-limits.ts'
-import { createSourcedIndex } from './sourced-index.ts'
+import { createSourcedSecretIndex } from './sourced-index.ts'
 import { createStaleSecretTracker, type StaleSecret } from './staleness.ts'
 import { createStoredValueReader } from './stored-values.ts'
 import { createValueFetcher, type ValueFetcher } from './take-values.ts'
@@ -28,7 +28,7 @@ export function checkSources(sources: SourcesByName): void {
       throw new TypeError('openManager: the name of a source is a letter, and then up to 31 letters, digits and dashes')
     const isLeasing = 'lease' in Object(source)
     for (const member of isLeasing ? ['renew', 'revoke'] : ['read'])
-      checkHasMember('openManager', 'as sources what vaultSource and the like return', source, member)
+      checkHasProperty('openManager', 'as sources what vaultSource and the like return', source, member)
   }
 }
 
@@ -59,7 +59,7 @@ export function createExternalSources(
   const clientOf = (from: string): SourceClient | null =>
     byName.get(from.slice(0, Math.max(from.indexOf(':'), 0))) ?? null
 
-  const base = { ...parts, clientOf, index: createSourcedIndex() }
+  const base = { ...parts, clientOf, index: createSourcedSecretIndex() }
   const shared = { ...base, limits: createSourceRestrictions(base), staleness: createStaleSecretTracker(base) }
   const options = { ...shared, stored: createStoredValueReader(shared, signal), clients: [...clients.values()] }
   return {

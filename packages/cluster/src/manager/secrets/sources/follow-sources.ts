@@ -2,7 +2,7 @@ import { sourceFailedError } from '../../../sources/source-failed.ts'
 import type { ClusterCommand } from '../../state/cluster-state.ts'
 import { keepLeasesAlive, type LeaseOptions } from './keep-leases.ts'
 import type { SourceClient } from './source-client.ts'
-import type { SourcedIndex } from './sourced-index.ts'
+import type { SourcedSecretIndex } from './sourced-index.ts'
 import { belongsToEndedTask } from './sourced-secrets.ts'
 import type { StoredValueReader } from './stored-values.ts'
 
@@ -13,7 +13,7 @@ const REMOVALS_PER_COMMIT = 1_000
 
 export interface FollowSourcesOptions extends LeaseOptions {
   readonly clients: readonly SourceClient[]
-  readonly index: SourcedIndex
+  readonly index: SourcedSecretIndex
   readonly stored: StoredValueReader
 }
 

@@ -3,7 +3,7 @@ import { asError, errorCodeOf } from '../../../errors.ts'
 import type { ManagerParts } from '../../ports/parts.ts'
 import type { ClusterCommand } from '../../state/cluster-state.ts'
 import { hasCurrentValue } from './commit-readings.ts'
-import type { LeasingClient, SourceClient } from './source-client.ts'
+import type { LeasingSourceClient, SourceClient } from './source-client.ts'
 import type { SourceRestrictions } from './source-limits.ts'
 import {
   belongsToEndedTask,
@@ -43,7 +43,7 @@ const wasLeaseExtended = (before: HeldLease, after: HeldLease): boolean =>
 /**
  * Gives a secret a new value with a new lease. The former lease is left to expire, since tasks may still use its value.
  */
-async function replaceLease({ store, now, limits }: LeaseOptions, client: LeasingClient, secret: SourcedSecret) {
+async function replaceLease({ store, now, limits }: LeaseOptions, client: LeasingSourceClient, secret: SourcedSecret) {
   const { id, from } = secret
   const refusal = limits.refusalOf(store.state(), secret)
   if (refusal !== null) throw refusal
@@ -80,7 +80,7 @@ async function replaceLease({ store, now, limits }: LeaseOptions, client: Leasin
  */
 async function keepLeaseAlive(
   options: LeaseOptions,
-  client: LeasingClient,
+  client: LeasingSourceClient,
   { id, lease: first }: SourcedSecret,
   rest: (ms: number) => Promise<void>,
 ): Promise<void> {
@@ -168,7 +168,7 @@ export async function keepLeasesAlive(options: LeaseOptions, signal: AbortSignal
   const { store, sleep, clientOf } = options
   /** For each secret id, the controller that wakes its `keepLease` loop. */
   const alarms = new Map<string, AbortController>()
-  const start = async (client: LeasingClient, secret: SourcedSecret): Promise<void> => {
+  const start = async (client: LeasingSourceClient, secret: SourcedSecret): Promise<void> => {
     const rest = async (ms: number): Promise<void> => {
       signal.throwIfAborted()
       const alarm = new AbortController()

@@ -40,9 +40,9 @@ const DEFAULT_BUSY_PAUSES_MS = [1_000, 2_000, 4_000] as const
  * A request that takes longer than this no longer counts against the concurrency limit. So hanging requests do not
  * block the others.
  */
-const SLOT_RELEASE_MS = 1_000
+const CONCURRENCY_SLOT_TIMEOUT_MS = 1_000
 /** The first request runs alone for this time, so that a busy source gets one request and not a burst. */
-const FIRST_REQUEST_ALONE_MS = 200
+const FIRST_REQUEST_EXCLUSIVE_MS = 200
 const MAX_TRACKED_KEYS = 100_000
 
 interface QueuedRequest {
@@ -153,8 +153,8 @@ export function createRequestScheduler(width: number, clock: Clock, signal: Abor
       } else if (running >= width) await sleepUntilWoken(sleepers, signal)
       else {
         const turn = nextTurn()
-        if (turn !== undefined && isFirst) await occupyPlace(turn, FIRST_REQUEST_ALONE_MS)
-        else if (turn !== undefined) void occupyPlace(turn, SLOT_RELEASE_MS)
+        if (turn !== undefined && isFirst) await occupyPlace(turn, FIRST_REQUEST_EXCLUSIVE_MS)
+        else if (turn !== undefined) void occupyPlace(turn, CONCURRENCY_SLOT_TIMEOUT_MS)
         isFirst = false
       }
     }

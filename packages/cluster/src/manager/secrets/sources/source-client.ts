@@ -27,7 +27,7 @@ interface SourceClientBase {
   readonly keepAccess: () => Promise<void>
 }
 
-export interface ReadingClient extends SourceClientBase {
+export interface ReadingSourceClient extends SourceClientBase {
   readonly kind: 'reading'
   /**
    * Returns the name of the path's group. Paths in one group change together. Different sources never share a group.
@@ -37,7 +37,7 @@ export interface ReadingClient extends SourceClientBase {
   readonly read: (froms: readonly string[], options: { readonly isUrgent: boolean }) => Promise<SourceReadResults>
 }
 
-export interface LeasingClient extends SourceClientBase {
+export interface LeasingSourceClient extends SourceClientBase {
   readonly kind: 'leasing'
   readonly lease: (from: string) => Promise<SourceValue & { readonly lease: HeldLease }>
   /** Renews a lease. Returns null if the lease has ended. */
@@ -46,7 +46,7 @@ export interface LeasingClient extends SourceClientBase {
 }
 
 /** The manager's client for one source. Each call has a timeout, and fails with a coded error. */
-export type SourceClient = LeasingClient | ReadingClient
+export type SourceClient = LeasingSourceClient | ReadingSourceClient
 
 const MAX_CONCURRENT_READS = 32
 /**
@@ -100,7 +100,7 @@ function createReadingMethods(
   name: string,
   source: ReadingSource,
   pace: RequestScheduler,
-): Omit<ReadingClient, keyof SourceClientBase> {
+): Omit<ReadingSourceClient, keyof SourceClientBase> {
   const groupOf = (from: string): string => {
     try {
       if (source.readGroup !== undefined && source.groupOf !== undefined)
@@ -137,7 +137,7 @@ function createLeasingMethods(
   source: LeasingSource,
   pace: RequestScheduler,
   { now }: Clock,
-): Omit<LeasingClient, keyof SourceClientBase> {
+): Omit<LeasingSourceClient, keyof SourceClientBase> {
   /** The lifetime is counted from the time of the request, since the answer may have been slow. */
   const held = (id: string, lifetimeMs: number, askedAt: number): HeldLease | null =>
     lifetimeMs > 0 ? createHeldLease(id, Math.min(lifetimeMs, LONGEST_LEASE_MS), askedAt) : null

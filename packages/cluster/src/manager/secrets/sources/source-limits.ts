@@ -5,7 +5,7 @@ import type { ManagerParts } from '../../ports/parts.ts'
 import type { ClusterState } from '../../state/cluster-state.ts'
 import { findTask } from '../../state/parts/task-list.ts'
 import type { SourceClient } from './source-client.ts'
-import type { SourcedIndex } from './sourced-index.ts'
+import type { SourcedSecretIndex } from './sourced-index.ts'
 import type { SourcedSecret } from './sourced-secrets.ts'
 
 /** A task that should get a value. */
@@ -41,7 +41,7 @@ export interface SourceRestrictions {
 }
 
 export interface SourceRestrictionsOptions extends Pick<ManagerParts, 'now' | 'store'> {
-  readonly index: SourcedIndex
+  readonly index: SourcedSecretIndex
   readonly clientOf: (from: string) => SourceClient | null
 }
 

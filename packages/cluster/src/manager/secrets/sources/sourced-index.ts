@@ -12,9 +12,9 @@ export interface SourcedSecrets {
 }
 
 /** Returns the secrets that come from a source. The cost of a call depends on the changes since the previous call. */
-export type SourcedIndex = (state: Pick<ClusterState, 'secrets'>) => SourcedSecrets
+export type SourcedSecretIndex = (state: Pick<ClusterState, 'secrets'>) => SourcedSecrets
 
-export function createSourcedIndex(): SourcedIndex {
+export function createSourcedSecretIndex(): SourcedSecretIndex {
   const all = new Map<string, SourcedSecret>()
   const named = new Map<string, SourcedSecret>()
   const limited = new Map<string, SourcedSecret>()

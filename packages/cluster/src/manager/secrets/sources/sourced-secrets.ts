@@ -4,7 +4,7 @@ import { ClusterError } from '../../../errors.ts'
 import type { ClusterCommand, ClusterState } from '../../state/cluster-state.ts'
 
 /** The label that holds the source of a secret's value, as `SOURCE:PATH`. */
-const FROM_LABEL = 'leastwise.from'
+const SOURCE_PATH_LABEL = 'leastwise.from'
 /** The label that holds a {@link HeldLease} as JSON. A value without this label does not expire at its source. */
 const LEASE_LABEL = 'leastwise.lease'
 /**
@@ -62,7 +62,7 @@ export function buildSourceLabels(
   const { [LEASE_LABEL]: _lease, [STALE_LABEL]: _stale, ...own } = labels
   return {
     ...own,
-    [FROM_LABEL]: from,
+    [SOURCE_PATH_LABEL]: from,
     ...(lease === null ? {} : { [LEASE_LABEL]: JSON.stringify(lease) }),
     ...(taskId === null ? {} : { [TASK_LABEL]: taskId }),
     ...(failure === null ? {} : { [STALE_LABEL]: JSON.stringify(failure) }),
@@ -96,7 +96,7 @@ function parseFailureLabel(text: string | undefined): SourceFailure | null {
 
 /** Returns null if the argument is null, or if an operator supplied the secret's value. */
 export function toSourcedSecret(secret: SecretSummary | null): SourcedSecret | null {
-  const from = secret?.labels[FROM_LABEL]
+  const from = secret?.labels[SOURCE_PATH_LABEL]
   if (secret === null || from === undefined) return null
   // The fields are copied one by one, because a spread would also compute the list of the secret's users.
   const { id, name, labels, createdAt, updatedAt, version, valueVersion, sizeBytes } = secret
@@ -139,7 +139,7 @@ export function relabelCommands(
  * @throws ClusterError `USAGE`
  */
 export function checkNotFromSource({ labels }: Pick<SecretSummary, 'labels'>): void {
-  const from = labels[FROM_LABEL]
+  const from = labels[SOURCE_PATH_LABEL]
   if (from !== undefined)
     throw new ClusterError('USAGE', `the value of this secret comes from ${from}; change it there`)
 }

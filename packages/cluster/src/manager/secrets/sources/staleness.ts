@@ -1,7 +1,7 @@
 import { MAX_LABELS, SecretsError } from '@leastwise/secrets'
 import { ClusterError, errorCodeOf } from '../../../errors.ts'
 import type { ManagerParts } from '../../ports/parts.ts'
-import type { SourcedIndex } from './sourced-index.ts'
+import type { SourcedSecretIndex } from './sourced-index.ts'
 import {
   belongsToEndedTask,
   findSourcedSecret,
@@ -56,7 +56,7 @@ function describeFailureCause(error: Error): string {
 }
 
 export function createStaleSecretTracker(
-  options: Pick<ManagerParts, 'announce' | 'now' | 'store'> & { readonly index: SourcedIndex },
+  options: Pick<ManagerParts, 'announce' | 'now' | 'store'> & { readonly index: SourcedSecretIndex },
 ): StaleSecretTracker {
   const { store, now, announce, index } = options
   const own = new Map<string, LocalSourceFailure>()

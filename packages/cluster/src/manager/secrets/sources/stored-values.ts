@@ -5,9 +5,14 @@ import { sourceFailedError } from '../../../sources/source-failed.ts'
 import { createDeadline } from '../../../system/deadline.ts'
 import type { ManagerParts } from '../../ports/parts.ts'
 import type { ClusterState } from '../../state/cluster-state.ts'
-import { type CommitOptions, createReadingsCommit, type GroupReading, hasCurrentValue } from './commit-readings.ts'
-import type { ReadingClient, SourceClient, SourceReadResults, SourceValue } from './source-client.ts'
-import type { SourcedIndex } from './sourced-index.ts'
+import {
+  type CommitReadResultsOptions,
+  createReadResultCommitter,
+  type GroupReadResult,
+  hasCurrentValue,
+} from './commit-readings.ts'
+import type { ReadingSourceClient, SourceClient, SourceReadResults, SourceValue } from './source-client.ts'
+import type { SourcedSecretIndex } from './sourced-index.ts'
 import { belongsToEndedTask, findSourcedSecret, type SourcedSecret } from './sourced-secrets.ts'
 
 /** Values that were read at one instant. */
@@ -21,7 +26,7 @@ export interface FetchedGroup {
 /** Reads values that a source stores. Leased values are handled elsewhere. */
 export interface StoredValueReader {
   /** Reads each path that a secret uses once, and commits the changed values. Never rejects. */
-  readonly follow: (client: ReadingClient) => Promise<void>
+  readonly follow: (client: ReadingSourceClient) => Promise<void>
   /**
    * Reads paths of one group at one instant. The secrets in `beside` are read with them. If one of these is out of
    * date, its group is updated first, so that a task never gets a mix of old and new values.
@@ -29,14 +34,14 @@ export interface StoredValueReader {
    * @param mayReuse - Whether a read from the last second may be reused.
    */
   readonly take: (
-    client: ReadingClient,
+    client: ReadingSourceClient,
     froms: readonly string[],
     options: { readonly beside: readonly SourcedSecret[]; readonly mayReuse: boolean },
   ) => Promise<FetchedGroup>
 }
 
-export interface StoredValueReaderOptions extends CommitOptions, Pick<ManagerParts, 'sleep'> {
-  readonly index: SourcedIndex
+export interface StoredValueReaderOptions extends CommitReadResultsOptions, Pick<ManagerParts, 'sleep'> {
+  readonly index: SourcedSecretIndex
   readonly clientOf: (from: string) => SourceClient | null
 }
 
@@ -66,12 +71,12 @@ function copyReadValues(readings: SourceReadResults, froms: readonly string[]): 
 export function createStoredValueReader(options: StoredValueReaderOptions, signal: AbortSignal): StoredValueReader {
   const { store, now, sleep, index, clientOf } = options
   const clock: Clock = { now, sleep }
-  const commitReadings = createReadingsCommit(options)
+  const commitReadings = createReadResultCommitter(options)
   /** The groups that are still being read or committed. */
   const underWay = new Set<string>()
   const recent = new Map<string, { readonly readings: Promise<SourceReadResults>; readonly at: number }>()
 
-  const groupsOf = (client: ReadingClient): ReadonlyMap<string, readonly SourcedSecret[]> => {
+  const groupsOf = (client: ReadingSourceClient): ReadonlyMap<string, readonly SourcedSecret[]> => {
     const [state, groups] = [store.state(), new Map<string, SourcedSecret[]>()]
     for (const secret of index(state).all.values()) {
       if (clientOf(secret.from) !== client || belongsToEndedTask(state, secret)) continue
@@ -83,16 +88,24 @@ export function createStoredValueReader(options: StoredValueReaderOptions, signa
     return groups
   }
 
-  const readGroup = async (client: ReadingClient, secrets: readonly SourcedSecret[], more: readonly string[] = []) => {
+  const readGroup = async (
+    client: ReadingSourceClient,
+    secrets: readonly SourcedSecret[],
+    more: readonly string[] = [],
+  ) => {
     const froms = [...more, ...secrets.map(({ from }) => from)]
     const includes = (from: string): boolean =>
       clientOf(from) === client && client.groupOf(from) === client.groupOf(froms[0] ?? '')
     return { secrets, includes, readings: await client.read(froms, { isUrgent: more.length > 0 }) }
   }
 
-  const followGroups = async (client: ReadingClient, isDue: (name: string) => boolean, read: number): Promise<void> => {
+  const followGroups = async (
+    client: ReadingSourceClient,
+    isDue: (name: string) => boolean,
+    read: number,
+  ): Promise<void> => {
     const groups = [...groupsOf(client)].filter(([name]) => isDue(name) && !underWay.has(name))
-    const answered = new Map<string, GroupReading>()
+    const answered = new Map<string, GroupReadResult>()
     let open = groups.length
     const allAnswered = new AbortController()
     const flush = async (): Promise<void> => {
@@ -120,7 +133,7 @@ export function createStoredValueReader(options: StoredValueReaderOptions, signa
     )
   }
 
-  const readRecent = async (client: ReadingClient, froms: readonly string[]): Promise<SourceReadResults> => {
+  const readRecent = async (client: ReadingSourceClient, froms: readonly string[]): Promise<SourceReadResults> => {
     const key = JSON.stringify([...new Set(froms)].sort())
     const known = recent.get(key)
     if (known !== undefined && Math.abs(now() - known.at) < READ_CACHE_MS) return await known.readings

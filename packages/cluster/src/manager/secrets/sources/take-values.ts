@@ -7,8 +7,8 @@ import type { ManagerParts } from '../../ports/parts.ts'
 import type { ClusterCommand, ClusterState } from '../../state/cluster-state.ts'
 import type { SourceClient, SourceValue } from './source-client.ts'
 import type { ReceivingTask, SourceRestrictions } from './source-limits.ts'
-import type { SourcedIndex } from './sourced-index.ts'
-import type { SourcedReference } from './sourced-reference.ts'
+import type { SourcedSecretIndex } from './sourced-index.ts'
+import type { SourcedSecretReference } from './sourced-reference.ts'
 import { buildSourceLabels, type SourcedSecret, toSourcedSecret } from './sourced-secrets.ts'
 import type { FetchedGroup, StoredValueReader } from './stored-values.ts'
 
@@ -39,7 +39,7 @@ export interface FetchedTaskSecrets {
   /** Throws if a zone or service restriction refuses the values to a task on this node. */
   readonly checkNode: (state: ClusterState, nodeId: string) => void
   /** Returns the new secret for a reference; null if the reference names an existing secret of the cluster. */
-  readonly secretOf: (reference: SourcedReference) => { readonly id: string; readonly name: string } | null
+  readonly secretOf: (reference: SourcedSecretReference) => { readonly id: string; readonly name: string } | null
 }
 
 /**
@@ -58,7 +58,7 @@ export interface ValueFetcher {
    * read.
    */
   readonly takeForTask: (
-    references: readonly SourcedReference[],
+    references: readonly SourcedSecretReference[],
     task: NewTask,
     commit: (own: FetchedTaskSecrets) => Promise<unknown>,
   ) => Promise<void>
@@ -72,7 +72,7 @@ interface NewTask extends Pick<ReceivingTask, 'service'> {
 
 export interface ValueFetcherOptions extends Pick<ManagerParts, 'now' | 'store'> {
   readonly clientOf: (from: string) => SourceClient | null
-  readonly index: SourcedIndex
+  readonly index: SourcedSecretIndex
   readonly limits: SourceRestrictions
   readonly stored: StoredValueReader
 }
@@ -163,7 +163,7 @@ export function createValueFetcher({ store, now, clientOf, index, limits, stored
   }
 
   /** Returns the task's secrets that come from a source. References to a pinned version are left out. */
-  const namedIn = (references: readonly SourcedReference[]): readonly SourcedSecret[] => {
+  const namedIn = (references: readonly SourcedSecretReference[]): readonly SourcedSecret[] => {
     const { secrets } = store.state()
     return references.flatMap(({ source, from, version }) =>
       from !== null || version !== undefined

@@ -1,7 +1,7 @@
 import type { EtcdClient } from '@leastwise/raftlog-etcd'
 import { ClusterError, errorCodeOf } from '../../../errors.ts'
 import { noClusterError } from '../../../storage/postgres/database.ts'
-import { acceptRollbackOf } from '../../log/etcd/accept-rollback.ts'
+import { prepareLogAfterRollback } from '../../log/etcd/accept-rollback.ts'
 import {
   type ClaimedLog,
   claimDatabase,
@@ -9,15 +9,15 @@ import {
   openClaimedLog,
   readClaim,
   rewordErrorForPostgres,
-  switchToKey,
+  switchToUnlockKey,
 } from '../../log/replicas/claim.ts'
 import { advanceAnchor, toAnchorRequirements } from '../../log/replicas/replica-anchor.ts'
-import { createReplicaParts, type ReplicaPorts } from '../../log/replicas/replica-engine.ts'
+import { createReplicaParts, type ReplicaDependencies } from '../../log/replicas/replica-engine.ts'
 import { deriveReplicaKey, type ReplicaKey } from '../../log/replicas/replica-key.ts'
 import { readStopMark, removeStopMark, rolledBackError } from '../../log/replicas/stop-mark.ts'
 import { decideCluster, emptyCluster, evolveCluster } from '../../state/cluster-decider.ts'
 import { openFoundingAuthority, readFoundingTime } from '../first-start.ts'
-import { isFounded } from '../found.ts'
+import { hasClusterState } from '../found.ts'
 import { createNewCluster } from '../genesis.ts'
 import type { ManagerSettings } from '../manager-settings.ts'
 import type { UnlockedManager } from '../unlocking.ts'
@@ -26,7 +26,7 @@ import type { ReplicaSettings } from './replica-settings.ts'
 type FoundingSettings = Pick<ManagerSettings, 'directory' | 'ownCa' | 'signal'>
 
 /** Founds a cluster in memory, and stores it unless another replica was faster. */
-async function foundInDatabase(
+async function createClusterInDatabase(
   client: EtcdClient,
   key: ReplicaKey,
   { ownCa, signal }: FoundingSettings,
@@ -51,7 +51,7 @@ async function openReplicaLog(
   { log: { clusterId: wanted, rollbackAnchor: anchor, acceptRollback }, isVisitor }: ReplicaSettings,
   keys: readonly [ReplicaKey, ...ReplicaKey[]],
   founding: FoundingSettings,
-): Promise<ClaimedLog & Pick<ReplicaPorts, 'remember'>> {
+): Promise<ClaimedLog & Pick<ReplicaDependencies, 'remember'>> {
   const [first] = keys
   const { signal } = founding
   // The anchor is read before the database, so a database that was not rolled back is never older than the anchor.
@@ -66,7 +66,7 @@ async function openReplicaLog(
   if (!isClaimed(claim)) {
     if (wanted !== null || head !== null || isVisitor) throw noClusterError()
     if (mark !== null) await removeStopMark(client, signal)
-    await foundInDatabase(client, first, founding)
+    await createClusterInDatabase(client, first, founding)
     claim = await readClaim(client, signal)
     if (!isClaimed(claim)) throw rolledBackError(readStopMark(claim))
   }
@@ -84,9 +84,9 @@ async function openReplicaLog(
         'CLUSTER_EXISTS',
         'the database holds another cluster than clusterId or the anchor names; check its address',
       )
-    if (isAccepted) await acceptRollbackOf(claimed.log, { signal })
+    if (isAccepted) await prepareLogAfterRollback(claimed.log, { signal })
     if (mark !== null) await removeStopMark(client, signal)
-    if (claimed.key !== first) await switchToKey(claimed, first, signal)
+    if (claimed.key !== first) await switchToUnlockKey(claimed, first, signal)
     await remember(signal)
   } catch (error) {
     await claimed.log.close()
@@ -100,7 +100,7 @@ export async function openReplica(settings: ReplicaSettings, founding: FoundingS
   const { directory } = founding
   // The directory must not hold a manager. Otherwise a new cluster in an empty database would silently replace that
   // manager's cluster.
-  if (directory !== undefined && isFounded(directory))
+  if (directory !== undefined && hasClusterState(directory))
     throw new ClusterError(
       'ENGINE_DIFFERS',
       'the directory holds a manager; move it into the database with restoreManager, and then leave the directory out',

@@ -10,7 +10,7 @@ import { deriveReplicaKey } from '../../log/replicas/replica-key.ts'
 import { replicasUnsupportedError } from '../../log/replicas/replica-keys.ts'
 import { removeStopMark } from '../../log/replicas/stop-mark.ts'
 import { requireFoundedAuthority } from '../../state/founded-cluster.ts'
-import { isFounded, statePaths } from '../found.ts'
+import { hasClusterState, statePaths } from '../found.ts'
 import { isLocked, openManager } from '../unlocking.ts'
 import type { ReplicaLog } from './replica-log.ts'
 
@@ -88,7 +88,7 @@ export async function restoreIntoDatabase(
  * in the directory while the replicas run. An interrupted move can be repeated.
  */
 export async function moveIntoDatabase(directory: string, destination: RestoreDestination): Promise<ClusterToStore> {
-  if (!isFounded(directory))
+  if (!hasClusterState(directory))
     throw new ClusterError('USAGE', 'the directory holds no manager; name the one that should move, or give a backup')
   await using client = destination.log.connect()
   await refuseDatabaseWithCluster(client, destination.signal)

@@ -1,8 +1,8 @@
 import {
-  emptySharedMap,
+  emptyImmutableMap,
+  type ImmutableMap,
   lookUpEntry,
-  mapValues,
-  type SharedMap,
+  valuesOfMap,
   withEntry,
   withoutEntry,
 } from '../../../storage/shared-map.ts'
@@ -18,7 +18,7 @@ export interface Absence {
 /** The durable data that managers need to remove temporary nodes, and to let their evictions expire. */
 export interface Absences {
   /** The absences by node id. Only temporary members have an entry, so the limit on nodes also limits this map. */
-  readonly nodes: SharedMap<Absence>
+  readonly nodes: ImmutableMap<Absence>
   /** A time that is known to be in the past. Null until the first token for temporary nodes is created. */
   readonly past: number | null
 }
@@ -48,7 +48,7 @@ export const generationOfJoin = ({ removeAfterMs }: { readonly removeAfterMs?: n
 export const absenceOf = ({ nodes }: Absences, nodeId: string): Absence | null => lookUpEntry(nodes, nodeId)
 
 export const absencesPart: StatePart<Absences, AbsenceCommand, AbsenceEvent> = {
-  initial: { nodes: emptySharedMap(), past: null },
+  initial: { nodes: emptyImmutableMap(), past: null },
 
   decide(state: Absences, command: AbsenceCommand): readonly AbsenceEvent[] {
     switch (command.type) {
@@ -76,7 +76,7 @@ export const absencesPart: StatePart<Absences, AbsenceCommand, AbsenceEvent> = {
 
   *history({ nodes, past }) {
     if (past !== null) yield { type: 'time-passed', past }
-    if (nodes.size > 0) yield { type: 'absences-noted', absences: [...mapValues(nodes)] }
+    if (nodes.size > 0) yield { type: 'absences-noted', absences: [...valuesOfMap(nodes)] }
   },
 
   kinds: {

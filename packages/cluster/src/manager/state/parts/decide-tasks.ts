@@ -57,12 +57,12 @@ const MAX_TASK_HISTORY = 100_000
  * After the history limit was lowered, each task that ends removes at most this many ended tasks. So the size of a log
  * entry does not grow with the history.
  */
-const MAX_FORGOTTEN_PER_ENTRY = 100
+const MAX_TASKS_PRUNED_PER_LOG_ENTRY = 100
 
 /** Returns the ended tasks that exceed the history limit when `more` tasks end. */
 function taskIdsOverHistoryLimit({ ended, history }: TaskList, more: number): readonly string[] {
   const ids: string[] = []
-  const surplus = Math.min(ended.places.size + more - history, MAX_FORGOTTEN_PER_ENTRY)
+  const surplus = Math.min(ended.places.size + more - history, MAX_TASKS_PRUNED_PER_LOG_ENTRY)
   if (surplus <= 0) return ids
   for (const id of endedTaskIds(ended)) if (ids.push(id) === surplus) break
   return ids

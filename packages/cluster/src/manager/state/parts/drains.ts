@@ -1,15 +1,15 @@
 import {
-  emptySharedMap,
+  emptyImmutableMap,
+  type ImmutableMap,
   lookUpEntry,
-  mapValues,
-  type SharedMap,
+  valuesOfMap,
   withEntry,
   withoutEntry,
 } from '../../../storage/shared-map.ts'
 import type { StatePart } from '../state-part.ts'
 
 /** The ids of the nodes that an operator has drained. Only members have an entry. */
-export type Drains = SharedMap<string>
+export type Drains = ImmutableMap<string>
 
 export interface DrainCommand {
   readonly type: 'drain' | 'undrain'
@@ -26,7 +26,7 @@ export const withoutDrain = (drains: Drains, nodeId: string): Drains =>
   isDrained(drains, nodeId) ? withoutEntry(drains, nodeId) : drains
 
 export const drainsPart: StatePart<Drains, DrainCommand, DrainEvent> = {
-  initial: emptySharedMap(),
+  initial: emptyImmutableMap(),
 
   decide(drains: Drains, { type, nodeId }: DrainCommand): readonly DrainEvent[] {
     if (isDrained(drains, nodeId) === (type === 'drain')) return []
@@ -37,7 +37,7 @@ export const drainsPart: StatePart<Drains, DrainCommand, DrainEvent> = {
     type === 'node-drained' ? withEntry(drains, nodeId, nodeId) : withoutDrain(drains, nodeId),
 
   *history(drains) {
-    for (const nodeId of mapValues(drains)) yield { type: 'node-drained', nodeId }
+    for (const nodeId of valuesOfMap(drains)) yield { type: 'node-drained', nodeId }
   },
 
   kinds: {

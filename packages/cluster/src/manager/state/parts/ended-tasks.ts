@@ -1,15 +1,21 @@
-import { emptySharedMap, lookUpEntry, type SharedMap, withEntry, withoutEntry } from '../../../storage/shared-map.ts'
+import {
+  emptyImmutableMap,
+  type ImmutableMap,
+  lookUpEntry,
+  withEntry,
+  withoutEntry,
+} from '../../../storage/shared-map.ts'
 
 /** The ended tasks, in the order in which they ended. The oldest can be found without a scan of the others. */
 export interface EndedTasks {
-  readonly places: SharedMap<number>
-  readonly ids: SharedMap<string>
+  readonly places: ImmutableMap<number>
+  readonly ids: ImmutableMap<string>
   /** The lowest position that may still hold a task. */
   readonly first: number
   readonly next: number
 }
 
-export const noEndedTasks: EndedTasks = { places: emptySharedMap(), ids: emptySharedMap(), first: 0, next: 0 }
+export const noEndedTasks: EndedTasks = { places: emptyImmutableMap(), ids: emptyImmutableMap(), first: 0, next: 0 }
 
 /** Adds a task. Returns the same object if the task is in the list already. */
 export function withEndedTask(ended: EndedTasks, id: string): EndedTasks {

@@ -1,9 +1,9 @@
 import type { Grantee } from '../../../contract/grantee.ts'
 import {
-  emptySharedMap,
+  emptyImmutableMap,
+  type ImmutableMap,
   lookUpEntry,
-  mapValues,
-  type SharedMap,
+  valuesOfMap,
   withEntry,
   withoutEntry,
 } from '../../../storage/shared-map.ts'
@@ -17,7 +17,7 @@ export interface SecretGrant {
 }
 
 /** A node that has asked for a granted secret. The manager stores this record before it sends a value. */
-export interface NodeReader {
+export interface NodeReaderRecord {
   readonly secretId: string
   readonly nodeId: string
   readonly zone?: string
@@ -34,15 +34,15 @@ export interface NodeReader {
 }
 
 /** A map whose entries are found by two keys. */
-type TwoLevelIndex<Entry> = SharedMap<SharedMap<Entry>>
+type TwoLevelIndex<Entry> = ImmutableMap<ImmutableMap<Entry>>
 
 /** The grants to zones and nodes, and the nodes that use them. */
 export interface GrantsState {
   readonly grants: TwoLevelIndex<SecretGrant>
   /** Only the grants to single nodes. */
   readonly grantsByNode: TwoLevelIndex<SecretGrant>
-  readonly readers: TwoLevelIndex<NodeReader>
-  readonly readersByNode: TwoLevelIndex<NodeReader>
+  readonly readers: TwoLevelIndex<NodeReaderRecord>
+  readonly readersByNode: TwoLevelIndex<NodeReaderRecord>
 }
 
 /** An event of this part. Each command is stored unchanged as an event, unless it changes nothing. */
@@ -50,16 +50,16 @@ export type GrantEvent =
   | ({ readonly type: 'secret-granted' } & SecretGrant)
   /** Without `to`, all grants of the secret end. `newest` is the newest version at that time. */
   | { readonly type: 'secret-revoked'; readonly secretId: string; readonly to?: Grantee; readonly newest: number }
-  | { readonly type: 'reader-noted'; readonly reader: NodeReader }
+  | { readonly type: 'reader-noted'; readonly reader: NodeReaderRecord }
   /** The secret was removed. */
   | { readonly type: 'readers-forgotten'; readonly secretId: string }
   /** The node was removed. */
   | { readonly type: 'grantee-forgotten'; readonly nodeId: string }
 
-const EMPTY_MAP = emptySharedMap<never>()
+const EMPTY_MAP = emptyImmutableMap<never>()
 
 /** Returns all entries with this first key. */
-export const indexEntriesOf = <Entry>(index: TwoLevelIndex<Entry>, key: string): SharedMap<Entry> =>
+export const indexEntriesOf = <Entry>(index: TwoLevelIndex<Entry>, key: string): ImmutableMap<Entry> =>
   lookUpEntry(index, key) ?? EMPTY_MAP
 
 /** Sets an entry, or removes it if `entry` is null. */
@@ -79,7 +79,7 @@ const granteeKey = (to: Grantee): string => (to.zone === undefined ? `node ${to.
 export const findGrant = (book: GrantsState, secretId: string, to: Grantee): SecretGrant | null =>
   lookUpEntry(indexEntriesOf(book.grants, secretId), granteeKey(to))
 
-export const findReader = (book: GrantsState, secretId: string, nodeId: string): NodeReader | null =>
+export const findReader = (book: GrantsState, secretId: string, nodeId: string): NodeReaderRecord | null =>
   lookUpEntry(indexEntriesOf(book.readers, secretId), nodeId)
 
 /** Returns a grant by which the node may read the secret, or null. */
@@ -92,16 +92,16 @@ export const findGrantForNode = (
 
 /** The grantees of a secret: the zones first, and then the nodes, each sorted. */
 export const granteesOf = (book: GrantsState, secretId: string): readonly Grantee[] =>
-  [...mapValues(indexEntriesOf(book.grants, secretId))]
+  [...valuesOfMap(indexEntriesOf(book.grants, secretId))]
     .map(({ to }) => ({ to, order: to.zone ?? `~${to.nodeId}` }))
     .sort((a, b) => (a.order < b.order ? -1 : 1))
     .map(({ to }) => to)
 
-export const isReaderActive = ({ last }: NodeReader): boolean => last === null
+export const isReaderActive = ({ last }: NodeReaderRecord): boolean => last === null
 
 /** The nodes that get each new value of a secret. */
-export const activeReadersOf = (book: GrantsState, secretId: string): readonly NodeReader[] =>
-  [...mapValues(indexEntriesOf(book.readers, secretId))].filter(isReaderActive)
+export const activeReadersOf = (book: GrantsState, secretId: string): readonly NodeReaderRecord[] =>
+  [...valuesOfMap(indexEntriesOf(book.readers, secretId))].filter(isReaderActive)
 
 const setGrant = (book: GrantsState, { secretId, to }: SecretGrant, grant: SecretGrant | null): GrantsState => ({
   ...book,
@@ -110,7 +110,11 @@ const setGrant = (book: GrantsState, { secretId, to }: SecretGrant, grant: Secre
     to.nodeId === undefined ? book.grantsByNode : setIndexEntry(book.grantsByNode, to.nodeId, secretId, grant),
 })
 
-const setReader = (book: GrantsState, { secretId, nodeId }: NodeReader, reader: NodeReader | null): GrantsState => ({
+const setReader = (
+  book: GrantsState,
+  { secretId, nodeId }: NodeReaderRecord,
+  reader: NodeReaderRecord | null,
+): GrantsState => ({
   ...book,
   readers: setIndexEntry(book.readers, secretId, nodeId, reader),
   readersByNode: setIndexEntry(book.readersByNode, nodeId, secretId, reader),
@@ -120,9 +124,9 @@ const setReader = (book: GrantsState, { secretId, nodeId }: NodeReader, reader: 
 function findEntriesRemovedBy(
   book: GrantsState,
   event: GrantEvent,
-): readonly [readonly SecretGrant[], readonly NodeReader[]] {
+): readonly [readonly SecretGrant[], readonly NodeReaderRecord[]] {
   const all = <Entry>(index: TwoLevelIndex<Entry>, key: string): readonly Entry[] => [
-    ...mapValues(indexEntriesOf(index, key)),
+    ...valuesOfMap(indexEntriesOf(index, key)),
   ]
   if (event.type === 'grantee-forgotten')
     return [all(book.grantsByNode, event.nodeId), all(book.readersByNode, event.nodeId)]
@@ -147,7 +151,7 @@ function applyRevocation(
     .reduce((rest, reader) => setReader(rest, reader, { ...reader, last: newest }), book)
 }
 
-function changesGrantsState(book: GrantsState, event: GrantEvent): boolean {
+function doesEventChangeGrants(book: GrantsState, event: GrantEvent): boolean {
   if (event.type === 'secret-granted') return findGrant(book, event.secretId, event.to) === null
   return event.type === 'reader-noted' || findEntriesRemovedBy(book, event).some(({ length }) => length > 0)
 }
@@ -163,7 +167,7 @@ export const grantsPart: StatePart<GrantsState, GrantEvent, GrantEvent> = {
   initial: { grants: EMPTY_MAP, grantsByNode: EMPTY_MAP, readers: EMPTY_MAP, readersByNode: EMPTY_MAP },
 
   decide: (book: GrantsState, command: GrantEvent): readonly GrantEvent[] =>
-    changesGrantsState(book, command) ? [command] : [],
+    doesEventChangeGrants(book, command) ? [command] : [],
 
   evolve(book: GrantsState, event: GrantEvent): GrantsState {
     if (event.type === 'secret-granted') return setGrant(book, event, { secretId: event.secretId, to: event.to })
@@ -175,9 +179,10 @@ export const grantsPart: StatePart<GrantsState, GrantEvent, GrantEvent> = {
   },
 
   *history({ grants, readers }) {
-    for (const some of mapValues(grants))
-      for (const grant of mapValues(some)) yield { type: 'secret-granted', ...grant }
-    for (const some of mapValues(readers)) for (const reader of mapValues(some)) yield { type: 'reader-noted', reader }
+    for (const some of valuesOfMap(grants))
+      for (const grant of valuesOfMap(some)) yield { type: 'secret-granted', ...grant }
+    for (const some of valuesOfMap(readers))
+      for (const reader of valuesOfMap(some)) yield { type: 'reader-noted', reader }
   },
 
   kinds: {
@@ -191,7 +196,7 @@ export const grantsPart: StatePart<GrantsState, GrantEvent, GrantEvent> = {
   },
 
   sizeChange(book, event) {
-    if (event.type === 'secret-granted') return changesGrantsState(book, event) ? GRANT_SIZE_BYTES : 0
+    if (event.type === 'secret-granted') return doesEventChangeGrants(book, event) ? GRANT_SIZE_BYTES : 0
     if (event.type === 'reader-noted')
       return findReader(book, event.reader.secretId, event.reader.nodeId) === null ? READER_SIZE_BYTES : 0
     const [grants, readers] = findEntriesRemovedBy(book, event)

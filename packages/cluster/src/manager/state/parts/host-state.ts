@@ -1,32 +1,32 @@
 import { ClusterError } from '../../../errors.ts'
-import { type HostStateRecord, StateHistory } from '../../../storage/own-state/history.ts'
+import { type AppStateRecord, StateHistory } from '../../../storage/own-state/history.ts'
 import type { StatePart } from '../state-part.ts'
 
-export type HostEvent = HostStateRecord & { readonly name: string }
+export type AppStateEvent = AppStateRecord & { readonly name: string }
 
 /** A command that holds events which the application's decider has already produced. */
-export interface HostCommand {
+export interface AppStateCommand {
   readonly name: string
-  readonly records: readonly HostStateRecord[]
+  readonly records: readonly AppStateRecord[]
 }
 
 /** The application's own states in the cluster's log, by name. No code of the application runs in this module. */
-export type HostStates = ReadonlyMap<string, StateHistory>
+export type AppStates = ReadonlyMap<string, StateHistory>
 
 const STATE_NAME_PATTERN = /^[A-Za-z][A-Za-z0-9._-]{0,63}$/
 
-export const historyOfState = (states: HostStates, name: string): StateHistory => states.get(name) ?? StateHistory.EMPTY
+export const historyOfState = (states: AppStates, name: string): StateHistory => states.get(name) ?? StateHistory.EMPTY
 
-export const hostStatesPart: StatePart<HostStates, HostCommand, HostEvent> = {
+export const appStatesPart: StatePart<AppStates, AppStateCommand, AppStateEvent> = {
   initial: new Map(),
 
-  decide(_states: HostStates, { name, records }: HostCommand): readonly HostEvent[] {
+  decide(_states: AppStates, { name, records }: AppStateCommand): readonly AppStateEvent[] {
     if (!STATE_NAME_PATTERN.test(name))
       throw new ClusterError('USAGE', 'the name of a state has 1 to 64 letters, digits, dots, dashes or underscores')
     return records.map((record) => ({ ...record, name }))
   },
 
-  evolve(states: HostStates, event: HostEvent): HostStates {
+  evolve(states: AppStates, event: AppStateEvent): AppStates {
     return new Map(states).set(event.name, historyOfState(states, event.name).after(event))
   },
 

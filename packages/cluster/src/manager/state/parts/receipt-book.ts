@@ -1,10 +1,10 @@
 import type { SecretReportState } from '@leastwise/swarm'
 import { INITIAL_CHAIN_HASH, nextChainHash, type Receipt } from '../../../contract/receipt.ts'
 import {
-  emptySharedMap,
+  emptyImmutableMap,
+  type ImmutableMap,
   lookUpEntry,
-  mapValues,
-  type SharedMap,
+  valuesOfMap,
   withEntry,
   withoutEntry,
 } from '../../../storage/shared-map.ts'
@@ -23,15 +23,15 @@ import type { TaskEvent } from './task-records.ts'
 /** The record of which task got which version of a secret, and of the versions that each task has now. */
 export interface ReceiptsState {
   /** The receipts by sequence number. */
-  readonly receipts: SharedMap<Receipt>
+  readonly receipts: ImmutableMap<Receipt>
   /** The numbers of the oldest stored receipt and of the next receipt. */
   readonly first: number
   readonly next: number
   /** The value of the hash chain before the oldest stored receipt. */
   readonly before: string
-  readonly tasks: SharedMap<TaskSecretVersions>
+  readonly tasks: ImmutableMap<TaskSecretVersions>
   /** The entries of `tasks` that have a refusal. */
-  readonly refusing: SharedMap<TaskSecretVersions>
+  readonly refusing: ImmutableMap<TaskSecretVersions>
   /** Tasks that are no longer in the task list but still hold a version of a secret. */
   readonly gone: EndedTasks
 }
@@ -145,7 +145,7 @@ function updateHeldVersions(book: ReceiptsState, receipt: Omit<Receipt, 'number'
  * Handles a task that was removed from the task list. The record of its secret versions is kept until its node reports
  * that they were wiped.
  */
-function afterTaskRemoved(book: ReceiptsState, taskId: string): ReceiptsState {
+function applyTaskRemovalToReceipts(book: ReceiptsState, taskId: string): ReceiptsState {
   const holdings = lookUpEntry(book.tasks, taskId)
   if (holdings === null) return book
   if (!holdsAnyVersion(holdings)) return withoutTask(book, taskId)
@@ -155,16 +155,16 @@ function afterTaskRemoved(book: ReceiptsState, taskId: string): ReceiptsState {
 }
 
 /** Updates the receipts state when tasks are removed from the task list, or when their node is removed. */
-export function afterTaskEvent(
+export function applyTaskEventToReceipts(
   book: ReceiptsState,
   event: TaskEvent,
   taskIdsOfNode: () => Iterable<string>,
 ): ReceiptsState {
   switch (event.type) {
     case 'task-removed':
-      return afterTaskRemoved(book, event.id)
+      return applyTaskRemovalToReceipts(book, event.id)
     case 'ended-forgotten':
-      return event.ids.reduce(afterTaskRemoved, book)
+      return event.ids.reduce(applyTaskRemovalToReceipts, book)
     case 'node-forgotten': {
       const left = [...endedTaskIds(book.gone)].filter((id) => lookUpEntry(book.tasks, id)?.nodeId === event.nodeId)
       return [...taskIdsOfNode(), ...left].reduce(withoutTask, book)
@@ -180,12 +180,12 @@ export function afterTaskEvent(
 
 export const receiptsPart: StatePart<ReceiptsState, ReceiptCommand, ReceiptEvent> = {
   initial: {
-    receipts: emptySharedMap(),
+    receipts: emptyImmutableMap(),
     first: 1,
     next: 1,
     before: INITIAL_CHAIN_HASH,
-    tasks: emptySharedMap(),
-    refusing: emptySharedMap(),
+    tasks: emptyImmutableMap(),
+    refusing: emptyImmutableMap(),
     gone: noEndedTasks,
   },
 
@@ -231,7 +231,7 @@ export const receiptsPart: StatePart<ReceiptsState, ReceiptCommand, ReceiptEvent
       yield { type: 'receipts-kept', first, before, receipts }
       receipts = []
     }
-    for (const holdings of mapValues(book.tasks))
+    for (const holdings of valuesOfMap(book.tasks))
       if (!isRemovedTask(book, holdings.taskId)) yield { type: 'holdings-kept', holdings, isGone: false }
     for (const id of endedTaskIds(book.gone)) {
       const holdings = lookUpEntry(book.tasks, id)

@@ -39,7 +39,7 @@ const sizeOfVersions = (versions: readonly VersionSizeFields[], secret: SecretMe
     SECRET_OVERHEAD_BYTES - VERSION_OVERHEAD_BYTES + sizeOfMetadata(secret),
   )
 
-function sizeChange(secrets: SecretCatalogueState, event: SecretCatalogueEvent): number {
+function storedSizeDelta(secrets: SecretCatalogueState, event: SecretCatalogueEvent): number {
   if (event.type === 'secret-created')
     return SECRET_OVERHEAD_BYTES + sizeOfValue(event.value.length) + sizeOfMetadata(event)
   if (event.type === 'secret-restored') return sizeOfVersions(event.versions, event)
@@ -90,5 +90,5 @@ export const secretsPart: StatePart<SecretCatalogueState, SecretCatalogueCommand
     },
     'task-released': { effect: 'gives', generation: 1 },
   },
-  sizeChange,
+  sizeChange: storedSizeDelta,
 }

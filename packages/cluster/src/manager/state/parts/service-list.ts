@@ -1,18 +1,18 @@
 import { ClusterError } from '../../../errors.ts'
-import { emptySharedMap, lookUpEntry, mapValues, withEntry, withoutEntry } from '../../../storage/shared-map.ts'
+import { emptyImmutableMap, lookUpEntry, valuesOfMap, withEntry, withoutEntry } from '../../../storage/shared-map.ts'
 import type { StatePart } from '../state-part.ts'
 import { jsonByteLength } from '../stored-size.ts'
 import {
-  type CopyRecord,
   findCopy,
   findService,
   listCopies,
   revisionsOf,
+  type ServiceCopyRecord,
   type ServiceDefinition,
-  type ServiceHead,
   type ServiceList,
   type ServiceRecord,
   type ServiceUpdate,
+  type ServiceWithoutCopies,
 } from './service-records.ts'
 
 export * from './service-records.ts'
@@ -22,36 +22,44 @@ export type ServiceCommand =
   | { readonly type: 'service-set'; readonly service: ServiceDefinition; readonly at: number }
   | { readonly type: 'service-removed'; readonly name: string }
   | { readonly type: 'update-set'; readonly name: string; readonly update: ServiceUpdate }
-  | { readonly type: 'copy-set'; readonly name: string; readonly copy: CopyRecord }
+  | { readonly type: 'copy-set'; readonly name: string; readonly copy: ServiceCopyRecord }
   | { readonly type: 'copy-removed'; readonly name: string; readonly slot: number }
 
 export type ServiceEvent =
   | ServiceCommand
-  | { readonly type: 'service-kept'; readonly service: ServiceHead; readonly copies: readonly CopyRecord[] }
+  | {
+      readonly type: 'service-kept'
+      readonly service: ServiceWithoutCopies
+      readonly copies: readonly ServiceCopyRecord[]
+    }
 
 const SERVICES_GENERATION = 3
 /** The space that is reserved in a snapshot for the numbers and the update of a service, and for each copy. */
 const SERVICE_OVERHEAD_BYTES = 4096
-const COPY_BYTES = 1024
+const SERVICE_COPY_SIZE_BYTES = 1024
 
 export const unknownServiceError = (): ClusterError =>
   new ClusterError('NOT_FOUND', 'there is no service with this name; look at the list of services')
 
-const withCopy = (service: ServiceRecord, copy: CopyRecord): ServiceRecord => ({
+const withCopy = (service: ServiceRecord, copy: ServiceCopyRecord): ServiceRecord => ({
   ...service,
   copies: withEntry(service.copies, String(copy.slot), copy),
 })
 
 /** Returns the service with the former revisions among `revisions` that a copy still has. */
 function withFormerRevisions(service: ServiceRecord, revisions: ServiceRecord['former']): ServiceRecord {
-  const used = new Set([...mapValues(service.copies)].map(({ revision }) => revision))
+  const used = new Set([...valuesOfMap(service.copies)].map(({ revision }) => revision))
   return { ...service, former: revisions.filter(({ number }) => number !== service.current.number && used.has(number)) }
 }
 
-function redefine(before: ServiceRecord | null, definition: ServiceDefinition, at: number): ServiceRecord {
+function applyServiceDefinition(
+  before: ServiceRecord | null,
+  definition: ServiceDefinition,
+  at: number,
+): ServiceRecord {
   const { number } = definition.current
   if (before === null) {
-    const empty = { former: [], copies: emptySharedMap<CopyRecord>(), update: { state: 'none' } } as const
+    const empty = { former: [], copies: emptyImmutableMap<ServiceCopyRecord>(), update: { state: 'none' } } as const
     return { ...definition, ...empty, lastRevision: number, createdAt: at, updatedAt: at }
   }
   const update = number === before.current.number ? before.update : ({ state: 'running' } as const)
@@ -63,9 +71,9 @@ const nameOf = (event: ServiceEvent): string => ('service' in event ? event.serv
 
 /** Returns a service after an event; null if it does not exist then. */
 function evolveService(before: ServiceRecord | null, event: ServiceEvent): ServiceRecord | null {
-  if (event.type === 'service-set') return redefine(before, event.service, event.at)
+  if (event.type === 'service-set') return applyServiceDefinition(before, event.service, event.at)
   if (event.type === 'service-kept')
-    return event.copies.reduce(withCopy, { ...event.service, copies: emptySharedMap<CopyRecord>() })
+    return event.copies.reduce(withCopy, { ...event.service, copies: emptyImmutableMap<ServiceCopyRecord>() })
   if (before === null) return null
   switch (event.type) {
     case 'service-removed':
@@ -90,20 +98,20 @@ function reindexSecrets(list: ServiceList, name: string, after: ServiceRecord | 
   let { bySecret } = list
   if (hasSameRevisions(before, after)) return bySecret
   for (const id of secretIdsOf(before)) {
-    const names = withoutEntry(lookUpEntry(bySecret, id) ?? emptySharedMap<string>(), name)
+    const names = withoutEntry(lookUpEntry(bySecret, id) ?? emptyImmutableMap<string>(), name)
     bySecret = names.size === 0 ? withoutEntry(bySecret, id) : withEntry(bySecret, id, names)
   }
   for (const id of secretIdsOf(after))
-    bySecret = withEntry(bySecret, id, withEntry(lookUpEntry(bySecret, id) ?? emptySharedMap<string>(), name, name))
+    bySecret = withEntry(bySecret, id, withEntry(lookUpEntry(bySecret, id) ?? emptyImmutableMap<string>(), name, name))
   return bySecret
 }
 
-const sizeOfHead = (service: ServiceRecord | null): number =>
+const sizeOfServiceWithoutCopies = (service: ServiceRecord | null): number =>
   service === null ? 0 : SERVICE_OVERHEAD_BYTES + jsonByteLength([service.request, revisionsOf(service)])
 
 /** The services, with the task that each copy has. */
 export const servicesPart: StatePart<ServiceList, ServiceCommand, ServiceEvent> = {
-  initial: { byName: emptySharedMap(), bySecret: emptySharedMap() },
+  initial: { byName: emptyImmutableMap(), bySecret: emptyImmutableMap() },
 
   decide(list: ServiceList, command: ServiceCommand): readonly ServiceEvent[] {
     if (command.type === 'service-set') return [command]
@@ -122,7 +130,7 @@ export const servicesPart: StatePart<ServiceList, ServiceCommand, ServiceEvent> 
   },
 
   *history({ byName }) {
-    for (const record of mapValues(byName)) {
+    for (const record of valuesOfMap(byName)) {
       const { copies: _, ...service } = record
       yield { type: 'service-kept', service, copies: listCopies(record) }
     }
@@ -140,7 +148,9 @@ export const servicesPart: StatePart<ServiceList, ServiceCommand, ServiceEvent> 
   sizeChange(list: ServiceList, event: ServiceEvent): number {
     const before = findService(list, nameOf(event))
     const after = evolveService(before, event)
-    const heads = hasSameRevisions(before, after) ? 0 : sizeOfHead(after) - sizeOfHead(before)
-    return heads + COPY_BYTES * ((after?.copies.size ?? 0) - (before?.copies.size ?? 0))
+    const heads = hasSameRevisions(before, after)
+      ? 0
+      : sizeOfServiceWithoutCopies(after) - sizeOfServiceWithoutCopies(before)
+    return heads + SERVICE_COPY_SIZE_BYTES * ((after?.copies.size ?? 0) - (before?.copies.size ?? 0))
   },
 }

@@ -1,7 +1,7 @@
 import type { Reference } from '@leastwise/secrets'
 import type { TaskWorkRequest } from '../../../contract/operations/tasks.ts'
 import type { ActualService, ServiceCopy } from '../../../services/plan-types.ts'
-import { lookUpEntry, mapValues, type SharedMap } from '../../../storage/shared-map.ts'
+import { type ImmutableMap, lookUpEntry, valuesOfMap } from '../../../storage/shared-map.ts'
 import type { TaskWork } from './decide-tasks.ts'
 
 /** What the copies of a service run, and where. A change of any field replaces them. */
@@ -45,7 +45,7 @@ export interface ServiceUpdate {
 }
 
 /** A copy as it is stored. Its state and the times of its task come from the task list. */
-export interface CopyRecord extends Omit<ServiceCopy, 'startedAt' | 'state'> {
+export interface ServiceCopyRecord extends Omit<ServiceCopy, 'startedAt' | 'state'> {
   /** Null while the copy waits. */
   readonly taskId: string | null
   /** Its last ended tasks, the newest last. */
@@ -53,7 +53,7 @@ export interface CopyRecord extends Omit<ServiceCopy, 'startedAt' | 'state'> {
 }
 
 /** A service without its copies. */
-export interface ServiceHead extends ServiceDefinition {
+export interface ServiceWithoutCopies extends ServiceDefinition {
   /** The other revisions that copies still had when the service or its update last changed. */
   readonly former: readonly ServiceRevision[]
   /** The highest number that a revision has had. */
@@ -63,29 +63,32 @@ export interface ServiceHead extends ServiceDefinition {
   readonly updatedAt: number
 }
 
-export interface ServiceRecord extends ServiceHead {
+export interface ServiceRecord extends ServiceWithoutCopies {
   /** The copies by slot. */
-  readonly copies: SharedMap<CopyRecord>
+  readonly copies: ImmutableMap<ServiceCopyRecord>
 }
 
 export interface ServiceList {
-  readonly byName: SharedMap<ServiceRecord>
+  readonly byName: ImmutableMap<ServiceRecord>
   /** For each secret's id, the names of the services that need the secret. */
-  readonly bySecret: SharedMap<SharedMap<string>>
+  readonly bySecret: ImmutableMap<ImmutableMap<string>>
 }
 
 export const findService = ({ byName }: ServiceList, name: string): ServiceRecord | null => lookUpEntry(byName, name)
 
-export const findCopy = ({ copies }: ServiceRecord, slot: number): CopyRecord | null =>
+export const findCopy = ({ copies }: ServiceRecord, slot: number): ServiceCopyRecord | null =>
   lookUpEntry(copies, String(slot))
 
-export const listCopies = ({ copies }: ServiceRecord): readonly CopyRecord[] =>
-  [...mapValues(copies)].sort((a, b) => a.slot - b.slot)
+export const listCopies = ({ copies }: ServiceRecord): readonly ServiceCopyRecord[] =>
+  [...valuesOfMap(copies)].sort((a, b) => a.slot - b.slot)
 
-export const revisionsOf = ({ current, former }: ServiceHead): readonly ServiceRevision[] => [current, ...former]
+export const revisionsOf = ({ current, former }: ServiceWithoutCopies): readonly ServiceRevision[] => [
+  current,
+  ...former,
+]
 
 /** Returns the names of the services that need a secret, sorted. */
 export function servicesOfSecret({ bySecret }: ServiceList, secretId: string): readonly string[] {
   const names = lookUpEntry(bySecret, secretId)
-  return names === null ? [] : [...mapValues(names)].sort()
+  return names === null ? [] : [...valuesOfMap(names)].sort()
 }

@@ -1,4 +1,4 @@
-import { emptySharedMap, mapValues } from '../../../storage/shared-map.ts'
+import { emptyImmutableMap, valuesOfMap } from '../../../storage/shared-map.ts'
 import type { StatePart } from '../state-part.ts'
 import { jsonByteLength } from '../stored-size.ts'
 import { decideTasks, type TaskCommand } from './decide-tasks.ts'
@@ -86,7 +86,7 @@ function pastIdentitiesAfter(tasks: TaskList, event: TaskEvent): PastIdentities 
   return event.type === 'past-identity-kept' ? withPastIdentity(pastIdentities, event.use) : pastIdentities
 }
 
-function sizeChange(tasks: TaskList, event: TaskEvent): number {
+function storedSizeDelta(tasks: TaskList, event: TaskEvent): number {
   const ofIdentities =
     sizeOfPastIdentities(pastIdentitiesAfter(tasks, event)) - sizeOfPastIdentities(tasks.pastIdentities)
   return ofIdentities + sizeChangeOfTasks(tasks, event)
@@ -101,7 +101,7 @@ function sizeChangeOfTasks(tasks: TaskList, event: TaskEvent): number {
     case 'ended-forgotten':
       return -sizeOfTasks(event.ids.map((id) => findTask(tasks, id)))
     case 'node-forgotten':
-      return event.orphanedAt === undefined ? -sizeOfTasks(mapValues(tasksOnNode(tasks, event.nodeId))) : 0
+      return event.orphanedAt === undefined ? -sizeOfTasks(valuesOfMap(tasksOnNode(tasks, event.nodeId))) : 0
     case 'history-set':
     case 'past-identity-kept':
     case 'task-reported':
@@ -112,7 +112,7 @@ function sizeChangeOfTasks(tasks: TaskList, event: TaskEvent): number {
 
 /** Marks the active tasks of a removed node as orphaned. Every manager ends them in the same order. */
 function orphanTasksOfNode(tasks: TaskList, nodeId: string, endedAt: number): TaskList {
-  const living = [...mapValues(tasksOnNode(tasks, nodeId))].filter((task) => !hasTaskEnded(task)).sort(compareByAge)
+  const living = [...valuesOfMap(tasksOnNode(tasks, nodeId))].filter((task) => !hasTaskEnded(task)).sort(compareByAge)
   return living.reduce((list, task) => {
     const when = hasTaskStarted(task) ? 'while it ran' : 'before it had reported a start'
     const message = `unknown end: its node was removed ${when}; start a new task if the work has to be done`
@@ -123,10 +123,10 @@ function orphanTasksOfNode(tasks: TaskList, nodeId: string, endedAt: number): Ta
 /** The cluster's tasks, with the last report about each. */
 export const tasksPart: StatePart<TaskList, TaskCommand, TaskEvent> = {
   initial: {
-    byId: emptySharedMap(),
-    byNode: emptySharedMap(),
-    byKey: emptySharedMap(),
-    living: emptySharedMap(),
+    byId: emptyImmutableMap(),
+    byNode: emptyImmutableMap(),
+    byKey: emptyImmutableMap(),
+    living: emptyImmutableMap(),
     ended: noEndedTasks,
     history: DEFAULT_TASK_HISTORY,
     pastIdentities: new Map(),
@@ -165,7 +165,7 @@ export const tasksPart: StatePart<TaskList, TaskCommand, TaskEvent> = {
         )
       case 'node-forgotten':
         return event.orphanedAt === undefined
-          ? withoutTasks(tasks, mapValues(tasksOnNode(tasks, event.nodeId)))
+          ? withoutTasks(tasks, valuesOfMap(tasksOnNode(tasks, event.nodeId)))
           : orphanTasksOfNode(tasks, event.nodeId, event.orphanedAt)
       case 'history-set':
         return { ...tasks, history: event.limit }
@@ -196,5 +196,5 @@ export const tasksPart: StatePart<TaskList, TaskCommand, TaskEvent> = {
     'past-identity-kept': { effect: 'snapshot-only' },
   },
 
-  sizeChange,
+  sizeChange: storedSizeDelta,
 }

@@ -3,10 +3,10 @@ import type { TaskState } from '@leastwise/swarm'
 import { WORKER_STOPPING_MESSAGE } from '../../../contract/task-message.ts'
 import type { TaskIdentity } from '../../../contract/tasks/task-identity.ts'
 import {
-  emptySharedMap,
+  emptyImmutableMap,
+  type ImmutableMap,
   lookUpEntry,
-  mapValues,
-  type SharedMap,
+  valuesOfMap,
   withEntry,
   withoutEntry,
 } from '../../../storage/shared-map.ts'
@@ -86,12 +86,12 @@ export type TaskEvent =
 
 /** All tasks, by id and by node. A change costs the same with a hundred thousand tasks as with ten. */
 export interface TaskList {
-  readonly byId: SharedMap<TaskRecord>
-  readonly byNode: SharedMap<SharedMap<TaskRecord>>
+  readonly byId: ImmutableMap<TaskRecord>
+  readonly byNode: ImmutableMap<ImmutableMap<TaskRecord>>
   /** The ids of the tasks that have a key. */
-  readonly byKey: SharedMap<string>
+  readonly byKey: ImmutableMap<string>
   /** How many tasks of each node have not ended. */
-  readonly living: SharedMap<number>
+  readonly living: ImmutableMap<number>
   readonly ended: EndedTasks
   /** The number of ended tasks that are kept. */
   readonly history: number
@@ -105,15 +105,15 @@ export function findTaskByKey(tasks: TaskList, key: string): TaskRecord | null {
   return id === null ? null : findTask(tasks, id)
 }
 
-const NO_TASKS: SharedMap<TaskRecord> = emptySharedMap()
+const NO_TASKS: ImmutableMap<TaskRecord> = emptyImmutableMap()
 
 /** Returns the tasks of one node. The result is the same object for as long as none of these tasks changes. */
-export const tasksOnNode = (tasks: TaskList, nodeId: string): SharedMap<TaskRecord> =>
+export const tasksOnNode = (tasks: TaskList, nodeId: string): ImmutableMap<TaskRecord> =>
   lookUpEntry(tasks.byNode, nodeId) ?? NO_TASKS
 
 /** Lists the identities of all tasks, also of removed ones. Some may have expired. */
 export const listIdentityUses = (tasks: TaskList, now: number): readonly IdentityUse[] => [
-  ...[...mapValues(tasks.byId)].flatMap((task) => identityUseOf(task, now) ?? []),
+  ...[...valuesOfMap(tasks.byId)].flatMap((task) => identityUseOf(task, now) ?? []),
   ...listPastIdentities(tasks.pastIdentities),
 ]
 
@@ -125,7 +125,7 @@ export const countActiveTasksOnNode = (tasks: TaskList, nodeId: string): number 
 export const compareByAge = (a: TaskRecord, b: TaskRecord): number =>
   a.createdAt - b.createdAt || (a.id < b.id ? -1 : 1)
 
-export const listTasks = (tasks: TaskList): readonly TaskRecord[] => [...mapValues(tasks.byId)].sort(compareByAge)
+export const listTasks = (tasks: TaskList): readonly TaskRecord[] => [...valuesOfMap(tasks.byId)].sort(compareByAge)
 
 /** Returns the numbers of active tasks after a task of the node is changed, added or removed. */
 function updateActiveTaskCounts(tasks: TaskList, nodeId: string, before: TaskRecord | null, after: TaskRecord | null) {

@@ -3,19 +3,19 @@ import type { StatePart } from '../state-part.ts'
 import { generationOfJoin } from './absences.ts'
 
 /** Makes all current tokens expire at `endsAt`, unless they expire earlier. */
-export interface RetireTokens {
+export interface RetireTokensCommand {
   readonly type: 'retire'
   readonly now: number
   readonly endsAt: number
 }
 
-const retireTokens = ({ tokens }: TokenRegistry, { now: at, endsAt }: RetireTokens): readonly TokenEvent[] =>
+const retireTokens = ({ tokens }: TokenRegistry, { now: at, endsAt }: RetireTokensCommand): readonly TokenEvent[] =>
   tokens.size === 0
     ? []
     : (['manager', 'worker'] as const).map((role) => ({ type: 'tokens-retired', role, at, endsAt }))
 
 /** The hashes of join tokens, and their uses. */
-export const tokensPart: StatePart<TokenRegistry, RetireTokens | TokenCommand, TokenEvent> = {
+export const tokensPart: StatePart<TokenRegistry, RetireTokensCommand | TokenCommand, TokenEvent> = {
   ...tokenRegistry,
   decide: (registry, command) =>
     command.type === 'retire' ? retireTokens(registry, command) : tokenRegistry.decide(registry, command),

@@ -11,7 +11,7 @@ import type { NewTaskKeySet, TaskKeyRing, TaskKeysCommand } from '../../state/pa
 import { listIdentityUses } from '../../state/parts/task-list.ts'
 import { requireIssuer, requireTrustDomain } from './task-names.ts'
 
-type KeyParts = Pick<ManagerParts, 'engine' | 'now' | 'store'>
+type TaskKeyDependencies = Pick<ManagerParts, 'engine' | 'now' | 'store'>
 
 const RETRY_PAUSE_MS = 1_000
 
@@ -50,7 +50,7 @@ const keysWithdrawnError = (): ClusterError =>
 
 /** Stores new keys, unless `decide` returns null. No key is written while a removed manager could read it. */
 async function commitKeys(
-  { store, engine }: KeyParts,
+  { store, engine }: TaskKeyDependencies,
   decide: (state: ClusterState) => TaskKeysCommand | null,
 ): Promise<TaskKeyRing> {
   const { taskKeys } = await store.commit((state) => {
@@ -63,7 +63,10 @@ async function commitKeys(
   return ring
 }
 
-async function replaceKeys(parts: KeyParts, isWanted: (state: ClusterState) => boolean): Promise<TaskKeyRing> {
+async function replaceKeys(
+  parts: TaskKeyDependencies,
+  isWanted: (state: ClusterState) => boolean,
+): Promise<TaskKeyRing> {
   const { store, engine, now } = parts
   const domain = requireTrustDomain(store.state())
   if (!engine.isPrivate(store.state().membership)) throw keysWithdrawnError()
@@ -72,26 +75,29 @@ async function replaceKeys(parts: KeyParts, isWanted: (state: ClusterState) => b
 }
 
 /** The creations that are in progress, by log. A thousand tasks that start at once share one. */
-const creations = new WeakMap<KeyParts['engine'], Promise<TaskKeyRing>>()
+const pendingKeyCreations = new WeakMap<TaskKeyDependencies['engine'], Promise<TaskKeyRing>>()
 
 /**
  * Returns the keys for tasks, and creates them if there are none.
  *
  * @throws ClusterError `IDENTITY_NOT_CONFIGURED`, `TASK_KEYS_WITHDRAWN`, `MANAGER_TOO_OLD`
  */
-export async function ensureTaskKeys(parts: KeyParts): Promise<TaskKeyRing> {
+export async function ensureTaskKeys(parts: TaskKeyDependencies): Promise<TaskKeyRing> {
   const { store, engine } = parts
   const { ring } = store.state().taskKeys
   if (ring !== null) return ring
   const creation =
-    creations.get(engine) ??
-    replaceKeys(parts, ({ taskKeys }) => taskKeys.ring === null).finally(() => creations.delete(engine))
-  creations.set(engine, creation)
+    pendingKeyCreations.get(engine) ??
+    replaceKeys(parts, ({ taskKeys }) => taskKeys.ring === null).finally(() => pendingKeyCreations.delete(engine))
+  pendingKeyCreations.set(engine, creation)
   return await creation
 }
 
 /** Creates the first keys if the work has an identity. Withdrawn keys are replaced in the background. */
-export async function prepareTaskKeys(parts: KeyParts, work: { readonly identity?: unknown }): Promise<void> {
+export async function prepareTaskKeys(
+  parts: TaskKeyDependencies,
+  work: { readonly identity?: unknown },
+): Promise<void> {
   if (work.identity === undefined || parts.store.state().taskKeys.sequence > 0) return
   // An identity that will be refused creates no keys.
   if (parseTaskIdentity(work.identity).jwt !== undefined) requireIssuer(parts.store.state())
@@ -112,7 +118,7 @@ function checkFormerKeysUnused({ taskKeys: { ring }, tasks }: ClusterState, now:
 }
 
 /** @throws ClusterError `TASK_KEYS_IN_USE`, and the errors of {@link ensureTaskKeys}. */
-export async function rotateKeys(parts: KeyParts, { all = false, force = false }): Promise<TaskKeyRing> {
+export async function rotateKeys(parts: TaskKeyDependencies, { all = false, force = false }): Promise<TaskKeyRing> {
   const { store, now } = parts
   if (all) return await replaceKeys(parts, () => true)
   // New keys were never published, so they need no rotation.
@@ -125,7 +131,7 @@ export async function rotateKeys(parts: KeyParts, { all = false, force = false }
 }
 
 /** Stores the issuer, and creates the keys, so that discovery works before the first task. */
-export async function configureIssuer(parts: KeyParts, issuer: string): Promise<void> {
+export async function configureIssuer(parts: TaskKeyDependencies, issuer: string): Promise<void> {
   requireTrustDomain(parts.store.state())
   await parts.store.commit(() => [{ part: 'taskKeys', command: { type: 'set-issuer', issuer } }])
   // Withdrawn keys are replaced in the background.
@@ -139,8 +145,8 @@ export async function configureIssuer(parts: KeyParts, issuer: string): Promise<
  *
  * @throws the reason of `signal`.
  */
-export async function keepTaskKeys(
-  parts: KeyParts & Pick<ManagerParts, 'announce' | 'sleep'>,
+export async function maintainTaskKeys(
+  parts: TaskKeyDependencies & Pick<ManagerParts, 'announce' | 'sleep'>,
   signal: AbortSignal,
 ): Promise<void> {
   const { store, sleep, announce } = parts

@@ -8,28 +8,28 @@ import { checkIdentityNotDuplicated } from '../../nodes/two-holders.ts'
 import type { ManagerParts } from '../../ports/parts.ts'
 import type { TaskKeySet } from '../../state/parts/identity/task-keys.ts'
 import { findTask, hasTaskEnded, type TaskRecord } from '../../state/parts/task-list.ts'
-import { requireIssuer, resolveTaskNames } from './task-names.ts'
+import { requireIssuer, resolveTaskIdentityNames } from './task-names.ts'
 
 // Limit (Secrets and tasks): requests of a worker for one identity file, at one manager | $ at once, then one in 10 seconds | `IDENTITY_TOO_OFTEN`
-const MAX_BURST = 10
+const MAX_REQUEST_BURST = 10
 const REQUEST_INTERVAL_MS = 10_000
 
 /** A worker can act on these errors. Others reach it as `INTERNAL`. */
 const REFUSAL_CODE_PATTERN = /^(?:CSR_|TASK_|IDENTITY_NOT_CONFIGURED$)/
 
 /** Opening a key costs more than a signature. */
-const jwtKeys = new WeakMap<TaskKeySet, KeyObject>()
-const authorities = new WeakMap<TaskKeySet, Promise<Authority>>()
+const jwtKeyCache = new WeakMap<TaskKeySet, KeyObject>()
+const authorityCache = new WeakMap<TaskKeySet, Promise<Authority>>()
 
 const encodeJson = (value: object): string => Buffer.from(JSON.stringify(value)).toString('base64url')
 
 function signJwt(keys: TaskKeySet, claims: object): string {
   const key =
-    jwtKeys.get(keys) ??
+    jwtKeyCache.get(keys) ??
     keys.jwtKey.expose(({ buffer, byteOffset, length }) =>
       createPrivateKey({ key: Buffer.from(buffer, byteOffset, length), format: 'der', type: 'pkcs8' }),
     )
-  jwtKeys.set(keys, key)
+  jwtKeyCache.set(keys, key)
   // JWT-SVID allows no other headers.
   const signed = `${encodeJson({ alg: 'RS256', kid: keys.id, typ: 'JWT' })}.${encodeJson(claims)}`
   return `${signed}.${sign('sha256', Buffer.from(signed), key).toString('base64url')}`
@@ -37,12 +37,12 @@ function signJwt(keys: TaskKeySet, claims: object): string {
 
 async function authorityOf(keys: TaskKeySet): Promise<Authority> {
   const authority =
-    authorities.get(keys) ??
+    authorityCache.get(keys) ??
     openAuthority(
       { certificate: parseCertificate(keys.caCertificate), signer: keys.caKey.expose(openSigner) },
       { verifier: systemVerifier },
     )
-  authorities.set(keys, authority)
+  authorityCache.set(keys, authority)
   return await authority
 }
 
@@ -53,7 +53,7 @@ function createRateLimit(now: () => number): (task: TaskRecord, file: IdentityFi
   return ({ id, secrets }, { name }) => {
     const ofTask = paidUntil.get(secrets) ?? new Map<string, number>()
     paidUntil.set(secrets, ofTask)
-    const [key, at, burstMs] = [`${id}/${name}`, now(), MAX_BURST * REQUEST_INTERVAL_MS]
+    const [key, at, burstMs] = [`${id}/${name}`, now(), MAX_REQUEST_BURST * REQUEST_INTERVAL_MS]
     // The upper bound matters if the clock was set back.
     const from = Math.min(Math.max(ofTask.get(key) ?? at, at), at + burstMs)
     const isAllowed = from + REQUEST_INTERVAL_MS <= at + burstMs
@@ -78,7 +78,7 @@ export function createIdentityIssuer({
     const task = findTask(state.tasks, taskId)
     if (task?.nodeId !== nodeId || hasTaskEnded(task) || nodeOf(state.membership, nodeId) === null) return null
     const file = listIdentityFiles(task.identity).find((one) => one.name === name)
-    const names = resolveTaskNames(state, task)
+    const names = resolveTaskIdentityNames(state, task)
     return file === undefined || names === null ? null : { state, task, file, names }
   }
 

@@ -4,7 +4,7 @@ import type { ClusterState } from '../../state/cluster-state.ts'
 import type { TaskRecord } from '../../state/parts/task-list.ts'
 
 /** The names under which a task is known to other servers. */
-export interface TaskNames {
+export interface TaskIdentityNames {
   readonly spiffeId: SpiffeId
   readonly commonName: string
   readonly service: string
@@ -38,10 +38,10 @@ export function requireIssuer({ taskKeys: { issuer } }: Pick<ClusterState, 'task
  * @param task - A task, or the work of a service, which may have a zone in place of a node.
  * @throws ClusterError `IDENTITY_NOT_CONFIGURED` or `TASK_INVALID` if the cluster cannot issue the identity.
  */
-export function resolveTaskNames(
+export function resolveTaskIdentityNames(
   state: ClusterState,
   task: Pick<TaskRecord, 'identity' | 'service'> & { readonly nodeId?: string; readonly zone?: string },
-): TaskNames | null {
+): TaskIdentityNames | null {
   const { identity, service, nodeId } = task
   if (identity === undefined) return null
   if (service === undefined)

@@ -1,7 +1,7 @@
 import { linkSignals, listenForAbort } from '../../../abortable.ts'
 import { nextSessionBackoff, randomFraction } from '../../../agent/backoff.ts'
 import type { AskForSecrets } from '../../../secret-report.ts'
-import { isRefusedReport, isUnimplemented } from '../../../wire/answer.ts'
+import { isPermanentReportRefusal, isUnimplemented } from '../../../wire/answer.ts'
 import { encodeSecretReport } from '../../../wire/secret-report.ts'
 import { eventCodeOf } from '../../../wire/status.ts'
 import { runUnaryCall } from '../manager-link.ts'
@@ -31,7 +31,7 @@ export async function sendSecretReports(options: SendSecretReportsOptions): Prom
       backoffMs = 0
     } catch (error) {
       const code = eventCodeOf(error)
-      if (isRefusedReport(error)) {
+      if (isPermanentReportRefusal(error)) {
         for (const taskId of new Set(batch.map((report) => report.taskId)))
           emit({ type: 'report-refused', taskId, code })
         continue

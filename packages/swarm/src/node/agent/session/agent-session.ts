@@ -1,13 +1,13 @@
 import { iterateUntilAborted, linkSignals, listenForAbort } from '../../../abortable.ts'
 import { nextSessionBackoff, randomFraction } from '../../../agent/backoff.ts'
-import { createClockReadings } from '../../../agent/clock-readings.ts'
+import { createManagerClockSampler } from '../../../agent/clock-readings.ts'
 import { raceJobs } from '../../../agent/first-of.ts'
-import { createHeartbeatPauses } from '../../../agent/spread.ts'
+import { createHeartbeatPauseChooser } from '../../../agent/spread.ts'
 import { SwarmError } from '../../../errors.ts'
 import type { Clock } from '../../../ports.ts'
 import type { TaskStatusUpdate, UnreadableItem } from '../../../task.ts'
-import { isRefusedReport } from '../../../wire/answer.ts'
-import { ASSIGNMENT_PARTS_HEADER, createPartJoiner, NO_FAILURE } from '../../../wire/assignment-parts.ts'
+import { isPermanentReportRefusal } from '../../../wire/answer.ts'
+import { ASSIGNMENT_PARTS_HEADER, createAssignmentSetAssembler, NO_FAILURE } from '../../../wire/assignment-parts.ts'
 import { decodeAssignmentSet } from '../../../wire/assignments.ts'
 import { encodeDescription } from '../../../wire/description.ts'
 import { isId } from '../../../wire/fields.ts'
@@ -38,7 +38,7 @@ const STALL_THRESHOLD_MS = 1000
  * Returns a function that checks whether much more than `expectedMs` has passed since this call. In that case the
  * process was stalled and has not read its input yet, so a timeout is not the manager's fault.
  */
-function createStallCheck(clock: Clock, expectedMs: number): () => boolean {
+function createProcessStallDetector(clock: Clock, expectedMs: number): () => boolean {
   const startedAt = clock.now()
   return () => clock.now() - startedAt > expectedMs + STALL_THRESHOLD_MS
 }
@@ -51,11 +51,11 @@ async function sendHeartbeats({
   onManagerTime,
   signal,
 }: RunningSession): Promise<void> {
-  const pauseAfter = createHeartbeatPauses(random)
-  const readings = onManagerTime === undefined ? null : createClockReadings(clock, onManagerTime)
+  const pauseAfter = createHeartbeatPauseChooser(random)
+  const readings = onManagerTime === undefined ? null : createManagerClockSampler(clock, onManagerTime)
   for (let pauseMs = 0; ; ) {
     const request = readings?.begin(pauseMs) === true ? { sessionId, wantsTime: true } : { sessionId }
-    const wasStalled = createStallCheck(clock, CALL_TIMEOUT_MS)
+    const wasStalled = createProcessStallDetector(clock, CALL_TIMEOUT_MS)
     const answer = await runUnaryCall(
       signal,
       async (options) => await calls().dispatcher.heartbeat(request, options),
@@ -105,7 +105,7 @@ async function sendStatuses(running: RunningSession, statuses: readonly TaskStat
         async (options) => await calls().dispatcher.updateTaskStatus({ sessionId, updates }, options),
       )
     } catch (error) {
-      if (!isRefusedReport(error)) throw error
+      if (!isPermanentReportRefusal(error)) throw error
       // A refused batch is sent again one status at a time. A single refused status is not retried: it would be refused
       // again, and each refusal would end the session for all tasks.
       if (batch.length > 1) for (const status of batch) await sendStatuses(running, [status])
@@ -114,7 +114,10 @@ async function sendStatuses(running: RunningSession, statuses: readonly TaskStat
 }
 
 /** Reports the assignments that this node cannot read, to the manager and to the host application. */
-async function reportUnreadable(running: RunningSession, unreadable: readonly UnreadableItem[]): Promise<void> {
+async function reportUnreadableAssignments(
+  running: RunningSession,
+  unreadable: readonly UnreadableItem[],
+): Promise<void> {
   for (const { kind, id, reason } of unreadable) running.emit({ type: 'assignment-unreadable', kind, id, reason })
   await sendStatuses(
     running,
@@ -150,7 +153,7 @@ async function readAssignmentStream(running: RunningSession, lastFailure: string
     )
   }
   let cursor = ''
-  const whole = createPartJoiner()
+  const whole = createAssignmentSetAssembler()
   const headers = { [ASSIGNMENT_PARTS_HEADER]: lastFailure }
   const open = (options: { signal: AbortSignal }) =>
     streams.dispatcher.assignments({ sessionId }, { ...options, headers })
@@ -160,7 +163,7 @@ async function readAssignmentStream(running: RunningSession, lastFailure: string
       if (next.appliesTo !== cursor)
         throw new SwarmError('ASSIGNMENT_GAP', 'assignment set does not follow the one before, the stream restarts')
       cursor = next.resultsIn
-      await reportUnreadable(running, next.unreadable ?? [])
+      await reportUnreadableAssignments(running, next.unreadable ?? [])
       const set = whole(next)
       if (set === null) continue
       await worker.applyAssignments(set, { signal, confirm })
@@ -228,7 +231,7 @@ async function waitForFirstMessage<T>(
   const waitForTimeout = async (): Promise<void> => {
     let wasStalled: () => boolean
     do {
-      wasStalled = createStallCheck(clock, startTimeoutMs)
+      wasStalled = createProcessStallDetector(clock, startTimeoutMs)
       await clock.sleep(startTimeoutMs, { signal: waiting.signal })
     } while (wasStalled())
   }

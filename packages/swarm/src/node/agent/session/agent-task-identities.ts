@@ -4,7 +4,7 @@ import { isUnimplemented } from '../../../wire/answer.ts'
 import { runUnaryCall } from '../manager-link.ts'
 import type { AgentSessionOptions } from './session-options.ts'
 
-const UNSUPPORTED = { refusal: 'MANAGER_TOO_OLD' } as const
+const MANAGER_TOO_OLD_ANSWER = { refusal: 'MANAGER_TOO_OLD' } as const
 
 /** Returns the function by which a worker asks for the identities of its tasks in this session. */
 export const createTaskIdentityRequester =
@@ -17,11 +17,11 @@ export const createTaskIdentityRequester =
         both.signal,
         async (within) => await calls().taskIdentities?.issue({ ...request, sessionId }, within),
       )
-      if (answer === undefined) return UNSUPPORTED
+      if (answer === undefined) return MANAGER_TOO_OLD_ANSWER
       const { refusal, credential, keyId } = answer
       return refusal === '' ? { credential, keyId } : { refusal }
     } catch (error) {
-      if (isUnimplemented(error)) return UNSUPPORTED
+      if (isUnimplemented(error)) return MANAGER_TOO_OLD_ANSWER
       throw error
     }
   }

@@ -1,8 +1,8 @@
 import {
-  emptySharedMap,
+  emptyImmutableMap,
+  type ImmutableMap,
   lookUpEntry,
-  mapValues,
-  type SharedMap,
+  valuesOfMap,
   withEntry,
   withoutEntry,
 } from '../../../../storage/shared-map.ts'
@@ -46,13 +46,13 @@ export interface JoinInstance {
 }
 
 export interface JoinRules {
-  readonly rules: SharedMap<JoinRule>
-  readonly nodes: SharedMap<RuleNode>
-  readonly instances: SharedMap<JoinInstance>
+  readonly rules: ImmutableMap<JoinRule>
+  readonly nodes: ImmutableMap<RuleNode>
+  readonly instances: ImmutableMap<JoinInstance>
   /** An index of `nodes` by `keyHash`. */
-  readonly nodesByKey: SharedMap<RuleNode>
+  readonly nodesByKey: ImmutableMap<RuleNode>
   /** The number of `nodes` for each rule that has any. */
-  readonly counts: SharedMap<number>
+  readonly counts: ImmutableMap<number>
 }
 
 export type JoinRuleEvent =
@@ -98,7 +98,7 @@ export function withoutRuleNode(state: JoinRules, nodeId: string): JoinRules {
 }
 
 const listEndedInstances = (state: JoinRules, issuedBefore: number): readonly JoinInstance[] =>
-  [...mapValues(state.instances)].filter(
+  [...valuesOfMap(state.instances)].filter(
     ({ id, nodeId, issuedAt, bannedBy }) =>
       issuedAt < issuedBefore && bannedBy === undefined && ruleNodeOf(state, nodeId)?.instance !== id,
   )
@@ -141,7 +141,7 @@ function evolve(state: JoinRules, event: JoinRuleEvent): JoinRules {
       return { ...state, rules: withEntry(state.rules, event.rule.name, event.rule) }
     case 'join-rule-removed': {
       let { instances } = state
-      for (const { bannedBy, ...instance } of mapValues(state.instances))
+      for (const { bannedBy, ...instance } of valuesOfMap(state.instances))
         if (bannedBy === event.name) instances = withEntry(instances, instance.id, instance)
       return { ...state, instances, rules: withoutEntry(state.rules, event.name) }
     }
@@ -166,19 +166,19 @@ function evolve(state: JoinRules, event: JoinRuleEvent): JoinRules {
 /** The limits on rules, nodes, renewals and evictions also limit the size of this part. */
 export const joinRulesPart: StatePart<JoinRules, JoinRuleCommand, JoinRuleEvent> = {
   initial: {
-    rules: emptySharedMap(),
-    nodes: emptySharedMap(),
-    instances: emptySharedMap(),
-    nodesByKey: emptySharedMap(),
-    counts: emptySharedMap(),
+    rules: emptyImmutableMap(),
+    nodes: emptyImmutableMap(),
+    instances: emptyImmutableMap(),
+    nodesByKey: emptyImmutableMap(),
+    counts: emptyImmutableMap(),
   },
   decide,
   evolve,
 
   *history({ rules, nodes, instances }) {
-    for (const rule of mapValues(rules)) yield { type: 'join-rule-set', rule }
-    for (const node of mapValues(nodes)) yield { type: 'rule-node-joined', node }
-    for (const instance of mapValues(instances)) yield { type: 'join-instance-recorded', instance }
+    for (const rule of valuesOfMap(rules)) yield { type: 'join-rule-set', rule }
+    for (const node of valuesOfMap(nodes)) yield { type: 'rule-node-joined', node }
+    for (const instance of valuesOfMap(instances)) yield { type: 'join-instance-recorded', instance }
   },
 
   kinds: {

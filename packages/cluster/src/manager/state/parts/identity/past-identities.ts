@@ -1,5 +1,11 @@
 import { longestIdentityLifetimeMs } from '../../../../contract/tasks/task-identity.ts'
-import { emptySharedMap, lookUpEntry, mapValues, type SharedMap, withEntry } from '../../../../storage/shared-map.ts'
+import {
+  emptyImmutableMap,
+  type ImmutableMap,
+  lookUpEntry,
+  valuesOfMap,
+  withEntry,
+} from '../../../../storage/shared-map.ts'
 
 /** The period in which a node could get the JWTs and certificates of a service. */
 export interface IdentityUse {
@@ -15,7 +21,7 @@ export interface IdentityUse {
  * The identities of tasks that have left the task list, grouped by the hour in which they expire. In a group, the tasks
  * of one node and service share an entry. So many short tasks need little space, and expired groups are dropped whole.
  */
-export type PastIdentities = ReadonlyMap<number, SharedMap<IdentityUse>>
+export type PastIdentities = ReadonlyMap<number, ImmutableMap<IdentityUse>>
 
 const HOUR_MS = 3_600_000
 /** The space that is reserved for each entry in a snapshot. */
@@ -37,7 +43,7 @@ export function identityUseOf(task: TaskWithIdentity, now: number): IdentityUse 
 
 export function withPastIdentity(past: PastIdentities, use: IdentityUse): PastIdentities {
   const hour = Math.ceil((use.endedAt + use.lifetimeMs) / HOUR_MS)
-  const group = past.get(hour) ?? emptySharedMap<IdentityUse>()
+  const group = past.get(hour) ?? emptyImmutableMap<IdentityUse>()
   const key = `${use.nodeId} ${use.service} ${use.lifetimeMs}`
   const { createdAt, endedAt } = lookUpEntry(group, key) ?? use
   const merged = { ...use, createdAt: Math.min(createdAt, use.createdAt), endedAt: Math.max(endedAt, use.endedAt) }
@@ -48,7 +54,7 @@ export const withoutExpiredIdentities = (past: PastIdentities, now: number): Pas
   new Map([...past].filter(([hour]) => hour * HOUR_MS > now))
 
 export const listPastIdentities = (past: PastIdentities): readonly IdentityUse[] =>
-  [...past.values()].flatMap((group) => [...mapValues(group)])
+  [...past.values()].flatMap((group) => [...valuesOfMap(group)])
 
 export const sizeOfPastIdentities = (past: PastIdentities): number =>
   [...past.values()].reduce((sum, { size }) => sum + size * ENTRY_BYTES, 0)

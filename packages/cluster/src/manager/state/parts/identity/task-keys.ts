@@ -44,19 +44,19 @@ export type TaskKeysEvent =
   | { readonly type: 'issuer-set'; readonly issuer: string }
   | { readonly type: 'task-keys-changed'; readonly ring: TaskKeyRing<Uint8Array> | null; readonly sequence: number }
 
-const convertSet = <From, To>(set: TaskKeySet<From>, convert: (key: From) => To): TaskKeySet<To> => ({
+const convertKeySet = <From, To>(set: TaskKeySet<From>, convert: (key: From) => To): TaskKeySet<To> => ({
   ...set,
   jwtKey: convert(set.jwtKey),
   caKey: convert(set.caKey),
 })
 
-function convertRing<From, To>(ring: TaskKeyRing<From> | null, convert: (key: From) => To): TaskKeyRing<To> | null {
+function convertKeyRing<From, To>(ring: TaskKeyRing<From> | null, convert: (key: From) => To): TaskKeyRing<To> | null {
   if (ring === null) return null
   const { former, current, next, changedAt } = ring
   return {
-    former: former && convertSet(former, convert),
-    current: convertSet(current, convert),
-    next: convertSet(next, convert),
+    former: former && convertKeySet(former, convert),
+    current: convertKeySet(current, convert),
+    next: convertKeySet(next, convert),
     changedAt,
   }
 }
@@ -80,7 +80,7 @@ export const taskKeysPart: StatePart<TaskKeys, TaskKeysCommand, TaskKeysEvent> =
       case 'replace':
         return change({ former: null, current: command.current, next: command.next, changedAt: command.now })
       case 'rotate': {
-        const kept = convertRing(ring, copyBytes)
+        const kept = convertKeyRing(ring, copyBytes)
         if (kept === null) return []
         return change({ former: kept.current, current: kept.next, next: command.next, changedAt: command.now })
       }
@@ -92,11 +92,11 @@ export const taskKeysPart: StatePart<TaskKeys, TaskKeysCommand, TaskKeysEvent> =
   evolve: (keys, event) =>
     event.type === 'issuer-set'
       ? { ...keys, issuer: event.issuer }
-      : { ...keys, sequence: event.sequence, ring: convertRing(event.ring, (key) => Secret.copyOf(key)) },
+      : { ...keys, sequence: event.sequence, ring: convertKeyRing(event.ring, (key) => Secret.copyOf(key)) },
 
   *history({ issuer, ring, sequence }) {
     if (issuer !== null) yield { type: 'issuer-set', issuer }
-    if (sequence > 0) yield { type: 'task-keys-changed', ring: convertRing(ring, copyBytes), sequence }
+    if (sequence > 0) yield { type: 'task-keys-changed', ring: convertKeyRing(ring, copyBytes), sequence }
   },
 
   kinds: {
