@@ -68,4 +68,10 @@ export type { NodeOptions } from './worker/node-options.ts'
 export type { RuleJoinOptions } from './worker/rule-join.ts'
 export { dangerouslyWriteSecretsToDisk } from './worker/secrets/disk-mount.ts'
 export type { NodeSecrets } from './worker/secrets/node-secrets.ts'
-export type { HandledTask, ProgramEnd, ProgramOutput, TaskHandler, TaskResult } from './worker/tasks/task-handler.ts'
+export type {
+  HandledTask,
+  ProgramEnd,
+  ProgramOutput,
+  TaskHandler,
+  TaskResult,
+} from './worker/tasks/handlers/task-handler.ts'

@@ -12,8 +12,8 @@ import { type NodeOptions, validateNodeOptions } from '../worker/node-options.ts
 import { type JoinedNode, type NodeSettings, resolveNodeOptions } from '../worker/node-settings.ts'
 import { evictedError, runNode } from '../worker/run-node.ts'
 import type { NodeSecrets } from '../worker/secrets/node-secrets.ts'
-import { createHandlerRegistry } from '../worker/tasks/handler-registry.ts'
-import type { TaskHandler } from '../worker/tasks/task-handler.ts'
+import { createHandlerRegistry } from '../worker/tasks/handlers/handler-registry.ts'
+import type { TaskHandler } from '../worker/tasks/handlers/task-handler.ts'
 
 /** A node in this process. It keeps its session, renews its certificate, and runs the tasks that are assigned to it. */
 export interface Node extends AsyncDisposable {

@@ -11,7 +11,7 @@ import { DEFAULT_STOP_GRACE_MS, stopGracefully } from '../contract/stop-grace.ts
 import { checkArgument, validateOptions } from '../system/options.ts'
 import { canVerifyTmpfs, dangerouslyWriteSecretsToDisk, openTaskDirectories } from '../worker/secrets/disk-mount.ts'
 import { wipeFilesOfDeadWorkers } from '../worker/secrets/leftovers.ts'
-import type { ProgramEnd } from '../worker/tasks/task-handler.ts'
+import type { ProgramEnd } from '../worker/tasks/handlers/task-handler.ts'
 
 /** Options of {@link runWithSecrets}. */
 export interface RunWithSecretsOptions {

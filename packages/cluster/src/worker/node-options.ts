@@ -92,7 +92,7 @@ export interface NodeOptions {
   /**
    * Runs only tasks that these operators have signed: `{ root, ...systemTrust({ file, source }) }`. `root` is their
    * `root.json`, or its SHA-256. Without `source` the node asks its managers, which need the option `trustPublic`. A
-   * task with a `spec` is refused. `zone` is the node's zone, for tasks that the operators allow only in certain zones.
+   * function needs a name to be signed. `zone` is the node's zone, for tasks that are allowed only in certain zones.
    */
   readonly trust?: NodeTrust
   /** Allows secrets on the disk if the system has no in-memory file system. Read the symbol's warning first. */

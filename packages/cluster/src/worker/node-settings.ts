@@ -18,7 +18,7 @@ import type { NodeOptions } from './node-options.ts'
 import type { SecretDeliveryLocation } from './secrets/delivery-place.ts'
 import { dangerouslyWriteSecretsToDisk } from './secrets/disk-mount.ts'
 import type { NodeSecrets } from './secrets/node-secrets.ts'
-import type { HandlerRegistry } from './tasks/handler-registry.ts'
+import type { HandlerRegistry } from './tasks/handlers/handler-registry.ts'
 import type { TaskHistory } from './tasks/task-history.ts'
 
 /** A node that has joined its cluster. */

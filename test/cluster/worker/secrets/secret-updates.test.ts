@@ -10,8 +10,8 @@ import {
   openTaskDirectories,
 } from '../../../../packages/cluster/src/worker/secrets/disk-mount.ts'
 import { openDeliveryLocation } from '../../../../packages/cluster/src/worker/secrets/mount.ts'
-import { createHandlerRegistry } from '../../../../packages/cluster/src/worker/tasks/handler-registry.ts'
-import type { HandledTask, TaskHandler } from '../../../../packages/cluster/src/worker/tasks/task-handler.ts'
+import { createHandlerRegistry } from '../../../../packages/cluster/src/worker/tasks/handlers/handler-registry.ts'
+import type { HandledTask, TaskHandler } from '../../../../packages/cluster/src/worker/tasks/handlers/task-handler.ts'
 import { openTaskHistory } from '../../../../packages/cluster/src/worker/tasks/task-history.ts'
 import { tempDir } from '../../../support/temp-dir.ts'
 import { until } from '../../../support/until.ts'

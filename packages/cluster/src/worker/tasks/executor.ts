@@ -10,7 +10,7 @@ import { isPartialSet, type TaskInSecretStore, toSecretSet, wipeSecretSet } from
 import { createSecretReporter, type SecretReporter } from '../secrets/secret-reports.ts'
 import { createStaleAssignmentGuard } from './assignment-check.ts'
 import { desiredActionOf, NOT_STARTED_STATES } from './desired-state.ts'
-import { createHandlerQueue } from './handler-queue.ts'
+import { createHandlerQueue } from './handlers/handler-queue.ts'
 import { createRemovedCopies } from './removed-copies.ts'
 import { createTaskStatusStore } from './status-board.ts'
 import { UNKNOWN_TASK_END } from './task-history.ts'

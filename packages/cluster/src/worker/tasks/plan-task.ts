@@ -10,7 +10,7 @@ import { identityReferencesOf } from '../identities/identity-files.ts'
 import { checkJwtFileIsPrivate, listJwtDirectories } from '../jwt-file.ts'
 import type { DeliveryMount } from '../secrets/delivery-place.ts'
 import { rewriteSecretPaths } from '../secrets/task-environment.ts'
-import type { ProgramCwdAndEnv } from './handler-programs.ts'
+import type { ProgramCwdAndEnv } from './handlers/handler-programs.ts'
 import type { TaskUser } from './service-users.ts'
 
 /** The options that a worker needs to plan tasks. */

@@ -1,7 +1,12 @@
 import type { Task } from '@leastwise/swarm'
-import { HANDLER_NAME_RULE, isHandlerName, MAX_HANDLER_NAMES_CHARS, UNNAMED_HANDLER } from '../../contract/abilities.ts'
-import { HANDLER_LABEL, SPEC_LABEL } from '../../contract/labels.ts'
-import { checkArgument } from '../../system/options.ts'
+import {
+  HANDLER_NAME_RULE,
+  isHandlerName,
+  MAX_HANDLER_NAMES_CHARS,
+  UNNAMED_HANDLER,
+} from '../../../contract/abilities.ts'
+import { HANDLER_LABEL, SPEC_LABEL } from '../../../contract/labels.ts'
+import { checkArgument } from '../../../system/options.ts'
 import type { TaskHandler } from './task-handler.ts'
 
 /** The functions that a program has registered with `node.run`. None is ever removed. */

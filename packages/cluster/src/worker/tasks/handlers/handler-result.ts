@@ -1,6 +1,6 @@
 import { isNativeError } from 'node:util/types'
-import { checkArgument } from '../../system/options.ts'
-import type { TaskWorkExit } from './task-end.ts'
+import { checkArgument } from '../../../system/options.ts'
+import type { TaskWorkExit } from '../task-end.ts'
 import type { TaskHandler } from './task-handler.ts'
 
 /** The result that a task's function has returned. */

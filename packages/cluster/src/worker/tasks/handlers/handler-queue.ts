@@ -1,5 +1,5 @@
+import type { TaskRunOptions, Waiting } from '../task-runs.ts'
 import { handlerNameOf } from './handler-registry.ts'
-import type { TaskRunOptions, Waiting } from './task-runs.ts'
 
 /**
  * The delay before the event `handler-missing`. Tasks can arrive before a program that has just reopened its node has

@@ -1,14 +1,14 @@
 import type { Secret } from '@leastwise/secrets'
 import type { RunningTask } from '@leastwise/secrets/node'
-import { ClusterError } from '../../errors.ts'
-import { createSharedAbortController } from '../../system/shared-abort.ts'
-import { sleepUntilWoken } from '../../system/sleepers.ts'
-import type { TaskSecrets } from '../secrets/task-secrets.ts'
+import { ClusterError } from '../../../errors.ts'
+import { createSharedAbortController } from '../../../system/shared-abort.ts'
+import { sleepUntilWoken } from '../../../system/sleepers.ts'
+import type { TaskSecrets } from '../../secrets/task-secrets.ts'
+import type { TaskWorkExit } from '../task-end.ts'
+import type { TrackedTask } from '../track-task.ts'
 import { createProgramRunner, type ProgramOptions } from './handler-programs.ts'
 import { describeThrown, isAbortError, parseHandlerResult } from './handler-result.ts'
-import type { TaskWorkExit } from './task-end.ts'
 import type { HandledTask, TaskHandler } from './task-handler.ts'
-import type { TrackedTask } from './track-task.ts'
 
 /** The task that a handler runs, and the dependencies for running it. */
 export interface HandlerRunOptions

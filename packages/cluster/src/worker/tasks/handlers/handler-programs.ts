@@ -1,10 +1,10 @@
 import type { ChildProcess } from 'node:child_process'
 import { constants } from 'node:os'
 import { type IsolationPlan, type RunningTask, startTask, type TaskExit } from '@leastwise/secrets/node'
-import type { TaskOutputForwarder } from '../output/task-output.ts'
-import type { TaskSecrets } from '../secrets/task-secrets.ts'
+import type { TaskOutputForwarder } from '../../output/task-output.ts'
+import type { TaskSecrets } from '../../secrets/task-secrets.ts'
+import type { TrackedTask } from '../track-task.ts'
 import type { HandledTask, ProgramOutput } from './task-handler.ts'
-import type { TrackedTask } from './track-task.ts'
 
 // Limit (Secrets and tasks): each stream of a program that a task's function starts | $ | the rest is dropped
 const MAX_OUTPUT_BYTES = 1024 * 1024
