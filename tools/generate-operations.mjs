@@ -22,9 +22,9 @@ async function importSource(code) {
 }
 
 const from = (path) => JSON.stringify(join(source, path))
-const { KINDS, operatorCommands, ...modules } = await importSource(
+const { RULES_BY_FIELD_KIND, operatorCommands, ...modules } = await importSource(
   [
-    `export { KINDS } from ${from('contract/field-kinds.ts')}`,
+    `export { RULES_BY_FIELD_KIND } from ${from('contract/field-kinds.ts')}`,
     `export { operatorCommands } from ${from('cli/commands/commands.ts')}`,
     ...nouns.map((file, at) => `export * as noun${at} from ${from(`contract/operations/${file}`)}`),
   ].join('\n'),
@@ -52,7 +52,7 @@ function sectionOf({ path, form, method, fields, filters, inQuery, isLocalOnly }
   ]
   const rows = entries.map(([name, { kind, optional, wire = name, flag, argument, isSetByMethod }]) => [
     kind === 'bytes' ? 'the body' : code(wire),
-    `${KINDS[kind].wanted}${optional ? '' : ', required'}`,
+    `${RULES_BY_FIELD_KIND[kind].wanted}${optional ? '' : ', required'}`,
     isSetByMethod ? '' : code(name),
     (flag ?? argument) === undefined ? '' : code(flag ?? argument),
   ])
