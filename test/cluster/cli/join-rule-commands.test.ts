@@ -23,7 +23,7 @@ function projectJwt(jwt: string): string {
   return join(directory, 'token')
 }
 
-it('a worker joins with a JWT file that its tasks cannot read, stays one node after a kill, and leaves at its stop', async () => {
+it('a worker joins with a JWT file that its tasks cannot read, and stays one node after a kill or a stop', async () => {
   await using sandbox = new Sandbox()
   const manager = await sandbox.manager()
   const signer = createJwtSigner()
@@ -36,7 +36,8 @@ it('a worker joins with a JWT file that its tasks cannot read, stays one node af
   const file = projectJwt(sign(Math.floor(((16_384 - sign(0).length) * 3) / 4) - 1))
   expect(readFileSync(file).length).toBeGreaterThan(16_380)
   const byRule = ['--join', manager.address, '--cluster', cluster, '--rule', 'pods', '--jwt-file', file]
-  const start = (name: string) => sandbox.start(['worker', '--data', sandbox.path(name), ...byRule])
+  const start = (name: string, ...more: string[]) =>
+    sandbox.start(['worker', '--data', sandbox.path(name), ...byRule, ...more])
   const workers = async () => await manager.call<readonly NodeAnswer[]>('node/ls', { filters: ['role=worker'] })
 
   const first = start('pod')
@@ -59,8 +60,20 @@ it('a worker joins with a JWT file that its tasks cannot read, stays one node af
   const levels: Readonly<Record<string, number | null>> = { namespace: 7, uid: null, directory: 9 }
   expect(exitCode).toBe(levels[String(delivery['isolation'])])
   expect(await worker.kill('SIGTERM')).toMatchObject({ code: 0 })
+
+  const restarted = start('pod', '--leave-on-stop')
+  await restarted.wait('session')
+  expect(await workers()).toMatchObject([{ id: nodeId }])
+  expect(await restarted.kill('SIGTERM')).toMatchObject({ code: 0 })
   expect([await workers(), existsSync(sandbox.path('pod/node.key'))]).toEqual([[], false])
+
+  writeFileSync(file, signer.sign({ ...jobClaims(ISSUER, audience, Date.now()), ...podClaims('p2') }))
+  const last = start('pod')
+  await last.wait('session')
   expect((await manager.operate(['join-rule', 'rm', 'pods'])).code).toBe(0)
+  expect((await last.ended).stderr).toMatch(/NODE_EVICTED: .* its join rule and a newer JWT/)
+  const twice = await manager.operate(['join-rule', 'create', 'a', ...flags, '--claim', 'a=1', '--claim', 'a=2'])
+  expect(twice.stderr).toContain('--claim has the same name twice')
 })
 
 it('a JWT file is refused in a directory that tasks need, or if only its mode can keep them out', () => {

@@ -163,7 +163,7 @@ export async function openNodeWithDependencies(
       events.close()
     })
   const tooEarly = closed.then((end) => {
-    if (end === 'evicted') throw evictedError()
+    if (end === 'evicted') throw evictedError(options)
     const reason = asError(stop.signal.reason)
     throw reason.name === 'TimeoutError'
       ? new SwarmError('MANAGER_UNREACHABLE', 'the node has not joined in time; see that a manager runs there', {

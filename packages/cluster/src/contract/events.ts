@@ -75,8 +75,8 @@ export type ManagerAnnouncement =
       readonly exitCode: number | null
     }
   /**
-   * A JWT was refused, at a join or at the renewal of `nodeId`. `rule` is null if no rule has the given name. Each reason
-   * is reported once in 10 seconds for each rule.
+   * A JWT was refused, at a join or at the renewal of `nodeId`. `rule` is null if no rule has the given name. In 10
+   * seconds, a manager reports at most 16 different refusals for each rule and reason, and repeats none.
    */
   | {
       readonly event: 'join-refused'

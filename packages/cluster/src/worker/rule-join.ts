@@ -14,9 +14,12 @@ import { readJwtFile } from './jwt-file.ts'
 /**
  * How a worker joins by a rule. Give `jwt` or `jwtFile`: each join and each renewal needs a valid JWT.
  *
- * The node is temporary. Its certificate lasts an hour, and the node ends as `evicted` if that expires. It leaves the
- * cluster at `close`, except with `multiProcess`, and is removed after 10 minutes of absence. Its pod then needs a newer
- * JWT to join again.
+ * The node is temporary. Its certificate lasts an hour, and the node ends as `evicted` if that expires. With `jwt`, it
+ * leaves the cluster at `close`. With `jwtFile` or `multiProcess`, it keeps its identity at `close`, so a restart needs
+ * no new JWT. Every node is removed after 10 minutes of absence. Its pod then needs a newer JWT to join again.
+ *
+ * The worker itself refuses a JWT with `JOIN_JWT_UNUSABLE` if it is missing, malformed, too large or for another
+ * audience. No manager receives that JWT, so there is no event `join-refused`.
  */
 export interface RuleJoinOptions {
   /** The digest from `joinRules.list()`. The node verifies the manager with it before it asks for a JWT. */

@@ -27,8 +27,13 @@ import { zoneOfNode } from './secrets/secret-reach.ts'
 import { createExecutor } from './tasks/executor.ts'
 import { createSignedTaskAdmission } from './trust/admission.ts'
 
-export const evictedError = (): SwarmError =>
-  new SwarmError('NODE_EVICTED', 'this node was removed from the cluster; to join again, start it with a new token')
+export function evictedError({ join }: Pick<NodeSettings, 'join'>): SwarmError {
+  const remedy =
+    join === undefined
+      ? 'start it with a new token'
+      : 'it needs its join rule and a newer JWT, and after node rm a new pod'
+  return new SwarmError('NODE_EVICTED', `this node was removed from the cluster; to join again, ${remedy}`)
+}
 
 export const closedError = (): ClusterError => new ClusterError('NODE_CLOSED', 'the node was closed; open it again')
 
@@ -116,8 +121,9 @@ export async function runNode(settings: NodeSettings): Promise<'evicted' | 'stop
     let evicted = false
     const byRule = join === undefined || credentials.temporary !== true ? null : createRuleJoin(join, clock)
     const departure = createDepartureAnnouncer(credentials, clock.now)
-    // Other processes may still use a node with `multiProcess`.
-    const leavesByRule = (): boolean => byRule !== null && settings.multiProcess !== true && settings.signal.aborted
+    // A restart may find the used JWT in its file, and other processes may still use a node with `multiProcess`.
+    const staysMember = byRule === null || join?.jwtFile !== undefined || settings.multiProcess === true
+    const leavesByRule = (): boolean => !staysMember && settings.signal.aborted
     // The session stays open after the tasks have ended. So the manager learns how they ended, and the node learns of
     // an eviction.
     const session = new AbortController()
@@ -190,7 +196,7 @@ export async function runNode(settings: NodeSettings): Promise<'evicted' | 'stop
     } finally {
       signal.removeEventListener('abort', leave)
       evicted ||= await departure.hasLeft().catch(() => false)
-      const reason = evicted ? evictedError() : closedError()
+      const reason = evicted ? evictedError(settings) : closedError()
       own.end(reason)
       void reading.close(reason)
       endService()

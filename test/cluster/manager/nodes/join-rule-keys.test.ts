@@ -1,9 +1,11 @@
 import { writeFileSync } from 'node:fs'
 import { createServer, type ServerResponse } from 'node:http'
+import { createServer as createTlsServer } from 'node:https'
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
 import { createJwtVerifier } from '../../../../packages/cluster/src/manager/nodes/join-rules/verify-jwt.ts'
 import type { JoinRule } from '../../../../packages/cluster/src/manager/state/parts/identity/join-rules.ts'
+import { serverIdentity } from '../../../identity/server-identity.ts'
 import { listenForTest } from '../../../support/forward-proxy.ts'
 import { tempDir } from '../../../support/temp-dir.ts'
 import { createJwtSigner, jobClaims } from '../../support/jwt-issuer.ts'
@@ -82,6 +84,13 @@ describe('the keys of a join rule', () => {
     world.answers.set(path, answer)
     expect([await check(), await check()]).toEqual(['keys-unavailable', 'keys-unavailable'])
     expect(requests).toEqual(path === DISCOVERY ? [DISCOVERY] : [DISCOVERY, '/keys'])
+  })
+
+  it("are unavailable if the issuer's certificate is not trusted, and the message names the flag for its root", async () => {
+    const issuer = `https://${await listenForTest(createTlsServer(await serverIdentity()))}`
+    const rule = { name: 'a', issuer, claims: {}, maxNodes: 1, createdAt: 0 }
+    const jwt = createJwtSigner().sign(jobClaims(issuer, 'us', Date.now()))
+    await expect(createJwtVerifier(Date.now)(jwt, rule, 'us')).rejects.toThrow(/not trusted .*--issuer-ca-file/)
   })
 
   it('are fetched with the token file only if it holds a JWT of the issuer', async () => {

@@ -94,6 +94,22 @@ describe('a join by a rule', () => {
     expect([workers(), events]).toMatchObject([[], [{ event: 'join-refused', rule: null }]])
   })
 
+  it('reports different refusals of one reason, up to 16 in 10 seconds, and repeats none', async () => {
+    await using bed = createTestbed()
+    const { open, jwtWith, reasons } = await clusterWith(bed, { ...BUILDS, claims: { ref: 'refs/heads/main' } })
+    const refuse = async (jwt: string): Promise<void> => {
+      await expect(open('refused', () => jwt)).rejects.toThrowCode('JOIN_JWT_REJECTED')
+    }
+    const ref = 'refs/heads/main'
+    for (const claims of [{}, {}, { ref, repository_id: '1' }]) await refuse(jwtWith(claims))
+    expect(reasons()).toEqual(['claims', 'claims'])
+    const used = Array.from({ length: 17 }, () => jwtWith({ ref }))
+    for (const jwt of used) await (await open('a', () => jwt)).close()
+    await bed.advance(10_000)
+    for (const jwt of used) await refuse(jwt)
+    expect(reasons().filter((reason) => reason === 'reused')).toHaveLength(16)
+  })
+
   it('sends no JWT that is for another audience or too large, and asks for none before the manager is verified', async () => {
     await using bed = createTestbed()
     const { open, jwtWith, reasons } = await clusterWith(bed, BUILDS)
@@ -224,6 +240,8 @@ describe('a join rule', () => {
       { ...PODS, name: 'A b' },
       { ...PODS, issuer: 'http://issuer.invalid' },
       { ...PODS, issuer: `${ISSUER}?a` },
+      { ...PODS, issuer: `${ISSUER}/.well-known/openid-configuration` },
+      { ...PODS, claims: { iss: `${ISSUER}/other` } },
       { ...PODS, keys: privateKeys },
       { ...PODS, keys: '{"keys":[]}' },
       { ...PODS, maxNodes: 0 },

@@ -59,8 +59,8 @@ function parseFieldValue({ kind, zero, unlimited }: OperationField, words: reado
       )
     case 'variables':
       return toRecordWithoutDuplicates(
-        words.map((pair) => splitNameAndValue(pair, `write a variable as ${what} NAME=VALUE`)),
-        'each variable needs a name of its own',
+        words.map((pair) => splitNameAndValue(pair, `write it as ${what} NAME=VALUE`)),
+        `${what} has the same name twice; give each name once`,
       )
     case 'names':
     case 'strings':

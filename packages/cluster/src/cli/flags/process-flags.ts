@@ -93,7 +93,7 @@ export const workerFlags: readonly FlagDefinition<NodeOptions>[] = [
   ['--join HOST:PORT', "a manager of its cluster, or that manager's URL"],
   ['--token-file FILE', 'the join token; needed at the first start only'],
   ['--token TOKEN', 'the same; every user of the machine can read it in the list of processes'],
-  ['--rule NAME', 'join by this rule and a JWT in place of a token, and leave the cluster at the stop'],
+  ['--rule NAME', 'join by this rule and a JWT in place of a token, as a temporary worker'],
   ['--cluster DIGEST', 'with --rule: the digest that join-rule ls prints'],
   ['--jwt-file FILE', 'with --rule: the JWT, read again for each renewal; its directory is hidden from tasks'],
   [

@@ -60,7 +60,7 @@ export async function runWorker(given: ParsedArguments, profile: CommandProfile)
     leaves,
     signal: stop.signal,
   })
-  if (end === 'evicted' && !leaves()) throw evictedError()
+  if (end === 'evicted' && !leaves()) throw evictedError(byRule)
   print({ event: 'stopped' })
   return 0
 }

@@ -10,6 +10,7 @@ export interface NewJoinRule {
    * The exact `iss` of the JWTs: an `https` URL, or `http` on loopback. GitHub Actions has
    * `https://token.actions.githubusercontent.com`, and GitLab has the URL of its server. Managers find the keys by OIDC
    * discovery there, without a proxy. They follow no redirect, and use fetched keys for an hour at most.
+   * They fetch at most every 30 seconds, so a JWT with a new `kid` can be refused for that long.
    */
   readonly issuer: string
   /** A service account of Kubernetes, as `NAMESPACE/NAME`. Its token must be bound to a pod. */
@@ -19,10 +20,10 @@ export interface NewJoinRule {
   /** The claim `project_id` of GitLab. */
   readonly gitlabProjectId?: string
   /**
-   * Top-level claims that must be equal. A dot is part of a name. Without one of the three options above, they must
-   * include `sub`, `client_id`, `repository_id`, `repository`, `repository_owner_id`, `project_id`, `project_path` or
-   * `namespace_id`. `ref` is `refs/heads/main` at GitHub, and `main` at GitLab, where a tag can have that name too: add
-   * `ref_type`.
+   * Top-level claims that must be equal. Values are compared literally, so `*` is no wildcard, and a dot is part of a
+   * name. Without one of the three options above, they must include `sub`, `client_id`, `repository_id`, `repository`,
+   * `repository_owner_id`, `project_id`, `project_path` or `namespace_id`. `ref` is `refs/heads/main` at GitHub, and
+   * `main` at GitLab, where a tag can have that name too: add `ref_type`.
    */
   readonly claims?: Readonly<Record<string, string>>
   /** The zone of the rule's nodes. */
@@ -35,7 +36,8 @@ export interface NewJoinRule {
   readonly caFile?: string
   /**
    * The absolute path, on every manager, of a bearer token for the discovery, which Kubernetes needs. It is read for
-   * each fetch, and sent only if it is a JWT of this issuer.
+   * each fetch, and sent only if it is a JWT of this issuer. It also goes to the issuer's `jwks_uri`. With `caFile`,
+   * that holds even if `jwks_uri` has another origin.
    */
   readonly tokenFile?: string
 }

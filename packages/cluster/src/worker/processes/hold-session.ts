@@ -95,14 +95,14 @@ export async function runAsSessionHolder(settings: NodeSettings, mirror: NodeMir
       waitForDirectoryMs: 0,
       // An open node whose identity is gone was removed. It must not join as a new node.
       token: (need) => {
-        if (knownId !== null && need === undefined) throw evictedError()
+        if (knownId !== null && need === undefined) throw evictedError(settings)
         return settings.token(need)
       },
       openHome: async (...given) => {
         const home = await openNodeDirectory(...given)
         if (knownId === null || knownId === home.credentials.nodeId) return home
         await home.leave('stopped')
-        throw evictedError()
+        throw evictedError(settings)
       },
       joined,
       announce: (event) => {

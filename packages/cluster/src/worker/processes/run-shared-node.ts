@@ -151,11 +151,11 @@ export async function runSharedNode(settings: NodeSettings): Promise<'evicted' |
   const mirror = createNodeMirror(settings)
   // The holder's tasks may take a while to stop. The services of a removed node end at once.
   mirror.evicted.addEventListener('abort', () => {
-    mirror.close(evictedError())
+    mirror.close(evictedError(settings))
   })
   try {
     const end = await holdOrFollowSession(settings, mirror)
-    if (end === 'evicted') mirror.close(evictedError())
+    if (end === 'evicted') mirror.close(evictedError(settings))
     return end
   } catch (error) {
     throw describeSystemError(error, settings.directory)

@@ -30,6 +30,8 @@ const NAMING_CLAIMS = [
 const usageError = (message: string): ClusterError => new ClusterError('USAGE', message)
 
 function checkIssuer(issuer: string): void {
+  if (/\/\.well-known\/openid-configuration\/?$/.test(issuer))
+    throw usageError('this is the address of the discovery document; leave out /.well-known/openid-configuration')
   const url = PRINTABLE_PATTERN.test(issuer) && !/[\s?#@]/.test(issuer) && URL.canParse(issuer) ? new URL(issuer) : null
   if (url?.protocol === 'https:' || (url?.protocol === 'http:' && LOOPBACK_HOST_PATTERN.test(url.hostname))) return
   throw usageError('the issuer is an https URL without a user, a query or a fragment; copy the claim iss of a JWT')
@@ -61,6 +63,8 @@ function defineClaims(rule: NewJoinRule): JoinRule['claims'] {
   if (claims.length > MAX_CLAIMS) throw usageError(`a rule has at most ${MAX_CLAIMS} claims; leave some out`)
   if (claims.some(([name, value]) => name === '__proto__' || ![name, value].every((s) => PRINTABLE_PATTERN.test(s))))
     throw usageError('the name and the value of a claim have 1 to 512 printable characters; correct them')
+  if (claims.some(([name, value]) => name === 'iss' && value !== rule.issuer))
+    throw usageError('the claim iss differs from the issuer, so no JWT can match; leave that claim out')
   if (!claims.some(([name]) => NAMING_CLAIMS.includes(name)))
     throw usageError(
       `the rule would admit every customer of the issuer; name a service account, a repository or a project, or one of the claims ${NAMING_CLAIMS.join(', ')}`,

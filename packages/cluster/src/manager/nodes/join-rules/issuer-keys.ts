@@ -19,6 +19,8 @@ const REFRESH_AFTER_MS = 600_000
 // Limit (Join rules): use of fetched keys while the issuer does not answer | $ | `JOIN_JWT_REJECTED`
 const MAX_KEYS_AGE_MS = 3_600_000
 
+const UNTRUSTED_CERTIFICATE_CODE_PATTERN = /CERT|^UNABLE_TO_|^INVALID_(?:CA|PURPOSE)$/
+
 const unavailable = (message: string): JoinRefusal => new JoinRefusal('keys-unavailable', message)
 
 /** A remote operator chooses the path. This check keeps every other file of the manager from being sent. */
@@ -57,7 +59,12 @@ function describeFetchFailure(error: unknown): JoinRefusal {
   if (error instanceof ClusterError) return unavailable(error.message)
   if (error instanceof SyntaxError || error instanceof errors.JWKSInvalid)
     return unavailable('the issuer answers with an invalid document')
-  return unavailable(`the issuer does not answer (${errorCodeOf(error) ?? 'timeout'})`)
+  const code = errorCodeOf(error) ?? 'timeout'
+  if (UNTRUSTED_CERTIFICATE_CODE_PATTERN.test(code))
+    return unavailable(
+      `the issuer's certificate is not trusted (${code}); check its name and dates, and give its root with --issuer-ca-file or caFile`,
+    )
+  return unavailable(`the issuer does not answer (${code})`)
 }
 
 /** Returns the function that finds the key of a JWT. Concurrent joins share one fetch. */

@@ -15,8 +15,10 @@ import { planRuleJoin, useJwtForNode } from './admit-instance.ts'
 import { JoinRefusal } from './refusal.ts'
 import type { createJwtVerifier, VerifiedJwt } from './verify-jwt.ts'
 
-/** Any caller can cause a refusal, so each reason is announced once in this time for each rule. */
+/** Any caller can cause a refusal, so the same refusal is announced once in this time. */
 const ANNOUNCE_INTERVAL_MS = 10_000
+// Limit (Join rules): different events `join-refused` in 10 seconds, for each rule and reason | $ | further ones are dropped
+const MAX_ANNOUNCED_REFUSALS = 16
 
 function requireRule({ joinRules }: ClusterState, name: string): JoinRule {
   const rule = lookUpEntry(joinRules.rules, name)
@@ -50,20 +52,24 @@ export function createRuleJoinPort({
     verifier ??= import('./verify-jwt.ts').then((loaded) => loaded.createJwtVerifier(now))
     return await (await verifier)(jwt, rule, joinAudienceOf(clusterId()))
   }
-  const announced = { since: -Infinity, kinds: new Set<string>() }
+  const announced = { since: -Infinity, kinds: new Map<string, Set<string>>() }
   const announcingRefusal = async (name: string, work: () => Promise<void>, nodeId?: string): Promise<void> => {
     try {
       await work()
     } catch (error) {
       if (!(error instanceof JoinRefusal)) throw error
       if (Math.abs(now() - announced.since) >= ANNOUNCE_INTERVAL_MS)
-        Object.assign(announced, { since: now(), kinds: new Set() })
+        Object.assign(announced, { since: now(), kinds: new Map() })
       // A name that is not a rule's comes from a stranger, and is not repeated.
       const rule = lookUpEntry(store.state().joinRules.rules, name)?.name ?? null
       const { reason, message } = error
-      if (!announced.kinds.has(`${reason} ${rule}`))
+      const kind = `${reason} ${rule}`
+      const refusal = `${nodeId ?? ''} ${message}`
+      const refusals = announced.kinds.get(kind) ?? new Set<string>()
+      if (!refusals.has(refusal) && refusals.size < MAX_ANNOUNCED_REFUSALS) {
+        announced.kinds.set(kind, refusals.add(refusal))
         announce({ event: 'join-refused', rule, reason, message, ...(nodeId === undefined ? {} : { nodeId }) })
-      announced.kinds.add(`${reason} ${rule}`)
+      }
       throw error
     }
   }
