@@ -2,16 +2,18 @@ import { isError } from '@leastwise/base'
 
 /** All error codes of this package. `docs/reference/errors.md` explains each one. */
 export const CLUSTER_ERROR_CODES = [
-  // Another program listens on this port. Cause: The manager was started twice, or another service has the port. Remedy: Stop it, or choose another port.
+  // Another program listens on this port. Cause: The manager was started twice, or another service has the port.
+  // Remedy: Stop the other program, or choose another port.
   'ADDRESS_IN_USE',
   // The string is not an address. Cause: The port is missing, IPv6 has no brackets, or a URL has a user or a query, or is given for listening. An advertised address has port 0, or a host such as `0.0.0.0`. Remedy: Write `HOST:PORT`, `[IPV6]:PORT` or `https://HOST/PATH`.
   'ADDRESS_INVALID',
   // This machine cannot listen on this address. Cause: The address belongs to another machine, or the port is below 1024. Remedy: Choose another address or port.
   'ADDRESS_REFUSED',
-  // No other manager has given this manager access to the shared log. Cause: No manager is the leader, or this manager
-  // was removed. Remedy: Start another manager, then restart this one.
+  // The existing managers have not given this new manager access to the shared log. Cause: No manager is the leader, or
+  // this manager was removed. Remedy: Start an existing manager, then restart the new manager.
   'ADMISSION_REFUSED',
-  // The data directory already holds a manager. Cause: A backup is restored over it. Remedy: Restore into another directory.
+  // The data directory already holds a manager. Cause: A backup is restored into this directory. Remedy: Restore into
+  // another directory.
   'ALREADY_FOUNDED',
   // Autolock is on already. Cause: It was switched on twice. Remedy: `autolock rotate` makes a new unlock key.
   'ALREADY_LOCKED',
@@ -20,22 +22,26 @@ export const CLUSTER_ERROR_CODES = [
   // The command may have taken effect, but its answer was lost. Cause: The manager ended, or standard output cannot be
   // written. Remedy: Check whether it took effect before you repeat it.
   'ANSWER_LOST',
-  // The clock of this machine is years behind. Cause: The clock has no battery. Remedy: Set the clock, then found the cluster.
+  // The clock of this machine is years behind. Cause: The clock has no battery. Remedy: Set the clock, then create the
+  // cluster.
   'CLOCK_WRONG',
   // This etcd already holds a cluster. Cause: A second manager was started as if it were the first. Remedy: Join with `--join` and a manager token, or use another etcd.
   'CLUSTER_EXISTS',
-  // Secrets and tasks would take more than 640 MiB. Cause: Large files are kept as secrets. Remedy: Remove some. Keep a key as the secret, and the data elsewhere.
+  // Secrets and tasks would take more than 640 MiB. Cause: Large files are kept as secrets. Remedy: Remove some secrets
+  // or tasks. Store large data elsewhere, and keep only its encryption key as a secret.
   'CLUSTER_FULL',
-  // The container engine does not answer. Cause: It is stopped, the socket is wrong, or the worker's user may not open
-  // it. Remedy: Start the engine, and check `--containers`.
+  // The container engine does not answer. Cause: The engine is stopped, the socket path is wrong, or the worker's user
+  // may not open the socket. Remedy: Start the engine, and check `--containers`.
   'CONTAINER_ENGINE_UNREACHABLE',
-  // The container engine cannot create, start or remove a container. The message has its reason. Cause: A port is in
-  // use, the network is missing, or the image has no command. Remedy: Correct the task, or the worker's options.
+  // The container engine cannot create, start or remove a container. The message gives the engine's reason. Cause: A
+  // port is in use, the network is missing, or the image has no command. Remedy: Correct the task, or the worker's
+  // options.
   'CONTAINER_REFUSED',
   // The data directory belongs to another user. Cause: The command runs as root and the manager does not, or the other way round. Remedy: Run the command as that user, or choose another directory.
   'DATA_DIRECTORY_FOREIGN',
   // The data directory has a broken symbolic link in its path, or its parent does not exist and the command is
-  // `leastwise-orchestrator`. Cause: A typing error, or a volume is not mounted. Remedy: Create it first.
+  // `leastwise-orchestrator`. Cause: A typing error, or a volume is not mounted. Remedy: Create the missing directory
+  // first.
   'DATA_DIRECTORY_MISSING',
   // All users can write to a data directory that is not empty. With `multiProcess`, write access for its group is also
   // refused. With `leastwise-orchestrator`, any access for other users is refused. Cause: The directory was created
@@ -46,74 +52,85 @@ export const CLUSTER_ERROR_CODES = [
   // No space is left on the disk. `status` says `read-only`. Cause: The log or other files have filled the disk.
   // Remedy: Free some space, and restart the manager.
   'DISK_FULL',
-  // The data directory belongs to a manager with another kind of log. Cause: `--engine etcd` was left out or added. Remedy: Start it with the options of its first start.
+  // The data directory belongs to a manager with another kind of log. Cause: `--engine etcd` was left out or added.
+  // Remedy: Start the manager with the options of its first start.
   'ENGINE_DIFFERS',
-  // The secret or its value is removed, but the log still holds the value. Cause: The disk is full, or etcd cannot be reached. Remedy: Remove the cause. The manager tries again by itself.
+  // The secret or its value is removed, but the log still holds the value. Cause: The disk is full, or etcd cannot be
+  // reached. Remedy: Free disk space, or make etcd reachable. The manager tries again by itself.
   'ERASING_DELAYED',
-  // The external CA does not belong to this cluster. Cause: The cluster has its own key, or another root. Remedy: Leave the option out, or name the CA of its root.
+  // The external CA does not belong to this cluster. Cause: The cluster holds its root key itself, or has a different
+  // root. Remedy: Leave the option out, or name the CA that holds the key of the cluster's root.
   'EXTERNAL_CA_DIFFERS',
   // The cluster does not have the key of its root. Cause: `--external-ca`, `--hsm-library` or `--root-key-file` was left out. Remedy: Say where the key is, or use `--issue-from intermediate`.
   'EXTERNAL_CA_NEEDED',
-  // The cluster cannot issue identities for tasks. Cause: It has no trust domain, or no issuer for JWTs. Remedy: Give a
-  // manager the options `trustDomain` and `issuer`.
+  // The cluster cannot issue identities for tasks. Cause: The cluster has no trust domain, or no issuer for JWTs.
+  // Remedy: Give a manager the options `trustDomain` and `issuer`.
   'IDENTITY_NOT_CONFIGURED',
   // A worker has asked for an identity that none of its active tasks has. Cause: The task was just removed. Remedy: Nothing.
   'IDENTITY_NOT_GRANTED',
   // A worker has asked too often for one JWT or certificate. Cause: The keys were rotated many times, or the worker is
   // faulty. Remedy: Nothing. The worker asks again.
   'IDENTITY_TOO_OFTEN',
-  // The container engine cannot pull the image. Cause: The name is wrong, or the registry is away or wants a login.
-  // Remedy: Correct the name, or give the worker `--registry-auth`.
+  // The container engine cannot pull the image. Cause: The name is wrong, or the registry is unreachable or requires a
+  // login. Remedy: Correct the name, or give the worker `--registry-auth`.
   'IMAGE_UNAVAILABLE',
   // Standard input, a request or an answer is over its limit. Cause: A large file is given as a secret. Remedy: Send less.
   'INPUT_TOO_LARGE',
-  // This manager has no intermediate to issue from yet. Cause: No manager with the root key was running to sign the
-  // intermediate. Remedy: Start a manager that has the root key. Requests wait until then.
+  // This manager has no intermediate CA yet, and so cannot issue certificates. Cause: No manager with the root key was
+  // running to sign the intermediate. Remedy: Start a manager that has the root key. Requests wait until then.
   'INTERMEDIATE_MISSING',
-  // An internal error occurred. The answer gives no details. Cause: A bug. Remedy: Look at the output of the manager, and report it.
+  // An internal error occurred. The answer gives no details. Cause: A bug. Remedy: Look at the output of the manager,
+  // and report the bug.
   'INTERNAL',
   // The data directory is damaged, or a later release wrote it. Cause: A fault of the disk, or this machine was downgraded to an older release. Remedy: Restore a backup, or use the later release.
   'JOURNAL_UNREADABLE',
-  // The worker has no JWT that it may send. Cause: The file or the function fails, the JWT is too large or for another
-  // audience, or tasks could read the file. Remedy: Follow the message.
+  // The worker has no JWT that it may send. Cause: The JWT file cannot be read, the function that provides the JWT
+  // fails, the JWT is too large or for another audience, or tasks could read the file. Remedy: Follow the message.
   'JOIN_JWT_UNUSABLE',
-  // A join rule of this name exists. Cause: It has another issuer, other claims or another zone. Remedy: Remove it, or
-  // choose another name.
+  // A join rule of this name exists. Cause: The existing rule has another issuer, other claims or another zone. Remedy:
+  // Remove the existing rule, or choose another name.
   'JOIN_RULE_EXISTS',
   // No join rule has this name. Cause: It was removed, or the name is wrong. Remedy: Look at `join-rule ls`.
   'JOIN_RULE_UNKNOWN',
   // The manager is locked. Cause: It was restarted with autolock on. Remedy: Run `leastwise unlock`.
   'LOCKED',
-  // No manager runs with this data directory, or the program has closed it. Cause: It was not started, or `--data` is wrong. Remedy: Start it, or correct `--data`.
+  // No manager runs with this data directory, or the program has closed the manager. Cause: The manager was not
+  // started, or `--data` is wrong. Remedy: Start the manager, or correct `--data`.
   'MANAGER_NOT_RUNNING',
   // A manager of the cluster runs a release that cannot read this change. Cause: Not all managers are updated. Remedy:
   // Update the manager that the message names, or remove it.
   'MANAGER_TOO_OLD',
-  // The server at this address is not a manager of the operator's cluster. Cause: The address is wrong, the identity belongs to another cluster, or another server impersonates the manager. Remedy: Check the address. If it is right, suspect the network.
+  // The server at this address is not a manager of the operator's cluster. Cause: The address is wrong, the identity
+  // belongs to another cluster, or another server impersonates the manager. Remedy: Check the address. If the address
+  // is right, check the network for an attacker.
   'MANAGER_UNTRUSTED',
   // This manager was made a worker. Cause: An operator ran `node demote`. Remedy: Erase its data directory, and let it join again.
   'NODE_DEMOTED',
-  // The node has 50,000 tasks. Cause: A program starts tasks and never removes them. Remedy: Remove some, or choose another node.
+  // The node has 50,000 tasks. Cause: A program starts tasks and never removes them. Remedy: Remove some tasks, or
+  // choose another node.
   'NODE_FULL',
-  // The program has closed the node. Cause: It was used after `close`. Remedy: Open it again.
+  // The program has closed the node. Cause: The node was used after `close`. Remedy: Open the node again.
   'NODE_CLOSED',
-  // A manager cannot remove itself. Cause: `node rm` was run with its own id. Remedy: Run it on another manager, or stop this one.
+  // A manager cannot remove itself. Cause: `node rm` was run with the id of the manager that received the command.
+  // Remedy: Run the command on another manager, or stop the manager that you want to remove.
   'NODE_IS_THIS_MANAGER',
   // The node of the task was offline for longer than the caller's time limit. Cause: Its machine, its process or the
   // network is down. Remedy: Remove the task, which may still run there, then create it again.
   'NODE_LOST',
   // No worker can take the task. Cause: The zone has no workers, or they are offline, drained or full, or lack the task's function. Remedy: Look at the list of nodes, or let a worker join.
   'NO_NODE_READY',
-  // No node, secret or task has this name or id, or the id prefix matches several. Cause: A typing error. Remedy: List them, and give more of the id.
+  // No node, secret or task has this name or id, or the id prefix matches several. Cause: A typing error. Remedy: List
+  // the nodes, secrets or tasks, and give a longer id prefix.
   'NOT_FOUND',
-  // Autolock is off, or the manager is unlocked already. Cause: It was unlocked twice. Remedy: Nothing.
+  // Autolock is off, or the manager is unlocked already. Cause: The manager was unlocked twice. Remedy: Nothing.
   'NOT_LOCKED',
   // The file is not a valid operator identity. Cause: The file lacks the output of `operator issue`, is readable by
-  // other users, or has expired. Remedy: Do what the message says. `operator request` starts a new one.
+  // other users, or has expired. Remedy: Do what the message says. `operator request` creates a new identity file.
   'OPERATOR_IDENTITY_UNFIT',
   // The manager ended the connection, or allows this command only on its own machine. Cause: The identity belongs to another cluster or an old root, or `backup` was run from another machine. Remedy: Get a new identity, or run the command on the machine of the manager.
   'OPERATOR_REFUSED',
-  // The service ended the connection before it answered. Cause: It does not admit this node. Remedy: Look at the event `peer-refused` on its side.
+  // The service ended the connection before it answered. Cause: The service does not admit this node. Remedy: Look at
+  // the event `peer-refused` on the service's node.
   'PEER_HUNG_UP',
   // The service does not admit the caller. Cause: Its function `admit` did not return `true`. Remedy: Let `admit` return `true`, and not a promise.
   'PEER_NOT_ADMITTED',
@@ -123,12 +140,14 @@ export const CLUSTER_ERROR_CODES = [
   // A node of another zone or role answers at this address. Cause: The address is wrong, or the requested zone or role
   // is wrong. Remedy: Compare the request with the node at that address.
   'PEER_WRONG_ZONE',
-  // The body of a request could not be compared with its proof. Cause: A parser has read it, it is too large, or the connection ended. Remedy: Call `http.peerOf` before the parser, or pass `body` or `maxBodyBytes`.
+  // The body of a request could not be compared with its proof. Cause: A parser has already read the body, the body is
+  // too large, or the connection ended. Remedy: Call `http.peerOf` before the parser, or pass `body` or `maxBodyBytes`.
   'PROOF_BODY_UNCHECKED',
   // The proof of a request is not valid at this time. Cause: The proof is older than a minute, or was made before the
   // verifier started, or the clocks of the managers differ. Remedy: Make the proof right before the request.
   'PROOF_EXPIRED',
-  // The key of the certificate has not signed the proof. Cause: The proof was changed. Remedy: Send the header as `http.headers` gave it.
+  // The signature of the request's proof does not match the key of the certificate. Cause: The proof was changed.
+  // Remedy: Send the header as `http.headers` gave it.
   'PROOF_FORGED',
   // The header `DPoP` is not the proof of a node. Cause: The header was truncated, sent twice, or made by other
   // software. Remedy: Send the header once, as `http.headers` gave it.
@@ -145,7 +164,9 @@ export const CLUSTER_ERROR_CODES = [
   // The proof is longer than proxies allow for a header line. Cause: The path of the URL is very long. Remedy: Move
   // data to the query or the body.
   'PROOF_TOO_LARGE',
-  // No manager of the cluster has written this file of receipts. Cause: It was changed or truncated, or the cluster has replaced its root. Remedy: Export it again with `secret receipts --json`, or name the old root with `--root`.
+  // No manager of the cluster has written this file of receipts. Cause: The file was changed or truncated, or the
+  // cluster has replaced its root. Remedy: Export the receipts again with `secret receipts --json`, or name the old
+  // root with `--root`.
   'RECEIPTS_ALTERED',
   // Replicas on PostgreSQL do not have this feature. Cause: The feature needs a key file or an additional manager.
   // Remedy: Do not use the feature, or run the manager in a directory.
@@ -157,22 +178,25 @@ export const CLUSTER_ERROR_CODES = [
   // The operation needs the root key, which this manager does not have. Cause: An external CA, an HSM or another
   // manager has the key. Remedy: Run the operation where the key is.
   'ROOT_KEY_OUTSIDE',
-  // The log has a root that no trusted root has signed. Cause: A writer without the key of the root changed the log.
+  // The log has a root that no trusted root has signed. Cause: Someone without the root key has written to the log.
   // Remedy: Find out who can write to the log, and restore a backup.
   'ROOT_NOT_VOUCHED',
   // The rotation of the secret has stopped. Both values are valid. Cause: The node of a task is offline, its program was not notified, or the command at the source failed. Remedy: Do what the message says, then run `secret rotate` with `--continue` or `--back`.
   'ROTATION_STOPPED',
-  // An earlier rotation of the secret has not ended. Cause: It was stopped. Remedy: Run `secret rotate` with `--continue` or `--back`.
+  // An earlier rotation of the secret has not ended. Cause: That rotation was stopped. Remedy: Run `secret rotate` with
+  // `--continue` or `--back`.
   'ROTATION_UNFINISHED',
   // A service with this name exists, and has another definition. Cause: `service create` was run with other flags.
   // Remedy: Use `service update`, or add `--replace`.
   'SERVICE_EXISTS',
-  // A new copy of the service has ended during an update. The other copies keep running. Cause: The new work fails, or
-  // its nodes refuse it. Remedy: Read `service inspect`. Then change the service again, or run `service restart`.
+  // A new copy of the service has ended during an update. The other copies keep running. Cause: The tasks of the new
+  // definition fail, or the nodes refuse these tasks. Remedy: Read `service inspect`. Then change the service again, or
+  // run `service restart`.
   'SERVICE_UPDATE_STOPPED',
   // The path of the data directory is too long for a socket. Cause: The directory is deeply nested. Remedy: Use a shorter path.
   'SOCKET_PATH_TOO_LONG',
-  // A source of secrets outside the cluster gave no value. The message says why. Cause: It does not answer, is sealed, or another service has its address. Remedy: Look at this source. Tasks keep their values.
+  // A source of secrets outside the cluster gave no value. The message says why. Cause: The source does not answer or
+  // is sealed, or another service has the source's address. Remedy: Look at this source. Tasks keep their values.
   'SOURCE_FAILED',
   // The manager has not opened its state yet. Cause: The command came too early. Remedy: Try again in a moment.
   'STARTING',
@@ -183,7 +207,8 @@ export const CLUSTER_ERROR_CODES = [
   // Your application's states in a manager, or the state of a journal, would take more than 256 MiB. Cause: No event
   // removes data from a state, or a state holds a value that is not plain data. Remedy: Commit events that remove data.
   'STATE_TOO_LARGE',
-  // A higher version of your decider has written this state. Cause: An upgrade is under way, or the program was downgraded. Remedy: Use a manager that runs the new version, or update this one.
+  // A higher version of your decider has written this state. Cause: An upgrade is under way, or the program was
+  // downgraded. Remedy: Use a manager that runs the new version, or update this program.
   'STATE_TOO_NEW',
   // `evolve` or `migrate` fails on the stored data. `cause` has the error. Cause: The decider was changed, or release 0.2 stored an event that it cannot apply. Remedy: Correct the function, or give `recover`. See [own state](../guides/own-state.md#repair-a-state).
   'STATE_UNREADABLE',
@@ -191,30 +216,32 @@ export const CLUSTER_ERROR_CODES = [
   'TASK_INVALID',
   // A different task has this key. Cause: The key was used again for other work, or for another node or zone. Remedy: Use a new key, or remove that task.
   'TASK_KEY_IN_USE',
-  // A rotation would drop keys that tasks may still use. Cause: The last rotation was less than a lifetime of their
-  // files ago. Remedy: Wait until the time in the message, or add `--force`.
+  // A rotation would drop keys that tasks may still use. Cause: Identity files that were issued before the last
+  // rotation may not have expired yet. Remedy: Wait until the time in the message, or add `--force`.
   'TASK_KEYS_IN_USE',
   // The cluster has no keys for the identities of tasks at the moment. Cause: A manager was removed, and can still read
   // the log. Remedy: Try again in a moment.
   'TASK_KEYS_WITHDRAWN',
-  // The operators have not signed the task, or have not allowed its secrets. The message says why. Cause: The work is
-  // not signed, differs from its signature, or the metadata has expired. Remedy: Check and run the line in the message,
-  // or `leastwise trust renew`. See [content trust](../guides/content-trust.md).
+  // The operators have not signed the task, or have not allowed its secrets. The message says why. Cause: The task is
+  // not signed, the task differs from the signed definition, or the metadata has expired. Remedy: Check and run the
+  // command line in the message, or run `leastwise trust renew`. See [content trust](../guides/content-trust.md).
   'TASK_UNTRUSTED',
   // The node has not joined yet, and has no join token. Cause: The node starts for the first time. Remedy: Pass a token
   // with `--token-file FILE`.
   'TOKEN_NEEDED',
-  // The join token belongs to another cluster than the identity in the data directory. Cause: The cluster was founded again, or the node has missed a rotation of the root. Remedy: Use an empty data directory to join with the token.
+  // The join token and the identity in the data directory belong to different clusters. Cause: The cluster was created
+  // again, or the node has missed a rotation of the root. Remedy: Use an empty data directory to join with the token.
   'TOKEN_OF_ANOTHER_CLUSTER',
-  // The manager has 64 intermediates that have not expired. Cause: Its unlock key was changed many times within a week. Remedy: Wait until one has expired.
+  // The manager has 64 intermediate certificates that have not expired. Cause: The manager's unlock key was changed
+  // many times within a week. Remedy: Wait until one has expired.
   'TOO_MANY_INTERMEDIATES',
   // The cluster has 64 managers. Cause: Old managers were never removed. Remedy: Remove one.
   'TOO_MANY_MANAGERS',
   // A client has too many waiting calls at once. Cause: The client connects by address, and waits for many tasks one by
   // one. Remedy: Read `task-ended` from `events()`.
   'TOO_MANY_WAITS',
-  // The cluster has a SPIFFE trust domain that differs from the given one. Cause: A typing error. The name is set once.
-  // Remedy: Leave the option out, or give that name.
+  // The cluster has a SPIFFE trust domain that differs from the given one. Cause: A typing error. The trust domain can
+  // be set only once. Remedy: Leave the option out, or give the cluster's trust domain.
   'TRUST_DOMAIN_DIFFERS',
   // This operating system or runtime does not support the operation. Cause: A task starts a program on Windows, or the
   // runtime lacks or forbids a part of Node. Remedy: The message names the limit; use Node on Linux.
@@ -223,7 +250,7 @@ export const CLUSTER_ERROR_CODES = [
   'USAGE',
 ] as const
 
-/** The error codes of this package. Coded errors of the lower packages pass through it unchanged. */
+/** The error codes of this package. Errors of the underlying packages keep their own codes. */
 export type ClusterErrorCode = (typeof CLUSTER_ERROR_CODES)[number]
 
 /** An error of this package. Check `code`, not the message. The message holds no token, key or secret. */
@@ -251,7 +278,8 @@ export function toPublicError(error: unknown): { readonly code: string; readonly
   if (
     isError(error) &&
     code !== null &&
-    // Node's own errors about invalid arguments quote those arguments, which may be secrets.
+    // Errors of Node.js are excluded, because errors about invalid arguments quote those arguments, which may be
+    // secrets.
     !code.startsWith('ERR_') &&
     /^[A-Z][A-Z0-9]*_?[A-Z0-9_]*$/.test(code) &&
     error.name.endsWith('Error')

@@ -12,8 +12,8 @@ export async function start(command: CommandProfile['command']): Promise<void> {
   // A write error must not end the process. Code that awaits a write gets the error, and a manager or worker continues
   // even if its output is not read.
   for (const stream of [process.stdout, process.stderr]) stream.on('error', () => undefined)
-  // The command's code is imported only after the debugger is closed. The import is slow, and the debugger must not
-  // stay open during it.
+  // The command's code is imported only after the Node.js inspector is closed. The import is slow, and the inspector
+  // must not stay open for that long.
   const { runCommandLine } = await import('./cli/command-line.ts')
   const [, , ...args] = process.argv
   process.exitCode = await runCommandLine(command, args)

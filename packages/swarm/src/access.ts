@@ -45,8 +45,9 @@ export const ACCESS_TABLE: Readonly<Record<string, Access>> = {
 }
 
 /**
- * The calls by which a node learns that it must renew, and renews. {@link AccessRules.authorizeRenewal} authorizes
- * them, so that a node whose role has changed can still replace its old certificate.
+ * The calls by which a node learns that it must renew its certificate, and the calls that renew the certificate.
+ * {@link AccessRules.authorizeRenewal} authorizes these calls, so that a node whose role has changed can still replace
+ * its old certificate.
  */
 export const RENEWAL_METHODS: ReadonlySet<string> = new Set([
   'docker.swarmkit.v1.CA/GetRootCACertificate',
@@ -103,7 +104,7 @@ export const localAddressKey: ContextKey<string | null> = createContextKey<strin
 
 /**
  * The context key for a function that resets a call whose caller has stopped reading. An error message cannot end such
- * a call: it would be queued behind the unread answer forever, and both would stay in memory.
+ * a call. The error would wait forever behind the unread answer, and both would stay in memory.
  */
 export const resetCallKey: ContextKey<() => void> = createContextKey<() => void>(() => undefined, {
   description: 'ends a call whose caller does not read the answer',
@@ -126,7 +127,7 @@ async function* convertErrors<T>(messages: AsyncIterable<T>): AsyncGenerator<T, 
   }
 }
 
-/** Refuses an expired caller. A connection can outlive the certificate that it was opened with. */
+/** Refuses a caller whose certificate has expired. A connection can stay open after its certificate expires. */
 function checkExpiry(caller: PeerIdentity | null, now: number): void {
   if (caller !== null && now > caller.notAfter)
     throw new IdentityError(
@@ -158,7 +159,10 @@ const accessChecksByInterceptor = new WeakMap<Interceptor, AccessCheck>()
 export const accessCheckOf = (interceptor: Interceptor): AccessCheck | undefined =>
   accessChecksByInterceptor.get(interceptor)
 
-/** Creates the interceptor that runs before every handler. It checks access, and converts all errors for the wire. */
+/**
+ * Creates the interceptor that runs before every handler. The interceptor checks access, and converts all errors to
+ * gRPC statuses.
+ */
 export function createAccessInterceptor(rules: AccessRules & { readonly clock: Pick<Clock, 'now'> }): Interceptor {
   const gate: AccessCheck = (service, method, caller) => {
     checkExpiry(caller, rules.clock.now())

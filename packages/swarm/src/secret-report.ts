@@ -22,17 +22,22 @@ export interface SecretReport {
   readonly reason: string
 }
 
-/** A node's request for secrets that it reads without a task. The values follow in its assignments. */
+/**
+ * A node's request for secrets that the node reads without a task. The values arrive later in the node's assignments.
+ */
 export interface SecretRequest {
   /** Identifies the process that reads the secrets. */
   readonly readerId: string
-  /** The names of the requested secrets. An empty list ends the reading, and the process gets no more values. */
+  /**
+   * The names of the requested secrets. An empty list means that the process has stopped reading secrets. The process
+   * then gets no more values.
+   */
   readonly names: readonly string[]
 }
 
 /**
- * Sends a request to the manager. The result has an error code for each name, or `''` if the value follows. It is null
- * if the manager does not know such requests.
+ * Sends a request for secrets to the manager. For each name, the result has an error code, or `''` if the value will
+ * arrive in the assignments. The result is null if the manager does not support such requests.
  */
 export type AskForSecrets = (
   request: SecretRequest,

@@ -36,8 +36,8 @@ export interface SessionUpdate {
   /** The keys for the traffic between nodes. Absent if the application does not use them. */
   readonly networkKeys?: readonly NetworkKey[]
   /**
-   * True after a planned root rotation: open connections under the former root may finish their requests. Otherwise a
-   * node closes them at once.
+   * True after a planned root rotation: open connections that were verified with the former root may finish their
+   * requests. Otherwise a node closes those connections at once.
    */
   readonly formerRootsDrain?: boolean
 }

@@ -6,7 +6,10 @@ export interface TaskIdentityRequest {
   readonly csr: Uint8Array
 }
 
-/** A JWT or a certificate in PEM with the id of its signing keys, or the error code of a refusal. */
+/**
+ * The answer to a request for a task identity. A success has a JWT or a PEM certificate, and the id of the signing
+ * keys. A refusal has an error code.
+ */
 export type TaskIdentityAnswer = { readonly credential: string; readonly keyId: string } | { readonly refusal: string }
 
 /** Sends a request to the manager of the current session. It rejects after the session has ended. */

@@ -27,7 +27,7 @@ export interface OutputRange {
 export interface LogSubscription extends OutputRange {
   readonly id: string
   readonly taskIds: readonly string[]
-  /** True if the reader has stopped. */
+  /** True if the client that reads the output has stopped reading. */
   readonly close: boolean
 }
 

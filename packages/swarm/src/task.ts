@@ -46,9 +46,9 @@ export interface ContainerSpec {
   readonly stopGraceMs: number
   readonly secrets: readonly SecretFile[]
   /**
-   * The SwarmKit names of other fields that the manager has set, such as `read_only`, `capability_drop` or `resources`.
-   * Absent if there are none. Refuse such a task, because it would get more rights than intended, or fewer than it
-   * needs.
+   * The SwarmKit names of fields that the manager has set and this package does not support, such as `read_only`,
+   * `capability_drop` or `resources`. Absent if there are none. Refuse a task with such fields, because the task would
+   * get more rights than intended, or fewer rights than it needs.
    */
   readonly unsupported?: readonly string[]
 }
@@ -66,8 +66,8 @@ export interface Task {
   /** The last state that the manager knows. */
   readonly state: TaskState
   /**
-   * The state that the manager wants. A node starts the task at `running`, and stops it at `shutdown` or any later
-   * state.
+   * The state that the manager wants. A node starts the task when this is `running`, and stops the task when this is
+   * `shutdown` or any later state.
    */
   readonly desiredState: TaskState
   /** The networks that the task attaches to. Docker engines need at least one, and `host` works everywhere. */
@@ -90,7 +90,7 @@ export interface AssignedSecret {
   readonly value: Uint8Array
 }
 
-/** A task or a secret that an assignment set adds to a node, or changes there. */
+/** A task or a secret that an assignment set adds to a node or updates on a node. */
 export type AssignedItem =
   | { readonly kind: 'secret'; readonly secret: AssignedSecret }
   | { readonly kind: 'task'; readonly task: Task }
@@ -105,7 +105,7 @@ export type AssignmentChange =
  *
  * The first set of a stream is complete, and its `appliesTo` is `''`. The `appliesTo` of each later set equals the
  * `resultsIn` of the previous set. New secrets come before the tasks that need them, and removed secrets after those
- * tasks. An agent restores this order if a manager sends another.
+ * tasks. An agent restores this order if a manager sends the changes in another order.
  */
 export interface AssignmentSet {
   readonly kind: 'complete' | 'incremental'

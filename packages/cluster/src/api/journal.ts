@@ -28,8 +28,8 @@ export interface JournalOptions<State, Event> extends Versioned<NoInfer<State>, 
   /** The state before the first event. */
   readonly initial: State
   /**
-   * Returns the state after one more event. It may change `state` in place. It runs several times for one event, so it
-   * must depend only on its arguments.
+   * Returns the state after one more event. The function may change `state` in place. The journal calls the function
+   * several times for one event, so the result must depend only on the arguments.
    */
   readonly evolve: (state: State, event: Event) => State
   /** The unlock key. It is required after the journal has been locked. */
@@ -49,13 +49,13 @@ export interface Journal<State, Event> extends AsyncDisposable {
    */
   readonly append: (event: Event) => Promise<void>
   /**
-   * Encrypts the journal with this key, which replaces any earlier key. Store the key safely first: nothing else opens
-   * the journal.
+   * Encrypts the journal with this unlock key, which replaces any earlier key. Store the key safely first: the journal
+   * cannot be opened without the key.
    *
    * @see {@link createUnlockKey}
    */
   readonly lock: (options: { readonly unlockKey: string }) => Promise<void>
-  /** Removes the lock. */
+  /** Removes the lock, so that the journal opens without an unlock key from now on. */
   readonly unlock: () => Promise<void>
   readonly close: () => Promise<void>
 }
@@ -73,7 +73,7 @@ const JOURNAL_OPTION_TYPES = {
 } as const
 const JOURNAL_LOG_ID = 'journal'
 
-/** Returns the wrapper for an unlock key, and wipes the parsed key. */
+/** Returns the key wrapper (which encrypts other keys) for an unlock key, and wipes the parsed unlock key. */
 function createUnlockKeyWrapper(unlockKey: string) {
   using key = parseUnlockKey(extractCredential('unlock key', unlockKey))
   return createLockWrapper(key)
@@ -135,8 +135,8 @@ async function openOrCreateLog(directory: string, wrapper: LogOptions['wrapper']
 }
 
 /**
- * Opens the store of a journal. The store holds the history of events, and `own` computes the application's state from
- * that history.
+ * Opens the store of a journal. The store holds the history of events. The parameter `own` computes the application's
+ * state from those events.
  */
 async function openHistoryStore(
   log: SealedLog,

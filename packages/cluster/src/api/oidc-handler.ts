@@ -3,8 +3,8 @@ import type { OidcDocuments } from '../contract/answers/oidc.ts'
 import { errorCodeOf } from '../errors.ts'
 
 /**
- * Serves OIDC discovery: a listener for the event `request` of a server, or a middleware of Express. It answers only
- * under the path of the issuer, so a proxy has to keep that path.
+ * Serves the OIDC discovery documents. Use the handler as a listener for a server's `request` event, or as Express
+ * middleware. The handler answers only below the path of the issuer URL, so a proxy must not remove that path.
  */
 export type OidcHandler = (
   request: {
@@ -26,13 +26,16 @@ function readIssuerPath(documents: OidcDocuments): string {
   return new URL(issuer).pathname.replace(/\/$/, '')
 }
 
-/** Returns the document at a URL, a status if the documents cannot be read, or null if the URL names none. */
+/**
+ * Returns the OIDC document for a URL. Returns an HTTP status code if the documents cannot be read, and null if the URL
+ * is not the URL of a document.
+ */
 function findDocument(documents: () => OidcDocuments, url: string): number | string | null {
   const [, prefix, path] = DOCUMENT_PATH_PATTERN.exec(url) ?? []
   if (path === undefined) return null
   try {
     const all = documents()
-    // The application may publish keys of its own under another path.
+    // Only the issuer's path is served, because the application may publish its own keys under another path.
     return prefix === readIssuerPath(all) ? all[path as keyof OidcDocuments] : null
   } catch (error) {
     return errorCodeOf(error) === 'IDENTITY_NOT_CONFIGURED' ? 404 : 503
@@ -45,15 +48,15 @@ export function createOidcHandler(documents: () => OidcDocuments): OidcHandler {
       response.writeHead(status, { ...headers, 'content-length': String(Buffer.byteLength(body)) })
       response.end(method === 'HEAD' ? '' : body)
     }
-    // A router removes its own prefix from `url`.
+    // `originalUrl` is used, because an Express router removes its own prefix from `url`.
     const found = findDocument(documents, originalUrl)
     if (found === null) {
       if (next !== undefined) next()
-      // Another listener of the server may answer this request.
+      // The handler answers 404 only if the server has no other listener that could answer this request.
       else if (!(this instanceof EventEmitter && this.listenerCount('request') > 1)) answer(404)
       return
     }
-    // An earlier listener of the server may have answered.
+    // Nothing is sent if an earlier listener of the server has already answered.
     if (Reflect.get(response, 'headersSent') === true) return
     if (method !== 'GET' && method !== 'HEAD') {
       answer(405, { allow: 'GET, HEAD' })

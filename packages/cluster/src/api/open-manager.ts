@@ -32,20 +32,22 @@ export interface Manager<States extends Readonly<Record<string, AnyDecider>> = R
   readonly trustBundle: string
   /** Mutual TLS for services between the nodes of the cluster. */
   readonly tls: ServiceTls
-  /** Lets nodes reach the manager through the application's own HTTP server. It needs the option `url`. */
+  /** Lets nodes reach the manager through the application's own HTTP server. This requires the option `url`. */
   readonly http: ManagerHttp
   /**
-   * The keys for the identities of tasks. `handler` serves OIDC discovery at the option `issuer`. It leaves other paths
-   * to `next` or to the server's other listeners, and answers 404 if there are none.
+   * The keys that sign the identities of tasks. `handler` serves OIDC discovery at the URL in the option `issuer`. The
+   * handler leaves other paths to `next` or to the server's other listeners. Without `next` and other listeners, the
+   * handler answers 404 for those paths.
    */
   readonly oidc: ManagerCalls['oidc'] & { readonly handler: OidcHandler }
   /** Yields events for operators: first the recent events, and then each new event until the manager is closed. */
   readonly events: EventStream<ManagerAnnouncement>['read']
   /**
-   * Returns the state of one of your deciders (state machines), as far as this manager has read the log. Treat the
-   * result as read-only: a change to it is never stored.
+   * Returns the state of one of your deciders (state machines). The state includes the log entries that this manager
+   * has read so far. Treat the result as read-only: a change to the result is never stored.
    *
-   * @throws ClusterError `STATE_TOO_NEW` if a higher version of the decider has written, `STATE_UNREADABLE` if `evolve` fails on a stored event.
+   * @throws ClusterError `STATE_TOO_NEW` if a higher version of the decider has written the state, `STATE_UNREADABLE`
+   * if `evolve` fails on a stored event.
    */
   readonly state: <Name extends keyof States & string>(name: Name) => StateOf<States[Name]>
   /**
@@ -56,7 +58,10 @@ export interface Manager<States extends Readonly<Record<string, AnyDecider>> = R
     name: Name,
     command: CommandOf<States[Name]>,
   ) => Promise<StateOf<States[Name]>>
-  /** Resolves when `state` and all lists show everything that any manager had acknowledged before the call. It rejects if the log cannot be reached. */
+  /**
+   * Resolves when `state` and all `list` methods show every change that any manager had acknowledged before the call.
+   * Rejects if the log cannot be reached.
+   */
   readonly sync: () => Promise<void>
   /**
    * Resolves when the manager was closed. Rejects with the error if the manager stopped by itself, for example after it

@@ -15,15 +15,18 @@ import type { NodeSecrets } from '../worker/secrets/node-secrets.ts'
 import { createHandlerRegistry } from '../worker/tasks/handlers/handler-registry.ts'
 import type { TaskHandler } from '../worker/tasks/handlers/task-handler.ts'
 
-/** A node in this process. It keeps its session, renews its certificate, and runs the tasks that are assigned to it. */
+/**
+ * A cluster node that runs in this process. The node keeps a session with a manager, renews its certificate, and runs
+ * its assigned tasks.
+ */
 export interface Node extends AsyncDisposable {
   readonly id: string
   readonly clusterId: string
   /** Mutual TLS for services between the nodes of the cluster. */
   readonly tls: ServiceTls
   /**
-   * Signs this node's HTTP requests and verifies those of other nodes. This also works through a proxy that terminates
-   * TLS.
+   * Signs this node's HTTP requests, and verifies the requests of other nodes. This also works through a proxy that
+   * terminates TLS.
    */
   readonly http: NodeHttp
   /**
@@ -38,9 +41,9 @@ export interface Node extends AsyncDisposable {
    */
   readonly secrets: NodeSecrets
   /**
-   * Registers a function. With a name, it runs the tasks that have this name as their `handler`. Without a name, it runs
-   * the tasks that have only a `spec`. Each name can be registered once, at any time. A task that is on the node before
-   * its function waits for it.
+   * Registers a function that runs tasks. A function with a name runs the tasks that have this name as their `handler`.
+   * A function without a name runs the tasks that have only a `spec`. Each name can be registered once, at any time. If
+   * a task arrives before its function is registered, the task waits.
    *
    * A name has 1 to 64 letters, digits and `_ . : / -`, with a letter or digit first.
    *
@@ -65,17 +68,20 @@ export interface Node extends AsyncDisposable {
   /** Yields events for operators: first the recent events, and then each new event until the node is closed. */
   readonly events: EventStream<NodeAnnouncement>['read']
   /**
-   * Resolves when the program has closed the node, or with `evicted` when the node was removed or has left. Rejects if
-   * an error ended the node. After `evicted` the directory has no identity, so the next `openNode` joins as a new node.
+   * Resolves with `closed` when the program has closed the node. Resolves with `evicted` when the node was removed or
+   * has left the cluster. Rejects if an error stopped the node. After `evicted` the directory has no identity, so the
+   * next `openNode` joins as a new node.
    */
   readonly closed: Promise<'closed' | 'evicted'>
   /** Closes the node. Each task is stopped within its grace period, and then its secrets are wiped. */
   readonly close: () => Promise<void>
   /**
-   * Closes the node, removes it from the cluster, and deletes its identity from the directory. Its tasks get their grace
-   * periods first. A second call has the result of the first. The call also resolves if the node was removed before.
+   * Closes the node, removes the node from the cluster, and deletes the node's identity from the directory. Running
+   * tasks first get their grace periods to stop. A second call returns the result of the first call. The call also
+   * resolves if the node was already removed.
    *
-   * If it rejects, the node is closed and keeps its identity: open it again and repeat the call, or evict it.
+   * If the call rejects, the node is closed and keeps its identity. Then open the node again and repeat the call, or
+   * evict the node.
    *
    * @throws `MANAGER_UNREACHABLE`; `MANAGER_REFUSED` from a manager before release 0.3; `NODE_CLOSED` after `close`;
    * `USAGE` with the option `multiProcess`, and the node then stays open.
@@ -153,7 +159,8 @@ export async function openNodeWithDependencies(
     .then(
       (end) => (end === 'evicted' ? 'evicted' : 'closed'),
       (error: unknown) => {
-        // If the node is leaving, `leave` rejects with the error, so `closed` does not.
+        // If the node is leaving, `leave` reports the error. `closed` then resolves, so that the error is not reported
+        // twice.
         if (!leaves) throw error
         return 'closed' as const
       },

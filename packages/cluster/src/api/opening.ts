@@ -13,13 +13,13 @@ import type { Node } from './open-node.ts'
 // call.
 
 /**
- * Opens the manager in a directory, and founds its cluster the first time. While it is open,
- * `leastwise --data DIRECTORY` sends it commands.
+ * Opens the manager in a directory. The first call creates a new cluster. While the manager is open, you can send
+ * commands to it with `leastwise --data DIRECTORY`.
  *
  * @throws RaftLogError `KEYS_LOCKED` if the manager is locked and no unlock key is given, `KEYS_WRONG` if the key is
  * wrong.
- * @throws ClusterError `ALREADY_RUNNING` if it is open already, `NOT_LOCKED` if a key is given for a manager that is
- * not locked, `ADDRESS_REFUSED` and the like.
+ * @throws ClusterError `ALREADY_RUNNING` if the manager is open already, `NOT_LOCKED` if a key is given for a manager
+ * that is not locked, `ADDRESS_REFUSED` and the like.
  * @throws TypeError for an option that does not exist.
  *
  * @example
@@ -42,7 +42,8 @@ export async function openManager<
  * Opens the node in a directory, and joins the cluster the first time. Before it joins, the node verifies that the
  * manager belongs to the token's cluster.
  *
- * @throws ClusterError `TOKEN_NEEDED` if the token is missing the first time, `ALREADY_RUNNING` if it is open already.
+ * @throws ClusterError `TOKEN_NEEDED` if the token is missing the first time, `ALREADY_RUNNING` if the node is open
+ * already.
  * @throws SwarmError `MANAGER_UNREACHABLE`, `MANAGER_UNTRUSTED`, `JOIN_TOKEN_REJECTED` and the like when joining fails.
  * @throws TypeError for an option that does not exist.
  *
@@ -66,9 +67,9 @@ export async function openNode(options: NodeOptions): Promise<Node> {
  *
  * @throws RaftLogError `KEYS_LOCKED` if the journal is locked and no key is given, `KEYS_WRONG` if the key is wrong,
  * `LOG_BUSY` if it is open already, `LOG_MISSING` if it has lost its log or its keys.
- * @throws ClusterError `STATE_TOO_NEW` if a higher `version` has written, `STATE_UNREADABLE` if `evolve` fails on a
- * stored event, `NOT_LOCKED` if a key is given for a journal that is not locked, `DATA_DIRECTORY_OPEN` and the like if
- * the directory is not safe.
+ * @throws ClusterError `STATE_TOO_NEW` if a higher `version` has written the journal, `STATE_UNREADABLE` if `evolve`
+ * fails on a stored event, `NOT_LOCKED` if a key is given for a journal that is not locked, `DATA_DIRECTORY_OPEN` and
+ * the like if the directory is not safe.
  * @throws TypeError for an option that does not exist, and for a state that is not plain data.
  *
  * @example
@@ -97,8 +98,9 @@ export async function openJournal<State, Event>(options: JournalOptions<State, E
 }
 
 /**
- * Restores a manager from a backup. It verifies the whole backup first. Then open the manager with the same unlock key.
- * With `log: postgresLog(…)` it fills an empty database, from a backup or from the directory of a stopped manager.
+ * Verifies a whole backup, and then restores a manager from the backup. Afterwards, open the manager with the same
+ * unlock key. With `log: postgresLog(…)`, the call fills an empty database. The source is then a backup or the
+ * directory of a stopped manager.
  *
  * @throws ClusterError `ALREADY_FOUNDED` if the directory holds a manager, `CLUSTER_EXISTS` if etcd or the database
  * holds a cluster.
@@ -123,8 +125,8 @@ export async function restoreManager(options: RestoreOptions): Promise<Restored>
 /**
  * Verifies the receipts that `secrets.signedReceipts` returned. The check needs no manager.
  *
- * @param options - `trustBundle` is PEM of the cluster's root. `after` is the `hash` from an earlier check. The hash
- * chain of the receipts must contain that hash.
+ * @param options - `trustBundle` is the cluster's root certificate in PEM. `after` is the `hash` from an earlier check.
+ * The hash chain of the receipts must contain that hash.
  * @throws ClusterError `RECEIPTS_ALTERED`
  */
 export async function verifyReceipts(

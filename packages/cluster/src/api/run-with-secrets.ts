@@ -20,11 +20,14 @@ export interface RunWithSecretsOptions {
   /** The program's working directory. The default is that of this process. */
   readonly cwd?: string
   /**
-   * Stops the program with SIGTERM, and with SIGKILL after the grace period. The call rejects once the program has
-   * ended.
+   * Aborting this signal stops the program: first with SIGTERM, and with SIGKILL after the grace period. The call
+   * rejects after the program has ended.
    */
   readonly signal?: AbortSignal
-  /** The grace period. The default is ten seconds, and the maximum one hour. 0 kills at once. */
+  /**
+   * The time between SIGTERM and SIGKILL. The default is ten seconds, and the maximum is one hour. With 0 the program
+   * is killed at once.
+   */
   readonly stopGraceMs?: number
   /** Allows secrets on the disk if the system has no in-memory file system. Read the symbol's warning first. */
   readonly [dangerouslyWriteSecretsToDisk]?: true
@@ -38,7 +41,7 @@ const RUN_OPTION_TYPES = {
 } as const
 const RUN_DIRECTORY_NAME = 'run'
 
-/** The error with which Node's own `spawn` reports an abort. */
+/** The error with which `spawn` of Node.js reports an abort. */
 const abortError = ({ reason }: AbortSignal): Error =>
   Object.assign(new Error('The operation was aborted', { cause: reason }), { name: 'AbortError', code: 'ABORT_ERR' })
 
@@ -76,7 +79,7 @@ export async function runWithSecrets(
   const isWord = (word: unknown): boolean => typeof word === 'string' && !word.includes('\0')
   if (!Array.isArray(command) || command.length === 0 || !command.every(isWord) || command[0] === '')
     throw new TypeError("runWithSecrets: command has to be a list, such as ['psql', '-l']")
-  // Node's own error would quote the string, which may be a secret.
+  // This check comes first, because the error of Node.js would quote the variable, which may be a secret.
   if (Object.entries(env).some((variable) => variable.join().includes('\0')))
     throw new TypeError('runWithSecrets: env cannot have a zero byte')
   checkArgument('runWithSecrets', 'secrets', secrets, 'strings or bytes by names')

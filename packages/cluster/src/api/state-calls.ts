@@ -93,8 +93,9 @@ function openAppState(
   const copyTop = createShallowCopier()
   let isInUse = false
   /**
-   * Commits change a large state in place instead of copying it. So the next commit's events are applied only after the
-   * previous caller has had a turn of the event loop to read its result.
+   * Returns the state after a commit. A commit changes a large state in place and does not copy the state. So the
+   * events of the next commit wait for one turn of the event loop. In that turn, the previous caller can read its
+   * result.
    */
   const resultAt = async (after: StateHistory): Promise<unknown> =>
     await inTurn(async () => {
@@ -109,8 +110,8 @@ function openAppState(
     }).then(({ value }) => value)
 
   /**
-   * Applies the events of other managers as they arrive. A snapshot by this manager can then store the resulting state
-   * instead of the events.
+   * Applies the events of other managers as the events arrive. This manager can then store the resulting state in a
+   * snapshot, instead of the events.
    */
   const follow = async (): Promise<void> => {
     for await (const { host } of store.watch({ signal: closed })) {

@@ -26,7 +26,10 @@ import { createOutputStyle } from './output/style.ts'
 import { COMMAND_PROFILES, type CommandName, type CommandProfile } from './profile.ts'
 import { onStopSignal } from './when-stopped.ts'
 
-/** The streams of an operator's command. Managers, workers and `restore` use the streams of their process. */
+/**
+ * The input and output streams of an operator's command. Managers, workers and `restore` use the standard streams of
+ * the process instead.
+ */
 export interface StandardStreams {
   readonly stdin: AsyncIterable<Uint8Array>
   readonly stdout: Writable
@@ -61,8 +64,8 @@ function parseCommandArguments(
 }
 
 /**
- * Adds a warning for key files that every user can read. `leastwise-orchestrator` does not refuse them, because the
- * first release accepted any file mode.
+ * Adds a warning for key files that every user can read. `leastwise-orchestrator` accepts such files, because the first
+ * release accepted any file mode.
  */
 function addKeyFileWarning(given: ParsedArguments, profile: CommandProfile, stderr: Writable): ParsedArguments {
   if (profile.refusesOpenKeyFiles) return given
@@ -104,7 +107,7 @@ const argumentsBeforeDoubleDash = (args: readonly string[]): readonly string[] =
   return end < 0 ? args : args.slice(0, end)
 }
 
-/** Options may also come before the command. This moves them after the command's words. */
+/** Options may also come before the command's name. This function moves such options behind the name. */
 function moveOptionsAfterCommand(args: readonly string[]): readonly string[] {
   const own = argumentsBeforeDoubleDash(args)
   let at = 0
@@ -174,7 +177,7 @@ async function runOperatorCommand(
   try {
     await (profile.waitsForStart ? retryWhileStarting(ask) : ask())
   } catch (error) {
-    // A reader such as `head` has closed the pipe, which is not an error.
+    // The next program in the pipeline, such as `head`, has closed the pipe. This is not an error.
     if ('inParts' in call && error instanceof ClusterError && errorCodeOf(error.cause) === 'EPIPE') return exitCode
     sayUnsure(errorCodeOf(error))
     throw error

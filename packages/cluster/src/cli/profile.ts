@@ -1,11 +1,11 @@
 import type { Role } from '@leastwise/tokens'
 
-/** The names under which the command is installed. */
+/** The names under which the command-line program is installed. */
 export type CommandName = 'leastwise' | 'leastwise-orchestrator'
 
-/** The defaults and the output that differ between the command's names. */
+/** The defaults and output formats that depend on the name under which the program is called. */
 export interface CommandProfile {
-  /** The command name that messages use in their instructions. */
+  /** The program name that messages use when they suggest a command. */
   readonly command: CommandName
   /**
    * If true, a missing flag gets its preset value, such as one hour for a token. Otherwise the manager's default
@@ -14,11 +14,11 @@ export interface CommandProfile {
   readonly hasPresets: boolean
   /** A new cluster prints a join token that never expires for each of these roles. */
   readonly foundingTokens: readonly Role[]
-  /** A key file that every user can read is refused. Otherwise it only causes a warning. */
+  /** If true, a key file that every user can read is refused. If false, such a file only causes a warning. */
   readonly refusesOpenKeyFiles: boolean
   /**
-   * If true, a directory or key file with too wide permissions is refused. Otherwise its permissions are reduced, or it
-   * causes a warning.
+   * If true, a directory or key file is refused if its permissions are too open. If false, the command restricts the
+   * permissions or prints a warning.
    */
   readonly hasStrictFileRules: boolean
   /** If true, a command retries while the manager is starting. */
@@ -29,11 +29,14 @@ export interface CommandProfile {
   readonly isForScripts: boolean
   /** The output suggests next steps, and errors name a mistyped command or address. */
   readonly givesHints: boolean
-  /** The help explains each command and its flags, and `version` exists. Otherwise the help is one page. */
+  /**
+   * If true, the help explains each command and its flags, and the `version` command exists. If false, the help is one
+   * page.
+   */
   readonly hasFullHelp: boolean
 }
 
-/** The profile of each name. `leastwise-orchestrator` behaves as it did in the first release. */
+/** The profile for each program name. `leastwise-orchestrator` behaves as it did in the first release. */
 export const COMMAND_PROFILES: Readonly<Record<CommandName, CommandProfile>> = {
   leastwise: {
     command: 'leastwise',

@@ -10,7 +10,10 @@ import { extractCredential } from '../system/typed-text.ts'
 import type { LocallyComputedCall, ParsedArguments } from './flags/command.ts'
 import { readPostgresFlags } from './flags/postgres-flags.ts'
 
-/** Whether one of the other keys opens the database, or did so before an earlier run of the command retired it. */
+/**
+ * Whether one of the keys in `others` opens the database. A key also counts if an earlier run of this command has
+ * retired that key.
+ */
 async function hasOtherKeyOpenedDatabase(
   log: ReplicaLog,
   next: ReplicaKey,
@@ -23,10 +26,10 @@ async function hasOtherKeyOpenedDatabase(
 }
 
 /**
- * Makes the first unlock key in the environment the only key of the replicas. The answer leaves the key out, because
- * the operator has it already.
+ * Makes the first key in `LEASTWISE_UNLOCK_KEY` the only unlock key of the replicas. The answer omits the key, because
+ * the operator already has the key.
  *
- * @throws ClusterError `USAGE` if that would retire none of the other keys in the environment.
+ * @throws ClusterError `USAGE` if the first key would not replace any other key in that variable.
  */
 export async function* rotateReplicaKey(
   given: ParsedArguments,

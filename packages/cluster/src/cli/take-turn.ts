@@ -16,8 +16,8 @@ const LOCK_POLL_MS = 50
  */
 export async function lockOperatorDirectory(directory: string): Promise<() => void> {
   const keys = join(directory, 'keys')
-  // `held.path` is a short alias for the open directory. The socket's path then stays within the length limit, however
-  // long the real path is.
+  // `held.path` is a short alias for the open directory. With this alias, the socket's path stays within the length
+  // limit, even if the real path is long.
   const held = await systemFiles.hold?.(keys)
   const path = join(held?.path ?? keys, 'turn.sock')
   for (let waited = 0; waited < LOCK_TIMEOUT_MS; waited += LOCK_POLL_MS) {

@@ -7,7 +7,7 @@ import { startManager } from '../manager/startup/start-manager.ts'
 import type { ParsedArguments } from './flags/command.ts'
 import { readPostgresFlags } from './flags/postgres-flags.ts'
 
-/** A replica that runs for one command. */
+/** A manager replica that runs only for the duration of one command. */
 export interface TemporaryReplica extends AsyncDisposable {
   /** A temporary directory that holds only the operator's socket. */
   readonly directory: string

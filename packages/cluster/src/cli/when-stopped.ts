@@ -1,6 +1,6 @@
 const STOP_SIGNALS = ['SIGHUP', 'SIGINT', 'SIGTERM'] as const
 
-/** Calls `say` before a signal ends this process. The process still ends by that signal. */
+/** Calls `say` before a signal ends this process. The signal still ends the process afterwards. */
 export function onStopSignal(say: () => void): Disposable {
   const release = (): void => {
     for (const signal of STOP_SIGNALS) process.off(signal, stop)

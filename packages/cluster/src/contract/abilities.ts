@@ -1,7 +1,7 @@
-/** The label of a node's description that says what the node can run. Workers before release 0.3 omit it. */
+/** The label in a node's description that lists what the node can run. Workers before release 0.3 omit this label. */
 export const ABILITIES_LABEL = 'leastwise.abilities'
 
-/** The name of the function that was registered without a name. */
+/** The internal name of the task function that the application registered without a name. */
 export const UNNAMED_HANDLER = ''
 
 // Limit (Secrets and tasks): name of a function | 64 characters | `TASK_INVALID`
@@ -9,20 +9,26 @@ const HANDLER_NAME_PATTERN = /^[A-Za-z0-9][\w.:/-]{0,63}$/
 
 export const isHandlerName = (name: string): boolean => HANDLER_NAME_PATTERN.test(name)
 
-/** The rule for the name of a function, for messages. */
+/** Describes which function names are valid. Error messages include this text. */
 export const HANDLER_NAME_RULE = '1 to 64 letters, digits and _ . : / -, with a letter or digit first'
 
-/** The names must fit into one label. */
+/** The limit on the total length of a node's function names. All names must fit into one label. */
 // Limit (Secrets and tasks): names of a node's functions | $ characters in all, and each name counts 2 more | `RangeError`
 export const MAX_HANDLER_NAMES_CHARS = 4000
 
-/** What a node can run. It is the node's own claim, so it must never decide which secrets the node may have. */
+/**
+ * What a node can run. The node itself reports these abilities, so they must never decide which secrets the node may
+ * get.
+ */
 export interface NodeAbilities {
-  /** `engine` is a stock Docker engine. `older` is a worker that does not say what it can run. */
+  /**
+   * `engine` is an unmodified Docker engine. `older` is a worker of an earlier release, which does not report what it
+   * can run.
+   */
   readonly kind: 'engine' | 'older' | 'worker'
   readonly programs: boolean
   readonly containers: boolean
-  /** The names of the functions that are registered so far; null if the node cannot have any. */
+  /** The names of the task functions that are registered so far; null if the node cannot run functions. */
   readonly handlers: readonly string[] | null
   /** The most tasks that the node runs at once; null for no limit. */
   readonly maxTasks: number | null
@@ -64,7 +70,7 @@ export const formatAbilities = ({
     ...(refreshFailure === undefined ? [] : [`stale=${refreshFailure}`]),
   ].join(' ')
 
-/** Parses any string. It skips invalid names, and words that a later release may add. */
+/** Parses a node's abilities, and never fails. Skips invalid names, and unknown words that a later release may add. */
 export function parseAbilities(text: string): NodeAbilities {
   const words = new Set(text.split(' '))
   if (words.has('engine')) return DOCKER_ENGINE_ABILITIES

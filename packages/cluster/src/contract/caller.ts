@@ -15,7 +15,10 @@ import {
 /** Where a manager runs: in this process, or in another one. */
 export type Place = 'here' | 'remote'
 
-/** The result of a method that only reads: the value for a manager in this process, and a promise for another one. */
+/**
+ * The result of a read-only method. The result is a plain value for a manager in this process, and a promise for a
+ * manager in another process.
+ */
 export type Reading<Where extends Place, Value> = { readonly here: Value; readonly remote: Promise<Value> }[Where]
 
 /**
@@ -40,7 +43,10 @@ export interface OperationCaller<Where extends Place> {
     operation: ListOperation<Filter, Item>,
     filter?: NoInfer<Filter>,
   ) => Reading<Where, readonly Item[]>
-  /** The option `signal` ends the stream, which then throws the signal's reason. */
+  /**
+   * Calls an operation whose answer is a stream. Aborting the option `signal` ends the stream, which then throws the
+   * signal's reason.
+   */
   readonly follow: <Input, Part, Name extends keyof Input = never>(
     operation: StreamOperation<Input, Part>,
     args: Pick<NoInfer<Input>, Name>,
@@ -57,9 +63,9 @@ export interface Abortable {
 const methodNameOf = ({ method, path }: AnyOperation): string => (typeof method === 'string' ? method : path)
 
 /**
- * Validates the arguments and options of a method. Returns a copy of them, with the presets.
+ * Validates the arguments and options of a method. Returns a copy of the input, with preset values for missing fields.
  *
- * @param more - Further options of the method, which are no fields. They are not in the result.
+ * @param more - Options of the method that are not fields of the operation. The result does not include these options.
  * @throws TypeError with the name of the first invalid argument or option.
  */
 export function validateMethodInput<Input>(
@@ -92,7 +98,7 @@ export function validateMethodInput<Input>(
 /**
  * Validates the filter of a list, and converts it to a request.
  *
- * @throws TypeError also for a filter that is undefined or empty: it would select everything.
+ * @throws TypeError also for a filter that is undefined or empty, because such a filter would select everything.
  */
 export function validateListFilter<Filter>(
   operation: ListOperation<Filter, unknown>,
@@ -116,9 +122,9 @@ export function wipeSecretFields(operation: AnyOperation, input: object): void {
 }
 
 /**
- * Returns the first part of a stream.
+ * Returns the first message of a streamed answer.
  *
- * @throws TypeError if the stream ends without a part. A manager sends one, or an error.
+ * @throws TypeError if the stream ends without a message. A manager always sends a message or an error.
  */
 export async function readFirstPart<Part>(parts: AsyncIterable<Part>): Promise<Part> {
   for await (const part of parts) return part

@@ -1,6 +1,6 @@
 /**
- * A current problem of a running manager, such as stale data or an unreachable target. `status`, events and metrics
- * show the same list.
+ * A health condition: a current problem of a running manager, such as stale data or an unreachable target. `status`,
+ * events and metrics show the same list.
  *
  * - `log-unreachable` begins when this manager gets an error from etcd, or no answer for 5 seconds (2 seconds if a
  *   command asks). It ends when etcd answers.
@@ -11,19 +11,19 @@
  * - `secret-expired` begins when the current value of a secret, or its lease, has expired. It ends when the secret has
  *   a new value.
  * - `service-failing` begins when a copy of a service keeps failing, has no node or cannot be created, or when an
- *   update of the service has stopped. It ends when the cause does.
+ *   update of the service has stopped. It ends when the cause is gone.
  * - `task-held-back` begins when a node cannot give a task the current or next version of a secret, for example because
- *   it does not fit a template, or the task's signature is revoked. It ends when the task gets that version or a later
- *   one, or ends.
+ *   the value does not fit a template, or the task's signature is revoked. It ends when the task gets that version or a
+ *   later one, or when the task ends.
  * - `trust-stale` begins when a connected node cannot refresh the operators' signed metadata. It ends when a refresh
- *   succeeds, or the node disconnects. A node tries before each task, and every 5 minutes.
+ *   succeeds, or the node disconnects. A node tries a refresh before each task, and every 5 minutes.
  */
 export interface Condition {
   /**
-   * `log-unreachable`: this manager cannot reach the shared log. `zone-not-ready`: no worker of `zone` is ready; without
-   * `zone`, no worker at all. `secret-stale`: the secret does not follow its source. `secret-expired`: its current value
-   * has expired. `task-held-back`: the node of the task cannot give it `version` of the secret.
-   * `service-failing`: `service` does not run as it should. `trust-stale`: `nodeId` may miss revocations.
+   * `log-unreachable`: this manager cannot reach the shared log. `zone-not-ready`: no worker of `zone` is ready;
+   * without `zone`, no worker at all. `secret-stale`: the secret cannot be refreshed from its source. `secret-expired`:
+   * the secret's current value has expired. `task-held-back`: the node cannot deliver `version` of the secret to the
+   * task. `service-failing`: `service` does not run as it should. `trust-stale`: `nodeId` may miss revocations.
    */
   readonly kind:
     | 'log-unreachable'
@@ -33,7 +33,7 @@ export interface Condition {
     | 'task-held-back'
     | 'trust-stale'
     | 'zone-not-ready'
-  /** The time at which the condition began, in epoch milliseconds. */
+  /** The time at which the health condition began, in epoch milliseconds. */
   readonly since: number
   readonly secretId?: string
   /** The name of the secret. */
@@ -43,7 +43,7 @@ export interface Condition {
   readonly taskId?: string
   readonly nodeId?: string
   readonly zone?: string
-  /** The code of the error that caused the condition. */
+  /** The code of the error that caused the health condition. */
   readonly code?: string
   readonly reason?: string
 }
@@ -59,8 +59,8 @@ export const CONDITION_KINDS: readonly Condition['kind'][] = [
 ]
 
 /**
- * Returns the fields that identify a condition. Two conditions are the same if these fields are equal, even if their
- * causes differ.
+ * Returns the fields that identify a health condition. Two conditions are the same if these fields are equal, even if
+ * their causes differ.
  */
 export function conditionSubject({
   kind,

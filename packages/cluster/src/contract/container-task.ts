@@ -2,14 +2,18 @@ import { DEFAULT_FILE_MODE } from '@leastwise/secrets'
 import type { SecretFile, Task } from '@leastwise/swarm'
 import { ClusterError } from '../errors.ts'
 
-/** Each task of Docker's manager has an image and belongs to a service. Its command runs as a program. */
+/**
+ * Whether a task runs in a container. An image alone does not decide that, because every task from a Docker Swarm
+ * manager has an image. Such a task also has a service id, and its command runs as an ordinary program.
+ */
 export const isContainerTask = ({ container, serviceId }: Task): boolean => container.image !== '' && serviceId === ''
 
 const READABLE_BY_ALL = 0o444
 
 /**
- * Returns the mode of a secret file in a container. The image decides which user reads the file, and may change its
- * user. So all users of the container can read a file that has no owner and the default mode.
+ * Returns the mode of a secret file in a container. A file without an owner and with the default mode becomes readable
+ * by all users of the container. The reason is that the image decides which user reads the file, and that user may
+ * change.
  */
 export const containerFileMode = ({ uid, gid, mode }: Pick<SecretFile, 'gid' | 'mode' | 'uid'>): number =>
   uid === '' && gid === '' && mode === DEFAULT_FILE_MODE ? READABLE_BY_ALL : mode

@@ -12,11 +12,15 @@ type SharedAnnouncement =
    * the token belongs to a different root certificate, or the manager is not trusted.
    */
   | { readonly event: 'token-unused'; readonly clusterId: string }
-  /** Events are missing here, because the reader was too slow or an event was too large. `count` says how many. */
+  /**
+   * Events are missing here, because the code that reads the events was too slow or an event was too large. `count` is
+   * the number of missing events.
+   */
   | { readonly event: 'missed'; readonly count: number }
   /**
-   * This node or manager refused a connection between services or the proof of a request, or closed a connection
-   * because the peer lost its rights. `nodeId`, `role` and `zone` are set if the peer was authenticated.
+   * This node or manager refused a connection between services, or refused the signed proof of an HTTP request. The
+   * event is also emitted when a connection is closed because the peer lost its rights. `nodeId`, `role` and `zone` are
+   * set if the peer was authenticated.
    */
   | {
       readonly event: 'peer-refused'
@@ -57,12 +61,12 @@ export type ManagerAnnouncement =
   | { readonly event: 'node-disconnected'; readonly nodeId: string }
   /**
    * A node was removed from the cluster: by an operator, by a root rotation, by itself (`left the cluster`), or as a
-   * temporary node (`away for too long`). Each running manager announces it once.
+   * temporary node (`away for too long`). Each running manager emits this event once.
    */
   | { readonly event: 'node-removed'; readonly nodeId: string; readonly reason: string }
   /**
    * A task has ended. `state` is `complete`, `failed`, `rejected` or `shutdown` as its node reported, `orphaned` if its
-   * node was removed, or `remove` if the task was removed before its end. Each running manager announces it once. A
+   * node was removed, or `remove` if the task was removed before its end. Each running manager emits this event once. A
    * manager that could not reach etcd may have missed the task's end. If the task no longer exists, that manager
    * reports `remove`.
    */
@@ -85,22 +89,22 @@ export type ManagerAnnouncement =
       readonly message: string
       readonly nodeId?: string
     }
-  /** Two machines use the identity of this node. It waits until an operator approves or removes it. */
+  /** Two machines use the identity of this node. The node waits until an operator approves or removes the node. */
   | { readonly event: 'identity-duplicated'; readonly nodeId: string }
   /**
-   * Other keys sign the identities of tasks now. Publish `oidc export` and `ca tasks` again. With `all`, every key was
-   * replaced, and logins fail until then.
+   * The keys that sign the identities of tasks have changed. Publish the output of `oidc export` and `ca tasks` again.
+   * If `all` is true, every key was replaced, and logins fail until you publish the new keys.
    */
   | { readonly event: 'task-keys-changed'; readonly keyId: string; readonly all: boolean }
-  /** A node could not get its tasks and secrets. It asks again. */
+  /** A node could not get its tasks and secrets. The node requests them again. */
   | { readonly event: 'assignments-failed'; readonly nodeId: string; readonly code: string }
-  /** The manager has a new certificate of its own. */
+  /** The manager has renewed its own certificate. */
   | { readonly event: 'renewed'; readonly nodeId: string; readonly notAfter: number }
   /** The manager could not renew its own certificate. */
   | { readonly event: 'renewal-failed'; readonly code: string; readonly nextRenewalAt: number | null }
   /** Certificates of nodes wait to be signed. `retryable` means that a later attempt may succeed without any change. */
   | { readonly event: 'signing-delayed'; readonly code: string; readonly retryable: boolean }
-  /** The root rotation has reached this phase. `idle` is its end. */
+  /** The root rotation has reached this phase. The phase `idle` means that the rotation has ended. */
   | { readonly event: 'root-rotation'; readonly phase: string }
   /** The root rotation cannot continue now. It is tried again. */
   | { readonly event: 'root-rotation-delayed'; readonly code: string }
@@ -118,7 +122,8 @@ export type ManagerAnnouncement =
   /** An intermediate certificate waits to be signed. */
   | { readonly event: 'intermediate-delayed'; readonly nodeId?: string; readonly code: string }
   /**
-   * The external CA has not accepted the revocation of this certificate yet. `retryable` means that it is tried again.
+   * The external CA has not accepted the revocation of this certificate yet. `retryable` means that the revocation is
+   * tried again.
    */
   | {
       readonly event: 'revocation-delayed'
@@ -136,8 +141,8 @@ export type ManagerAnnouncement =
    */
   | { readonly event: 'source-failed'; readonly secretId: string; readonly code: string }
   /**
-   * A problem has begun, such as stale data or an unreachable target. `kind` names the problem. `status` shows it until
-   * it ends.
+   * A health condition has begun: a problem such as stale data or an unreachable target. `kind` names the condition.
+   * `status` shows the condition until it ends.
    */
   | {
       readonly event: 'condition-began'
@@ -152,7 +157,7 @@ export type ManagerAnnouncement =
       readonly code?: string
       readonly reason?: string
     }
-  /** The condition with this `kind` and subject has ended. */
+  /** A health condition has ended. `kind` and the other fields identify the condition. */
   | {
       readonly event: 'condition-ended'
       readonly kind: Condition['kind']
@@ -168,7 +173,7 @@ export type ManagerAnnouncement =
    * takes the time from its own certificate.
    */
   | { readonly event: 'clock-doubted'; readonly clock: string; readonly memberSince: string }
-  /** The manager uses the clock of this machine again. */
+  /** The clock of this machine is plausible again, so the manager uses the clock again. */
   | { readonly event: 'clock-believed'; readonly clock: string; readonly memberSince: string }
   /** This manager is now the leader. The leader runs the jobs that only one manager of the cluster may run. */
   | { readonly event: 'leading'; readonly nodeId: string }
@@ -181,14 +186,19 @@ export type ManagerAnnouncement =
   /** A caller on another machine had no valid operator identity. */
   | { readonly event: 'operator-refused'; readonly from: string; readonly code: string }
 
-/** Converts an event of the agent to the form that the node announces. */
+/**
+ * Converts the type of an agent's event to the type of the event that the node emits. The field `type` becomes `event`.
+ */
 type Told<Event> = Event extends { readonly type: infer Kind }
   ? { readonly event: Kind } & { readonly [Fact in Exclude<keyof Event, 'type'>]: Event[Fact] }
   : never
 
 export type NodeAnnouncement =
   | SharedAnnouncement
-  /** The node cannot refresh the operators' signed metadata. What it verified last stays in force until that expires. */
+  /**
+   * The node cannot refresh the operators' signed metadata. The node keeps using the last verified metadata until that
+   * metadata expires.
+   */
   | { readonly event: 'trust-refresh-failed'; readonly code: string; readonly reason: string }
   /** The node has refreshed the signed metadata after a failure. */
   | { readonly event: 'trust-refreshed' }
@@ -224,11 +234,11 @@ export type NodeAnnouncement =
     }
   /** The node has a new set of trusted root certificates. */
   | { readonly event: 'trust-bundle'; readonly serial: string; readonly notAfter: number }
-  /** The list of evicted nodes on disk could not be read. The node starts without one. */
+  /** The list of evicted nodes on disk could not be read. The node starts without that list. */
   | { readonly event: 'evictions-lost'; readonly code: string }
   /**
-   * `root` is the directory for the secrets of tasks. `swappable` means that the system can write them to its swap
-   * space. `isolation` is the isolation level of tasks.
+   * `root` is the directory for the secrets of tasks. `swappable` means that the system can write the secrets to its
+   * swap space. `isolation` is the isolation level of tasks.
    */
   | {
       readonly event: 'delivery'
@@ -239,14 +249,19 @@ export type NodeAnnouncement =
     }
   /** The worker accepts requests from other nodes at this address. */
   | { readonly event: 'serving'; readonly address: string }
-  /** The node has received its tasks and secrets. `secrets` and `tasks` say how many it has now. */
+  /**
+   * The node has received its tasks and secrets. `secrets` and `tasks` are the numbers of secrets and tasks that the
+   * node has now.
+   */
   | {
       readonly event: 'assigned'
       readonly kind: 'complete' | 'incremental'
       readonly secrets: number
       readonly tasks: number
     }
-  /** A task has started. `pid` is missing if a function runs the task. `image` names the content of a container. */
+  /**
+   * A task has started. `pid` is missing if a function runs the task. `image` identifies the image of a container task.
+   */
   | {
       readonly event: 'task-started'
       readonly taskId: string
@@ -271,10 +286,13 @@ export type NodeAnnouncement =
       readonly taskId: string
       readonly code: string
       readonly message: string
-      /** For unsigned work: the command line that signs it. Read it before you run it, since a manager chose the task. */
+      /**
+       * For a task that is not signed: the command line that signs the task. Read the command line before you run it,
+       * because a manager chose the task.
+       */
       readonly signWith?: string
     }
-  /** The end of a task could not be saved. After a restart the node may not remember it. */
+  /** The node could not save that a task has ended. After a restart, the node may not know that the task has ended. */
   | { readonly event: 'task-history-failed'; readonly taskId: string; readonly code: string; readonly message: string }
   /** A running task has new values of its secrets. */
   | { readonly event: 'secrets-updated'; readonly taskId: string }
@@ -284,8 +302,8 @@ export type NodeAnnouncement =
    */
   | { readonly event: 'secrets-delayed'; readonly taskId: string; readonly code: string; readonly message: string }
   /**
-   * A program of a task does not handle the signal for new secrets, or a shell delays its signal handler. The program
-   * gets the signal as soon as it handles it.
+   * A program of a task has no handler for the signal that announces new secrets, or a shell delays its signal handler.
+   * The program gets the signal as soon as the program can handle the signal.
    */
   | { readonly event: 'signal-unhandled'; readonly taskId: string }
   /**
@@ -301,8 +319,8 @@ export type NodeAnnouncement =
   /** Secret files of a running task had been deleted. The node has restored them. */
   | { readonly event: 'files-put-back'; readonly taskId: string }
   /**
-   * Deleted secret files of a running task could not be restored yet. Or the task's program cannot see the restored
-   * files, and is stopped.
+   * Deleted secret files of a running task could not be restored yet. The event is also emitted if the task's program
+   * cannot see the restored files. In that case the program is stopped.
    */
   | { readonly event: 'files-missing'; readonly taskId?: string; readonly code: string; readonly message: string }
   /** Secrets could not be removed from memory. The removal is tried again. */
@@ -318,8 +336,8 @@ export type NodeAnnouncement =
   /** The node removes the containers that a killed worker has left. */
   | { readonly event: 'leftover-containers'; readonly count: number }
   /**
-   * The container engine is away, or has failed to remove a container; the node tries again. With `IMAGE_UNAVAILABLE`,
-   * the task runs the image that the engine had.
+   * The container engine is unreachable, or has failed to remove a container. The node tries again. With
+   * `IMAGE_UNAVAILABLE`, the task runs the image that the engine has already stored.
    */
   | {
       readonly event: 'container-engine-failed'
@@ -330,12 +348,12 @@ export type NodeAnnouncement =
   /** The node has ended. `held` and `files` count the secrets and files that could not be removed. */
   | { readonly event: 'wiped'; readonly held: number; readonly files: number }
 
-/** An announcement with its time, in epoch milliseconds. */
+/** An event with its timestamp, in epoch milliseconds. */
 type At<Announcement> = Announcement & { readonly at: number }
 
 export type PeerRefusedEvent = Extract<SharedAnnouncement, { readonly event: 'peer-refused' }>
 
-/** The event that a slow reader gets in place of the events that it has missed. */
+/** The event that a slow consumer gets in place of the events that the consumer has missed. */
 export type Missed = At<Extract<SharedAnnouncement, { readonly event: 'missed' }>>
 
 /** An event of a manager. `event` names the kind. */
@@ -344,10 +362,10 @@ export type ManagerEvent = At<ManagerAnnouncement>
 /** An event of a node. `event` names the kind. */
 export type NodeEvent = At<NodeAnnouncement>
 
-/** The function by which the parts of a manager announce events. */
+/** The function with which the components of a manager emit events. */
 export type Announce = (announcement: ManagerAnnouncement) => void
 
-/** The function by which the parts of a node announce events. */
+/** The function with which the components of a node emit events. */
 export type AnnounceNodeEvent = (announcement: NodeAnnouncement) => void
 
 /** An event of any kind. */

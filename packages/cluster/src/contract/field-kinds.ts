@@ -7,7 +7,7 @@ export type TemplateSource = string | { readonly text: string; readonly format?:
 /** The kinds of fields, each with the type of its value in a program. */
 export interface FieldTypes {
   readonly boolean: boolean
-  /** A secret's value. It is the whole body of its request, and the other fields go into the query. */
+  /** A secret's value. The value is the whole body of the request, and the other fields go into the query string. */
   readonly bytes: string | Uint8Array
   /** A whole number. A flag accepts only numbers from 1 up. */
   readonly count: number
@@ -39,13 +39,14 @@ export interface FieldTypes {
 export type FieldKind = keyof FieldTypes
 
 /**
- * The rules for the values of one kind of field. Each function except `decode` gets a value that has the type `wanted`.
+ * The rules for the values of one kind of field. Each function except `decode` gets a value that already has the type
+ * which the field `wanted` names.
  */
 export interface FieldKindRules<Value> {
   readonly wanted: ExpectedType
   /**
-   * True if null is refused for this kind. For most kinds null is accepted, because commands of earlier releases send
-   * it for a missing value.
+   * True if null is refused for this kind of field. Most kinds accept null, because commands of earlier releases send
+   * null for a missing value.
    */
   readonly refusesNull?: true
   /** Copies a value, so that a later change by the program has no effect on the request. */

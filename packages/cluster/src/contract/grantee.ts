@@ -4,17 +4,20 @@ export type Grantee =
   | { readonly nodeId: string; readonly zone?: never }
 
 /**
- * The prefix of a reader id. A node that reads secrets without a task has a new reader id each time it starts. No id of
- * a task or a secret has this prefix.
+ * The prefix of a reader id, which identifies a node that reads secrets without a task. The node gets a new reader id
+ * at each start. No id of a task or a secret has this prefix.
  */
 export const READER_ID_PREFIX = 'leastwise-reader-'
 
-/** The label of a node's description that holds its reader id. */
+/**
+ * The label in a node's description that holds the node's reader id. The node uses this id to read secrets without a
+ * task.
+ */
 export const READER_LABEL = 'leastwise.reader'
 
 /**
- * Returns the id under which a value is sent to a node that reads it without a task. The node's reports use this id in
- * place of a task id.
+ * Returns the id under which a secret's value is sent to a node that reads the secret without a task. The node's
+ * reports use this id in place of a task id.
  */
 export const valueIdForReader = (readerId: string, secretId: string): string => `${readerId}.${secretId}`
 

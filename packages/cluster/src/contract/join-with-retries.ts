@@ -8,11 +8,14 @@ const JOIN_RETRY_PAUSE_MS = 2000
 /** The options with which a first join waits for a manager that is not running yet. */
 export interface JoinWaitOptions {
   readonly waitForManagerMs?: number | undefined
-  /** Returns the current addresses of managers. It is called before each further round of attempts. */
+  /** Returns the current addresses of managers. The function is called before each new round of join attempts. */
   readonly findManagers?: (() => readonly string[]) | undefined
 }
 
-/** A node that joins by a rule has no token, so a wrong digest needs another message. */
+/**
+ * Makes one attempt to join. For a node that joins by a join rule, `CA_DIGEST_MISMATCH` gets a different message,
+ * because that node has no token.
+ */
 async function joinOnce(options: JoinOptions): Promise<NodeCredentials> {
   try {
     return await joinCluster(options)
@@ -27,8 +30,8 @@ async function joinOnce(options: JoinOptions): Promise<NodeCredentials> {
 }
 
 /**
- * Joins as `joinCluster` does. While no manager can be reached, it tries all addresses again until `waitForManagerMs`
- * has passed. All attempts use the same key, so a retry after a lost answer does not count as a second use of the
+ * Joins as `joinCluster` does. While no manager can be reached, tries all addresses again until `waitForManagerMs` has
+ * passed. All attempts use the same private key, so a retry after a lost answer does not count as a second use of the
  * token.
  */
 export async function joinWithRetries(

@@ -6,7 +6,10 @@ export interface PinnedSecret {
   readonly version: number
 }
 
-/** A secret's file with a version, an owner or a mode. With only a name, it means the same as that string. */
+/**
+ * A secret's file with a version, an owner or a mode. An object with only a name is equivalent to passing that name as
+ * a string.
+ */
 export interface SecretFile extends Partial<PinnedSecret> {
   readonly name: string
   /** The owner of the file. The default is the user of the task. */
@@ -17,9 +20,10 @@ export interface SecretFile extends Partial<PinnedSecret> {
 }
 
 /**
- * A new task. It runs on the named node, or else on the ready worker with the fewest tasks, in one zone or in any zone.
- * That worker can run the task, may have its secrets, is not drained, and is below its limit of tasks. A task waits on a
- * named node that is away or at its limit.
+ * A new task. The task runs on the named node. If no node is named, the task runs on the ready worker with the fewest
+ * tasks, in the given zone or in any zone. That worker must be able to run the task, and be allowed to have the task's
+ * secrets. The worker must also not be drained, and be below its limit of tasks. If the named node is disconnected or
+ * at its limit, the task waits.
  *
  * Handlers, keys and time limits need managers of release 0.3. Older workers get no task with a handler or a time
  * limit.
@@ -27,38 +31,39 @@ export interface SecretFile extends Partial<PinnedSecret> {
  * In a `.env` template, the worker chooses the quotes, so that `node --env-file`, `dotenv` and a shell read the same
  * value. Write `PASSWORD={{ db }}` or `PASSWORD="{{ db }}"`: both give the same.
  *
- * - **A value that those readers read differently,** such as `A=x password={{ db }}` without quotes, can hold only a
- *   secret of letters, digits and `% + , - . / : = @ _`.
+ * - **A value that those three parsers read differently,** such as `A=x password={{ db }}` without quotes, can hold
+ *   only a secret of letters, digits and `% + , - . / : = @ _`.
  * - **A file that only a shell reads** can hold every value with the format `shell`. That is also the format if the
  *   command of the task has `. "$LEASTWISE_SECRETS_DIR/FILE"` or the like, and names neither `--env-file` nor `dotenv`.
  * - **A value with a variable,** such as `"u:{{ db }}@${HOST}"`, cannot hold a secret with `"`, `$`, `\` or a backtick.
- * - **A file with syntax of a shell,** such as `set -a`, refuses only a zero byte.
- *   A value that does not suit all three readers is written for the shell.
+ * - **A file with syntax of a shell,** such as `set -a`, refuses only a zero byte. A value that does not suit all three
+ *   parsers is written for the shell.
  * - **A worker of release 0.2** writes single quotes for a shell. Node and `dotenv` then misread a value with an
  *   apostrophe.
  *
  * Without quotes, the format `ini` takes only values that Python's `configparser` and other programs read alike. Double
- * quotes hold more, but `configparser` keeps them as a part of the value. For Python, leave the quotes out and give the
- * format `configparser`. It writes `%` as `%%`, as `ConfigParser` expects and `RawConfigParser` does not. A worker of
- * release 0.2 does not know that format.
+ * quotes allow more values, but `configparser` keeps the quotes as a part of the value. For Python, leave the quotes
+ * out and give the format `configparser`. That format writes `%` as `%%`, as `ConfigParser` expects and
+ * `RawConfigParser` does not. A worker of release 0.2 does not know that format.
  *
- * The `secretSignal` goes to the topmost processes of the task that handle it, including programs that a function has
- * started. Each of these programs is responsible for its child processes. Launchers such as `npm`, `node --run`,
- * `timeout`, `sudo` and `tini` are skipped. A shell is skipped too, unless it has a `trap` for that signal. Such a
- * shell gets the signal, and must forward it. A trap does not count if it also serves `TERM`, `INT` or `EXIT`, or if it
- * has `exit` and the shell runs a program.
+ * The `secretSignal` goes to the highest processes in the task's process tree that handle the signal, including
+ * programs that a function has started. Each of these programs is responsible for its child processes. Launchers such
+ * as `npm`, `node --run`, `timeout`, `sudo` and `tini` are skipped. A shell is skipped too, unless it has a `trap` for
+ * that signal. Such a shell gets the signal, and must forward it. A trap does not count if the trap also handles
+ * `TERM`, `INT` or `EXIT`, or if the trap calls `exit` and the shell runs a program.
  *
  * After two seconds, `leastwise status` reports the task as held back, for as long as one of these cases lasts:
  *
  * - **A program does not handle the signal,** even if another program of the task does. The program gets the signal as
- *   soon as it handles it. Tools such as `sleep`, `tee` and `cat` hold nothing back.
+ *   soon as the program has a handler. Tools such as `sleep`, `tee` and `cat` never cause this report.
  * - **A shell defers its trap** until a command in the foreground ends. Write `COMMAND & wait`. For bash, the worker
  *   can usually find that command in the script. If the worker is not sure, it reports the task as held back.
  *
  * The worker can see that a process catches a signal, but not how the process reacts. These limits remain:
  *
- * - A program in Go or Java, or a launcher that the worker does not know, may catch the signal only to end.
- * - A program that does not handle the signal counts as a launcher if a program below it does.
+ * - A program in Go or Java, or a launcher that the worker does not know, may catch the signal and then exit.
+ * - A program that does not handle the signal counts as a launcher if one of its descendant processes handles the
+ *   signal.
  * - If a shell also catches `TERM`, as bash does with a trap on `EXIT`, the text of its script decides. A trap in a
  *   sourced file, or in a script that the worker may not read, is then missed. A trap in a branch or a function that
  *   the shell has not run is taken as set, and the signal ends such a bash.
@@ -69,9 +74,10 @@ export interface NewTask {
   /** The service that the task belongs to. A secret can be restricted to certain services. */
   readonly service?: string
   /**
-   * Makes the call safe to repeat. While a task with this key is in the list, also after its end, the call returns that
-   * task and creates none. `tasks.remove` frees the key, and so does the limit of the task history. A key has 1 to 256
-   * printable characters, and is no secret.
+   * An idempotency key, which makes the call safe to repeat. While a task with this key is in the task list, the call
+   * returns that task and creates no new task. This includes a task that has ended. The key can be used again after
+   * `tasks.remove`, or after the task history's limit has removed the task. A key has 1 to 256 printable characters,
+   * and is not secret.
    */
   readonly key?: string
   /** The name under which a node has registered the function: `node.run(NAME, fn)`. The `spec` is optional then. */
@@ -80,7 +86,7 @@ export interface NewTask {
   readonly spec?: unknown
   /**
    * The container image that the task runs, on a node with the option `containers`. A `command` then replaces the
-   * command of the image, and a variable cannot hold a secret.
+   * command of the image, and an environment variable cannot hold a secret.
    */
   readonly image?: string
   /** A command that the node runs without a task handler. */
@@ -93,17 +99,18 @@ export interface NewTask {
   /** JWTs and a certificate, with which the task logs in to other servers as its `service`. */
   readonly identity?: TaskIdentity
   /**
-   * A signal, such as `SIGHUP`, that the program gets when its secrets have new values. It is sent only if the program
-   * handles that signal.
+   * A signal, such as `SIGHUP`, that the program gets when its secrets have new values. The signal is sent only if the
+   * program has a handler for it.
    */
   readonly secretSignal?: string
   /**
    * The time that the task gets to stop, after SIGTERM or after its abort signal fires. The default is ten seconds, and
    * the maximum is one hour. With 0 the task is killed at once.
    *
-   * A shell or `npm start` around the program is paused until the program has ended, so it starts no further command.
-   * The task has the program's exit code; a worker that is root needs `CAP_SYS_PTRACE` to read it there. Signed work
-   * can have any grace period, unless its signature has one.
+   * If a shell or `npm start` has started the program, that parent is paused until the program has ended. So the parent
+   * starts no further command. The task gets the program's exit code. A worker that runs as root needs `CAP_SYS_PTRACE`
+   * to read the exit code in that case. A signed task can have any grace period, unless the signature specifies a grace
+   * period.
    *
    * During an upgrade, a worker of release 0.2 kills at once, and a manager of release 0.2 gives every task two
    * seconds.
@@ -113,8 +120,9 @@ export interface NewTask {
    * The longest time that the task may run, counted from its start. The node then stops the task within its grace
    * period, also while no manager can be reached. The task is `failed` in any case, and its message names the limit.
    *
-   * A function cannot be killed. If it ignores its abort signal, it is `abandoned` after the grace period. Its programs
-   * are killed and its secrets wiped, but its code runs on, and no longer counts toward the node's `maxTasks`.
+   * A function cannot be killed. A function that ignores its abort signal is `abandoned` after the grace period. The
+   * programs that the function started are killed, and its secrets are wiped. The function keeps running, but no longer
+   * counts toward the node's `maxTasks`.
    */
   readonly timeoutMs?: number
   /**

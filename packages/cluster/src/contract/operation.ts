@@ -5,8 +5,8 @@ export interface OperationField {
   readonly kind: FieldKind
   readonly optional?: true
   /**
-   * The field's name in a request, if it differs from the name in a program. Never change it, because commands of
-   * earlier releases send it.
+   * The field's name in a request, if that differs from the name in the API. Never change this name, because commands
+   * of earlier releases send it.
    */
   readonly wire?: string
   /**
@@ -19,7 +19,7 @@ export interface OperationField {
    * no limit.
    */
   readonly unlimited?: true
-  /** If set, the method fills in this field itself. The reference then does not list the field for programs. */
+  /** If set, the method fills in this field itself. The API reference then does not list the field. */
   readonly isSetByMethod?: true
   /** The placeholder of a positional argument of the command, such as `NAME|ID`. */
   readonly argument?: string
@@ -27,7 +27,10 @@ export interface OperationField {
   readonly flag?: string
   /** The explanation of the flag. */
   readonly help?: string
-  /** In place of `flag`: several flags with their explanations, which the command itself combines to the field. */
+  /**
+   * An alternative to `flag`: several flags with their explanations. The command combines these flags into the value of
+   * the field.
+   */
   readonly flags?: readonly (readonly [flag: string, help: string])[]
   /** The strings that the flag accepts for a duration of zero. If absent, the flag refuses zero. */
   readonly zero?: RegExp
@@ -49,11 +52,11 @@ export interface AnyOperation {
   /** The URL path of the operation's request. */
   readonly path: string
   /**
-   * - `call` gives one answer, after the manager has caught up with the log.
+   * - `call` gives one answer, after the manager has read the newest entries of the log.
    * - `read` works like `call` for a request from another process. In the manager's own process, the method returns
    *   synchronously.
    * - `list` is a `read` whose answer can come in pages.
-   * - `stream` gives an answer in parts.
+   * - `stream` gives an answer as a sequence of messages.
    */
   readonly form: 'call' | 'list' | 'read' | 'stream'
   /** The method that programs call, or the reason why there is none. */
@@ -62,7 +65,8 @@ export interface AnyOperation {
   /** Operators on other machines are refused, because the operation names a file of the manager's machine. */
   readonly isLocalOnly?: true
   /**
-   * If set, the fields are sent in the query string. Every operation with a field of the kind `bytes` also does this.
+   * If set, the fields are sent in the query string. An operation with a field of the kind `bytes` always uses the
+   * query string.
    */
   readonly inQuery?: true
   /**
@@ -77,9 +81,13 @@ export interface AnyOperation {
  */
 export interface OperationDefinition<Input, Answer> extends AnyOperation {
   readonly fields: OperationFields<Input>
-  /** Checks the fields of a method against each other. It throws a `TypeError`. */
+  /**
+   * Checks that the fields of a method's input are consistent with each other. Throws a `TypeError` if they are not.
+   */
   readonly validate?: (input: Input) => void
-  /** This field is never set. It only declares the type of the answer, or of each part of a streamed answer. */
+  /**
+   * This field is never set. The field only declares the type of the answer, or of each message of a streamed answer.
+   */
   readonly answer?: Answer
 }
 
@@ -99,7 +107,10 @@ export interface StreamOperation<Input, Part> extends OperationDefinition<Input,
 export interface ListInput {
   /** The filters, each as `NAME=VALUE`. */
   readonly filters?: readonly string[]
-  /** Asks for the page after this key, which is empty for the first page. Without it, the answer is the whole list. */
+  /**
+   * The cursor after which the requested page starts. The cursor is empty for the first page. Without this field, the
+   * answer is the whole list.
+   */
   readonly after?: string
 }
 

@@ -2,8 +2,8 @@ import { systemDigest } from '@leastwise/identity/node'
 import type { SecretReportState } from '@leastwise/swarm'
 
 /**
- * A record that a task or a node received, started to use or wiped a version of a secret. It holds no part of the
- * value.
+ * A record that a task or a node received, started to use or wiped a version of a secret. A receipt holds no part of
+ * the value.
  */
 export interface Receipt {
   /** The sequence number of the receipt, from 1. */
@@ -11,8 +11,9 @@ export interface Receipt {
   /** The time at which the manager recorded the receipt, in epoch milliseconds. */
   readonly at: number
   /**
-   * `granted` means that the manager gives the version to the task, node or zone that the receipt names, or else to all
-   * readers of the secret. The node reports the other states.
+   * `granted` means that the manager gives the version to the task, node or zone that the receipt names. If the receipt
+   * names none of these, the version goes to all tasks and nodes that read the secret. The node reports the other
+   * states.
    */
   readonly state: SecretReportState | 'granted'
   readonly secretId: string
@@ -37,8 +38,8 @@ export interface Receipt {
 export const INITIAL_CHAIN_HASH: string = '0'.repeat(64)
 
 /**
- * Returns the next value of the hash chain, in hexadecimal. It is computed from the previous value and the receipt's
- * JSON line.
+ * Returns the next value of the hash chain, in hexadecimal. The value is computed from the previous value and the
+ * receipt's JSON line.
  */
 export const nextChainHash = (before: string, line: string): string =>
   Buffer.from(systemDigest.sha256(Buffer.from(`${before}\n${line}`))).toString('hex')
@@ -65,7 +66,7 @@ export interface ReceiptsFileSignature {
   readonly certificates: string
 }
 
-/** The verified facts of a valid file of receipts. */
+/** The result of verifying a valid file of receipts. */
 export interface ReceiptsCheck extends ReceiptsFileHeader, Pick<ReceiptsFileSignature, 'hash' | 'last' | 'signedAt'> {
   /** The manager that signed the file. */
   readonly managerId: string

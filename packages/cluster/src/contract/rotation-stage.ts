@@ -12,7 +12,8 @@ export interface RotationStage {
 }
 
 /**
- * Follows rollbacks back to the version that first had this value. Returns `version` itself if there was no rollback.
+ * Returns the version that first had the value of `version`. A rollback copies an earlier value into a new version, so
+ * the function follows these copies. Returns `version` itself if there was no rollback.
  */
 export function findOriginalVersion(versions: readonly SecretVersion[], version: number): number {
   const from = versions.find(({ valueVersion }) => valueVersion === version)?.from
@@ -49,9 +50,15 @@ export interface TaskAwaitedByRotation {
   readonly nodeId: string
   /** Present if a node reads the secret without a task. `taskId` is then the id of the node. */
   readonly isNode?: true
-  /** True if the task has the value and may be using it, but has not confirmed that. */
+  /**
+   * True if the task has received the value, but has not confirmed that it uses the value. The task may already be
+   * using the value.
+   */
   readonly hasIt: boolean
-  /** The task has the other value in a variable, which cannot change while it runs. */
+  /**
+   * Present if the task has the secret's other value in an environment variable. A variable cannot change while the
+   * task runs.
+   */
   readonly inVariable?: true
   /** The reason why the node does not deliver the value to the task. */
   readonly refused?: string
@@ -67,8 +74,8 @@ export interface RotationEnd {
   /** The value that tasks have now. The other value is erased. */
   readonly value: 'former' | 'new'
   /**
-   * The ids of the tasks and nodes that have the value but did not confirm that they use it. The list is empty unless
-   * the rotation ended with `continue`.
+   * The ids of the tasks and nodes that have the value but did not confirm that they use the value. The list is empty
+   * unless the rotation ended with `continue`.
    */
   readonly unconfirmed: readonly string[]
 }
@@ -77,18 +84,19 @@ export interface RotationEnd {
  * Options for the rotation of a secret.
  *
  * If a rotation is continued before tasks have switched to the new value, `change` runs again with another new value.
- * After the switch, `continue` does not wait for a task that has the value and does not confirm that it uses it. The
- * command names those tasks in its last line.
+ * After the switch, `continue` does not wait for a task that has the value and does not confirm the use of the value.
+ * The command names those tasks in its last line.
  *
  * A rotation that is being undone keeps that direction: another `back` waits again, and `continue` ends the rotation
  * with the old value. The manager's log stores the step and the direction, so you can repeat a command that was killed,
  * also at another manager. `rotation.value` of the answer says which value tasks have, `new` or `former`. The command
- * prints it in its last line. If its standard input stays open, the command says after two seconds that it waits.
+ * prints that result in its last line. If standard input stays open, the command reports after two seconds that it is
+ * waiting for input.
  */
 export interface RotateSecret<Value extends string | Uint8Array = string> {
   /**
-   * Makes the new value valid at its source, in addition to the former value. It is required until tasks have switched
-   * to the new value. It is called again if the rotation is continued before that switch.
+   * Makes the new value valid at the secret's source, in addition to the former value. This function is required until
+   * tasks have switched to the new value. The function is called again if the rotation is continued before that switch.
    */
   readonly change?: (news: { readonly next: Value; readonly signal: AbortSignal }) => Promise<void>
   /** The new value. The default is a random string of 25 letters and digits. */

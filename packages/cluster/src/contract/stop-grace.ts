@@ -3,7 +3,9 @@ import type { Clock } from '@leastwise/identity'
 /** The time between SIGTERM and SIGKILL, unless the task sets its own grace period. */
 export const DEFAULT_STOP_GRACE_MS = 10_000
 
-/** The longest grace period. Workers enforce it too, so that a manager cannot prevent a worker from stopping. */
+/**
+ * The longest grace period. Workers also enforce this limit, so that a manager cannot prevent a worker from stopping.
+ */
 // Limit (Secrets and tasks): grace period of a task that is stopped | 10 seconds, or `task run --stop-grace` up to 1 hour | `TASK_INVALID`
 export const MAX_STOP_GRACE_MS = 3_600_000
 
@@ -13,7 +15,10 @@ export interface Stoppable {
   readonly exited: Promise<unknown>
 }
 
-/** Sends SIGTERM, and SIGKILL unless the work exits within the grace period. A period of 0 sends only SIGKILL. */
+/**
+ * Sends SIGTERM. Then sends SIGKILL, unless the program or function ends within the grace period. With a grace period
+ * of 0, only SIGKILL is sent.
+ */
 export function stopGracefully({ signal, exited }: Stoppable, graceMs: number, clock: Pick<Clock, 'sleep'>): void {
   const kill = (): void => {
     signal('SIGKILL')

@@ -3,10 +3,10 @@ import { formatDuration } from '../system/duration.ts'
 /** The status message of a task whose worker is stopping. That worker accepts no new tasks. */
 export const WORKER_STOPPING_MESSAGE = 'the worker stops'
 
-/** Part of the error of a task that failed because its worker was stopped. */
+/** Text in the error message of a task that failed because its worker was stopped. */
 export const WORKER_STOPPED_ERROR_TEXT = 'when its worker was stopped'
 
-/** Part of the error of a task that has run for too long. */
+/** Text in the error message of a task that has exceeded its time limit. */
 export const TIME_LIMIT_ERROR_TEXT = 'after its time limit'
 
 export const formatTimeLimit = (ms: number): string => (ms % 1000 === 0 ? formatDuration(ms) : `${ms} ms`)

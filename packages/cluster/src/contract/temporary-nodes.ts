@@ -2,8 +2,7 @@ const MINUTE_MS = 60_000
 const DAY_MS = 86_400_000
 
 /**
- * The shortest `removeAfterMs`. A node that has lost its connection needs up to half a minute to notice that and to
- * reconnect.
+ * The smallest allowed `removeAfterMs`. A node needs up to half a minute to notice a lost connection and to reconnect.
  */
 // Limit (Members): shortest time away after which a temporary node is removed | $ | `USAGE`
 export const MIN_REMOVE_AFTER_MS: number = MINUTE_MS

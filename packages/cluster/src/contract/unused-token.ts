@@ -12,7 +12,7 @@ import { ClusterError, errorCodeOf } from '../errors.ts'
 
 /** Options for checking the join token of a node or manager that already has an identity. */
 export interface UnusedTokenOptions extends LinkOptions {
-  /** Throws if there is no token. */
+  /** Returns the join token. Throws if there is no token. */
   readonly token: () => string
   /** The addresses that were given with the token. */
   readonly addresses: readonly string[]
@@ -25,7 +25,10 @@ export interface UnusedTokenOptions extends LinkOptions {
   readonly signal: AbortSignal
 }
 
-/** The start waits this long for the managers. The check then continues in the background. */
+/**
+ * At startup, the node waits this long for the managers to answer. After this time, the check continues in the
+ * background.
+ */
 const STARTUP_TOKEN_CHECK_WAIT_MS = 2000
 /** The first pause between attempts while no manager answers. The pause doubles up to `MAX_PAUSE_MS`. */
 const FIRST_PAUSE_MS = 1000
@@ -85,12 +88,12 @@ async function identifyClusterAt(
     (await isVerifiedManager(address, { kind: 'bundle', trustBundle: bundle.pem }, given)) !== true
   )
     return null
-  // The first check is repeated, because it may have failed on an expired certificate that a manager of this cluster
-  // has since replaced.
+  // The check against this node's own cluster is repeated. The first attempt may have failed on an expired certificate,
+  // which a manager of this cluster has since replaced.
   return (await isOwn()) === false ? 'token' : null
 }
 
-/** Asks the managers which cluster they belong to. Returns false if no manager has given a verified answer. */
+/** Asks the managers which cluster they belong to. Returns false if no answer could be verified. */
 async function checkTokenWithManagers(token: string, given: UnusedTokenOptions): Promise<boolean> {
   const found = await Promise.all(
     given.addresses.map(async (address) => await identifyClusterAt(address, token, given)),

@@ -15,7 +15,7 @@ export interface OperatorCall {
   readonly body?: Uint8Array | object
 }
 
-/** A request as the manager has read it. */
+/** A request, after the manager has parsed it. */
 export interface OperatorRequest {
   readonly query: URLSearchParams
   readonly bytes: Uint8Array
@@ -27,7 +27,8 @@ export interface OperatorRequest {
 export type RequestResponder = (request: OperatorRequest) => unknown
 
 /**
- * An answer that is streamed part by part, until it ends or the signal aborts. No other kind of answer is a function.
+ * An answer that is a stream of messages. The stream runs until it ends or the signal aborts. This is the only kind of
+ * answer that is a function.
  */
 export type StreamedAnswer<Part = unknown> = (signal: AbortSignal) => AsyncIterable<Part> | Iterable<Part>
 
@@ -74,8 +75,8 @@ function parseBody(bytes: Uint8Array): ReadonlyMap<string, unknown> {
 const FIELD_NAME_PATTERN = /^[A-Za-z]{1,24}$/
 
 /**
- * Refuses a field that the operation does not know. Such a field often sets a limit, which would otherwise be silently
- * ignored.
+ * Refuses a field that the operation does not know. Such a field often sets a limit, and without this check the limit
+ * would be silently ignored.
  */
 function refuseUnknownFields(place: string, given: Iterable<string>, known: readonly string[]): void {
   for (const name of given) {

@@ -9,8 +9,8 @@ export interface EventCount {
 }
 
 /**
- * At most this many combinations of event kind and code are counted separately. An application may refuse peers with
- * its own codes, so peers can influence the number of codes.
+ * At most this many combinations of event kind and code are counted separately. A limit is needed because peers can
+ * influence the number of codes: an application may refuse peers with codes that the application defines.
  */
 const MAX_EVENT_COUNTERS = 1000
 const ERROR_CODE_PATTERN = /^[A-Z][A-Z0-9_]{0,63}$/

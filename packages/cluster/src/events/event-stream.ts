@@ -5,12 +5,15 @@ import { sleepUntilWoken } from '../system/sleepers.ts'
 import { createEventCounts, type EventCount } from './event-counts.ts'
 import { callListener } from './listener.ts'
 
-/** How many events are kept for readers that start late or are slow. */
+/** How many events are buffered for consumers that start late or are slow. */
 export const MAX_BUFFERED_EVENTS = 1000
 /** The limit on the total size of the buffered events, in characters. */
 export const MAX_BUFFERED_CHARS: number = 1024 * 1024
 
-/** The events of one manager or node. All readers share the kept events, so a slow reader needs no extra memory. */
+/**
+ * The events of one manager or node. All consumers share one buffer of events, so a slow consumer needs no extra
+ * memory.
+ */
 export interface EventStream<Told extends Announcement> {
   readonly announce: (announcement: Told) => void
   /** Yields the recent events, and then each new one until the stream is closed. */
@@ -22,7 +25,7 @@ export interface EventStream<Told extends Announcement> {
   readonly recent: () => readonly (Told & { readonly at: number })[]
   /** Returns how many events of each kind and code have occurred. */
   readonly counts: () => readonly EventCount[]
-  /** Ends the stream. Readers finish after the kept events. */
+  /** Ends the stream. Consumers still get the buffered events, and then finish. */
   readonly close: () => void
 }
 
@@ -41,9 +44,9 @@ export function createEventStream<Told extends Announcement>(
   const wakeAll = (): void => {
     for (const wake of [...sleepers]) wake()
   }
-  /** The kept events, in order. A gap in the numbers means that an event was dropped. */
+  /** The buffered events, in order. A gap in the numbers means that an event was dropped. */
   const kept: { readonly number: number; readonly event: Event; readonly chars: number }[] = []
-  /** How many events of each kind are kept. */
+  /** The number of buffered events of each kind. */
   const kinds = new Map<string, number>()
   const counts = createEventCounts()
   let [total, chars, isClosed] = [0, 0, false]
@@ -54,8 +57,8 @@ export function createEventStream<Told extends Announcement>(
     else kinds.set(kind, left)
   }
   /**
-   * A burst of events of one kind replaces only older events of the same kind. An example is the refusals of a peer
-   * that keeps retrying.
+   * Drops one event from the buffer. If events of this kind fill more than half of the buffer, the oldest event of this
+   * kind is dropped. So a burst, such as the refusals of a peer that keeps retrying, does not replace all other events.
    */
   const makeRoom = (kind: string): void => {
     const isSame = ({ event }: (typeof kept)[number]): boolean => event.event === kind

@@ -51,8 +51,8 @@ interface WaitingRequest {
 }
 
 /**
- * Gives the code `PEER_HUNG_UP` to a connection that closes before the response. In TLS 1.3, a refused client sees only
- * that the connection closes.
+ * Sets the error code `PEER_HUNG_UP` when a connection closes before the response arrives. In TLS 1.3, a client that
+ * the server refuses sees only a closed connection.
  */
 function addHangUpErrorCode(request: ClientRequest): void {
   let isAnswered = false
@@ -73,8 +73,8 @@ function addHangUpErrorCode(request: ClientRequest): void {
 }
 
 /**
- * TLS refuses a node of another role because its server name does not match. This function gives that error the same
- * code as a wrong zone.
+ * Sets the error code `PEER_WRONG_ZONE` when the peer has the wrong role. TLS itself reports that case as a mismatch of
+ * the server name.
  */
 function addWrongRoleErrorCode(hot: HotTls, role: Role): void {
   const { dial } = hot
@@ -99,8 +99,8 @@ const createNodeIdCheck =
   }
 
 /**
- * Returns a function that creates a `HotTls` view for each peer check. All views use one shared `HotTls`, which holds
- * no reference to them. So the view for a node that is no longer called can be garbage-collected.
+ * Returns a function that wraps one shared `HotTls` with a peer check. The shared `HotTls` holds no reference to these
+ * wrappers. So the wrapper for a node that is no longer called can be garbage-collected.
  */
 function createSharedTlsViews(guardedBy: (check: PeerCheck) => HotTls): (check: PeerCheck) => HotTls {
   const checks = new WeakMap<object, PeerCheck>()
@@ -119,8 +119,8 @@ function createSharedTlsViews(guardedBy: (check: PeerCheck) => HotTls): (check: 
 }
 
 /**
- * The shared agents of at most this many individual nodes are cached. An agent that is dropped from the cache still
- * works.
+ * The maximum number of cached HTTP agents for calls to individual nodes. An agent still works after its removal from
+ * the cache.
  */
 const MAX_CACHED_NODE_AGENTS = 4096
 
@@ -145,7 +145,7 @@ function checkClientSettings(call: string, name: string, settings: unknown): voi
 /**
  * Creates the client methods of {@link ServiceTls}.
  *
- * @param guardedBy - Returns the TLS for connections whose peer passes `check`.
+ * @param guardedBy - Returns the TLS configuration for connections whose peer passes `check`.
  * @param ended - Returns the error for all further requests; null while requests are allowed.
  */
 export function createServiceClients(

@@ -30,8 +30,9 @@ export function toPublicPeer(peer: PeerIdentity | null): Peer | null {
 }
 
 /**
- * The result of checking an open connection. `drain` lets it finish its requests and then closes it: the connection was
- * valid at its start, and only a renewal or a planned rotation has made it outdated.
+ * The result of checking an open connection. `drain` means that the connection may finish its requests and is then
+ * closed. This applies to a connection that was valid when it opened, and is outdated only because of a certificate
+ * renewal or a planned root rotation.
  */
 export type ConnectionVerdict = 'drain' | 'stay'
 
@@ -49,28 +50,31 @@ export type CreateConnectionVerifier = () => ConnectionVerifier
 /** Throws to refuse the peer of a new connection. */
 export type PeerCheck = (peer: PeerIdentity | null, socket: TLSSocket) => void
 
-/** Reports a connection that was refused or cut. */
+/** Reports a connection that was refused, or that was closed because its peer is no longer authorized. */
 export type ReportRefusal = (error: unknown, address: string, found: PeerIdentity | null) => void
 
-/** The TLS of one server, or of the clients of one target. */
+/** The TLS configuration of one server, or of all clients that call one target (a zone or a role). */
 export interface VerifiedTls {
   readonly hot: HotTls
-  /** Like {@link HotTls.serve}. The returned function also unregisters this TLS. */
+  /** Like {@link HotTls.serve}. The returned function also unregisters this TLS configuration. */
   readonly serve: (server: Server) => () => void
 }
 
-/** All connections between services that one node or manager has. */
+/** Tracks all service-to-service connections of one node or manager. */
 export interface ServiceConnections {
   /**
-   * Creates a separate TLS for each `check`, so that a connection is checked only by its own rule. `check` throws to
-   * refuse a peer.
+   * Creates a separate TLS configuration for each `check`, so that each connection is verified only by its own `check`.
+   * `check` throws to refuse a peer.
    */
   readonly guardedBy: (check: PeerCheck, refused: ReportRefusal) => VerifiedTls
-  /** Accepts a socket, or the proxy that HTTP/2 puts in its place. */
+  /**
+   * Returns the peer of a connection. The argument is a socket, or the proxy object that HTTP/2 uses instead of the
+   * socket.
+   */
   readonly peerOn: (socket: object | undefined) => Peer | null
   /** Switches to a new identity. Connections with the former certificate finish their requests and are then closed. */
   readonly update: (identity: TlsIdentity) => void
-  /** Verifies every open connection again. Returns how many were cut. */
+  /** Verifies every open connection again. Returns the number of connections that were closed as a result. */
   readonly recheck: () => number
   /** Closes all connections. From now on every request fails with this error, and every caller is refused. */
   readonly end: (reason: Error) => void
@@ -79,8 +83,8 @@ export interface ServiceConnections {
 }
 
 /**
- * How long an evicted node waits before it closes its connections. Its peers learn of the eviction at about the same
- * time. They should close the connections first, because a peer emits no event for a connection that is already closed.
+ * How long an evicted node waits before it closes its connections. The peers learn of the eviction at about the same
+ * time, and should close the connections first. A peer emits no refusal event for a connection that is already closed.
  */
 const EVICTION_CLOSE_DELAY_MS = 2000
 
@@ -89,13 +93,13 @@ export function createServiceConnections(first: TlsIdentity, door: CreateConnect
   let ended: Error | null = null
   const all = new Set<OwnedHotTls>()
   /**
-   * The open connections with nodes. Each function verifies its connection again, and returns true if it has closed the
-   * connection.
+   * The open connections to other nodes. Each value is a function that verifies the connection again, and returns true
+   * if the connection was closed as a result.
    */
   const open = new Map<TLSSocket, () => boolean>()
   const anonymous = new Set<TLSSocket>()
-  // The peer is stored on the socket, so it is visible through the HTTP/2 proxy. Each identity has its own symbol, so
-  // it sees only the peers that it has admitted.
+  // The symbol under which the peer is stored on the socket. A property of the socket is also visible through the
+  // HTTP/2 proxy object. Each node or manager has its own symbol, and so sees only the peers that it has admitted.
   const place = Symbol('peer')
 
   const guardedBy: ServiceConnections['guardedBy'] = (check, refused) => {
@@ -116,7 +120,7 @@ export function createServiceConnections(first: TlsIdentity, door: CreateConnect
       })
     }
     const admit = (socket: TLSSocket): void => {
-      // On a server, the connection was registered by the underlying TCP socket.
+      // On a server, the connection was registered under the underlying TCP socket, not under the TLS socket.
       const rules = begun.get(socket) ?? begun.get(Reflect.get(socket, '_parent') as object) ?? door()
       const address = socket.remoteAddress ?? ''
       let peer: PeerIdentity | null = null
@@ -186,9 +190,9 @@ export interface CurrentTrustProvider<Trust> {
 }
 
 /**
- * Verifies one connection against the current trusted roots. After a planned root rotation, a connection that fails
- * gets a second check. That check uses the roots with which the connection last passed, or with which it started. If it
- * passes, the verdict is `drain`.
+ * Verifies one connection against the current trusted roots. After a planned root rotation, a connection that fails is
+ * checked a second time. The second check uses the roots of the connection's last successful check, or else the roots
+ * from when the connection opened. If the second check passes, the verdict is `drain`.
  */
 export function createConnectionTrustCheck<Trust>({ present, formerRootsDrain }: CurrentTrustProvider<Trust>) {
   let known = present()

@@ -17,7 +17,7 @@ import {
 import { createGrpcService } from './service-grpc.ts'
 import type { Admission, Connection, Refusal, ServiceTls } from './service-types.ts'
 
-/** {@link ServiceTls}, with the methods by which its node or manager controls it. */
+/** A {@link ServiceTls} with additional internal methods for the node or manager that owns it. */
 export interface ManagedServiceTls extends Pick<ServiceConnections, 'end' | 'recheck' | 'update'> {
   readonly tls: ServiceTls
 }
@@ -43,7 +43,8 @@ function selectSecureContext(this: unknown, name: string, done: (error: null, co
       'A server with tls.serverOptions accepts no caller until tls.serve(server, { admit }) is called.',
     )
   }
-  // Without `serve` no caller is checked, so the application's certificates are not used either.
+  // If `serve` was not called, the server does not check its clients. The certificates from `server.addContext` are
+  // therefore not used in that case.
   const contexts = server !== undefined && registeredServers.has(server) ? server._contexts : undefined
   done(null, contexts?.findLast(([pattern]) => pattern.test(name))?.[1])
 }
@@ -82,7 +83,7 @@ export function createServiceTls(
     }
 
   const own = {
-    // The certificate is added by `serve`, so a server without that call accepts no caller.
+    // The options contain no certificate; `serve` adds it. So a server accepts no client until `serve` is called.
     serverOptions: (protocols: readonly AlpnProtocol[] = DEFAULT_ALPN_PROTOCOLS): TlsOptions => {
       checkArgument('tls.serverOptions', 'protocols', protocols, 'a list of strings')
       return {
@@ -115,7 +116,8 @@ export function createServiceTls(
         leave()
         server.off('tlsClientError', failed)
         registeredServers.delete(server)
-        // The certificate is removed, because connections would not be checked if the server listened again.
+        // The server's certificate is removed. Otherwise the server would accept unchecked connections if it started to
+        // listen again.
         server.setSecureContext(contextSettingsOf(server))
       })
       return guarded.hot

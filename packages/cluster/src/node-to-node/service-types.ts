@@ -38,8 +38,8 @@ export interface DispatcherOptions {
 }
 
 /**
- * The node that a client wants to call: a worker of this zone, `{ role: 'manager' }`, or the one node with this id. If
- * another node answers for an id, the request is not sent, and fails with `PEER_WRONG_NODE`.
+ * The node that a client wants to call: any worker of a zone, any manager (`{ role: 'manager' }`), or the node with a
+ * given id. If the peer has another id than the given one, the request is not sent, and fails with `PEER_WRONG_NODE`.
  */
 export type Callee = { readonly zone: string } | { readonly role: Role } | { readonly nodeId: string }
 
@@ -51,8 +51,8 @@ export interface Admission {
    */
   readonly admit: (peer: Peer | null) => boolean
   /**
-   * Called for each refused caller, each failed handshake, and each connection that was cut because its peer lost its
-   * rights. An error that it throws is an uncaught exception.
+   * Called for each refused caller, each failed handshake, and each connection that was closed because its peer is no
+   * longer authorized. If this callback throws, the error becomes an uncaught exception.
    */
   readonly onRefused?: (refusal: Refusal) => void
 }
@@ -66,8 +66,8 @@ export type Connection = Pick<IncomingMessage, 'socket'> | TLSSocket
  * - **An agent** has the defaults of Node's global agent, and follows `Keep-Alive` hints. Options of a request, such as
  *   `localAddress` and `lookup`, work. A `checkServerIdentity` runs in addition to the built-in check.
  * - **A dispatcher** has all methods and events of an `Agent` of `undici`.
- * - **Fixed.** Key, certificate, roots and server name come from the node. TLS is 1.2 or newer, and no session is
- *   resumed. The handshake of an agent may take 10 seconds.
+ * - **Fixed settings.** Key, certificate, roots and server name come from the node. TLS is 1.2 or newer, and no session
+ *   is resumed. The handshake of an agent may take 10 seconds.
  *
  * An outdated connection drains: it finishes its open requests, and is then closed. How each protocol drains:
  *
@@ -76,8 +76,8 @@ export type Connection = Pick<IncomingMessage, 'socket'> | TLSSocket
  *   is true. A request that the client sends before the frame arrives is refused with `NGHTTP2_REFUSED_STREAM` before
  *   the server acts on it. The server sends the frame during a pause in the traffic, so this is rare. Send such a
  *   request again; gRPC does so by itself. `undici` with `allowH2` fails its open requests at every GOAWAY frame.
- * - **Endless streams,** such as WebSockets or plain `node:tls`, stay open until a certificate on them expires.
- *   Their client has to connect again then.
+ * - **Long-lived streams,** such as WebSockets or plain `node:tls`, stay open until the certificate of either side
+ *   expires. The client must then reconnect.
  */
 export interface ServiceTls {
   /**
@@ -89,10 +89,10 @@ export interface ServiceTls {
   readonly serverOptions: (protocols?: readonly AlpnProtocol[]) => TlsOptions
   /**
    * Opens the server to callers for which `admit` returns `true`. An invalid certificate, such as that of an evicted
-   * node, is refused before `admit` is called. If a certificate becomes invalid later, its connection is cut. The
+   * node, is refused before `admit` is called. If a certificate becomes invalid later, its connection is closed. The
    * server keeps its settings, such as `minVersion`.
    *
-   * @throws TypeError for a server that is open already.
+   * @throws TypeError if `serve` was already called for this server.
    */
   readonly serve: (server: Server, options: Admission) => void
   /**

@@ -15,7 +15,8 @@ function sendJsonResponse(response: ServerResponse, status: number, body: unknow
 }
 
 /**
- * Serves a minimal endpoint that tells other nodes their own id and role. An application runs its own services instead.
+ * Serves a minimal endpoint that answers each calling node with that node's id and role. An application runs its own
+ * services instead of this endpoint.
  *
  * @returns a function that stops the server.
  */

@@ -21,7 +21,7 @@ export class RefusedError extends Error {
   }
 }
 
-/** A call whose answer comes part by part. */
+/** A call to a manager whose answer is streamed in several parts. */
 export interface StreamingCall extends OperatorCall {
   readonly inParts: true
 }
@@ -29,7 +29,7 @@ export interface StreamingCall extends OperatorCall {
 /** A call whose answer is a list of any length. */
 export interface ListCall {
   readonly list: string
-  /** Each as `NAME=VALUE`. */
+  /** The filters, each in the form `NAME=VALUE`. */
   readonly filters: readonly string[]
 }
 
@@ -132,7 +132,10 @@ interface PendingResponse {
  */
 const ignoreError = (): void => undefined
 
-/** Sends `call`, and resolves when the response begins. It waits while the manager's socket takes no more connections. */
+/**
+ * Sends `call`, and resolves when the response begins. If the manager's socket accepts no more connections at the
+ * moment, the function waits.
+ */
 async function sendRequest(
   target: string | RemoteManager,
   call: OperatorCall,
@@ -210,7 +213,7 @@ export async function callManager<Answer>(target: string | RemoteManager, call: 
   return await sendCall(target, call)
 }
 
-/** Like {@link callManager}. The signal ends the wait, but the manager may still do what it was asked. */
+/** Like {@link callManager}. The signal aborts the wait for the answer, but the manager may still execute the call. */
 export async function sendCall<Answer>(
   target: string | RemoteManager,
   call: OperatorCall,
@@ -232,7 +235,7 @@ export async function sendCall<Answer>(
   return readAnswer({ status: response.statusCode ?? 0, text: Buffer.concat(chunks).toString('utf8') }) as Answer
 }
 
-/** Sends `call`, and yields each part of the answer as it arrives, until the manager ends it. */
+/** Sends `call`, and yields each part of the answer as it arrives, until the manager ends the response. */
 export async function* streamFromManager<Part>(
   target: string | RemoteManager,
   call: OperatorCall,
@@ -286,11 +289,14 @@ export async function readPages<Item>(
   return all
 }
 
-/** The longest wait for a manager to start. Meanwhile it answers `STARTING` and does nothing. */
+/**
+ * The longest wait for a manager to start. A starting manager answers each call with `STARTING`, and does not execute
+ * the call.
+ */
 const MANAGER_START_TIMEOUT_MS = 10_000
 const RETRY_PAUSE_MS = 100
 
-/** Asks again while the manager is starting. */
+/** Repeats a call for as long as the manager answers that it is starting. */
 export async function retryWhileStarting<Answer>(ask: () => Promise<Answer>): Promise<Answer> {
   const until = Date.now() + MANAGER_START_TIMEOUT_MS
   for (;;) {

@@ -4,10 +4,11 @@ import type { ConnectOptions, ManagerClient } from './manager-client.ts'
 // Each function loads its code on demand, so a program that uses only `callManager` starts quickly.
 
 /**
- * Connects to a manager in another process, and gives the same calls that `openManager` gives.
+ * Connects to a manager in another process. The returned client has the same methods as the manager that `openManager`
+ * returns.
  *
  * @throws ClusterError `MANAGER_NOT_RUNNING` if no manager answers, `MANAGER_UNTRUSTED` if a server of another cluster
- * does, `OPERATOR_REFUSED` or `OPERATOR_IDENTITY_UNFIT` if the identity is not valid.
+ * answers, `OPERATOR_REFUSED` or `OPERATOR_IDENTITY_UNFIT` if the identity is not valid.
  *
  * @example
  * ```ts
@@ -24,8 +25,8 @@ export async function connectManager(options: ConnectOptions): Promise<ManagerCl
 }
 
 /**
- * Makes a key for an operator, in a new file that only its owner can read. Give the result to `operators.issue`, and
- * append the `pem` of that answer to the file.
+ * Creates an operator's private key in a new file that only the file's owner can read. Pass the returned certificate
+ * request to `operators.issue`. Then append the `pem` that `operators.issue` returns to the file.
  *
  * @returns PEM of the certificate request.
  * @throws ClusterError `OPERATOR_IDENTITY_UNFIT` if the file exists, or cannot be made.

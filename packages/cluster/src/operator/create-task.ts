@@ -8,16 +8,22 @@ import { createDeadline } from '../system/deadline.ts'
 import { checkArgument, hasExpectedType, validateOptions } from '../system/options.ts'
 import { createNamedQueues } from './waiting-lines.ts'
 
-/** The pause before the next attempt doubles within these bounds while no worker is ready. */
+/**
+ * The bounds of the pause between attempts to create a task while no worker is ready. The pause doubles after each
+ * attempt.
+ */
 const FIRST_RETRY_PAUSE_MS = 10
 const MAX_RETRY_PAUSE_MS = 250
-/** A manager hears of a function a moment after `node.run` has returned. */
+/**
+ * How long to wait for a node to report a task handler. The manager learns of a handler only shortly after `node.run`
+ * has returned.
+ */
 const HANDLER_READY_TIMEOUT_MS = 2_000
 
-/** Formats a secret of a task as the flag `--secret` takes it. */
+/** Formats a task's secret reference in the syntax of the flag `--secret`. */
 function formatSecretReference(method: string, [target, given]: readonly [string, SecretFile | string]): string {
   const { name, mode, ...numbers }: SecretFile = typeof given === 'string' ? { name: given } : given
-  // A comma would begin another part, such as the owner of the file.
+  // Commas are refused, because a comma separates the fields of a secret reference, such as the file's owner.
   if (`${target}${name}`.includes(','))
     throw new TypeError(`${method}: secrets has a name with a comma; no secret and no file of one has that`)
   const parts = {
@@ -31,7 +37,7 @@ function formatSecretReference(method: string, [target, given]: readonly [string
     .join(',')
 }
 
-/** Converts the secrets of a task or a service. The caller validates all other fields. */
+/** Converts the `secrets` option of a task or service to secret references. The caller validates all other fields. */
 export function withSecretReferences<Work extends Pick<NewTask, 'secrets'>>(
   method: string,
   work: Work,
@@ -41,13 +47,13 @@ export function withSecretReferences<Work extends Pick<NewTask, 'secrets'>>(
   return { ...work, secrets: Object.entries(work.secrets).map((entry) => formatSecretReference(method, entry)) }
 }
 
-/** Returns equal strings for tasks that the same nodes can take. */
+/** Returns a key for a task's placement requirements. Tasks with equal keys can run on the same nodes. */
 const placementKeyOf = ({ handler, image, nodeId, secrets, service, spec, timeoutMs, zone }: TaskRequest): string =>
   JSON.stringify([handler, image, nodeId, secrets, service, spec === undefined, timeoutMs === undefined, zone])
 
 /**
- * Returns the method `tasks.create`, which can wait for a ready worker. Of the calls that wait for the same nodes, only
- * the oldest one keeps asking. So a thousand waiting calls cost the manager no more than one.
+ * Returns the method `tasks.create`, which can wait for a ready worker. If several calls wait for the same nodes, only
+ * the oldest call polls the manager. So many waiting calls cause the same load on the manager as one.
  */
 export function createTaskMethod(
   { call }: Pick<OperationCaller<Place>, 'call'>,
@@ -63,7 +69,7 @@ export function createTaskMethod(
     const request = withSecretReferences('tasks.create', task)
     const { handler, nodeId, zone } = Object(request) as TaskRequest
     const readyWithinMs = givenMs ?? (handler === undefined ? 0 : HANDLER_READY_TIMEOUT_MS)
-    // A worker of the zone that may have the secrets can still join.
+    // `SECRET_WRONG_ZONE` can also be temporary: a worker may still join in a zone that is allowed to have the secrets.
     const isWorthWaiting = (code: string | null): boolean =>
       code === 'NO_NODE_READY' ||
       (code === 'SECRET_WRONG_ZONE' && givenMs !== undefined && (nodeId ?? zone) === undefined)

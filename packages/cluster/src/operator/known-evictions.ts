@@ -29,12 +29,12 @@ export function formatEvictions(book: EvictionBook, clusterId: ClusterId): strin
  * Reads the evictions from the identity file of the operator with this certificate. Returns null for a file from an
  * earlier release.
  *
- * @throws ClusterError `OPERATOR_IDENTITY_UNFIT` if they are damaged.
+ * @throws ClusterError `OPERATOR_IDENTITY_UNFIT` if the stored evictions are damaged.
  */
 export function readEvictions(text: string, { subject }: Certificate): EvictionView | null {
   const [, block] = EVICTIONS_BLOCK_PATTERN.exec(text) ?? []
-  // A truncated block must not be treated as a missing block, as in a file of an earlier release. The evicted managers
-  // would then be trusted again.
+  // A truncated evictions block is an error. It must not be treated like the missing block in a file from an earlier
+  // release, because evicted managers would then be trusted again.
   if (block === undefined && !text.includes('LEASTWISE EVICTIONS')) return null
   try {
     const cluster = subject.attributes.find(({ type }) => type === ORGANIZATION_OID)?.value ?? ''

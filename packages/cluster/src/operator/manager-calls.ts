@@ -18,8 +18,8 @@ import { createRotateMethod } from './rotate-method.ts'
 
 /**
  * The methods with which a program calls a manager. For a manager in this process, a read-only method returns
- * synchronously, with the state that this manager has read from the log so far. For a client, it returns a promise of
- * the newest state.
+ * synchronously, with the state that the manager has read from the state log so far. For a client of a remote manager,
+ * the same method returns a promise of the newest state.
  */
 export interface ManagerMethods<Where extends Place = 'here'> extends HealthMethods<Where>, KeyMethods {
   readonly secrets: SecretMethods<Where>
@@ -41,7 +41,7 @@ export type ManagerCalls = ManagerMethods
 /** The methods for secrets of a manager in this process. See {@link SecretMethods}. */
 export type SecretCalls = SecretMethods
 
-/** @param waiting - The clock for calls of several steps, and the signal that ends them. */
+/** @param waiting - The clock and the abort signal for methods that send several operations. */
 export const createManagerCalls = <Where extends Place>(
   caller: OperationCaller<Where>,
   waiting: { readonly clock: Clock; readonly closed: AbortSignal },

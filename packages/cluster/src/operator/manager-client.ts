@@ -19,18 +19,19 @@ import type { RemoteManager } from './remote-manager.ts'
 export interface ConnectOptions {
   /** The directory of a manager on this machine. The program has to run as the manager's user. */
   readonly directory?: string
-  /** `HOST:PORT` of the `operatorListen` of a manager, or the manager's `url`. */
+  /** The address of a remote manager: the `HOST:PORT` of its option `operatorListen`, or its `url`. */
   readonly address?: Address | string
   /** The path of an operator's identity file, or the key and the certificates themselves. */
   readonly identity?: OperatorTlsIdentity | string
   /**
-   * Accepts only managers that these operators have signed: `{ root, ...systemTrust({ file, source }) }`. It needs an
-   * identity file. Once an identity file has been used with this option, the file always requires it.
+   * Accepts only managers that these operators have signed: `{ root, ...systemTrust({ file, source }) }`. This option
+   * requires an identity file. After an identity file has been used with `trust` once, every later use of that file
+   * requires `trust`.
    */
   readonly trust?: NodeTrust
   /**
-   * How long a call waits for its answer, before it rejects with `ANSWER_LOST`. Two minutes unless given. Calls that
-   * take a `signal` have no limit.
+   * How long a call waits for its answer before it rejects with `ANSWER_LOST`. The default is two minutes. Calls that
+   * take a `signal` have no time limit.
    */
   readonly timeoutMs?: number
   /** Aborts the connection attempt, or closes the client if it is connected. */
@@ -38,17 +39,17 @@ export interface ConnectOptions {
 }
 
 /**
- * A manager in another process. Each call opens its own connection, so the client outlasts a restart of the manager. A
- * refusal by the manager is a `RefusedError`, with the same `code` as in the manager's process. A client that connects
- * by address can have 48 streams and waiting calls, such as `tasks.ended`, open at once. A further call rejects with
- * `TOO_MANY_WAITS`.
+ * A manager in another process. Each call opens its own connection, so the client keeps working after a restart of the
+ * manager. A refusal by the manager is a `RefusedError`, with the same `code` as in the manager's process. A client
+ * that connects by address can have 48 streams and waiting calls, such as `tasks.ended`, open at once. A further call
+ * rejects with `TOO_MANY_WAITS`.
  */
 export interface ManagerClient extends ManagerMethods<'remote'>, AsyncDisposable {
   /** Yields the recent events, and then each new one. It throws `MANAGER_NOT_RUNNING` when the manager stops. */
   readonly events: (options?: Abortable) => AsyncGenerator<ManagerEvent, void, void>
   /** Unlocks a manager that was started from the command line and is waiting for its unlock key. */
   readonly unlock: (options: { readonly unlockKey: string }) => Promise<StatusAnswer>
-  /** Ends the calls that are under way. The manager may still do what they asked for. */
+  /** Aborts the calls that are in progress. The manager may still execute those calls. */
   readonly close: () => Promise<void>
 }
 

@@ -6,7 +6,8 @@ import { createDeadline } from '../system/deadline.ts'
 import { readPages, retryWhileStarting, sendCall, streamFromManager } from './client.ts'
 import type { RemoteManager } from './remote-manager.ts'
 
-// A manager closes the oldest connection of an operator who has more than 64. These two limits stay below that.
+// A manager closes an operator's oldest connection when the operator has more than 64 connections. The sum of the next
+// two limits is below 64.
 // Limit (Connections to a manager): calls that a client sends at once | $ | the others wait for their turn
 const MAX_CONCURRENT_CALLS = 12
 // Limit (Connections to a manager): waits and streams of a client that connects by address | $ | `TOO_MANY_WAITS`

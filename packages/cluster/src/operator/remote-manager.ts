@@ -13,8 +13,8 @@ export interface RemoteManager {
 }
 
 /**
- * The request options for a remote manager. They accept only a manager of the operator's cluster that was not evicted
- * when the identity was issued.
+ * Returns the request options for a remote manager. The options accept only a manager of the operator's cluster. They
+ * refuse managers that were already evicted when the operator's identity was issued.
  */
 export const remoteRequestOptions = ({
   address,
@@ -27,7 +27,7 @@ export const remoteRequestOptions = ({
   agent: false,
 })
 
-/** The same options for a manager at a URL. The TLS connection runs inside a WebSocket. */
+/** Returns the request options for a remote manager that has a URL. The TLS connection runs inside a WebSocket. */
 export async function tunnelRequestOptions(manager: RemoteManager, url: string): Promise<RequestOptions> {
   const { openTunnel } = await import('@leastwise/swarm/node')
   const options = remoteRequestOptions(manager)

@@ -20,11 +20,14 @@ import { ClusterError } from '../errors.ts'
 // - has the other value in a [variable](tasks.md#variables) | replace it by a new task, or restart its service
 // - has the value and does not say that it uses it, as a program without signal and `watch` | make sure that it does
 
-/** The calls that a rotation makes to a manager, in this process or another. */
+/** The calls that a secret rotation makes to a manager. The manager may run in this process or in another. */
 export interface RotationCalls {
   /** Returns the versions, the newest first. */
   readonly versions: () => Promise<readonly SecretVersion[]>
-  /** Yields the rotation's progress at once and after each change, until the signal fires; null while there is none. */
+  /**
+   * Yields the rotation's progress immediately and after each change, until the signal aborts. Yields null while no
+   * rotation is in progress.
+   */
   readonly follow: (signal: AbortSignal) => AsyncIterable<SecretRotation | null>
   /**
    * Gives tasks a new value in addition to the value that they use. The new value replaces any version that was offered
@@ -59,11 +62,15 @@ export const createRotationCalls = (
 
 export interface RotateOptions {
   /**
-   * Returns the new value, and a function that makes it valid at the source in addition to the former value. It is
-   * called once, and only if the rotation has to offer a value. If it rejects, nothing has changed.
+   * Returns the new value and a function `change`. `change` makes the new value valid at the source, in addition to the
+   * former value. `prepare` is called at most once, and only if the rotation has to offer a value. If `prepare`
+   * rejects, nothing has changed.
    */
   readonly prepare: () => Promise<{ readonly value: string | Uint8Array; readonly change: () => Promise<void> }>
-  /** For a rotation that has stopped: continue in its direction, or go back to the former value. */
+  /**
+   * What to do with an earlier rotation that stopped before its end: `continue` resumes it in the same direction, and
+   * `back` returns to the former value.
+   */
   readonly unfinished: 'back' | 'continue' | null
   readonly clock: Pick<Clock, 'sleep'>
   readonly signal: AbortSignal
@@ -113,7 +120,10 @@ function rotationStoppedError({ waitsFor, isBack }: SecretRotation): ClusterErro
 }
 
 interface WaitForAllTasksOptions extends Pick<RotateOptions, 'clock' | 'signal'>, Omit<RotationStage, 'former'> {
-  /** If true, a task that has received the value is assumed to use it, even without a confirmation. */
+  /**
+   * If true, a task that has received the new value is assumed to use that value, even if the task has not confirmed
+   * this.
+   */
   readonly trusting?: boolean
 }
 
@@ -162,7 +172,10 @@ async function* waitForAllTasks(
     : rotationStoppedError(last)
 }
 
-/** Offers a new value, makes it valid at its source and switches to it. The result is its version. */
+/**
+ * Offers a new value to the tasks, makes the value valid at its source, and switches the tasks to the value. The result
+ * is the new version number.
+ */
 async function* offerAndSwitchValue(
   calls: RotationCalls,
   { prepare, clock, signal }: RotateOptions,
@@ -179,8 +192,8 @@ async function* offerAndSwitchValue(
 /**
  * Replaces a secret's value while tasks use it. First all tasks get the new value in addition to the old one. Then the
  * source accepts the new value, and all tasks start to use it. Finally the old value is erased. If the rotation stops
- * at any step, both values stay valid. The manager's log holds the step and the direction, so each call can be
- * repeated.
+ * at any step, both values stay valid. The state log records the rotation's step and direction, so this function can be
+ * called again after a failure.
  *
  * @throws ClusterError `ROTATION_STOPPED`, `ROTATION_UNFINISHED`, `NOT_FOUND`, or what `prepare` and `change` throw.
  */
@@ -193,7 +206,8 @@ export async function* rotateSecret(
   const versions = await calls.versions()
   const before = findRotationStage(versions)
   if (unfinished === 'back' && before?.step !== 'switched') {
-    // No task uses the new value. An earlier call may have withdrawn it already.
+    // No task uses the new value yet, so the offered version is withdrawn. An earlier call may have withdrawn that
+    // version already.
     const offered = before?.version ?? findUndoneVersion(versions)
     if (offered !== null) {
       await calls.withdraw(offered)
@@ -211,8 +225,8 @@ export async function* rotateSecret(
   let version: number
   if (before?.step !== 'switched') version = yield* offerAndSwitchValue(calls, options, before?.version ?? null)
   else version = isBack === before.isBack ? before.version : await calls.backTo(before.former)
-  // Some programs never confirm that they use a value. The stopped rotation has listed them, so an operator who
-  // continues is assumed to have checked them.
+  // Some programs never confirm that they use a value. The stopped rotation has listed the tasks of such programs. An
+  // operator who continues the rotation is assumed to have checked those tasks.
   const trusting = unfinished === 'continue' && before?.step === 'switched'
   const { former, waitsFor } = yield* waitForAllTasks(calls, {
     step: 'switched',

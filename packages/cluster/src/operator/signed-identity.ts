@@ -9,7 +9,7 @@ import { type OperatorTlsIdentity, readIdentityFile } from './identity-file.ts'
  * directory next to the file records that `trust` was used, and holds the verified metadata.
  *
  * @param signal - Ends the refreshes of the metadata.
- * @throws ClusterError `USAGE` if `trust` was given before, and is not now.
+ * @throws ClusterError `USAGE` if the identity file was used with `trust` before, and `trust` is now missing.
  */
 export async function openIdentity(
   file: string,

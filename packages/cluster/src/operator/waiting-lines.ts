@@ -1,14 +1,14 @@
 import { sleepUntilWoken } from '../system/sleepers.ts'
 
-/** A place in a line. Disposing of it leaves the line. */
+/** A ticket in a queue. Disposing of the ticket removes it from the queue. */
 export interface QueueTicket extends Disposable {
-  /** Resolves when this place is the first in its line, or when the signal fires. */
+  /** Resolves when this ticket is the first in its queue, or when the signal aborts. */
   readonly turn: (signal: AbortSignal) => Promise<void>
 }
 
-/** Returns a function that joins the line with a name. Places get their turn in the order in which they joined. */
+/** Returns a function that adds a ticket to the queue with a given name. Each queue is first in, first out. */
 export function createNamedQueues(): (name: string) => QueueTicket {
-  /** Each place is the set of its sleepers. */
+  /** The queues by name. Each ticket is stored as the set of callbacks that wait for the ticket to become first. */
   const lines = new Map<string, Set<Set<() => void>>>()
   return (name) => {
     const line = lines.get(name) ?? new Set()

@@ -1,12 +1,12 @@
 import type { ServiceCopy, ServiceNode } from './plan-types.ts'
 
-/** After this many failures on one node, a copy prefers every other node. */
+/** After a copy of a service has failed this many times on one node, all other nodes are preferred for that copy. */
 const FAILURES_BEFORE_AVOIDING_NODE = 3
 
 export const hasTask = ({ state }: ServiceCopy): boolean =>
   state === 'starting' || state === 'running' || state === 'stopping'
 
-/** Whether a node could run a revision now, apart from its limit of tasks. */
+/** Whether a node could run a revision of a service now. The node's task limit is ignored. */
 export const canNodeRunRevision = (node: ServiceNode, revision: number): boolean =>
   node.state === 'ready' && node.isDrained !== true && node.revisions.includes(revision)
 
@@ -16,11 +16,17 @@ function compareRanks(a: readonly number[], b: readonly number[]): number {
   return 0
 }
 
-/** Counts the copies of one service on each node, while a plan adds some. */
+/**
+ * Chooses nodes for the copies of one service. It counts the copies on each node, including those that the current plan
+ * adds.
+ */
 export interface Placement {
   /** Whether a node can take a copy of this revision now. */
   readonly hasNodeFor: (revision: number) => boolean
-  /** Chooses and reserves a node. The result is `expected` if the copy should wait for a node that is about to come. */
+  /**
+   * Chooses and reserves a node for a copy. Returns `expected` if the copy should wait for a node that will probably be
+   * available soon.
+   */
   readonly place: (copy: Pick<ServiceCopy, 'failedOn' | 'nodeId' | 'revision'>) => ServiceNode | 'expected' | null
 }
 
@@ -42,7 +48,8 @@ export function createPlacement(nodes: readonly ServiceNode[], copies: readonly 
         const isAccepted = accepts(node, revision)
         if (!isAccepted && !isExpected) continue
         const isAvoided = failedOn.filter((one) => one === id).length >= FAILURES_BEFORE_AVOIDING_NODE
-        // The former node comes before a less busy one, because it has the files of the copy.
+        // The copy's previous node is preferred to a node with fewer tasks, because the previous node has the copy's
+        // files.
         const rank = [isAvoided, counts.get(id) ?? 0, !isAccepted, id !== nodeId, tasks + (added.get(id) ?? 0)].map(
           Number,
         )
@@ -58,8 +65,8 @@ export function createPlacement(nodes: readonly ServiceNode[], copies: readonly 
 }
 
 /**
- * Chooses the copies that go when a service has too many. Copies that do not run go first, then outdated ones, then
- * those of the nodes with the most copies.
+ * Chooses the copies to remove when a service has too many. The order is: copies that are not running, then outdated
+ * copies, then copies on the nodes with the most copies.
  */
 export function chooseCopiesToRemove(
   copies: readonly ServiceCopy[],

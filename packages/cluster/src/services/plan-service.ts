@@ -3,30 +3,42 @@ import type { ActualService, DesiredService, ServiceCopy, ServiceNode, ServicePl
 
 const BASE_RESTART_PAUSE_MS = 1000
 /**
- * A task that has run for this long also ends a series of failures. So a copy that keeps failing starts once in this
- * time, however long each task runs.
+ * The longest pause before a restart. A task that has run for this long also resets its copy's failure count. So a copy
+ * that keeps failing starts about once in this period, regardless of how long each task runs.
  */
 // Limit (Secrets and tasks): pause before a copy of a service starts again | none, then 1 second, doubled up to $ | -
 const MAX_RESTART_PAUSE_MS = 300_000
-/** This many failures are enough for the longest pause. */
+/** The maximum number of failures that are counted. This number is enough to reach the longest restart pause. */
 const MAX_COUNTED_FAILURES = 12
-/** A plan costs the number of its starts times the number of nodes. The next plan has the remaining starts. */
+/**
+ * The maximum number of copies that one plan starts. Planning time grows with the number of starts multiplied by the
+ * number of nodes. The next plan contains the remaining starts.
+ */
 const MAX_STARTS_PER_PLAN = 100
-/** A time that is further in the future comes from a clock that was wrong. Nothing waits for it. */
+/**
+ * A timestamp that is more than this far in the future is assumed to come from a wrong clock. The plan does not wait
+ * for such a timestamp.
+ */
 const MAX_CLOCK_SKEW_MS = 60_000
 
-/** What the parts of one plan share. */
+/** The data that all planning functions share while one plan is computed. */
 interface PlanningContext extends DesiredService, Pick<ActualService, 'update'> {
   readonly nodeOf: (copy: ServiceCopy) => ServiceNode | undefined
   readonly placement: Placement
-  /** Whether `ms` have passed since `at`. If not, the plan wakes the host then. */
+  /**
+   * Whether `ms` milliseconds have passed since `at`. If not, the plan's `wakeAt` is set so that the caller plans again
+   * by that time.
+   */
   readonly hasPassed: (at: number | null, ms: number) => boolean
 }
 
 const restartPauseMs = ({ failedOn: { length } }: ServiceCopy): number =>
   length < 2 ? 0 : Math.min(BASE_RESTART_PAUSE_MS * 2 ** (length - 2), MAX_RESTART_PAUSE_MS)
 
-/** Returns a copy without its task, and counts a failure. */
+/**
+ * Returns the service copy in the state `waiting`, without a task. If the task has failed, the failure is added to
+ * `failedOn`.
+ */
 function toWaitingCopy(copy: ServiceCopy, now: number): ServiceCopy {
   const { state, nodeId, startedAt } = copy
   const endedAt = copy.endedAt ?? now
@@ -42,11 +54,11 @@ const toStopStep = (copy: ServiceCopy): ServiceStep => ({ type: 'stop', copy: { 
 const chooseNextToStop = (copies: readonly ServiceCopy[]): ServiceCopy | undefined =>
   copies.find(({ state }) => state === 'starting') ?? copies[0]
 
-/** Returns the revision with which a copy starts. After a failed update, each copy keeps the one that it has. */
+/** Returns the revision with which a copy starts next. After a failed update, each copy keeps its current revision. */
 const nextRevisionOf = (copy: ServiceCopy, { update, revision }: PlanningContext): number =>
   update === 'stopped' ? copy.revision : revision
 
-/** Counts the tasks that have ended, and gives up those of lost nodes. */
+/** Returns the steps that record ended tasks, and the steps that abandon tasks on lost nodes. */
 function planStepsForEndedTasks(
   copies: readonly ServiceCopy[],
   situation: PlanningContext,
@@ -59,7 +71,8 @@ function planStepsForEndedTasks(
     const node = nodeOf(copy)
     if (!hasTask(copy) || node === undefined) return [{ type: 'wait', copy: toWaitingCopy(copy, now) }]
     if (node.state !== 'lost') return []
-    // The task may still run. It is kept unless another node can take over.
+    // The task on the lost node may still be running. The task is abandoned only if it was being stopped, or if another
+    // node can run the copy.
     const isUseless = copy.state === 'stopping' || placement.hasNodeFor(nextRevisionOf(copy, situation))
     return isUseless ? [{ type: 'abandon', copy: toWaitingCopy(copy, now) }] : []
   })
@@ -112,14 +125,20 @@ function planCopyStarts(copies: readonly ServiceCopy[], situation: PlanningConte
   return { steps, isDelayed, lacksNode: unplaced.size > 0 }
 }
 
-/** Whether the host has seen a copy run for `monitorMs`. The end of a task on an absent node is reported late. */
+/**
+ * Whether a copy has been running for `monitorMs` while its node was connected. A disconnected node reports the end of
+ * a task late, so time without a connection does not count.
+ */
 function hasRunForMonitorPeriod(copy: ServiceCopy, { hasPassed, monitorMs, nodeOf }: PlanningContext): boolean {
   const node = nodeOf(copy)
   if (copy.state !== 'running' || node?.state !== 'ready') return false
   return hasPassed(copy.startedAt, monitorMs) && hasPassed(node.readySince ?? null, monitorMs)
 }
 
-/** Stops the next copy of a drained node, once a node can take it and the other copies have proven themselves. */
+/**
+ * Plans to stop the next copy on a drained node. The copy is stopped only when another node can run it and the other
+ * copies have run for `monitorMs`.
+ */
 function planDrain(copies: readonly ServiceCopy[], situation: PlanningContext, isStarting: boolean) {
   const { update, nodeOf, placement } = situation
   const isLeaving = (copy: ServiceCopy): boolean =>
@@ -131,14 +150,17 @@ function planDrain(copies: readonly ServiceCopy[], situation: PlanningContext, i
   if (next === undefined) return { steps: [], lacksNode: reachable.length > 0 }
   const isOnItsWay = (copy: ServiceCopy): boolean => {
     if (copy.state === 'stopping') return true
-    // The failing copies of a stopped update do not keep the copies of another revision from moving.
+    // After a failed update, failing copies of one revision do not block the move of a copy with another revision.
     if (isLeaving(copy) || (update === 'stopped' && copy.revision !== next.revision)) return false
     return !hasRunForMonitorPeriod(copy, situation)
   }
   return { steps: isStarting || copies.some(isOnItsWay) ? [] : [toStopStep(next)], lacksNode: false }
 }
 
-/** Stops the next outdated copy, once the new copies have proven themselves and a node can take its successor. */
+/**
+ * Plans to stop the next outdated copy. The copy is stopped only when the new copies have run for `monitorMs` and a
+ * node can run the replacement.
+ */
 function planUpdate(copies: readonly ServiceCopy[], situation: PlanningContext) {
   const { update, revision, replicas, nodeOf, placement } = situation
   const none = { steps: [] as readonly ServiceStep[], lacksNode: false }
@@ -153,7 +175,8 @@ function planUpdate(copies: readonly ServiceCopy[], situation: PlanningContext) 
   const reachable = outdated.filter((copy) => hasTask(copy) && nodeOf(copy)?.state === 'ready')
   if (update === 'stopped' || reachable.length === 0) return none
   const hasOtherNode = placement.hasNodeFor(revision)
-  // A task that waits on a full node takes the freed place first. Only one copy at a time may wait for such a task.
+  // If a task is already waiting on a full node, that task gets the capacity that the stopped copy frees. The
+  // replacement copy must then wait. Only one copy at a time may wait in this way.
   const mayWait = copies.every(hasTask)
   const replaceable = reachable.filter((copy) => {
     const node = nodeOf(copy)
@@ -168,23 +191,25 @@ function planUpdate(copies: readonly ServiceCopy[], situation: PlanningContext) 
 function isSettledCopy(copy: ServiceCopy, situation: PlanningContext): boolean {
   const node = situation.nodeOf(copy)
   if (copy.state !== 'running' || copy.revision !== situation.revision || node?.state !== 'ready') return false
-  // A program that fails at once is also `running` for a moment.
+  // A new or recently failed copy must first run for `monitorMs`, because a program that fails immediately is also
+  // `running` for a moment.
   const isDoubted = copy.starts <= 1 || copy.failedOn.length > 0
   return node.isDrained !== true && (!isDoubted || situation.hasPassed(copy.startedAt, situation.monitorMs))
 }
 
 /**
- * Returns the next steps that bring a service to its desired state. The function is pure. A manager runs its services
- * with it, and a host with its own scheduler can do the same.
+ * Returns the next steps that bring a service to its desired state. The function is pure. A manager uses it to run
+ * services, and an application with its own scheduler can use it too.
  *
- * - **Spread.** A copy starts on the node with the fewest copies. A running copy is never moved to a new node for that.
+ * - **Spread.** A copy starts on the node with the fewest copies. A running copy is never moved only to balance the
+ *   nodes.
  * - **Restart.** A copy that has ended starts again at once, and after further failures with a growing pause.
- * - **Move.** The copies of a removed node start elsewhere at once. Those of a lost node are abandoned if another
- *   node can take them.
+ * - **Move.** The copies of a removed node start elsewhere at once. The tasks on a lost node are abandoned if another
+ *   node can run their copies.
  * - **Drain.** A copy of a drained node stays until another node can take it. It is then stopped, and its successor must
  *   run for `monitorMs` before the next one is stopped.
  * - **Update.** An outdated copy is stopped, and its successor must run for `monitorMs` before the next one is stopped.
- *   That time starts again when its node reconnects. The update stops when a new copy fails.
+ *   That period starts again when the successor's node reconnects. The update stops when a new copy fails.
  *
  * @example
  * ```ts

@@ -7,46 +7,59 @@ export interface DesiredService {
   readonly monitorMs: number
 }
 
-/** One copy of a service. It keeps its slot while one task follows another. */
+/** One copy (replica) of a service. The copy keeps its slot number when its task is replaced by a new task. */
 export interface ServiceCopy {
   /** A number from 1 up that no other copy of the service has. */
   readonly slot: number
   readonly revision: number
-  /** The node of its present or last task. */
+  /** The node of the copy's current or most recent task. */
   readonly nodeId: string
   /**
-   * The host sets `running` when the task has started. When the task has ended, it sets `failed` if the task ended by
-   * itself, with any exit code, and otherwise `stopped`. The steps of a plan set the other states.
+   * The caller of `planService` sets `running` when the task has started. The caller sets `failed` when the task has
+   * ended by itself, with any exit code, and `stopped` when the task has ended otherwise. The steps of a plan set the
+   * other states.
    */
   readonly state: 'failed' | 'running' | 'starting' | 'stopped' | 'stopping' | 'waiting'
-  /** The host sets these times of the task together with the state, in epoch milliseconds. */
+  /**
+   * The task's start and end times, in epoch milliseconds. The caller of `planService` sets them together with `state`.
+   */
   readonly startedAt: number | null
   readonly endedAt: number | null
-  /** The nodes of its last failures in a row. Their number decides the pause before the next start. */
+  /**
+   * The node id for each of the copy's latest consecutive failures. The length of this list determines the pause before
+   * the next start.
+   */
   readonly failedOn: readonly string[]
   /** How many tasks the copy has had. */
   readonly starts: number
 }
 
-/** A node, as one service sees it. */
+/** The data about a node that is needed to plan one service. */
 export interface ServiceNode {
   readonly id: string
   /** A node that is `away` keeps its copies. The copies of a `lost` node start elsewhere. */
   readonly state: 'away' | 'lost' | 'ready'
   /**
-   * The time since which the host has been in contact with a ready node, in epoch milliseconds. A copy counts as
-   * monitored only from then on. The default is that the contact was never interrupted.
+   * For a ready node, the time since which the scheduler has been in contact with the node without interruption, in
+   * epoch milliseconds. `monitorMs` is counted from this time at the earliest. By default, the contact is assumed to
+   * have had no interruption.
    */
   readonly readySince?: number
-  /** The revisions that the node can run and may run. */
+  /** The revisions that the node is able and allowed to run. */
   readonly revisions: readonly number[]
-  /** The number of its tasks, of all services. It decides between nodes with equally many copies. */
+  /**
+   * The number of tasks on the node, across all services. Among nodes with the same number of copies, the node with
+   * fewer tasks is preferred.
+   */
   readonly tasks: number
   /** How many more tasks it accepts. The default is no limit. */
   readonly room?: number
   /** A drained node gets no copy, and its copies move. */
   readonly isDrained?: boolean
-  /** The node will probably accept copies in a moment. A copy waits for it, rather than share a node with another. */
+  /**
+   * True if the node will probably accept copies soon. A copy then waits for this node instead of starting on a node
+   * that already has a copy.
+   */
   readonly isExpected?: boolean
 }
 
@@ -54,20 +67,23 @@ export interface ServiceNode {
 export interface ActualService {
   /** The time, in epoch milliseconds. */
   readonly now: number
-  /** The host sets `running` when it changes the revision. The steps of a plan set the other values. */
+  /**
+   * The state of the rolling update. The caller of `planService` sets `running` when it changes the revision. The steps
+   * of a plan set the other values.
+   */
   readonly update: 'none' | 'running' | 'stopped'
   readonly copies: readonly ServiceCopy[]
-  /** A node that is not listed was removed. */
+  /** The cluster's nodes. A node that is missing from this list is treated as removed. */
   readonly nodes: readonly ServiceNode[]
 }
 
 /**
- * One step of a plan. Each step with a `copy`, except `forget`, replaces the host's record of that slot.
+ * One step of a plan. Each step with a `copy`, except `forget`, replaces the caller's stored copy with the same slot.
  *
  * - `start`: start a task of `copy.revision` on `copy.nodeId`.
  * - `stop`: ask the copy's node to stop its task.
- * - `abandon`: give up the task without an answer from its node.
- * - `wait`: the end of the task has been counted. The host only stores the copy.
+ * - `abandon`: treat the task as ended, without a confirmation from its node.
+ * - `wait`: the copy's task has ended, and the copy waits for its next start. The caller only stores the copy.
  * - `forget`: delete the copy.
  * - `stop-update`: the copy has failed, so set `update` to `stopped`.
  * - `end-update`: set `update` to `none`.

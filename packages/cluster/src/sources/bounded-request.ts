@@ -23,8 +23,8 @@ export type SendSizeLimitedRequest = (
 ) => Promise<HttpResponse>
 
 /**
- * The limit on idle connections. Active connections have no limit here, because hanging requests would use up such a
- * limit. The manager itself limits its requests.
+ * The maximum number of idle connections. Active connections are not limited here, because requests that hang could
+ * occupy all allowed connections. The manager has its own limit on requests.
  */
 const MAX_IDLE_CONNECTIONS = 4
 

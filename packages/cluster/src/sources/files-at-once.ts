@@ -13,7 +13,10 @@ const MAX_NAME_BYTES = 255
 const MAX_LINKS = 40
 /** The maximum number of files that are open at the same time. */
 const MAX_OPEN_FILES = 32
-/** A file that still changes after this many attempts is used as it is, so that it does not delay the others. */
+/**
+ * The maximum number of attempts to read the files consistently. After that, the last content of a file that keeps
+ * changing is used, so that this file does not delay the other files.
+ */
 const CONSISTENT_READ_ATTEMPTS = 4
 const MAX_ATTEMPTS = 32
 
@@ -22,7 +25,10 @@ type LinkTargets = Map<string, Promise<string | null>>
 
 const readLinkOrNull = async (path: string): Promise<string | null> => await readlink(path).catch(() => null)
 
-/** Follows all links in a path. A link is read once for all paths that share `links`, so they see the same target. */
+/**
+ * Resolves all symbolic links in a path. `links` caches each link's target, so all paths that share this cache see the
+ * same target.
+ */
 async function followLinks(path: string, links: LinkTargets): Promise<string> {
   let at = parse(path).root
   const rest = path.slice(at.length).split(sep).reverse()
@@ -82,8 +88,8 @@ export async function locateFile(directory: string, path: string): Promise<strin
 }
 
 /**
- * Reads files of a directory as they were at one instant. It reads again if a file has changed meanwhile, or if the
- * target of a swapped link was removed.
+ * Reads a consistent snapshot of several files in a directory. The files are read again if a file has changed during
+ * the read, or if a symbolic link was replaced and its old target removed.
  */
 export async function readFilesConsistently(
   directory: string,

@@ -4,7 +4,7 @@ import { asError } from '../errors.ts'
 import type { ReadingSource } from './secret-source.ts'
 import { sourceFailedError } from './source-failed.ts'
 
-/** Wipes the values among the results of a group. */
+/** Wipes every secret value in a list of read results. Errors in the list are skipped. */
 export function wipeAll(results: Iterable<Error | Secret>): void {
   for (const result of results) if (!isError(result)) result[Symbol.dispose]()
 }

@@ -13,14 +13,14 @@ export interface Lease {
 /** Optional methods of any source. */
 export interface SourceOffers {
   /**
-   * Returns the location of a value, such as the real path of a file. All spellings of a path give the same string,
-   * even in different sources. The zone and service restrictions of a secret apply to every path with the same
-   * location.
+   * Returns the canonical location of a value, such as the real path of a file. All paths that lead to the same value
+   * give the same string, even in different sources. The zone and service restrictions of a secret apply to every path
+   * with the same location.
    */
   readonly locate?: (path: string, options: { readonly signal: AbortSignal }) => Promise<string>
   /**
-   * Renews the credential with which the source is read. A manager calls it at its start, and again after the
-   * milliseconds that it returns. `now` is the manager's clock.
+   * Renews the credential that is used to read the source. Returns the time until the next renewal, in milliseconds. A
+   * manager calls this method at startup, and again after that time. `now` is the manager's clock.
    */
   readonly renewAccess?: (options: { readonly signal: AbortSignal; readonly now: () => number }) => Promise<number>
 }
@@ -70,8 +70,8 @@ export interface LeasingSource extends SourceOffers {
  * Optional members:
  *
  * - `groupOf`, `readGroup`: read paths that change together at one instant.
- * - `locate`: give all spellings of a path one name, so that restrictions apply to all of them. Without it, paths that
- *   differ only in `.`, `..` and slashes count as one.
+ * - `locate`: return one canonical location for equivalent paths, so that restrictions apply to all those paths.
+ *   Without `locate`, paths that differ only in `.`, `..` and slashes count as one.
  * - `renewAccess`: renew the source's own credential.
  * - `retryAfterMs` on an error: ask for a pause.
  *
@@ -80,8 +80,8 @@ export interface LeasingSource extends SourceOffers {
  *
  * How the manager commits changes:
  *
- * - Changes of different paths share one commit if the source answers for them within a second. Keep values that belong
- *   together in one path or one volume.
+ * - Changes of different paths share one commit if the source returns the new values within one second. Keep values
+ *   that belong together in one path or one volume.
  * - A field or file that cannot be read keeps its last value, and the others change.
  * - A change that exceeds one entry of the log is committed in several steps.
  * - Tasks that name the same paths within a second share one read.
@@ -89,10 +89,11 @@ export interface LeasingSource extends SourceOffers {
  * How the zones and services of a secret apply to its source:
  *
  * - The restrictions also hold for a task that reaches the file by `./db`, a symbolic link or another source.
- * - If several restricted secrets read one path, one of them must allow the task.
+ * - If several restricted secrets read one path, at least one of those secrets must allow the task.
  * - Another secret that reads the same path has its own restrictions.
  * - A task that named the path before the restriction existed keeps its value and gets no new one.
- * - One Vault under two host names counts as two sources, and a hard link counts as another file.
+ * - A Vault server that is configured under two host names counts as two sources, and a hard link counts as another
+ *   file.
  *
  * The codes of a failed read:
  *

@@ -5,7 +5,8 @@ export const sourceFailedError = (message: string, cause?: unknown): ClusterErro
   new ClusterError('SOURCE_FAILED', message, { cause })
 
 /**
- * Returns the pause that a busy source asks for in its error; 0 if it names no duration, and null for any other error.
+ * Returns the `retryAfterMs` of an error from a busy source. 0 means that the source has not specified a duration.
+ * Returns null for any other error.
  */
 export function readRetryAfterMs(error: unknown): number | null {
   const ms = isError(error) && 'retryAfterMs' in error ? error.retryAfterMs : null

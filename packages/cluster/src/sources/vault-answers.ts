@@ -23,12 +23,16 @@ export type SendVaultRequest = (
 const isObject = (value: unknown): value is JsonObject =>
   typeof value === 'object' && value !== null && !Array.isArray(value)
 
-/** Returns the nested field at a path of names; undefined if there is none. */
+/**
+ * Returns a nested field of parsed JSON, given the property names that lead to it; undefined if the field does not
+ * exist.
+ */
 export const getNestedField = (value: unknown, ...names: readonly string[]): unknown =>
   names.reduce((at, name) => (isObject(at) && Object.hasOwn(at, name) ? at[name] : undefined), value)
 
 function parseRetryAfter({ 'retry-after': after = '', date = '' }: HttpResponse['headers']): number | null {
-  // A date is compared with the server's own time, so the two clocks need not agree.
+  // If `Retry-After` is a date, the pause is computed from the server's own time. So the local clock does not have to
+  // match the server's clock.
   const ms = /^\d+(?:\.\d+)?$/.test(after) ? Number(after) * 1000 : Date.parse(after) - Date.parse(date)
   return Number.isNaN(ms) ? null : Math.max(ms, 0)
 }

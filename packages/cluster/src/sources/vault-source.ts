@@ -55,8 +55,8 @@ function parseVaultAddress(text: string): URL {
 /** Encodes each segment of a path for a URL. Returns null for an invalid path. */
 function encodePath(path: string): string | null {
   const parts = path.split('/')
-  // Vault refuses a segment that ends in a dot, and `..` would leave the path in a URL. The space is the only invisible
-  // character that Vault accepts.
+  // Vault refuses a segment that ends in a dot. In a URL, `..` would also refer to the parent path. The space is the
+  // only invisible character that Vault accepts.
   if (parts.some((part) => part === '' || part.endsWith('.') || /(?! )[\p{C}\p{Z}]/u.test(part))) return null
   return parts.map(encodeURIComponent).join('/')
 }
@@ -68,15 +68,15 @@ const secretPathOf = (path: string): string => path.slice(0, Math.max(path.lastI
  * Reads from the key-value engine, version 2, of Vault or OpenBao. A path is `PATH#FIELD`, such as `db/prod#password`.
  * The field must be a string.
  *
- * The manager renews a `token` at the start, and then at half of its lifetime. It does the same with a `tokenFile`, and
- * takes a new token from that file within a second. Without either, a Vault Agent on the same machine supplies the
- * token. Renewal needs the path `auth/token/renew-self`, which Vault's `default` policy allows. No renewal goes beyond
- * a token's maximum lifetime. So use a periodic token (`vault token create -period=24h -policy=…`), or let an agent
- * write new tokens into the file.
+ * The manager renews a `token` at the start, and then at half of its lifetime. The manager renews the token in a
+ * `tokenFile` in the same way, and detects a new token in that file within a second. Without either option, a Vault
+ * Agent on the same machine supplies the token. Renewal needs the path `auth/token/renew-self`, which Vault's `default`
+ * policy allows. No renewal goes beyond a token's maximum lifetime. So use a periodic token
+ * (`vault token create -period=24h -policy=…`), or let an agent write new tokens into the file.
  *
- * After status 429, or 503 with `Retry-After`, the manager sends that source nothing until the time is over, for an
- * hour at most. After a 429 without the header it pauses for 1, 2 and then 4 seconds. A request waits up to 10 seconds
- * for the end of a pause, and fails if the pause is longer.
+ * After status 429, or 503 with `Retry-After`, the manager sends no request to that source for the time in
+ * `Retry-After`, but for at most one hour. After a 429 without that header, the manager pauses for 1, 2 and then 4
+ * seconds. A request waits up to 10 seconds for the end of a pause, and fails if the pause is longer.
  *
  * @throws ClusterError `ADDRESS_INVALID`
  * @throws TypeError for an option that does not exist.

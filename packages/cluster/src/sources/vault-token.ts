@@ -13,7 +13,7 @@ export interface VaultToken {
 /** Matches a token that is valid in an HTTP header. */
 const HEADER_SAFE_TOKEN_PATTERN = /^[\x21-\x7e]+$/
 
-/** How often a token file is read. A new token in it may have a short lifetime. */
+/** How often a token file is read. The interval is short because a new token in the file may expire soon. */
 const TOKEN_FILE_POLL_MS = 1_000
 const SHORTEST_PAUSE_MS = 250
 /** The pause after Vault has refused a renewal. The renewal is retried, because a changed policy may allow it. */

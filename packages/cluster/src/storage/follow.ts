@@ -1,4 +1,7 @@
-/** Returns the names of the followers that a change affects; null for all. */
+/**
+ * Returns the names of the followers (subscribers) that a state change affects. Null means that all followers are
+ * affected.
+ */
 export type FindAffectedFollowers<State> = (before: State, after: State) => Iterable<string> | null
 
 /** A subscriber to changes of a state. There may be thousands, and each gets only the changes that affect it. */
@@ -6,16 +9,16 @@ export interface Follower<State, Value> {
   /** The name by which {@link FindAffectedFollowers} refers to this follower. */
   readonly name: string
   /**
-   * Returns the value to yield, or null for none. `before` is the state before the first unseen change that affects
-   * this follower. It is null at the first call.
+   * Returns the value to yield, or null to yield nothing. `before` is the state before the oldest change that affects
+   * this follower and that the follower has not seen yet. `before` is null at the first call.
    */
   readonly look: (after: State, before: State | null) => Value | null
 }
 
 /**
- * Yields a follower's values: at the start, and after each change that affects it. `concerned` is called once per
- * change, and only the followers that it names are woken. For that, all followers must pass the same `concerned`
- * function.
+ * Yields a follower's values: once at the start, and after each state change that affects the follower. `concerned` is
+ * called once per change, and only the followers whose names it returns are woken. This requires that all followers
+ * pass the same `concerned` function.
  *
  * @param begin - Is awaited before the first `look`.
  */
@@ -26,7 +29,7 @@ export type FollowState<State> = <Value>(
 ) => AsyncIterableIterator<Value, void, void>
 
 interface FollowerGroupMember<State> {
-  /** Called when a change since `before` affects this member. */
+  /** Called when a change since the state `before` affects this follower. */
   readonly notify: (before: State) => void
 }
 
@@ -36,7 +39,7 @@ class FollowerGroup<State> {
   readonly #sleepers: Set<() => void>
   readonly #concerned: FindAffectedFollowers<State>
   readonly #members = new Map<string, readonly FollowerGroupMember<State>[]>()
-  /** The last state of which the members were notified; null while there are no members. */
+  /** The last state of which this group's followers were notified; null while the group has no followers. */
   #seen: State | null = null
 
   constructor(state: () => State, sleepers: Set<() => void>, concerned: FindAffectedFollowers<State>) {

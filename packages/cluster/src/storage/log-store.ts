@@ -20,16 +20,17 @@ export interface LogStore<State, Command, Event = unknown> {
   /** Resolves when `state` includes every change that any manager had acknowledged before the call. */
   readonly upToDate: () => Promise<void>
   /**
-   * Decides the commands from `plan` on the newest state, and resolves when their events are durable. All events go
-   * into one log entry, so after a crash the log has all of them or none. The result is a state that includes them. If
-   * the decider refuses, the call rejects with its coded error and nothing has changed.
+   * Calls `plan` with the newest state, and turns the returned commands into events. Resolves when the events are
+   * durable, with a state that includes those events. All events are written as one log entry, so after a crash the log
+   * has either all of them or none. If the decider refuses a command, the call rejects with the decider's coded error,
+   * and nothing has changed.
    */
   readonly commit: (plan: (state: State) => readonly Command[]) => Promise<State>
   /** Yields the durable state at once and after changes. Short-lived states may be skipped. */
   readonly watch: (options: { readonly signal: AbortSignal }) => AsyncGenerator<State, void, void>
   /** Like `watch`, for thousands of watchers. Each watcher gets only the changes that affect it. */
   readonly follow: FollowState<State>
-  /** Calls the listener with each later change, in order and without a gap, once `state` includes it. */
+  /** Calls the listener for every later change, in order. Each call happens after `state` includes that change. */
   readonly onChange: (listener: (change: StateChange<State, Event>) => void) => void
   /** Returns a snapshot of the state. Its index is `atLeast` or later. */
   readonly snapshot: (atLeast: bigint) => Promise<Snapshot>
@@ -58,8 +59,8 @@ export const ENTRIES_PER_SNAPSHOT = 1_000n
 const BYTES_PER_SNAPSHOT: number = 16 * 1024 * 1024
 
 /**
- * Whether the next snapshot is due. The entries since the last snapshot must be at least as large as that snapshot. So
- * snapshots add the same cost to each command, however large the state is.
+ * Whether the next snapshot is due. A snapshot is due only if the total size of the entries since the last snapshot has
+ * reached the size of that snapshot. So the average snapshot cost per command does not depend on the size of the state.
  */
 const isSnapshotDue = (size: number, entries: bigint, bytes: number): boolean =>
   bytes >= size && (entries >= ENTRIES_PER_SNAPSHOT || bytes >= BYTES_PER_SNAPSHOT)
@@ -135,7 +136,8 @@ export async function openLogStore<State, Command, Event>(
   const snapshotNow = async (): Promise<Snapshot> => await snapshotOf(durable, durableIndex, FIXED_LOG_TERM)
 
   const keepSnapshot = async (): Promise<void> => {
-    // Removals make the next snapshot due earlier, so that removed data leaves the disk sooner.
+    // When the state has shrunk, the next snapshot is due earlier, so that removed data is deleted from the disk
+    // sooner.
     const size = snapshotBytes - Math.max(0, sizeThen - sizeOf(durable))
     if (isKeeping || !isSnapshotDue(size, durableIndex - snapshotIndex, bytesSince)) return
     isKeeping = true
@@ -163,7 +165,7 @@ export async function openLogStore<State, Command, Event>(
       await Promise.resolve()
     },
     snapshot: async (atLeast) => {
-      // The log has an entry shortly before this store applies it, so wait for the last write.
+      // Waits for the last write, because an entry appears in the log shortly before this store applies the entry.
       if (durableIndex < atLeast) await lastWrite
       return await snapshotNow()
     },
@@ -175,7 +177,8 @@ export async function openLogStore<State, Command, Event>(
         events = decide(ahead, plan(ahead))
         entry = encodeLogEntry(events, MAX_ENTRY_BYTES, encode)
       } catch (refusal) {
-        // The refusal may be based on a change that is not durable yet, and whose write may still fail.
+        // Waits for the last write before it rejects. The refusal may be based on a change that is not durable yet, and
+        // the write of that change may still fail.
         await lastWrite
         throw refusal
       }

@@ -30,7 +30,7 @@ function toJson(value: unknown): Json {
     return value
   }
   if (typeof value === 'bigint') return { [BIGINT_TAG]: value.toString() }
-  // Dates share this tag with plain objects. A string as the value means a date.
+  // Dates use the same tag as plain objects. The tagged value is a date if it is a string.
   if (isDate(value)) return { [PLAIN_TAG]: formatDate(value) }
   if (value instanceof Uint8Array) return { [BYTES_TAG]: Buffer.from(value).toString('base64') }
   if (isMap(value)) return { [MAP_TAG]: [...value].map(([key, item]) => [toJson(key), toJson(item)]) }
@@ -152,8 +152,8 @@ const [QUOTE, BACKSLASH, COMMA] = Buffer.from('"\\,')
 const [OPEN_LIST, CLOSE_LIST, OPEN_OBJECT, CLOSE_OBJECT] = Buffer.from('[]{}')
 
 /**
- * Writes the same bytes as {@link encodePlainData} does for an array, but item by item. A single string would be
- * limited to 512 MB.
+ * Encodes an array item by item, with the same result as {@link encodePlainData}. Encoding the whole array at once
+ * would need one string, and a string is limited to 512 MB.
  */
 export interface ListWriter {
   /** Adds an item, and returns its size in bytes. */

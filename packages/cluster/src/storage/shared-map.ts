@@ -86,7 +86,7 @@ function* walkTree<Value>(tree: HashTree<Value> | null): Generator<Value, void, 
 /** Yields the values in no particular order. */
 export const valuesOfMap = <Value>(map: ImmutableMap<Value>): Generator<Value, void, void> => walkTree(map.tree)
 
-/** An entry that differs between two maps. A side is null if that map has no such entry. */
+/** An entry that differs between two maps. The value from one map is null if that map does not contain the key. */
 export interface EntryDifference<Value> {
   readonly key: string
   readonly before: Value | null

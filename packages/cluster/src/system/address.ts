@@ -10,8 +10,8 @@ export interface Address extends ListenAddress {
 }
 
 /**
- * Accepts the same hosts as `parseManagerAddress` of `@leastwise/swarm`. That function is not used because its package
- * loads too slowly for most commands.
+ * Accepts the same hosts as `parseManagerAddress` of `@leastwise/swarm`. That function is not imported, because loading
+ * `@leastwise/swarm` would slow down most commands.
  */
 const HOST_AND_PORT_PATTERN =
   /^\s*(?:\[([0-9A-Fa-f:.]{2,45}(?:%[0-9A-Za-z._~-]{1,32})?)\]|([\p{L}\p{N}_][\p{L}\p{M}\p{N}_.-]{0,253})):(\d{1,5})\s*$/u

@@ -46,7 +46,10 @@ export async function saveCredentials(
   )
 }
 
-/** Loads the key with which the node asks for its identity after its certificate has expired; null if none is saved. */
+/**
+ * Loads the recovery key; null if none is saved. A node uses this key to request a new certificate after its
+ * certificate has expired.
+ */
 export async function loadRecoveryKey(file: KeyFile): Promise<PendingKey | null> {
   const content = await file.load(clearWrapper)
   const csr = content?.companion['request']

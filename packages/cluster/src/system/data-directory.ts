@@ -72,8 +72,8 @@ export function describeSystemError(error: unknown, given: string): unknown {
 function statDataDirectory(path: string): Stats {
   const own = process.getuid?.()
   const link = lstatSync(path)
-  // Another user who can write to the parent directory could use a link to redirect this process into another of this
-  // user's directories.
+  // A symbolic link is refused unless it belongs to this user or to root. Another user with write access to the parent
+  // directory could otherwise redirect this process to a different directory of this user.
   if (link.isSymbolicLink() && own !== undefined && link.uid !== 0 && link.uid !== own)
     throw new ClusterError(
       'DATA_DIRECTORY_FOREIGN',
@@ -123,7 +123,7 @@ function checkExistingDirectory(path: string, program: DirectoryOwnerKind): void
     throw new ClusterError('DATA_DIRECTORY_UNWRITABLE', `${path} is not a directory; choose another place`)
   const user = process.getuid?.()
   const isStrict = hasStrictFileRules()
-  // A mounted volume is accepted although root owns it, if this user can write to it through its group.
+  // A mounted volume that root owns is accepted if this user has write access through the volume's group.
   const isVolume = !isStrict && stat.uid === 0 && isWritable(path)
   if (user !== undefined && stat.uid !== user && !isVolume) {
     throw new ClusterError(
@@ -134,15 +134,16 @@ function checkExistingDirectory(path: string, program: DirectoryOwnerKind): void
   if (isStrict && hasModeBits(stat, 0o077)) {
     throw new ClusterError('DATA_DIRECTORY_OPEN', `other users can enter the directory ${path}; run chmod 700 on it`)
   }
-  // Write access is checked now, before a join token is used up or a cluster is founded whose keys cannot be saved.
+  // Write access is checked early. Otherwise a join token could be consumed, or a cluster could be created, although
+  // the keys cannot be saved.
   accessSync(path, constants.W_OK | constants.X_OK)
   if (!isStrict && user !== undefined) adoptDirectory(path, program, user)
 }
 
 /**
- * Makes sure that `path` is a directory in which no other user can read keys, or a link to one. Creates the missing
- * parts of the path. Under strict file rules it creates only the last part, and refuses a directory whose permissions
- * are too wide.
+ * Ensures that `path` is a directory in which no other user can read keys, or a link to such a directory. Missing
+ * directories in the path are created. Under strict file rules, only the last directory is created, and a directory
+ * with too permissive a mode is refused.
  *
  * @returns a function to call if the start fails. It removes the directories that this call created, if they are still
  * empty.

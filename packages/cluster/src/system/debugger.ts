@@ -1,20 +1,21 @@
 /**
- * The debugger is closed again after this time. A signal that arrived before this program started can open the debugger
- * a moment later.
+ * The delay after which the Node.js inspector is closed a second time. A signal that arrived before this program
+ * started can still open the inspector shortly afterwards.
  */
 const DEBUGGER_RECHECK_DELAY_MS = 500
 
 /**
- * Matches the debugging options that stay in effect if the user typed them. Options from NODE_OPTIONS do not appear in
- * `execArgv`.
+ * Matches the debugging options that are respected when the user passes them on the command line. Options from
+ * NODE_OPTIONS do not appear in `execArgv`.
  */
 const EXPLICIT_DEBUG_OPTION_PATTERN = /^--(inspect(-brk|-wait)?|heapsnapshot-signal|report-on-signal)(=|$)/
 
 /**
- * Keeps Node's debugger closed. On loopback every user of the machine can reach it, and could read the keys of this
- * process and act in its name. The debugger opens at SIGUSR1, which log rotation tools send, and through an option in
- * the environment. Other options in the environment write the memory to a file at a signal; this function disables
- * them, too. An explicit `node --inspect` still works. Call it before anything else listens for a signal.
+ * Keeps the Node.js inspector closed. Every user of the machine can reach the inspector on the loopback address, and
+ * could then read this process's keys and use its identity. The inspector opens on SIGUSR1, which log rotation tools
+ * send, or through an option in the environment. This function also disables the options in the environment that write
+ * the process memory to a file on a signal. An explicit `node --inspect` still works. Call this function before any
+ * signal listener is added.
  */
 export function keepDebuggerShut(): void {
   process.on('SIGUSR1', () => undefined)

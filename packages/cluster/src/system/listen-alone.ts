@@ -32,7 +32,8 @@ function linkSocketToFinalName(own: string, path: string): boolean {
 }
 
 /**
- * Returns a temporary name in the directory of `path`. It is no longer than any final name, whose length was checked.
+ * Returns a temporary path in the directory of `path`. The temporary name is never longer than a final socket name, so
+ * the length check of the final path also covers the temporary path.
  */
 const temporaryPathBeside = (path: string, hex: string): string => join(dirname(path), `.${hex.slice(0, 8)}`)
 
@@ -46,11 +47,11 @@ function readFileIdentity(path: string): string | null {
 }
 
 /**
- * Gives the listening socket `own` the name `path`, unless a running process has that name or is about to take it.
+ * Links the listening socket `own` to `path`, unless a running process already uses `path` or is about to claim it.
  *
  * The socket of a dead process is removed under a second lock. Several processes may find the dead socket at once.
- * Without that lock, one of them could remove the new socket that another has just created. The second lock is claimed
- * in the same way, since its holder may die.
+ * Without that lock, one of them could remove the new socket that another has just created. The second lock is also a
+ * socket and is claimed by this same function, because the process that holds the second lock may also die.
  */
 async function claimSocketName(own: string, path: string): Promise<boolean> {
   if (linkSocketToFinalName(own, path)) return true
@@ -107,7 +108,8 @@ export async function acquireSocketLock(
   path: string,
   onConnection: (caller: Socket) => void = (caller) => caller.destroy(),
 ): Promise<(() => void) | null> {
-  // On Windows no connection is served, because every user may read from a named pipe.
+  // On Windows a lock file is used, and no connection is served. A named pipe is not used, because every user may read
+  // from one.
   if (isWindows()) return lockFile(`${path}.lock`)
   const server = createServer(onConnection)
   if (!(await listenExclusively(server, path))) return null

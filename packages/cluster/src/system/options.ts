@@ -7,7 +7,10 @@ const isStringOrBytes = (value: unknown): boolean => isString(value) || isUint8A
 const isObject = (value: unknown): value is object =>
   typeof value === 'object' && value !== null && !Array.isArray(value) && !isUint8Array(value)
 
-/** Accepts only a plain object. A map or a promise has no enumerable fields, and would pass as an empty object. */
+/**
+ * Accepts only a plain object. A `Map` or a promise has no enumerable fields, and would otherwise be accepted as an
+ * empty object.
+ */
 function isRecordOf(value: unknown, isMember: ValueCheck): boolean {
   if (!isObject(value)) return false
   const prototype: unknown = Object.getPrototypeOf(value)

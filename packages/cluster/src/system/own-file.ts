@@ -46,7 +46,8 @@ export function syncDirectory(path: string): void {
 }
 
 /**
- * Writes a new file that only its owner can read. The content is then durable; see {@link syncDirectory} for its name.
+ * Writes a new file that only its owner can read. The content is durable when the call returns. To make the directory
+ * entry durable too, call {@link syncDirectory}.
  *
  * @param refuse - Creates the error for a file that exists already or cannot be created.
  */

@@ -53,10 +53,10 @@ export const formatStackTrace = (thrown: unknown): string =>
     .join('\n')
 
 /**
- * Writes a command's answer and waits until it is written. An answer that is shown only once must not get lost
- * unnoticed.
+ * Writes a command's output, and waits until the write has finished. Some output is shown only once, so a failed write
+ * must be reported.
  *
- * @throws ClusterError `ANSWER_LOST` if the reader has gone, or the output file is on a full disk.
+ * @throws ClusterError `ANSWER_LOST` if the reading end of the pipe was closed, or the output file is on a full disk.
  */
 export async function printAndFlush(text: string, to: Writable = process.stdout, end = '\n'): Promise<void> {
   await new Promise<void>((resolve, reject) => {

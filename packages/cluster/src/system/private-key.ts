@@ -5,7 +5,7 @@ import { ClusterError } from '../errors.ts'
 /**
  * Parses the private key in a file's content, and returns it as PKCS #8 DER.
  *
- * @throws ClusterError with `code` if there is none, or several, or one with a passphrase.
+ * @throws ClusterError with `code` if the file has no private key, several private keys, or a key with a passphrase.
  */
 export function parsePrivateKeyFile(
   file: string | Uint8Array,
@@ -23,7 +23,7 @@ export function parsePrivateKeyFile(
   try {
     return Uint8Array.from(createPrivateKey(pem).export({ format: 'der', type: 'pkcs8' }))
   } catch {
-    // The error has no cause, since the cause may quote the key.
+    // The error has no `cause`, because the original error may contain the key.
     throw new ClusterError(code, `${name} holds a private key that is damaged; bring it again`)
   }
 }

@@ -9,7 +9,7 @@ const UNUSED_DESCRIPTOR = 0x7fff_ffff
 const permissionModelError = (what: string, cause: unknown): ClusterError =>
   new ClusterError('UNSUPPORTED_SYSTEM', `Node's permission model forbids ${what}; run without --permission`, { cause })
 
-/** Newer versions of Node forbid `fsync` under the permission model, whatever files are allowed. */
+/** Newer versions of Node.js forbid `fsync` under the permission model, regardless of which files are allowed. */
 function requireFsync(): void {
   if (!('permission' in process)) return
   try {

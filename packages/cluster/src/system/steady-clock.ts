@@ -3,13 +3,13 @@ import type { Clock } from '@leastwise/identity'
 /** A clock that can declare that it never jumps. */
 export interface SteadyClock extends Clock {
   /**
-   * True if the time is never changed from outside and the process is never paused, as in a testbed. A sleep may still
-   * end late.
+   * True if the time is never changed externally and the process is never suspended, as in a testbed. A sleep may still
+   * take longer than requested.
    */
   readonly isSteady?: boolean
 }
 
-/** Sleeps, and returns how long the process has certainly been running meanwhile. */
+/** Sleeps, and returns a lower bound for how long the process was running during the sleep. */
 export async function sleepAndMeasure(clock: SteadyClock, ms: number, signal: AbortSignal): Promise<number> {
   const before = clock.now()
   await clock.sleep(ms, { signal })

@@ -15,9 +15,9 @@ const CREDENTIAL_PATTERNS = {
 
 /**
  * Finds the join token or unlock key anywhere in a user's input: in quotes, after a name, or inside a command's output.
- * Input without one is returned trimmed, so that the token's parser refuses it.
+ * If the input contains no token or key, the trimmed input is returned, and the parser refuses it later.
  *
- * @throws ClusterError `USAGE` if there are several.
+ * @throws ClusterError `USAGE` if the input contains several tokens or keys.
  */
 export function extractCredential(kind: keyof typeof CREDENTIAL_PATTERNS, given: string | Uint8Array): string {
   const text = typeof given === 'string' ? given : decodeText(given)

@@ -1,5 +1,5 @@
 /**
- * The version of this release; a test compares it with `package.json`. It is not read from that file, which a bundled
- * program lacks and an upgrade replaces under a running manager.
+ * The version of this release. A test compares it with `package.json`. The version is not read from `package.json` at
+ * run time, because a bundled program has no such file, and an upgrade replaces the file while a manager is running.
  */
 export const VERSION = '0.3.0'

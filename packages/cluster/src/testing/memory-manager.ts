@@ -40,7 +40,10 @@ export async function createClusterInMemory(now: number, options: NewClusterOpti
       sightings = await Promise.resolve(bytes)
     },
   }
-  /** The engine for this manager's log. The log is not encrypted, so locking changes only the key of the key file. */
+  /**
+   * Returns the log engine of this manager. The in-memory log is not encrypted, so locking the manager changes only the
+   * key that encrypts the key file.
+   */
   const engineOf = (keys: ManagerKeys): LogEngine => ({
     ...createFileEngine(log, keys),
     lock: async (wrapper, { identity }) => {
@@ -52,7 +55,7 @@ export async function createClusterInMemory(now: number, options: NewClusterOpti
     unlock: async () => {
       await keys.keyStore.save(new Uint8Array(1), clearWrapper)
     },
-    // In memory, no key change is ever left unfinished.
+    // An in-memory manager never has an interrupted key change, so the background work does not need to resume one.
     background: async ({ issuing, store }) => {
       await issuing.issueAll(listUnsignedNodeIds(store))
     },

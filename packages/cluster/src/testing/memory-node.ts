@@ -17,8 +17,8 @@ import { type TaskEnd, type TaskHistory, UNKNOWN_TASK_END } from '../worker/task
 import type { TestClock } from './test-clock.ts'
 
 /**
- * A closed temporary node drops a longer eviction list. Such nodes rarely open again, and thousands of copies would
- * fill the memory.
+ * When a temporary node is closed, its eviction list is dropped if the list is longer than this. Temporary nodes are
+ * rarely reopened, and thousands of copies of the list would use too much memory.
  */
 const MAX_KEPT_EVICTIONS = 100
 

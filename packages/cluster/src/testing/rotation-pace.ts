@@ -4,22 +4,30 @@ import { requireFoundedAuthority } from '../manager/state/founded-cluster.ts'
 import type { ClusterStore } from '../manager/state/store.ts'
 
 /**
- * How many pauses of a millisecond `advance` waits for a rotation that makes no progress. The wait is limited because
- * the rotation may wait for a disconnected node, or for the testbed's clock.
+ * How long `advance` waits for a root rotation that makes no progress, as a number of 1 ms pauses. The wait is limited
+ * because the rotation may itself be waiting for a disconnected node or for the testbed's clock.
  */
 const MAX_PAUSES_WITHOUT_PROGRESS = 300
 
-/** Lets the root rotation of one manager keep up with the testbed's clock. Its steps and renewals take real time. */
+/**
+ * Runs the pending steps of one manager's root rotation when the testbed's clock is advanced. The steps and the
+ * certificate renewals take real time, so `advance` has to wait for them.
+ */
 export interface RootRotationPacer {
-  /** The rotation driver's wait between two steps. */
+  /** The sleep function that the root rotation uses between two steps. */
   readonly pauseRotation: (ms: number, signal: AbortSignal) => Promise<void>
-  /** Runs steps until the rotation has ended, waits for old join tokens, or makes no more progress. */
+  /**
+   * Runs rotation steps until the root rotation has ended, is waiting for old join tokens, or makes no more progress.
+   */
   readonly catchUp: (store: Pick<ClusterStore, 'state'>) => Promise<void>
 }
 
 export function createRootRotationPacer(now: () => number): RootRotationPacer {
   let waking = new AbortController()
-  /** The state in which the last wait saw no progress. Later calls try one step in it, and do not wait again. */
+  /**
+   * The state in which the rotation last made no progress. While this state is unchanged, later calls try one step and
+   * do not wait.
+   */
   let stalledIn: unknown = null
   return {
     pauseRotation: async (ms, signal) => {

@@ -3,8 +3,8 @@ import type { SourcesByName } from '../manager/secrets/sources/external-sources.
 import type { SecretSource } from '../sources/secret-source.ts'
 
 /**
- * Tracks the calls that managers of a testbed make to their sources. A source answers in real time, so the test clock
- * waits for it. Advancing the clock would otherwise make the call time out.
+ * Tracks the calls that the managers of a testbed make to their secret sources. A source answers in real time, so the
+ * test clock waits for each call before advancing. Otherwise the call would time out.
  */
 export interface SourceCallTracker {
   /** Wraps the sources, so that their calls are tracked. */

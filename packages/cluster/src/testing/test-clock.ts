@@ -6,7 +6,8 @@ import type { SteadyClock } from '../system/steady-clock.ts'
 /** The system clock, with an offset that a test can increase. */
 export interface TestClock extends SteadyClock {
   /**
-   * The `sleep` function for the program under test. It ends exactly at its time, and does not keep the process alive.
+   * The `sleep` function for the program under test. Each sleep ends exactly at its due time on the test clock, and
+   * does not keep the process alive.
    */
   readonly sleepAsProgram: (ms: number, signal: AbortSignal) => Promise<void>
   /** Moves the clock forward. All waits that become due are ended, the earliest first. */
@@ -31,12 +32,12 @@ interface PendingSleep {
 
 /** A wait of at least this duration counts as long. Shorter waits are heartbeats, polls and pauses before a retry. */
 const LONG_WAIT_MS = 20_000
-/** One call of `advance` ends at most this many long waits at their exact time. */
+/** The maximum number of long waits that one call of `advance` ends exactly at their due time. */
 const MAX_EXACT_WAKEUPS_PER_ADVANCE = 100
 /**
- * The maximum size of one clock step, as a fraction of the time that was advanced so far. The clock cannot stop at each
- * wait, because a year has six million heartbeats. The waits within a step end in order, except that all heartbeats
- * come first. Otherwise the manager would report the heartbeats as missing.
+ * The maximum size of one clock step, as a fraction of the time that was advanced so far. The clock cannot stop at the
+ * due time of every wait, because one year contains six million heartbeats. Within a step, the heartbeat waits end
+ * first, and the other waits then end in order. Otherwise the manager would report missing heartbeats.
  */
 const MAX_STEP_FRACTION = 1 / 4
 

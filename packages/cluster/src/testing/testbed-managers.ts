@@ -26,13 +26,19 @@ interface TestbedParts {
   readonly clock: ReturnType<typeof createTestClock>
   readonly network: ReturnType<typeof createMemoryNetwork>
   readonly sourceCalls: ReturnType<typeof createSourceCallTracker>
-  /** For each open manager, the function that lets its root rotation catch up with the clock. */
+  /**
+   * One function for each open manager. The function runs the steps of that manager's root rotation that are due after
+   * the clock was advanced.
+   */
   readonly rotations: Set<() => Promise<void>>
   /** Reserves a name, and returns the function that releases it. */
   readonly take: (name: string) => () => void
 }
 
-/** Returns an `openManager` whose managers keep their state in memory, by the name of their directory. */
+/**
+ * Returns an `openManager` whose managers keep their state in memory. The option `directory` is only the key under
+ * which a state is stored.
+ */
 export function createManagerOpener({
   clock,
   network,
@@ -43,8 +49,8 @@ export function createManagerOpener({
   const managers = new Map<string, ManagerMemory>()
 
   /**
-   * Returns the state of the manager in a directory, and founds a cluster if there is none. A failed founding stores
-   * nothing.
+   * Returns the in-memory state of the manager with this directory name. If no such state exists, a new cluster is
+   * created. If the creation fails, nothing is stored.
    */
   const memoryAt = async (path: string, settings: ManagerSettings, key: ExternalRootKey): Promise<ManagerMemory> => {
     const known = managers.get(path)

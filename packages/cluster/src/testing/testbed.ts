@@ -14,16 +14,17 @@ import { createTestClock, keepProcessAlive } from './test-clock.ts'
 import { createManagerOpener } from './testbed-managers.ts'
 
 /**
- * Managers and nodes for testing a program in this process. Use {@link Testbed.openManager} and {@link
- * Testbed.openNode} in place of the functions from `leastwise`. They make the same decisions, but write and send
- * nothing. A manager or node that is reopened with the same `directory` keeps its state.
+ * Managers and nodes for testing a program in this process. Use {@link Testbed.openManager} and
+ * {@link Testbed.openNode} in place of the functions from `leastwise`. The testbed's managers and nodes use the same
+ * logic as real ones, but keep their state in memory and do not use the network. A manager or node that is reopened
+ * with the same `directory` keeps its state.
  *
  * `task.spawn` runs real programs, as the user of the test. `node.tls` and `manager.tls` use the machine's clock, so
  * use them before {@link Testbed.advance}.
  *
  * `advance` ends the waits of managers and nodes: `readyWithinMs`, `lostAfterMs`, grace periods, the timeouts of a
- * rotation, and the polling of sources. A long `advance` takes larger and larger steps, so a repeating wait ends less
- * often than in real time. `sleep` always ends at its exact time. Real programs of tasks use the machine's clock.
+ * rotation, and the polling of sources. A long `advance` takes larger and larger steps, so a periodic timer fires less
+ * often than in real time. `sleep` always ends exactly at its due time. Real programs of tasks use the machine's clock.
  *
  * Options of `openManager` in a testbed:
  *
@@ -41,8 +42,8 @@ export interface Testbed extends AsyncDisposable {
   /** Waits on this clock. Pass it to a program that sleeps between its jobs. */
   readonly sleep: (ms: number, options?: { readonly signal?: AbortSignal }) => Promise<void>
   /**
-   * Moves the clock forward. On the way, each `sleep` ends at its time, certificates are renewed, root rotations go
-   * on, and the waits of managers and nodes end in order.
+   * Moves the clock forward. While the clock moves, each `sleep` ends at its due time, certificates are renewed, and
+   * root rotations continue. The timers of managers and nodes fire in order.
    */
   readonly advance: (ms: number) => Promise<void>
   /**

@@ -13,7 +13,8 @@ export interface ManagerMetadataSourceOptions extends LinkOptions {
 /** A source of signed metadata that reads from the managers. */
 export interface ManagerMetadataSource extends MetadataSource {
   /**
-   * Closes the connection. The next read uses the next manager, so that one manager cannot withhold updates for long.
+   * Closes the connection. The next read uses the next manager, so that a single manager cannot hide metadata updates
+   * from the node for long.
    */
   readonly turn: () => void
 }

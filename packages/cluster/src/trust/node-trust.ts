@@ -13,17 +13,17 @@ export interface NodeTrust extends Omit<TrustParts, 'source'> {
    * The source of the signed metadata. The default is the node's managers, which then need the option `trustPublic`.
    * The source does not have to be trusted.
    *
-   * Managers answer a node only after it has joined. Until the node has verified what the operators have signed, it
-   * runs nothing and takes no secret. If that fails at the first start, the node ends with `MANAGER_UNSIGNED`, and the
-   * next start needs no other token.
+   * Managers answer a node only after it has joined. Until the node has verified what the operators have signed, the
+   * node runs no task and accepts no secret. If the verification fails at the first start, the node ends with
+   * `MANAGER_UNSIGNED`, and the next start needs no other token.
    *
-   * A manager that was taken over can use up the token of a node that joins there. Remove the node's data directory,
-   * and let it join another manager with a new token.
+   * A compromised manager can consume the token of a node that joins through that manager. In that case, remove the
+   * node's data directory, and let the node join through another manager with a new token.
    */
   readonly source?: TrustParts['source']
   /**
-   * The operators' `root.json`, or its SHA-256 in hex. Get it directly from the operators. It is needed until the node
-   * has verified metadata with it.
+   * The operators' `root.json`, or its SHA-256 in hex. Get this value directly from the operators. The value is
+   * required until the node has used it to verify metadata for the first time.
    */
   readonly root: Uint8Array | string
   /** The node's zone. It is used for tasks that the operators allow only in certain zones. */
@@ -71,7 +71,7 @@ const POLL_INTERVAL_MS = 5 * 60_000
  * @param trust - Undefined for a node that trusts its managers fully.
  * @param signal - Aborts when the node stops. Nothing is saved after that.
  * @param managers - Used if `trust` has no source.
- * @throws ClusterError `USAGE` if `trust` is undefined for a node that had one.
+ * @throws ClusterError `USAGE` if `trust` is undefined, but the node was started with `trust` before.
  */
 export async function openTrustPolicy(
   trust: PollingTrustOptions | undefined,
@@ -120,7 +120,8 @@ async function openPolicy(
   refreshed: () => void = () => undefined,
 ): Promise<SignedPolicy> {
   const save = async (bytes: Uint8Array): Promise<void> => {
-    // A late answer must not overwrite data that a later node in this directory has saved.
+    // Stops here if the node has stopped. A late answer must not overwrite data that a newer node has saved in the same
+    // directory.
     signal.throwIfAborted()
     await given.memory.save(bytes)
   }
@@ -153,7 +154,8 @@ async function openPolicy(
   }
   const giveUp = (late: Promise<void>): void => {
     note({ code: 'SOURCE_UNREACHABLE', message: `the source has not answered within ${MAX_WAIT_MS / 1000} seconds` })
-    // The late answer may revoke a manager or running work.
+    // The listeners are also called when the source answers after the timeout, because the new metadata may revoke a
+    // manager or a running task.
     void late.then(() => {
       if (!signal.aborted) for (const look of followers) look()
     })

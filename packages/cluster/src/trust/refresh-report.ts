@@ -6,9 +6,9 @@ import type { RefreshFailure } from './node-trust.ts'
 export interface TrustRefreshTracker {
   /** Records the outcome of a refresh; null for a success. */
   readonly note: (failure: RefreshFailure | null) => void
-  /** What the node tells its manager. */
+  /** Returns the refresh status that the node reports to its manager. */
   readonly status: () => Pick<NodeAbilities, 'refreshFailure'>
-  /** Each of these is called when the code changes. */
+  /** The callbacks to call whenever the error code of the refresh changes. */
   readonly listeners: Set<() => void>
 }
 

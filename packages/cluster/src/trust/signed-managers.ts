@@ -50,7 +50,8 @@ export function restrictLinksToSignedManagers(
         try {
           judge()
         } catch (error) {
-          // The operators may have signed this manager just now. The next attempt uses the refreshed metadata.
+          // The metadata is refreshed, because the operators may have just signed this manager. The next connection
+          // attempt uses the new metadata.
           void policy.refresh()
           throw error
         }

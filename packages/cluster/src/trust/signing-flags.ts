@@ -1,6 +1,6 @@
 import type { ExactFields } from '@leastwise/trust'
 
-/** Work as the flags of `trust sign` describe it. */
+/** The work to sign (a command, an image or a handler), as described by the flags of `trust sign`. */
 export interface WorkDescribedByFlags extends ExactFields {
   readonly handler?: string
   readonly image?: string
@@ -18,8 +18,9 @@ const toOctalEscapes = (character: string): string =>
   [...Buffer.from(character)].map((byte) => `\\${byte.toString(8).padStart(3, '0')}`).join('')
 
 /**
- * Quotes one word for a POSIX shell, on one line. A word with unprintable characters needs the quotes `$'…'`. It has no
- * apostrophe inside them, so a shell that does not know these quotes still runs no part of it.
+ * Quotes one word for a POSIX shell, on one line. A word with unprintable characters is quoted as `$'…'`. The text
+ * inside those quotes never contains an apostrophe. So a shell that does not support `$'…'` still executes no part of
+ * the word.
  */
 export function quoteForShell(word: string): string {
   if (PLAIN_WORD.test(word)) return word
@@ -41,8 +42,8 @@ function toSecretFlag([file, given]: readonly [string, SigningFields['secrets'][
 }
 
 /**
- * The operator fills in `PATH`, since a task has only the name of its own file. So a pasted line never signs a text
- * that the operator has not seen.
+ * Formats a template flag with the placeholder `PATH`, which the operator must replace. A task has only the name of the
+ * target file, not the path of the template. So a pasted command never signs a template that the operator has not seen.
  */
 const toTemplateFlag = ([file, given]: readonly [string, SigningFields['templates'][string]]): Flag => [
   'template',
@@ -79,9 +80,9 @@ const flagsForField = <Name extends keyof SigningFields>(
 ): readonly Flag[] => (value === undefined ? [] : FLAG_BUILDERS_BY_FIELD[name](value))
 
 /**
- * Returns the flags and the command that sign work, quoted for a shell.
+ * Returns the flags and the command words to pass to `trust sign` for this work, quoted for a shell.
  *
- * @param patterns - The patterns of the secrets that the work may have besides.
+ * @param patterns - Name patterns of additional secrets that the work may use.
  */
 export function formatSigningFlags(work: WorkDescribedByFlags, patterns: readonly string[] = []): string {
   const { command = [] } = work

@@ -4,8 +4,8 @@ import { dirname, join } from 'node:path'
 import { systemFiles } from '@leastwise/identity/node'
 
 /**
- * Records that a node has verified its operators' metadata. The mark is stored apart from that metadata, so that a loss
- * of the metadata is detected.
+ * A marker that records that a node has verified its operators' metadata. The marker is stored separately from the
+ * metadata, so that a loss of the metadata is detected.
  */
 export interface TrustMarker {
   readonly isSet: () => boolean

@@ -10,7 +10,7 @@ export function createAbilityLabels(
   { containers, handlers, maxTasks, trust }: NodeSettings,
   refreshes: TrustRefreshTracker,
 ): NonNullable<Worker['labels']> {
-  // A function without a name cannot be signed.
+  // With `trust`, the unnamed handler may not run, because a handler needs a name to be signed.
   const mayRun = (name: string): boolean => trust === undefined || name !== UNNAMED_HANDLER
   return {
     current: () => ({

@@ -8,7 +8,10 @@ const STOP_NOTICE_TIMEOUT_MS = 1000
 export interface DepartureAnnouncer extends Required<Pick<RunAgentOptions, 'onDeparture'>> {
   /** Call it once, after the node's tasks have ended. It does not reject. */
   readonly announce: (leaves: boolean) => Promise<void>
-  /** Follows the agent's events. Returns true if the event shows that the node was removed. */
+  /**
+   * Call it with each event of the node's agent. Returns true if the event shows that the node was removed from the
+   * cluster.
+   */
   readonly showsRemoval: (event: AgentEvent) => boolean
   /** Resolves to true if the node has left. Rejects if it tried and failed. */
   readonly hasLeft: () => Promise<boolean>

@@ -6,7 +6,7 @@ import { describeReadError, isFileOpenToOtherUsers } from '../system/read-file.t
 
 const MAX_JWT_FILE_BYTES = 65_536
 
-/** Programs need these directories, so none of them can be hidden. */
+/** Matches system directories that task programs need. These directories cannot be hidden from tasks. */
 const COMMON_DIRECTORY_PATTERN = /^\/(?:bin|dev|dev\/shm|etc|home|lib|lib64|opt|run|sbin|tmp|usr|var|var\/tmp)?$/
 
 const unusable = (problem: string, cause?: unknown): ClusterError =>
@@ -14,7 +14,10 @@ const unusable = (problem: string, cause?: unknown): ClusterError =>
 
 const isWithin = (path: string, directory: string): boolean => !/^\.\.(?:[/\\]|$)/.test(relative(directory, path))
 
-/** Reads the file. Kubernetes lets every user read a token by default, so the mode is not checked here. */
+/**
+ * Reads the JWT file. The file mode is not checked here, because Kubernetes makes a token readable for every user by
+ * default.
+ */
 export async function readJwtFile(path: string): Promise<string> {
   const refuse = (cause: unknown): never => {
     throw unusable(`${describeReadError(cause)}; name a file that holds a JWT`, cause)
@@ -34,12 +37,12 @@ function realPathOrNull(path: string): string | null {
 }
 
 /**
- * Returns the directories that tasks must not see: that of the file, and that of its target if it is a link. Hiding
- * only the file would not do, because the platform replaces it.
+ * Returns the directories to hide from tasks: the directory of the JWT file and, if the file is a link, the directory
+ * of the link's target. Hiding only the file is not enough, because the platform replaces the file.
  *
  * @param needed - The directories that tasks use.
  * @param hidden - A directory that is hidden already.
- * @throws ClusterError `JOIN_JWT_UNUSABLE` if tasks need such a directory.
+ * @throws ClusterError `JOIN_JWT_UNUSABLE` if a directory to hide is needed by tasks.
  */
 export function listJwtDirectories(path: string, needed: readonly string[], hidden?: string): readonly string[] {
   const target = realPathOrNull(path)
@@ -58,7 +61,8 @@ export function listJwtDirectories(path: string, needed: readonly string[], hidd
 }
 
 /**
- * Checks that a task with a user of its own cannot read the file, on a machine that cannot hide directories.
+ * Checks that a task that runs as a separate user cannot read the JWT file. This check is for machines that cannot hide
+ * directories from tasks.
  *
  * @throws ClusterError `JOIN_JWT_UNUSABLE`
  */

@@ -6,7 +6,7 @@ import { sleepUntilWoken } from '../system/sleepers.ts'
 /** How long a node that has just started waits for the manager's time. */
 const FIRST_READING_TIMEOUT_MS = 5000
 
-/** The manager's time on a node, whose own clock may be wrong. */
+/** A node's estimate of the manager's time. The node's own clock may be wrong. */
 export interface ManagerSyncedClock extends Clock {
   /** Records a measurement of the manager's clock. Null means that the manager does not report its time. */
   readonly measure: (skew: ClockSkew | null) => void

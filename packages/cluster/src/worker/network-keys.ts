@@ -5,9 +5,9 @@ import { sleepUntilWoken } from '../system/sleepers.ts'
 /**
  * The keys that all nodes share to encrypt their traffic.
  *
- * - **Changes.** The loop gets the present keys at once, and the next ones at each change. Three keys are valid: the
+ * - **Changes.** The iterator yields the valid keys immediately, and again after each change. Three keys are valid: the
  *   former, the current and the next one. The keys rotate every 12 hours. After an eviction they rotate every minute,
- *   until the removed node knows none of the three.
+ *   until all three keys that the evicted node knew are replaced.
  * - **Use.** A key has 32 bytes, with the strength of 128 bits. All senders have the same keys, and AES-GCM needs a
  *   nonce that no other sender uses. So derive a key for each sender, by HKDF with its node ID.
  * - **Docker engines** get keys in their own form. The engines discover each other at the addresses of the managers,
@@ -29,8 +29,8 @@ export interface NetworkKeys {
 }
 
 /**
- * The label for deriving the application's keys. Docker engines use the same network keys in another way. Using one key
- * for both purposes could reveal it, so a separate key is derived.
+ * The label for deriving the application's keys from the cluster's network keys. Docker engines use the network keys in
+ * another way. Using one key for both purposes could reveal that key, so the application gets derived keys.
  */
 const KEY_DERIVATION_LABEL = 'leastwise data plane'
 const KEY_BYTES = 32

@@ -48,8 +48,8 @@ function loadKnownManagers(path: string, given: readonly [string, ...string[]]):
 }
 
 /**
- * Group write access is allowed here. The directory was checked when it was prepared, and may be a volume that its
- * group can write.
+ * Returns the file access for the node's directory. Write access for the group is allowed here. The directory was
+ * checked when it was prepared, and may be a volume that its group can write.
  */
 const openNodeKeyFile = async (path: string): Promise<KeyFile> => await openKeyFile(path, { allowGroupWrite: true })
 
@@ -117,7 +117,8 @@ async function loadOrJoin(
     settings,
   ).catch((error: unknown) => {
     const mayWait = isSent && (signal.aborted || errorCodeOf(error) === 'MANAGER_REFUSED')
-    // A pod gets one node. If an earlier request was granted, only this key can join until that node is removed.
+    // The key is kept if the manager may have granted a join by rule. Each pod can have only one node. After a granted
+    // request, the pod can join only with this key until that node is removed.
     const mayBeGranted =
       'byRule' in byRule && (earlierKey !== null || (isSent && errorCodeOf(error) !== 'JOIN_JWT_REJECTED'))
     if (!mayWait && !mayBeGranted) rmSync(joiningPath, { force: true })
@@ -212,7 +213,8 @@ export async function openNodeDirectory(settings: NodeSettings, beginTrust: Open
         ownKey = next.privateKey
       },
       saveManagers: async (named) => {
-        // The file is replaced and not opened, because it may be a link that another user of the volume has made.
+        // The file is replaced by a new file instead of being opened for writing. The existing path may be a symbolic
+        // link that another user of the volume has created.
         const temporary = `${managersFile}.tmp`
         rmSync(temporary, { force: true })
         const addresses = JSON.stringify(named.map((manager) => manager.address))

@@ -30,8 +30,8 @@ export interface NodeHttpOptions {
 }
 
 /**
- * Creates the signer and verifier of a node's request proofs. Like the node's TLS, it relies on the evictions that
- * managers have sent.
+ * Creates the signer and the verifier of a node's request proofs. Like the node's TLS, the verifier uses the eviction
+ * list that the managers have sent.
  */
 export function createNodeHttp(
   options: NodeHttpOptions,

@@ -12,8 +12,8 @@ import type { dangerouslyWriteSecretsToDisk } from './secrets/disk-mount.ts'
  * After a node or manager has joined, it needs no `token`. You can still pass the token with which it joined. If the
  * token belongs to a different root certificate than the identity in the data directory, the event `token-unused` is
  * emitted. This is harmless after a root rotation. If the manager at the given address is verified to belong to the
- * token's cluster and not to the node's, the process ends with `TOKEN_OF_ANOTHER_CLUSTER`. The directory keeps its
- * identity; use an empty one to join.
+ * token's cluster and not to the node's, the process ends with `TOKEN_OF_ANOTHER_CLUSTER`. The identity in the
+ * directory is kept. To join the other cluster, use an empty directory.
  */
 export interface NodeOptions {
   /**
@@ -32,19 +32,20 @@ export interface NodeOptions {
    */
   readonly waitForManagerMs?: number
   /**
-   * The managers, as `HOST:PORT` or URL. One is enough, as the node learns the others. A function is called again while
-   * no manager can be reached, since their addresses may have changed.
+   * The managers' addresses, as `HOST:PORT` or URL. One address is enough, because the node learns the others. If you
+   * pass a function, the node calls it again while no manager can be reached, because the addresses may have changed.
    */
   readonly managers: readonly string[] | (() => readonly string[])
   /** The join token. It is needed only at the first start. */
   readonly token?: string
-  /** Joins by a JWT of the platform, in place of `token`. */
+  /** Joins with a JWT that the platform (such as Kubernetes) has issued, instead of with `token`. */
   readonly join?: RuleJoinOptions
   /**
    * Lets several processes of one user and machine open this directory, such as the workers of `node:cluster` or pm2.
-   * Give each the same options, and call `run` in each. One process, the holder, keeps the session, renews the
-   * certificate and runs the tasks. The other processes get the node's state from it. When the holder ends, its tasks
-   * end too, and another process takes over. The event `process-role` reports the role of each process.
+   * Give each process the same options, and call `run` in each process. One process, the holder, keeps the session with
+   * the manager, renews the certificate and runs the tasks. The other processes get the node's state from the holder.
+   * When the holder ends, its tasks end too, and another process takes over. The event `process-role` reports the role
+   * of each process.
    *
    * - `http.peerOf` detects a replayed proof only within one process, as with replicas.
    * - When one process reads a value with `secrets.get`, the whole node counts as using that value. Use `secrets.watch`
@@ -67,12 +68,12 @@ export interface NodeOptions {
    */
   readonly multiProcess?: boolean
   /**
-   * The most tasks that the node runs at once. The default is no limit. At the limit, a manager chooses another node. A
-   * task that names this node waits here for its turn, and its `timeoutMs` counts from its start. When a copy of a
-   * service is replaced, such a task runs before the new copy.
+   * The maximum number of tasks that the node runs at the same time. The default is no limit. At the limit, a manager
+   * chooses another node. A task that specifies this node is queued on this node, and its `timeoutMs` begins only when
+   * the task starts. When a copy of a service is replaced, a queued task runs before the new copy.
    *
-   * A function that ignores its abort signal cannot be killed. After its grace period it no longer counts, although it
-   * may still run.
+   * A function that ignores its abort signal cannot be killed. After its grace period, the function no longer counts
+   * toward the limit, although it may still be running.
    */
   readonly maxTasks?: number
   /** The node's name in lists. The default is the host name of this machine. */
@@ -83,8 +84,8 @@ export interface NodeOptions {
    */
   readonly origin?: string | readonly string[]
   /**
-   * Runs tasks with an `image` on the Docker Engine at this socket. The node does not open while the engine is away, or
-   * on a system without tmpfs.
+   * Runs tasks that have an `image` on the Docker Engine at this socket. The node does not open while the engine is
+   * unreachable, or on a system without tmpfs.
    */
   readonly containers?: ContainerOptions | string
   /** Directories that tasks may access when this process does not run as root. */

@@ -30,7 +30,7 @@ export interface JoinedNode {
   readonly secrets: NodeSecrets
 }
 
-/** Is notified of each change that must be sent to the other processes of the node. */
+/** Receives each change of the node's state that must be sent to the node's other processes. */
 export interface NodeObserver {
   /** Another process has connected to the socket in the node's directory. */
   readonly onConnection: (caller: Socket) => void
@@ -47,8 +47,8 @@ export interface NodeSettings extends LinkOptions, Omit<NodeOptions, 'managers' 
   /** Returns more addresses of managers. It is called before each new attempt to connect. */
   readonly findManagers?: () => readonly string[]
   /**
-   * Returns the join token. The token is required if the node has no identity yet. Otherwise the function is called
-   * with `optional`, and the token is only compared with the identity.
+   * Returns the join token. The token is required if the node has no identity yet. If the node has an identity, this
+   * function is called with `optional`, and the token is only compared with that identity.
    */
   readonly token: (need?: 'optional') => string
   /** A directory in memory for secrets; null lets the node choose one. */
@@ -62,7 +62,7 @@ export interface NodeSettings extends LinkOptions, Omit<NodeOptions, 'managers' 
   /** The functions for tasks that have a handler or a spec instead of a command. */
   readonly handlers?: HandlerRegistry
   /**
-   * Receives the node's directory, and returns the operators whose signatures tasks need. By default tasks need no
+   * Receives the node's directory, and returns the operators who must have signed each task. By default, tasks need no
    * signature.
    */
   readonly trust?: (home: string) => NodeTrust
@@ -76,7 +76,10 @@ export interface NodeSettings extends LinkOptions, Omit<NodeOptions, 'managers' 
   readonly signal: AbortSignal
   /** Called after `signal` has aborted. If it returns true, the node leaves the cluster after its tasks have ended. */
   readonly leaves?: () => boolean
-  /** Ends the grace periods of the tasks when it aborts. It aborts together with `signal`, or later. */
+  /**
+   * When this signal aborts, the grace periods of the tasks end immediately. This signal aborts at the same time as
+   * `signal`, or later.
+   */
   readonly kill?: AbortSignal
   /** The function that opens the node's stored state. The default is {@link openNodeDirectory}. */
   readonly openHome?: (settings: NodeSettings, beginTrust: OpenTrustPolicy) => Promise<NodeStorage>

@@ -8,8 +8,8 @@ import { createSignedManagerCheck } from '../trust/signed-managers.ts'
 import { createNodeHttp, type NodeHttpOptions } from './node-http.ts'
 
 /**
- * The TLS and the request proofs of a node. They use only the data that managers have already sent, and never query
- * them.
+ * The TLS configuration and the request proofs of a node. Both use only data that managers have already sent, and never
+ * send a request to a manager.
  */
 export interface NodeTls extends Pick<ManagedServiceTls, 'end' | 'tls'> {
   readonly http: NodeHttp
@@ -37,8 +37,8 @@ function parseTrustedCertificates({ trustBundle, certificateChain }: NodeCredent
 export type NodeTlsOptions = Omit<NodeHttpOptions, 'credentials' | 'roots'>
 
 /**
- * Creates the TLS of a node. If the managers have sent no list of evictions for a day, every peer with a certificate is
- * refused.
+ * Creates the TLS configuration of a node. If the managers have sent no eviction list for a day, every peer with a
+ * certificate is refused.
  */
 export function createNodeTls(first: NodeCredentials, options: NodeTlsOptions): NodeTls {
   const { evictions, announce, policy } = options
@@ -56,7 +56,8 @@ export function createNodeTls(first: NodeCredentials, options: NodeTlsOptions): 
   const door: CreateConnectionVerifier = () => {
     const verified = createConnectionTrustCheck(changing)
     return {
-      // Evictions are checked in a later step, so that the refusal of an evicted peer can name that peer.
+      // `identify` does not check evictions; `judge` does. The peer is then already identified, so the refusal can
+      // report which evicted peer connected.
       identify: (socket) =>
         verified((by) => peerOf(socket, { ...by, clusterId: evictions.clusterId, now: Date.now() })).result,
       judge: (socket) => verified((by) => gate.peerOf(socket, by)).verdict,

@@ -22,16 +22,20 @@ import { readJwtFile } from './jwt-file.ts'
  * audience. No manager receives that JWT, so there is no event `join-refused`.
  */
 export interface RuleJoinOptions {
-  /** The digest from `joinRules.list()`. The node verifies the manager with it before it asks for a JWT. */
+  /**
+   * The cluster's digest, from `joinRules.list()`. The node uses this digest to verify the manager before the node
+   * obtains a JWT.
+   */
   readonly cluster: string
   /** The name of the rule. */
   readonly rule: string
   /** Returns a JWT for the audience, within 30 seconds. */
   readonly jwt?: (audience: string) => Promise<string> | string
   /**
-   * A file with the JWT, which is read each time. It needs a directory of its own, because that directory is hidden from
-   * the programs of tasks. At the isolation level `uid`, no program starts while other users can read the file. At the
-   * level `directory`, programs can read it, as they can read the node's key.
+   * The path of a file with the JWT. The file is read each time a JWT is needed. The file needs its own directory,
+   * because that directory is hidden from task programs. At the isolation level `uid`, no task program starts while
+   * other users can read the file. At the level `directory`, task programs can read the file, just as they can read the
+   * node's key.
    */
   readonly jwtFile?: string
 }
@@ -48,7 +52,10 @@ export function validateRuleJoinOptions(join: RuleJoinOptions): void {
   if ((jwt === undefined) === (jwtFile === undefined)) throw new TypeError('openNode: join needs either jwt or jwtFile')
 }
 
-/** Whether a stored identity is of no more use. A node of a rule cannot recover, and joins again. */
+/**
+ * Whether a stored identity has expired permanently. A node that joined by a rule cannot recover an expired
+ * certificate, and must join again.
+ */
 export const hasExpiredForGood = (kept: NodeCredentials, join: RuleJoinOptions | undefined, clock: Clock): boolean =>
   join !== undefined && kept.temporary === true && clock.now() > kept.notAfter
 
@@ -64,7 +71,10 @@ async function obtainJwt({ jwt, jwtFile = '' }: RuleJoinOptions, audience: strin
   }
 }
 
-/** A JWT for another audience is not sent, because the manager could use it there. */
+/**
+ * Validates a JWT before it is sent to a manager. A JWT for another audience is refused, because the manager could use
+ * that JWT to authenticate to that audience.
+ */
 function validateJwt(given: unknown, audience: string): string {
   const jwt = typeof given === 'string' ? given.trim() : ''
   if (jwt.length > MAX_JOIN_JWT_BYTES)

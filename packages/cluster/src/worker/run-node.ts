@@ -49,7 +49,10 @@ const describeThisNode = (labels: NodeDescription['labels'], name = hostname()):
   tls: null,
 })
 
-/** Compares the token with the identity that the node already has. A token of another cluster aborts `refused`. */
+/**
+ * Compares the join token with the identity that the node already has. If the token belongs to another cluster, the
+ * controller `refused` is aborted.
+ */
 const checkGivenToken = async (
   { announce, clock = systemClock, managers, openLink, token }: NodeSettings,
   { clusterId, trustBundle }: NodeCredentials,

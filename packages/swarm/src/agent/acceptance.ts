@@ -73,7 +73,7 @@ export async function acceptCertificate(
 
 /**
  * Validates a trust bundle that a manager has sent. Every root must be valid, and the node's own certificate must chain
- * to one of them. A manager can thus add roots, but cannot replace them with unrelated ones.
+ * to one of the roots. A manager can thus add roots, but cannot replace the current roots with unrelated roots.
  *
  * @throws {@link SwarmError} `TRUST_BUNDLE_UNRELATED`
  */

@@ -2,13 +2,13 @@ import { type ClockSkew, measureSkew } from '@leastwise/identity'
 import type { Clock } from '../ports.ts'
 
 /**
- * The longest round trip that gives an exact reading of the manager's clock. After a slower answer, the next heartbeat
- * asks for the time again.
+ * The longest round trip for which a measurement of the manager's clock counts as exact. After a slower answer, the
+ * next heartbeat asks for the time again.
  */
 const MAX_EXACT_ROUND_TRIP_MS = 100
 /** If a pause differs this much from its planned duration, the clock was changed or the machine was suspended. */
 const CLOCK_JUMP_THRESHOLD_MS = 1000
-/** Clocks drift, so a reading is repeated after this many heartbeats. */
+/** Clocks drift, so the manager's clock is measured again after this many heartbeats. */
 const HEARTBEATS_PER_CLOCK_READING = 60
 
 /**
@@ -16,9 +16,12 @@ const HEARTBEATS_PER_CLOCK_READING = 60
  * cached answer.
  */
 export interface ManagerClockSampler {
-  /** Call it before each heartbeat, with the pause that was planned. Returns whether to ask for the time. */
+  /**
+   * Call this function before each heartbeat, with the planned pause. Returns whether the heartbeat should ask for the
+   * manager's time.
+   */
   readonly begin: (pauseMs: number) => boolean
-  /** Call it with the time in the answer, if there is one. */
+  /** Call this function after each heartbeat, with the manager's time if the answer contains one. */
   readonly end: (timeMs: bigint | undefined) => void
 }
 

@@ -31,13 +31,13 @@ export interface NodeCredentials {
 /** Runs the tasks that an agent receives. The host application implements this interface. */
 export interface Worker {
   /**
-   * Applies one assignment set. Its changes are in the order in which to apply them: new secrets, then tasks, then
-   * removed secrets. Sets arrive in order and one at a time. The next set waits for this promise. If it rejects, the
-   * agent opens a new stream, which begins with a complete set.
+   * Applies one assignment set. The changes are already in the order in which to apply them: new secrets, then tasks,
+   * then removed secrets. Sets arrive in order and one at a time. The next set waits for the returned promise. If the
+   * promise rejects, the agent opens a new stream, which begins with a complete set.
    *
-   * A set may have been delayed for a long time. `confirm` asks the manager whether the session is still alive. It
-   * rejects if the session or the stream of this set has ended. Call it before a task starts, without delaying the next
-   * set.
+   * A set may have been delayed for a long time. `confirm` asks the manager whether the session is still alive.
+   * `confirm` rejects if the session or the stream of this set has ended. Call `confirm` before a task starts, without
+   * delaying the next set.
    */
   readonly applyAssignments: (
     set: AssignmentSet,
@@ -62,16 +62,16 @@ export interface Worker {
     options: OutputRange & { readonly signal: AbortSignal },
   ) => AsyncIterable<readonly TaskOutput[]> | null
   /**
-   * The queue of reports about secrets. The agent sends them in order, and again after a lost connection. Only managers
-   * that support these reports get them.
+   * The queue of reports about secrets. The agent sends the reports in order, and sends them again after a lost
+   * connection. Reports are sent only to managers that support them.
    */
   readonly secretReports?: SecretReportQueue
   /**
-   * Called for each new session, with the functions that ask for secrets that the node reads without a task, and for
-   * the identities of tasks. Both reject after the session has ended.
+   * Called for each new session, with two functions. `askForSecrets` requests secrets that the node reads without a
+   * task. `askForIdentity` requests the identity of a task. Both functions reject after the session has ended.
    */
   readonly onSession?: (askForSecrets: AskForSecrets, askForIdentity?: AskForTaskIdentity) => void
-  /** Labels that can change during a session. They are added to those of the node's description. */
+  /** Node labels that can change during a session. These labels are added to the labels in the node's description. */
   readonly labels?: {
     readonly current: () => NodeDescription['labels']
     /** Resolves when the labels may have changed, or when the signal fires. */
@@ -81,9 +81,9 @@ export interface Worker {
 
 /** The events that an agent reports to the host application. */
 export type AgentEvent =
-  /** The node has a session with this manager. */
+  /** The node has a session with the manager at `address`. */
   | { readonly type: 'session'; readonly sessionId: string; readonly address: string }
-  /** The session has ended. The node tries again, also with other managers. */
+  /** The session has ended. The node tries to connect again, to the same manager or to another one. */
   | { readonly type: 'disconnected'; readonly code: string; readonly address: string; readonly retryInMs: number }
   /** The node was removed from the cluster. It stops its tasks and deletes its identity. */
   | { readonly type: 'evicted' }
@@ -95,7 +95,10 @@ export type AgentEvent =
   | { readonly type: 'renewed'; readonly credentials: NodeCredentials; readonly reason: 'asked' | 'due' | 'recovered' }
   /** The certificate could not be renewed. */
   | { readonly type: 'renewal-failed'; readonly code: string; readonly retryAt: number }
-  /** The certificate expired too long ago. An operator has to approve the node. The node keeps asking until then. */
+  /**
+   * The certificate expired too long ago for an automatic recovery. An operator has to approve the node. The node
+   * repeats its request until then.
+   */
   | { readonly type: 'recovery-waits'; readonly code: 'RECOVERY_AWAITS_APPROVAL'; readonly retryInMs: number }
   /**
    * The manager's clock is ahead of this machine's clock, by between `leastMs` and `mostMs`. `skewed` means that the
@@ -104,9 +107,15 @@ export type AgentEvent =
   | { readonly type: 'clock-skew'; readonly leastMs: number; readonly mostMs: number; readonly skewed: boolean }
   /** The node has a new set of trusted root certificates. */
   | { readonly type: 'trust-bundle'; readonly credentials: NodeCredentials }
-  /** The manager sent roots under which this node's certificate is not valid. The node keeps the roots that it has. */
+  /**
+   * The manager sent root certificates to which this node's certificate does not chain. The node keeps its current
+   * roots.
+   */
   | { readonly type: 'trust-bundle-refused'; readonly code: string }
-  /** The node could not save a new trust bundle or list of managers. It tries again. Until then it uses the new list, but not the new bundle. */
+  /**
+   * The node could not save a new trust bundle or a new list of managers, and will retry. Until the save succeeds, the
+   * node uses the new list but not the new bundle.
+   */
   | {
       readonly type: 'save-failed'
       readonly what: 'managers' | 'trust-bundle'
@@ -114,8 +123,8 @@ export type AgentEvent =
       readonly retryInMs: number
     }
   /**
-   * The node has received a valid list of evicted nodes. `evictions` is the number of evictions that it knows. The list
-   * is valid until `validUntil`.
+   * The node has received a valid list of evicted nodes. `evictions` is the number of evictions that the node knows.
+   * The list is valid until `validUntil`.
    */
   | {
       readonly type: 'evictions'
@@ -125,7 +134,7 @@ export type AgentEvent =
     }
   /** A list of evicted nodes was not valid, could not be saved, or did not arrive. */
   | { readonly type: 'evictions-refused'; readonly code: string; readonly retryInMs: number }
-  /** This manager sends no lists of evicted nodes. Docker's managers never send them. */
+  /** The manager at `address` sends no lists of evicted nodes. Docker's managers never send such lists. */
   | { readonly type: 'evictions-unavailable'; readonly address: string }
   /** No list of evicted nodes arrived in time. Until one arrives, the services of this node refuse all callers. */
   | { readonly type: 'evictions-stale'; readonly since: number }
@@ -155,7 +164,10 @@ export interface AgentOptions {
   readonly credentials: NodeCredentials
   /** The initial addresses of managers, as `host:port`. The agent learns more addresses in its session. */
   readonly managers: readonly [string, ...string[]]
-  /** Called for more addresses before each new attempt. Managers may have moved while this node was not connected. */
+  /**
+   * Called before each new connection attempt, to get more manager addresses. The addresses may have changed while this
+   * node was not connected.
+   */
   readonly findManagers?: () => readonly string[]
   /** The node's description for the manager. With `tls: null`, the agent fills in its own trust bundle and issuer. */
   readonly description: NodeDescription
@@ -165,9 +177,12 @@ export interface AgentOptions {
    * agent requests no lists.
    */
   readonly evictions?: HeldEvictions
-  /** Saves new credentials. They must be durable when the promise resolves, and are used only after that. */
+  /**
+   * Saves new credentials. The credentials must be durable when the promise resolves. The agent uses them only after
+   * that.
+   */
   readonly saveCredentials: (credentials: NodeCredentials) => Promise<void>
-  /** Called with the keys of the network layer, for each message that contains some. */
+  /** Called with the keys that encrypt the traffic between nodes, for each session message that contains such keys. */
   readonly onNetworkKeys?: (keys: readonly NetworkKey[]) => void
   /** Saves the list of managers for the next start. */
   readonly saveManagers: (managers: readonly ManagerPeer[]) => Promise<void>

@@ -1,14 +1,14 @@
 import type { ManagerPeer } from '../session-update.ts'
 
 /**
- * The limit of a manager's score. Each success moves the score halfway to this value, and each failure halfway to its
- * negative, as in Docker's nodes.
+ * The highest score of a manager. Each success moves the score halfway to this value. Each failure moves the score
+ * halfway to the negative of this value. Docker's nodes do the same.
  */
 const MAX_MANAGER_SCORE = 10
 
 /**
- * The highest score of an address that the managers no longer list. Such an address is tried after the listed ones have
- * failed twice.
+ * The highest score of an address that is no longer in the list of managers. Such an address is tried after the listed
+ * addresses have failed twice.
  */
 const MAX_UNLISTED_MANAGER_SCORE = -3
 
@@ -24,8 +24,8 @@ export interface ManagerPool {
 }
 
 /**
- * Creates a pool that never forgets its initial addresses. Behind NAT they may be the only addresses that this node can
- * reach, whichever addresses the managers advertise.
+ * Creates a pool that always keeps its initial addresses. Behind NAT, the initial addresses may be the only ones that
+ * this node can reach, regardless of the addresses that the managers advertise.
  */
 export function createManagerPool(first: readonly [string, ...string[]]): ManagerPool {
   let given: readonly string[] = first

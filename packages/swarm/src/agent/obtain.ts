@@ -28,7 +28,10 @@ export interface ObtainCertificateOptions {
   readonly signal: AbortSignal
 }
 
-/** An answer for another CSR may belong to an earlier request. After this many such answers, the request fails. */
+/**
+ * The limit on answers that contain another CSR. Such an answer may belong to an earlier request. At the limit, the
+ * request fails.
+ */
 const MAX_ANSWERS_FOR_OTHER_CSR = 5
 
 /**
@@ -55,8 +58,8 @@ export async function obtainCertificate(
     if (answer !== null && equalBytes(answer.csr, csr)) {
       if (answer.state === 'failed')
         throw new SwarmError('CERTIFICATE_FAILED', 'the manager could not issue the certificate; look at its output')
-      // The state `rotate` asks for another renewal. The node still accepts this certificate, because it needs it to
-      // request the next one.
+      // The state `rotate` asks for another renewal. The node still accepts this certificate, because the next renewal
+      // request needs this certificate.
       if ((answer.state === 'issued' || answer.state === 'rotate') && answer.certificate.length > 0)
         return { ...answer, nodeId }
     } else if (answer?.state === 'issued') {
@@ -71,5 +74,8 @@ export async function obtainCertificate(
   }
 }
 
-/** The limit on polls. From this poll on, a timeout counts as an unreachable manager. Each poll waits some seconds. */
+/**
+ * The limit on status polls. From this poll on, a timeout means that the manager is unreachable. Each poll waits a few
+ * seconds.
+ */
 const MAX_STATUS_POLLS = 24

@@ -13,8 +13,8 @@ export interface RegistrationRateLimit {
 
 /**
  * Keeps a node's registrations within the manager's limit ({@link MAX_REGISTRATIONS}). After a refused registration,
- * the node would lose its current session and have none for some seconds. One root rotation alone makes a node register
- * three times.
+ * the node would lose its current session and have no session for some seconds. A single root rotation already makes a
+ * node register three times.
  */
 export function createRegistrationRateLimit(): RegistrationRateLimit {
   const latest: number[] = []

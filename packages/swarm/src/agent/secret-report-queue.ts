@@ -15,7 +15,7 @@ export interface SecretReportQueue {
   readonly giveBack: (reports: readonly SecretReport[]) => void
 }
 
-/** Creates an empty queue. It keeps its reports across the sessions of the agent that reads it. */
+/** Creates an empty queue. The queue keeps its reports from one session of the agent to the next. */
 export function createSecretReportQueue(): SecretReportQueue {
   const waiting: SecretReport[] = []
   const reportsAdded = createTrigger()

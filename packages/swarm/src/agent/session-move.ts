@@ -12,8 +12,8 @@ import { buildTlsReport, isSameTlsReport } from './tls-report.ts'
 //   The manager cuts the connection of a former certificate 30 s after the node has used the next one.
 
 /**
- * After a renewal, a session keeps its old connection for between once and twice this time. Managers allow half a
- * minute.
+ * After a certificate renewal, a session keeps its old connection for one to two times this duration. Managers accept
+ * the old certificate for 30 seconds.
  */
 const SESSION_RECONNECT_DELAY_MS = 7000
 
@@ -36,7 +36,7 @@ export interface SessionReconnectPlan {
   readonly request: () => void
 }
 
-/** Plans when a session that begins now, with the current credentials, must move to a new connection. */
+/** Plans when a new session must move to a new connection. The session begins now, with the current credentials. */
 export function planSessionReconnect({
   current,
   trustChanged,

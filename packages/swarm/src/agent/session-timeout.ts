@@ -5,9 +5,9 @@ const FIRST_TIMEOUT_MS = 5000
 const MAX_TIMEOUT_MS = 60_000
 
 /**
- * How long a node waits for a manager that is known to respond, in milliseconds. It applies to the handshake of a
- * renewal, and to a session that replaces a running one. This is also how long a manager keeps a session without a
- * heartbeat.
+ * How long a node waits for a manager that is known to respond, in milliseconds. This timeout applies to the handshake
+ * of a renewal, and to a session that replaces a running session. A manager keeps a session without a heartbeat for the
+ * same time.
  */
 export const RESPONSIVE_MANAGER_TIMEOUT_MS = 15_000
 
@@ -20,9 +20,9 @@ export interface SessionTimeout {
 }
 
 /**
- * Creates a timeout that doubles with each failed attempt. The short first timeout lets a node quickly give up on a
- * manager that hangs. The longer timeouts prevent constant retries when thousands of nodes reconnect at once. Those
- * retries would cost the manager more than answering the nodes.
+ * Creates a timeout that doubles with each failed attempt. The short first timeout lets a node quickly stop waiting for
+ * an unresponsive manager. The longer timeouts prevent constant retries when thousands of nodes reconnect at once.
+ * Those retries would cost the manager more than answering the nodes.
  */
 export function createSessionTimeout(): SessionTimeout {
   let nextMs = FIRST_TIMEOUT_MS

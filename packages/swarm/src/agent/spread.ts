@@ -11,7 +11,7 @@ export const REGISTRATION_SPREAD_MS = 2000
 export const randomUpTo = (mostMs: number, random: RandomSource): number => mostMs * (1 - randomFraction(random))
 
 /**
- * Chooses the pauses between the heartbeats of one session. The first pause is a random part of the period, so the
+ * Chooses the pauses between the heartbeats of one session. The first pause is a random fraction of the period, so the
  * heartbeats of all nodes are spread evenly.
  *
  * Docker's nodes send a heartbeat at once, and then one in each period. Nodes that reconnect together after a manager's

@@ -3,9 +3,9 @@ import { linkSignals } from '../abortable.ts'
 /** A session that is prepared to replace the previous session. */
 export interface PreparedSession {
   /**
-   * Runs the session until it fails. After it has started, it must await `takeOver`, which ends the previous session.
-   * Only then may it use the resources that both sessions share. `formerEnd` resolves when the previous session has
-   * ended. It is null for the first session.
+   * Runs the session until it fails. After the session has started, this function must await `takeOver`, which ends the
+   * previous session. Only then may the new session use the resources that both sessions share. `formerEnd` resolves
+   * when the previous session has ended, and is null for the first session.
    */
   readonly run: (options: {
     readonly signal: AbortSignal
@@ -21,7 +21,7 @@ interface SessionFailure {
 }
 
 interface StartedSession {
-  /** Resolves with null when the session has started, or with the failure that prevented it. */
+  /** Resolves with null when the session has started, or with the failure that prevented the start. */
   readonly begun: Promise<SessionFailure | null>
   readonly over: Promise<void>
   readonly failure: () => SessionFailure | null

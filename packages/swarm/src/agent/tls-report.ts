@@ -25,7 +25,7 @@ export function buildTlsReport({ certificateChain, trustBundle }: NodeCredential
   const named = [...above, ...parseTrustBundle(trustBundle).roots].filter(({ subject }) =>
     equalBytes(subject.der, leaf.issuer.der),
   )
-  // Roots may share a name; the key identifier tells them apart.
+  // Several roots may have the same name. The key identifier selects the right root.
   const { authorityKeyId } = leaf
   const issuer =
     named.find(

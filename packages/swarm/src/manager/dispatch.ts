@@ -33,8 +33,8 @@ const COMPLETE_ASSIGNMENT_SET_PAUSE_MS = 1000
 const DUPLICATE_IDENTITY_POLL_MS = 250
 
 /**
- * The encoders are defined at module level, so that a stream which keeps an encoder does not also keep its request in
- * memory.
+ * The encoders are defined at module level. An encoder that is a closure would keep the request in memory for as long
+ * as the stream lasts.
  */
 const createUpdateEncoder =
   ({ nodeId, sessionId }: Session, reached: string | null) =>
@@ -90,7 +90,7 @@ export function dispatcherService(
     sessionStreams.end(nodeId, reason)
     assignmentStreams.end(nodeId, reason)
   }
-  /** For each tracked session, the time when its node was last sent a complete set. */
+  /** For each tracked session, the time when its node was last sent a complete assignment set. */
   const lastSetAt = new WeakMap<Session, number>()
   const known = (live: Session): Session => {
     if (!lastSetAt.has(live)) {

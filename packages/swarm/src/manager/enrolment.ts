@@ -22,7 +22,8 @@ export const RENEWAL_REFUSAL_DELAY_MS = 4000
 const SHA256_HEX_PATTERN = /^[0-9a-f]{64}$/
 
 /**
- * These refusals are sent at once. The caller is no longer authorized, and a delay would only keep its connection open.
+ * The refusals that are sent without the delay. The caller is no longer authorized, and a delay would only keep the
+ * caller's connection open.
  */
 const UNDELAYED_REFUSAL_CODES: ReadonlySet<string> = new Set([
   'NODE_EVICTED',
@@ -93,7 +94,8 @@ export function nodeCaService(manager: SwarmManager, clock: Clock): ServiceImpl<
     nodeCertificateStatus: async (request, context) => {
       const caller = context.values.get(callerKey)
       const nodeId = validateIdField(request.nodeId, 'caller', 'node id')
-      // A node with an identity may ask only about itself. For any other node it gets the answer for an unknown node.
+      // A node with an identity may ask only about its own certificate. A request about another node is answered as if
+      // that node were unknown.
       const status =
         caller !== null && caller.nodeId !== nodeId
           ? null

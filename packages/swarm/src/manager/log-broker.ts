@@ -7,26 +7,28 @@ import { malformedFieldError } from '../wire/fields.ts'
 import { errorCodeOf } from '../wire/status.ts'
 import type { Waiting } from './port.ts'
 
-/**
- * The limit on concurrent readers of one node's task output. Each reader counts against the node's limit of open calls.
- */
+/** The limit on concurrent reads of one node's task output. Each read counts against the node's limit of open calls. */
 // Limit (Secrets and tasks): readers of the output of one node's tasks | $ | `OUTPUT_UNREACHABLE`
 export const MAX_LOG_READERS = 32
 
-/** How long a reader waits for a node that has lost its session or has not opened one yet, in milliseconds. */
+/**
+ * How long a read of task output waits for a node that has no session, in milliseconds. The node may have lost its
+ * session, or may not have opened one yet.
+ */
 export const LOG_NODE_WAIT_MS = 5_000
 
 const POLL_INTERVAL_MS = 250
 const MAX_SUBSCRIPTION_ATTEMPTS = 3
-/** The smallest difference between the times of two outputs of a task, in milliseconds. */
+/** The smallest difference between the timestamps of two pieces of a task's output, in milliseconds. */
 const TIMESTAMP_RESOLUTION_MS = 0.001
 
-/** Reads the output of tasks on demand, from the nodes on which they run. It stores none of the output. */
+/** Reads the output of tasks on demand, from the nodes on which the tasks run. The broker stores no output. */
 export interface LogBroker {
   /**
-   * Yields the output of one task that its node still has. With `follow` it also yields new output. The node is asked
-   * for more only when the reader consumes it. If the node reconnects within {@link LOG_NODE_WAIT_MS}, reading
-   * continues where it stopped. Stock Docker engines never end a followed stream, so abort it when the task has ended.
+   * Yields the output of one task, as far as the task's node still stores that output. With `follow`, new output is
+   * yielded too. The node is asked for more only after the caller has consumed the previous output. If the node
+   * reconnects within {@link LOG_NODE_WAIT_MS}, reading continues where it stopped. Stock Docker engines never end a
+   * stream with `follow`, so abort the read when the task has ended.
    *
    * @throws {@link SwarmError} `OUTPUT_FORGOTTEN` if the node no longer knows the task. `OUTPUT_UNREACHABLE` if the
    * node does not answer, or has too many readers.
@@ -38,7 +40,8 @@ export interface LogBroker {
   /** Yields the subscriptions for a node, until the iteration is stopped. */
   readonly subscriptions: (nodeId: string) => AsyncIterableIterator<LogSubscription, void, void>
   /**
-   * Receives the output that a node publishes, at the reader's pace. Resolves when the reader has finished.
+   * Receives the output that a node publishes, only as fast as the caller of `read` consumes the output. Resolves when
+   * that caller has finished.
    *
    * @throws {@link SwarmError} `REQUEST_MALFORMED` for a subscription that this node does not have, or a task that was
    * not asked for.
@@ -50,7 +53,7 @@ const ITERATION_DONE: IteratorReturnResult<undefined> = { done: true, value: und
 
 /** The subscription stream of one node. It is idle most of the time. */
 class SubscriptionStream implements AsyncIterableIterator<LogSubscription, void, void> {
-  /** These readers are aborted when the node stops listening. */
+  /** The signals of the reads in progress. These reads are aborted when the node closes its subscription stream. */
   readonly readers = new Set<LinkedSignal>()
   readonly #unsent: LogSubscription[] = []
   readonly #onEnd: (listener: SubscriptionStream) => void
@@ -92,7 +95,10 @@ class SubscriptionStream implements AsyncIterableIterator<LogSubscription, void,
 /** The state of one log subscription, from its request to the last part of its answer. */
 interface Reading {
   readonly nodeId: string
-  /** Passes the node's output to the reader. It can be called once, and settles when the reader has finished. */
+  /**
+   * Passes the node's output to the caller of `read`. This function can be called once, and settles when that caller
+   * has finished.
+   */
   take: ((logs: AsyncIterable<PublishedLogs>) => Promise<void>) | null
 }
 
@@ -104,7 +110,8 @@ async function* prepend<T>(first: T, rest: AsyncIterator<T>): AsyncGenerator<T, 
 }
 
 /**
- * Creates a log broker. The host application reads task output with it, and `createSwarmRoutes` serves it to the nodes.
+ * Creates a log broker. The host application uses the broker to read task output. `createSwarmRoutes` connects the
+ * broker to the nodes.
  */
 export function createLogBroker({
   clock,
@@ -125,7 +132,10 @@ export function createLogBroker({
     throw outputUnreachableError('the node of the task is not connected, or its version does not send task output')
   }
 
-  /** Registers a subscription. Returns the output that the node publishes for it, and functions that end it. */
+  /**
+   * Registers a subscription. Returns the output that the node publishes for the subscription, and functions that end
+   * the subscription.
+   */
   const registerReading = (id: string, nodeId: string) => {
     let settle = { resolve: (): void => undefined, reject: (_error: unknown): void => undefined }
     const over = new Promise<void>((resolve, reject) => {

@@ -51,7 +51,7 @@ export function logBrokerService(logs: LogBroker): ServiceImpl<typeof LogBrokerS
   }
 }
 
-/** Gives another manager the task output of a node that is connected to this manager. */
+/** Serves task output to another manager. The output comes from a node that is connected to the local manager. */
 export function logsService(logs: LogBroker): ServiceImpl<typeof Logs> {
   return {
     read: (request, context) =>

@@ -9,7 +9,7 @@ import type { TaskIdentityAnswer, TaskIdentityRequest } from '../task-identity.t
  * Options of calls that wait.
  *
  * A stream creates its signal on first use, which costs about 1 KB of memory. An iterator does not need the signal if
- * its `return` also ends a pending `next`.
+ * its `return` method also ends a pending `next` call.
  */
 export interface Waiting {
   readonly signal: AbortSignal
@@ -53,8 +53,8 @@ export interface RecoverRequest {
 }
 
 /**
- * The interface that a host application implements to give nodes with expired certificates their identity back.
- * `createRecoveryChallenges`, `proveRecovery` and `planRecovery` of `@leastwise/identity` do the work.
+ * The interface that a host application implements to recover the identities of nodes whose certificates have expired.
+ * Implement it with `createRecoveryChallenges`, `proveRecovery` and `planRecovery` of `@leastwise/identity`.
  */
 export interface RecoveryPort {
   /**
@@ -62,8 +62,8 @@ export interface RecoveryPort {
    */
   readonly challenge: () => Uint8Array
   /**
-   * Verifies the proof and starts issuing. Must be idempotent for the same CSR, because answers can get lost. Reject
-   * with a recovery code of `@leastwise/identity`, such as `RECOVERY_AWAITS_APPROVAL`.
+   * Verifies the proof, and starts to issue the certificate. Must be idempotent for the same CSR, because answers can
+   * get lost. Reject with a recovery code of `@leastwise/identity`, such as `RECOVERY_AWAITS_APPROVAL`.
    */
   readonly recover: (request: RecoverRequest, options: Waiting) => Promise<{ readonly nodeId: string }>
 }
@@ -74,9 +74,9 @@ export interface RecoveryPort {
  */
 export interface EvictionsPort {
   /**
-   * Yields signed lists for one node until the signal aborts. First come the changes since list number `known`, then
-   * each newer list at once. An unchanged list is sent before the last one expires. A large list comes in consecutive
-   * parts. Ending the iteration ends the stream.
+   * Yields signed eviction lists for one node until the signal aborts. The first list has the changes since list number
+   * `known`. Each newer list follows at once. If nothing changes, the list is sent again before the previous list
+   * expires. A large list comes in consecutive parts. Ending the iteration ends the stream.
    */
   readonly lists: (known: number, options: Waiting) => AsyncIterable<Uint8Array>
 }
@@ -147,15 +147,15 @@ export interface SwarmManager {
   readonly enroll: (request: EnrollRequest, options: Waiting) => Promise<{ readonly nodeId: string }>
   /**
    * Starts a renewal. The role must come from the application's own record, never from the request. Do not refuse a
-   * renewal that is due, because a stock Docker engine repeats it without a pause. Leave it pending, or answer slowly.
+   * renewal that is due, because a stock Docker engine repeats a refused request without a pause. Leave the request
+   * pending, or delay the answer.
    */
   readonly renew: (request: RenewRequest, options: Waiting) => Promise<{ readonly nodeId: string }>
   /**
-   * Waits until the state is final (`issued`, `failed`, `rotate`) and returns it, or `null` for an unknown node.
-   * Rejects with
-   * `signal.reason` when the caller gave up.
+   * Waits until the certificate request has a final state (`issued`, `failed`, `rotate`), and returns the status.
+   * Returns `null` for an unknown node. Rejects with `signal.reason` when the caller cancels the call.
    *
-   * @param caller - `null` for a node that is only joining.
+   * @param caller - `null` for a joining node, which has no certificate yet.
    */
   readonly certificateStatus: (
     nodeId: string,
@@ -185,8 +185,9 @@ export interface SwarmManager {
   /** Recovers expired identities. Without it, a node whose certificate has expired must join again with a token. */
   readonly recovery?: RecoveryPort
   /**
-   * Admits and renews workers by a JWT of their platform. No field is verified yet. Both calls must be idempotent for the
-   * same CSR, and reject with `JOIN_JWT_REJECTED`. Docker engines do not use it.
+   * Admits workers and renews their certificates, based on a JWT from the worker's platform. No field of the request is
+   * verified yet. Both calls must be idempotent for the same CSR. Refuse with `JOIN_JWT_REJECTED`. Docker engines do
+   * not use these calls.
    */
   readonly ruleJoin?: {
     readonly clusterId: () => string
@@ -198,8 +199,8 @@ export interface SwarmManager {
     readonly renew: (request: RenewRequest & { readonly jwt: string }) => Promise<{ readonly nodeId: string }>
   }
   /**
-   * Handles nodes that stop or leave. Without it, a node cannot remove itself. The id is always that of the caller.
-   * Docker engines do not use it.
+   * Handles nodes that stop or leave. Without this member, a node cannot remove itself from the cluster. `nodeId` is
+   * always the caller's own id. Docker engines do not use these calls.
    */
   readonly departure?: {
     /** Removes the node from the cluster. Must be idempotent. */
@@ -223,8 +224,9 @@ export interface SwarmManager {
    */
   readonly secretReports?: SecretReportsPort
   /**
-   * Answers a node that asks for secrets without a task: an error code for each name, or `''` if the value follows in
-   * its assignments. It is used only if `secretReports` is also set. Stock Docker engines do not use it.
+   * Answers a node that asks for secrets without a task. For each name, returns an error code, or `''` if the value
+   * will arrive in the node's assignments. This function is used only if `secretReports` is also set. Stock Docker
+   * engines do not send such requests.
    */
   readonly secretRequests?: (
     session: NodeSession,
@@ -237,9 +239,9 @@ export interface SwarmManager {
    */
   readonly taskIdentities?: (session: NodeSession, request: TaskIdentityRequest) => Promise<TaskIdentityAnswer>
   /**
-   * Called when two running processes with one node's identity connect alternately, for example after a disk was
-   * cloned. Give neither of them anything new until an operator has decided. It is called again for each heartbeat of
-   * their session.
+   * Called when two running processes with the same node identity connect alternately, for example after a disk was
+   * cloned. Send nothing new to either process until an operator has resolved the conflict. The function is called
+   * again for each heartbeat of the session.
    */
   readonly rival?: (nodeId: string) => Promise<void>
   /**

@@ -39,8 +39,9 @@ export interface SwarmRoutesOptions {
    */
   readonly authorize: Authorizer
   /**
-   * Authorizes the calls by which a node learns that it must renew, and renews. Usually
-   * `allOf(inCluster(id), mayRenew(state))`. Without it a node whose role was changed cannot replace its certificate.
+   * Authorizes the calls by which a node learns that it must renew its certificate, and the calls that renew the
+   * certificate. Usually `allOf(inCluster(id), mayRenew(state))`. Without this option, a node whose role was changed
+   * cannot replace its certificate.
    */
   readonly authorizeRenewal?: Authorizer
   /** Reads the output of tasks. Without it, nodes are not asked for output. */

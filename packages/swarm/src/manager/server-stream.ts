@@ -7,13 +7,16 @@ import type { Waiting } from './port.ts'
 /** The content of a stream. Each value from the host application is encoded as one or more messages. */
 export interface StreamContent<Value, Message> {
   readonly values: AsyncIterable<Value>
-  /** Encodes a value. The stream keeps this function until it ends, so it should not refer to the request. */
+  /**
+   * Encodes a value. The stream keeps this function until the stream ends, so the function should not refer to the
+   * request.
+   */
   readonly encode: (value: Value) => Iterable<Message>
 }
 
 /**
- * Starts a stream. It is called when the first message is requested. After that, the stream holds no reference to this
- * function.
+ * A function that starts a stream. The function is called when the first message is requested. After that, the stream
+ * holds no reference to the function.
  */
 type BeginStream<Value, Message> = (
   stream: Pick<ServerStream<unknown, unknown>, 'options' | 'replace' | 'signal'>,
@@ -34,8 +37,8 @@ const stopIterator = (values: AsyncIterator<unknown>): void => {
  * The answer of a streaming call. It ends when the call ends, when the application's values end, or by
  * {@link ServerStream.end}.
  *
- * A manager has several of these streams for each node, and they are idle most of the time. To save memory, each is one
- * object with one pending promise. It keeps no signal, listener, generator or part of the request.
+ * A manager has several of these streams for each node, and they are idle most of the time. To save memory, each stream
+ * is one object with one pending promise. A stream keeps no signal, listener, generator or part of the request.
  */
 export class ServerStream<Value, Message> implements AsyncIterableIterator<Message, void, void>, Waiting {
   #context: HandlerContext | null
@@ -63,7 +66,8 @@ export class ServerStream<Value, Message> implements AsyncIterableIterator<Messa
   }
 
   /**
-   * Aborts when the stream ends. It is created on first use, because it needs more memory than the rest of the stream.
+   * Aborts when the stream ends. The signal is created on first use, because a signal needs more memory than the rest
+   * of the stream.
    */
   get signal(): AbortSignal {
     if (this.#controller === null) {
@@ -83,7 +87,7 @@ export class ServerStream<Value, Message> implements AsyncIterableIterator<Messa
     }
   }
 
-  /** Makes this the node's only stream of its kind. */
+  /** Registers this stream as the node's only stream of this kind. An older stream of the same kind ends. */
   replace(kind: OneStreamPerNode, nodeId: string): void {
     this.#kind = kind
     this.#nodeId = nodeId

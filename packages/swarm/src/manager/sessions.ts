@@ -17,7 +17,7 @@ export const HEARTBEAT_SPREAD_MS = 500
 /** A node is down after this many periods without a heartbeat. */
 export const HEARTBEAT_GRACE = 3
 
-/** A node may register this often in {@link REGISTRATION_WINDOW_MS}. */
+/** A node may register this many times within {@link REGISTRATION_WINDOW_MS}. */
 // Limit (Connections to a manager): sessions that a node opens | $ within 8 seconds | `REGISTRATION_LIMIT`
 export const MAX_REGISTRATIONS = 3
 
@@ -26,7 +26,7 @@ export const REGISTRATION_WINDOW_MS = 8000
 
 /**
  * How long a node waits for its assignments if it registers while its last session still seems active, in milliseconds.
- * If another process with the same identity has that session, that process reconnects within this time.
+ * That session may belong to another process with the same identity. Such a process reconnects within this time.
  */
 export const RIVAL_WAIT_MS = 5000
 
@@ -40,8 +40,8 @@ export interface Session {
   readonly heardAt?: () => number
   /**
    * Whether a second process uses the node's identity. The result is `certain` after two processes have connected
-   * alternately. It is `possible` for {@link RIVAL_WAIT_MS} if this session replaced an active session that the
-   * connecting process did not know.
+   * alternately. The result is `possible` if this session replaced an active session that the connecting process did
+   * not know. That result lasts for {@link RIVAL_WAIT_MS}.
    */
   readonly rival?: (now: number) => 'certain' | 'possible' | null
 }
@@ -59,22 +59,22 @@ export interface SessionRegistry {
   /**
    * Opens a session and ends the node's previous one.
    *
-   * @param last - The last session that the node knows. It distinguishes a reconnecting node from a second process with
-   * its identity.
+   * @param last - The last session that the node knows. This id distinguishes a reconnecting node from a second process
+   * with its identity.
    * @throws {@link SwarmError} `REGISTRATION_LIMIT` when the node has just registered too often.
    */
   readonly register: (nodeId: string, now: number, last?: string) => Session
   /**
    * Records a heartbeat.
    *
-   * @returns When to send the next one, in milliseconds from now.
+   * @returns When to send the next heartbeat, in milliseconds from now.
    * @throws {@link SwarmError} `SESSION_UNKNOWN`
    */
   readonly beat: (nodeId: string, sessionId: string, now: number) => number
   /**
    * Returns the active session with this id.
    *
-   * @throws {@link SwarmError} `SESSION_UNKNOWN` when the node has none or another one.
+   * @throws {@link SwarmError} `SESSION_UNKNOWN` when the node has no session, or its session has another id.
    */
   readonly find: (nodeId: string, sessionId: string) => Session
   /** Returns the time at which the session expires without a heartbeat, or `null` if it has ended. */
@@ -156,8 +156,8 @@ class RegisteredSession implements Session {
 const NO_LISTENERS: readonly SessionEndListener[] = []
 
 /**
- * Calls the listener when a session ends. The session's signal is used only if the application has supplied its own
- * registry.
+ * Calls the listener when a session ends. The session's abort signal is used for this only if the session comes from a
+ * custom registry of the application.
  */
 export function onSessionEnd(session: Session, listener: SessionEndListener): void {
   if (session instanceof RegisteredSession) session.endListeners = [...session.endListeners, listener]

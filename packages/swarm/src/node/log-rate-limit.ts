@@ -15,7 +15,8 @@ export function createLogRateLimit(pauseMs: number, now: () => number): (name: s
     if (before !== undefined && at >= before && at - before < pauseMs) return false
     if (loggedAt.size >= MAX_TRACKED_NAMES)
       loggedAt = new Map([...loggedAt].filter(([, logged]) => at >= logged && at - logged < pauseMs))
-    // The message is dropped if this many names were logged recently. One more message would add no information.
+    // The message is dropped if messages for this many different names were logged recently. One more message would add
+    // no information.
     if (loggedAt.size >= MAX_TRACKED_NAMES) return false
     loggedAt.set(name, at)
     return true

@@ -5,8 +5,8 @@ import { CODE_TRAILER, errorCodeOf } from './status.ts'
 
 // The error message of Docker's manager for a wrong token. Docker has no machine-readable code for that case.
 const DOCKER_TOKEN_TEXT = 'A valid join token is necessary'
-// The error message of Docker's manager for a removed node. Docker has no code for that case either. If the node did
-// not recognize this message, it would keep its data and retry forever.
+// The error message of Docker's manager for a removed node. Docker has no machine-readable code for that case. A node
+// that did not recognize this message would keep its data and retry forever.
 const DOCKER_REMOVED_TEXT = ' was removed from swarm'
 
 const NODE_REMOVED_MESSAGE = 'this node was removed from the cluster; let it join again with a new token'
@@ -123,7 +123,8 @@ function errorFromStatus(error: ConnectError): SwarmError {
 }
 
 /**
- * Converts the error of a failed call for a node. Coded errors are returned unchanged.
+ * Converts the error of a node's failed call to an error with a code. Errors that already have a code are returned
+ * unchanged.
  *
  * The code in the trailer has priority. Then come Docker's messages and the plain gRPC status.
  */
@@ -145,7 +146,7 @@ export function toManagerCallError(error: unknown): Error {
         cause: error,
       },
     )
-  // The application's own `authorize` callback refused the manager. Its error is returned unchanged.
+  // The application's own `authorize` callback refused the manager. The callback's error is returned unchanged.
   for (const at of errorCauses(error.cause)) if (at instanceof SwarmError && at.code === 'MANAGER_UNSIGNED') return at
   // The error of a tunnel names its cause, such as the answer of a proxy.
   for (const at of errorCauses(error.cause)) if (at instanceof TunnelError) return at

@@ -7,9 +7,9 @@ import { sortForApplying } from './assignment-order.ts'
 //   which the last set could not be taken. The manager then reports `assignments-failed`.
 
 /**
- * The request header of `Dispatcher/Assignments` by which a Leastwise node says that it accepts a complete set in
- * parts. Its value is the error code with which the node ended the previous stream, or `none`. Stock Docker engines do
- * not send it. They receive each complete set in one message, as from Docker's manager.
+ * The request header of `Dispatcher/Assignments` by which a Leastwise node says that it accepts a complete assignment
+ * set in parts. The header's value is the error code with which the node ended the previous stream, or `none`. Stock
+ * Docker engines do not send the header. They receive each complete set in one message, as from Docker's manager.
  */
 export const ASSIGNMENT_PARTS_HEADER = 'leastwise-assignment-parts'
 export const NO_FAILURE = 'none'
@@ -21,8 +21,8 @@ export const readFailureCode = (header: string | null): string | null =>
   header !== null && ERROR_CODE_PATTERN.test(header) ? header : null
 
 /**
- * The size of one part, which it exceeds by at most one change. Heartbeats and other nodes are served between two
- * parts.
+ * The target size of one part of an assignment set. A part exceeds this size by at most one change. Between two parts,
+ * the manager serves heartbeats and other nodes.
  */
 const MAX_PART_SIZE = 1024 * 1024
 
@@ -52,7 +52,7 @@ function* splitChanges(changes: readonly AssignmentChange[]): Generator<readonly
 
 /**
  * Splits a set into messages. An incremental set becomes several sets, each valid by itself. The parts of a complete
- * set are sent as incremental messages, followed by a complete one. They take effect only with that last message,
+ * set are sent as incremental messages, followed by a complete one. The parts take effect only with that last message,
  * because a node stops the tasks that a complete set does not name.
  *
  * @param takesParts - Whether the receiver accepts a complete set in parts. See {@link ASSIGNMENT_PARTS_HEADER}.

@@ -73,8 +73,8 @@ function decodeChange({ assignment, action }: WireChange): AssignmentChange | nu
 
 /**
  * Reads one assignment set, and sorts its changes into the order in which to apply them. Unknown kinds of assignment
- * (configs, volumes) are skipped. An unreadable task or secret affects no other item. It becomes a removal, in case the
- * node already has it.
+ * (configs, volumes) are skipped. An unreadable task or secret affects no other item. The unreadable item is turned
+ * into a removal, in case the node already has that item.
  *
  * @throws {@link SwarmError} `MESSAGE_MALFORMED` if the set itself is invalid.
  */

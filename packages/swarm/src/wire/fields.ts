@@ -1,7 +1,7 @@
 import { SwarmError } from '../errors.ts'
 import { MAX_ID_CHARS, MAX_TEXT_CHARS } from './limits.ts'
 
-/** The sender of the message that is being read. It decides the error code. */
+/** The sender of the message that is being read. The sender determines the error code for an invalid field. */
 export type MessageSender = 'caller' | 'manager'
 
 /** Creates the error for an invalid field. `what` names the field, never its content. */

@@ -14,7 +14,7 @@ export const MAX_TOKEN_CHARS = 256
 /** The longest signature in a recovery request, in bytes. A P-384 signature has at most 104. */
 export const MAX_SIGNATURE_BYTES = 1024
 
-/** The longest challenge in a recovery request, in bytes. Leastwise managers send 40. */
+/** The longest challenge in a recovery request, in bytes. Leastwise managers send 40 bytes. */
 export const MAX_CHALLENGE_BYTES = 256
 
 /**
@@ -30,13 +30,13 @@ export const MAX_TEXT_CHARS = 4096
 
 /**
  * The maximum number of labels or plugins in a node's description. The size limit of a message alone would allow a
- * hundred thousand.
+ * hundred thousand entries.
  */
 export const MAX_DESCRIPTION_ITEMS = 1024
 
 /**
- * The largest number of status updates in one message. Docker's engine sends all pending updates in one call, and has
- * far fewer.
+ * The largest number of status updates in one message. Docker's engine sends all pending updates in one call, but has
+ * far fewer pending updates than this.
  */
 export const MAX_STATUS_UPDATES = 10_000
 
@@ -44,7 +44,10 @@ export const MAX_STATUS_UPDATES = 10_000
 // Limit (Node protocol): reports on secrets in a message | $ | `REQUEST_MALFORMED`
 export const MAX_SECRET_REPORTS = 1000
 
-/** The maximum number of names in a node's request for secrets. One request becomes one entry of the manager's log. */
+/**
+ * The maximum number of names in a node's request for secrets. One request becomes one entry of the manager's state
+ * log.
+ */
 // Limit (Node protocol): names in a request for secrets | $ | `REQUEST_MALFORMED`
 export const MAX_REQUESTED_SECRETS = 100
 
@@ -63,7 +66,7 @@ export const MAX_REQUEST_BYTES = 4_194_304
 
 /**
  * The largest message that an agent reads from a manager of its cluster, in bytes. Docker's agents have the same limit,
- * because their managers send all of a node's work in one message.
+ * because their managers send all of a node's assignments in one message.
  */
 // Limit (Node protocol): message to a node | 2 GiB | the call fails
 export const MAX_ANSWER_BYTES = 2_147_483_647

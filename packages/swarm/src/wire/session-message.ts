@@ -11,7 +11,7 @@ import { MAX_MANAGERS, MAX_NETWORK_KEYS } from './limits.ts'
  * Encodes one session message.
  *
  * The node is always described as a worker. A stock Docker engine that is described as a manager would look for a Raft
- * service, which does not exist. The node's CSR and certificate are omitted, because it needs neither.
+ * service, which does not exist. The node's CSR and certificate are omitted, because the node needs neither.
  */
 export function encodeSessionMessage(nodeId: string, sessionId: string, update: SessionUpdate): SessionMessage {
   return create(SessionMessageSchema, {

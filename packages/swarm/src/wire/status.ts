@@ -67,7 +67,8 @@ const STATUS_BY_ERROR_CODE: Readonly<Record<string, readonly [Code, string]>> = 
 
 /** The error codes that are replaced with another code before they are sent. */
 const WIRE_CODE_BY_ERROR_CODE: Readonly<Record<string, string>> = {
-  // All token errors look the same, so the holder of an invalid token learns nothing about its history.
+  // All token errors are sent with the same code. So the holder of an invalid token cannot learn whether the token is
+  // unknown, expired, used up or revoked.
   TOKEN_MALFORMED: 'JOIN_TOKEN_REJECTED',
   TOKEN_UNSUPPORTED_VERSION: 'JOIN_TOKEN_REJECTED',
   TOKEN_UNKNOWN: 'JOIN_TOKEN_REJECTED',

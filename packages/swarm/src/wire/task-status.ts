@@ -21,8 +21,9 @@ const isInt32 = (value: number): boolean => value === (value | 0)
 /** Encodes the status of one task. An exit code or process id that does not fit into 32 bits is left out. */
 export function encodeTaskStatus(update: TaskStatusUpdate): UpdateTaskStatusRequest_TaskStatusUpdate {
   const { taskId, state, at, message, error } = update
-  // Numbers that do not fit are omitted, because a report that cannot be encoded would end every session of the node.
-  // If the exit code is omitted, so is the process id. Otherwise the manager would read the missing exit code as 0.
+  // Numbers that do not fit into 32 bits are omitted, because a report that cannot be encoded would end every session
+  // of the node. If the exit code is omitted, the process id is omitted too. Otherwise the manager would read the
+  // missing exit code as 0.
   const isCodeLost = update.exitCode !== null && !isInt32(update.exitCode)
   const exitCode = isCodeLost ? null : update.exitCode
   const pid = isCodeLost || !isInt32(update.pid) ? 0 : update.pid
@@ -40,7 +41,10 @@ export function encodeTaskStatus(update: TaskStatusUpdate): UpdateTaskStatusRequ
   })
 }
 
-/** The limits on status updates and on their characters in one call. Both are far below the manager's limits. */
+/**
+ * The limits for one call: the number of status updates, and their total number of characters. Both are far below the
+ * manager's limits.
+ */
 const STATUSES_PER_CALL = 1000
 const TEXT_CHARS_PER_CALL = MAX_REQUEST_BYTES / 8
 

@@ -44,7 +44,10 @@ const MESSAGE_TYPED_FIELDS: ReadonlySet<string> = new Set([
   'resources',
 ])
 
-/** Whether an encoded message has no fields, or only empty messages as fields. The first byte is its length. */
+/**
+ * Whether an encoded message has no fields, or only fields that are empty messages. The first byte of `data` is the
+ * message's length.
+ */
 const isEmptyMessage = (data: Uint8Array): boolean =>
   data.length % 2 === 1 && data.subarray(1).every((byte, at) => at % 2 === 0 || byte === 0)
 

@@ -18,14 +18,14 @@ export function encodeSecret({ id, name, labels, value }: AssignedSecret): WireS
   return create(SecretSchema, { id, spec: { annotations: { name, labels: { ...labels } }, data: value } })
 }
 
-/** The number of the field of SwarmKit's SecretSpec that marks the value as a template. */
+/** The protobuf field number in SwarmKit's SecretSpec that marks the secret's value as a template. */
 const TEMPLATING_FIELD_NUMBER = 3
 
 /** Decodes a secret. The returned value is a copy of the received bytes. */
 export function decodeSecret(wire: WireSecret): AssignedSecret {
   const spec = requireField(wire.spec, 'manager', 'secret')
-  // A templated secret is refused, because this node would deliver it without filling in its placeholders as a Docker
-  // engine does.
+  // A secret whose value is a template is refused. A Docker engine fills in the placeholders, but this node would
+  // deliver the placeholders unchanged.
   if (spec.$unknown?.some(({ no }) => no === TEMPLATING_FIELD_NUMBER) === true)
     throw new SwarmError(
       'MESSAGE_MALFORMED',

@@ -59,7 +59,7 @@ export const statusCommand: OperatorCommand = defineCommand(readStatus, {
   // A locked manager reports only the field `state`.
   show: ({ state, clusterId, nodeId, address, conditions = [] }, style) => {
     if (clusterId === '') return state
-    // Scripts read the first words of this line, so the conditions are added at its end.
+    // Scripts read the first words of this line, so the health conditions are added at the end of the line.
     const head = `${state}  cluster ${clusterId}  node ${nodeId}  at ${address}${conditions.length === 0 ? '' : '  degraded'}`
     return [head, ...conditions.map((condition) => `! ${describeCondition(condition, style)}`)].join('\n')
   },
@@ -126,8 +126,8 @@ export const clusterCommands: readonly OperatorCommand[] = [
         const { rotateReplicaKey } = await import('../rotate-replica-key.ts')
         return { parts: (target) => rotateReplicaKey(given, target) }
       }
-      // The command creates the key, not the manager. Otherwise the key would be lost if the manager crashed after
-      // storing it and before answering.
+      // This command creates the unlock key. If the manager created the key, the key could be lost: the manager could
+      // crash after storing the key and before answering.
       const [{ createUnlockKey, formatUnlockKey }, { systemRandom }] = await Promise.all([
         import('@leastwise/tokens'),
         import('@leastwise/tokens/node'),

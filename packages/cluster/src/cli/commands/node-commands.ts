@@ -20,7 +20,7 @@ import { defineCommand } from './define-command.ts'
 const formatRoleChange = ({ id, role, cutSessions }: RoleAnswer): string =>
   `${id}  ${role}  ${cutSessions} connection(s) cut`
 
-/** Tells the operator what to do after a manager's pinned key was replaced. */
+/** Tells the operator what to do after a manager's pinned key (a key that renewals keep) was replaced. */
 export const formatUnpinnedNotice = (
   { unpinned }: UnpinningAnswer,
   { command: called }: CommandProfile,

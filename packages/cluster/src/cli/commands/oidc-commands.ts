@@ -11,10 +11,16 @@ interface ExportedFiles {
   readonly files: readonly string[]
 }
 
-/** The paths are fixed here, so that no answer can name another file. The keys come before the link to them. */
+/**
+ * The file paths are constants, so that a manager's answer cannot choose which file is written. The key set is written
+ * first, because the discovery document links to the key set.
+ */
 const DOCUMENT_PATHS: readonly (keyof OidcDocuments)[] = ['.well-known/jwks.json', '.well-known/openid-configuration']
 
-/** Replaces each file in one step, since a web server may read it meanwhile. */
+/**
+ * Exports the OIDC documents to a directory. Each file is replaced atomically, because a web server may read the file
+ * at the same time.
+ */
 async function* exportDocuments(
   directory: string,
   target: Parameters<LocallyComputedCall['parts']>[0],

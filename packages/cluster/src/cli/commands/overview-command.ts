@@ -69,14 +69,15 @@ const formatTaskCounts = (tasks: NonNullable<OverviewAnswer['tasks']>): string =
 function formatOverview({ state, clusterId, cluster, conditions = [] }: ManagerStatus, style: OutputStyle): string {
   const { emphasis, instant } = style
   const withHeading = (text: string): string => text.replace(/^.*/, (heading) => emphasis('heading', heading))
-  // Managers of every release report an unreachable log as a warning.
+  // The warnings are checked instead of the health conditions, because managers of every release report an unreachable
+  // log as a warning.
   const isCutOff = cluster?.warnings.some(({ kind }) => kind === 'log-unreachable') === true
   const others = conditions.filter(({ kind }) => !isCutOff || kind !== 'log-unreachable')
   const isDegraded = state === 'ready' && (isCutOff || others.length > 0)
   const warnings = [
     MANAGER_STATE_TEXTS[state],
     ...others.map((condition) => describeCondition(condition, style)),
-    // A rotation that all nodes have completed needs no action.
+    // A root rotation is not shown after all nodes have completed it, because the operator has nothing left to do.
     ...(cluster?.rotation && cluster.rotation.phase !== 'finishing'
       ? [formatRootRotationProgress(cluster.rotation, style)]
       : []),

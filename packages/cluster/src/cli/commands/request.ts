@@ -7,7 +7,10 @@ import type { CommandName } from '../profile.ts'
 
 export const requestOptions = { identity: { type: 'string' }, json: { type: 'boolean' } } as const
 
-/** Creates an operator's key on the operator's own machine, and prints the request for a manager to sign. */
+/**
+ * Creates an operator's private key on the operator's own machine. Prints the certificate request, which a manager must
+ * then sign.
+ */
 export async function requestIdentity(given: ParsedArguments, command: CommandName, stdout: Writable): Promise<number> {
   const path = readStringOption(given, 'identity')
   if (path === undefined || given.positionals.length > 0 || given.rest.length > 0)

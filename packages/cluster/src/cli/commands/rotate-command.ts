@@ -68,7 +68,8 @@ async function* runSecretRotation(
         'USAGE',
         'the new value is not at its source yet; give --with and the command that brings it there',
       )
-    // A user at a terminal is not asked for a value, because a random value is a better password.
+    // The command reads the value only from a pipe or a file. At a terminal the command does not prompt, because a
+    // random value is a better password than a typed one.
     if (!process.stdin.isTTY) value = await readInput(MAX_INPUT_BYTES)
     if (value.length === 0) value = Buffer.from(createId(systemRandom))
     return {

@@ -39,7 +39,10 @@ const formatGrantees = ({ grants = [] }: SecretAnswer): string =>
 const formatGrants = (secret: SecretAnswer): string =>
   `${secret.id}  ${secret.name}  granted to ${formatGrantees(secret) || 'no node'}`
 
-/** Formats which tasks hold each version. Managers of earlier releases do not report this. */
+/**
+ * Formats a table of the tasks that hold each version of a secret. Managers of earlier releases do not report these
+ * tasks.
+ */
 const formatHoldersTable = (versions: readonly VersionHolders[]): string =>
   formatTable(
     ['VERSION', 'STATE', 'TASKS', 'HAVE IT', 'TOOK IT UP', 'HELD BY'],

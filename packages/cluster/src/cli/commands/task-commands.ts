@@ -28,7 +28,10 @@ function formatWaitingNotice(task: TaskWithNodeState, called: CommandName): stri
   return wait === null ? null : `the task ${task.id} ${wait}. To give it up: ${called} task rm ${task.id}`
 }
 
-/** Explains how a task ended. An exit code and the output need no explanation, unless the task was stopped. */
+/**
+ * Returns a message that explains how a task ended. Returns null if the task has an exit code, unless a time limit or
+ * the worker's shutdown stopped the task.
+ */
 const describeTaskEnd = (task: TaskWithNodeState): string | null =>
   task.exitCode === null ||
   [WORKER_STOPPED_ERROR_TEXT, TIME_LIMIT_ERROR_TEXT].some((text) => task.message.includes(text))
@@ -100,7 +103,8 @@ export const taskCommands: readonly OperatorCommand[] = [
       hasBegun && code !== 'NOT_FOUND'
         ? 'The task goes on without this command: task ls shows how it ends, and task rm stops it.'
         : null,
-    // With `--wait`, the answer comes in parts. The exit code is 1 until a part reports that the task has ended.
+    // With `--wait`, the answer is a stream of messages. The exit code is 1 until a message reports that the task has
+    // ended.
     exitCode: (answer) => ('id' in answer ? 0 : 'task' in answer && answer.hasEnded ? (answer.task.exitCode ?? 1) : 1),
   }),
   defineCommand(listTasks, {

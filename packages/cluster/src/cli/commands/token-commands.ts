@@ -38,7 +38,7 @@ export const tokenCommands: readonly OperatorCommand[] = [
   defineCommand(listTokens, {
     name: 'token ls',
     summary: 'list join tokens by id; the tokens themselves are not kept',
-    // New columns come last, since scripts read the others by position.
+    // New columns come last, because scripts read the existing columns by position.
     show: (tokens, { instant, list }) =>
       list(
         [

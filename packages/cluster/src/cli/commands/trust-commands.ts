@@ -59,7 +59,7 @@ function readPolicyFile(path: string): Policy {
     const place = / at position \d+/.exec(asError(error).message)?.[0] ?? ''
     throw new ClusterError('USAGE', `the file of the policy is not JSON${place}; correct it`)
   }
-  // Duplicate fields are refused, since only the last one would count.
+  // A field that occurs twice is refused, because the JSON parser would keep only the last value.
   const kept = [...listJsonFieldNames(JSON.stringify(policy))]
   for (const name of listJsonFieldNames(text)) {
     const at = kept.indexOf(name)

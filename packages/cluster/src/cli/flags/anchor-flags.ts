@@ -25,7 +25,8 @@ export function readAnchorFlags(given: ParsedArguments): Anchoring | null {
   const path = readStringOption(given, 'anchor')
   const accepted = readAcceptedEpoch(given)
   if (path === undefined) {
-    // With etcd, `--accept-rolled-back-log` needs no `--anchor`, because the flag is read with the etcd settings.
+    // With etcd, `--accept-rolled-back-log` is valid without `--anchor`. In that case the parser of the etcd flags
+    // reads `--accept-rolled-back-log`.
     if (accepted === null || readStringOption(given, 'engine') === 'etcd') return null
     throw new ClusterError('USAGE', '--accept-rolled-back-log goes with --anchor FILE')
   }

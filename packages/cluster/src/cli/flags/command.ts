@@ -24,20 +24,26 @@ export interface ParsedArguments {
   readonly warnOfOpenFile?: (message: string) => void
 }
 
-/** A command that computes its output in this process, part by part. It may also send requests to the manager. */
+/**
+ * A command that computes its output in this process, and yields the output as a stream. The command may also send
+ * requests to the manager.
+ */
 export interface LocallyComputedCall {
-  /** @param target - Returns the manager that the command line names. Rejects if it names none. */
+  /** @param target - Returns the manager that the command line names. Rejects if the command line names no manager. */
   readonly parts: (target: () => Promise<string | RemoteManager>) => AsyncIterable<unknown>
 }
 
 export type AnyCall = ListCall | LocallyComputedCall | OperatorCall | StreamingCall
 
-/** One operator command: how to read it, what to ask the manager, how to show the answer. */
+/**
+ * The definition of one operator command: how to parse its arguments, which request to send to the manager, and how to
+ * print the answer.
+ */
 export interface OperatorCommand {
   readonly name: string
   readonly usage: string
   readonly summary: string
-  /** The path of the operation that gives the command its flags. */
+  /** The URL path of the operation whose fields define the command's flags. */
   readonly path: string
   readonly options: NonNullable<ParseArgsConfig['options']>
   /** Each flag with its explanation. */
@@ -53,21 +59,24 @@ export interface OperatorCommand {
     profile: CommandProfile,
   ) => Promise<AnyCall>
   /**
-   * Formats the answer, or each part of it, for people. Each string in the answer is escaped to one line first. `json`
-   * prints the exact answer, indented.
+   * Formats the answer, or each message of a streamed answer, for people. Before that, each string in the answer is
+   * escaped so that it fits on one line. The value `json` prints the exact answer as indented JSON.
    */
   readonly show: ((answer: never, style: OutputStyle) => string) | 'json'
   /** The human-readable output of `leastwise` for an answer that `leastwise-orchestrator` prints as JSON. */
   readonly inWords?: (answer: never, style: OutputStyle) => string
   /** The fields of the answer that keep their line breaks, such as PEM. */
   readonly pem?: readonly string[]
-  /** For the output of tasks: the stream that gets the result of `show`, with no line break added. */
+  /**
+   * Selects the stream to which the result of `show` is written, without an added line break. This is used for the
+   * output of tasks.
+   */
   readonly to?: (answer: never) => 'stderr' | 'stdout'
   /** A note for the user that goes to standard error; null if there is none. */
   readonly notice?: (answer: never, profile: CommandProfile) => string | null
-  /** Whether this part of the answer is printed at all. By default each part is. */
+  /** Whether this message of a streamed answer is printed. By default every message is printed. */
   readonly isPrinted?: (answer: never, profile: CommandProfile) => boolean
-  /** The exit code after this answer, or this part of it. The default is 0. */
+  /** The exit code after this answer, or after this message of a streamed answer. The default is 0. */
   readonly exitCode?: (answer: never) => number
   /**
    * Returns a message for a call that failed with `code` but may still have taken effect; null if there is no message.

@@ -15,7 +15,7 @@ const EXTERNAL_CA_FLAG_NAMES = [
   'external-ca-auth-key-file',
 ] as const
 
-/** The flag which says that the external CA has the key of the next root, not of the current one. */
+/** The flag for an external CA that holds the key of the next root, instead of the key of the current root. */
 const FOR_NEXT_ROOT_FLAG = 'external-ca-for-next-root'
 
 const usageError = (message: string, options?: ErrorOptions): ClusterError =>
@@ -54,7 +54,7 @@ function readClientIdentityFlags(given: ParsedArguments): ClientIdentity | undef
 }
 
 /**
- * Parses the options for an external CA; null if the cluster holds its own key.
+ * Parses the options for an external CA. Returns null if the cluster uses no external CA.
  *
  * @throws ClusterError `USAGE`; also `EXTERNAL_CA_URL_INVALID` for an address.
  */

@@ -20,7 +20,7 @@ export function splitNameAndValue(pair: string, refusal: string): readonly [stri
   return [pair.slice(0, at), pair.slice(at + 1)]
 }
 
-/** Refuses duplicate names, since one of the two entries would be lost. */
+/** Refuses a name that is given twice, because one of the two values would be lost. */
 export function toRecordWithoutDuplicates<Value>(
   entries: readonly (readonly [string, Value])[],
   refusal: string,

@@ -24,7 +24,7 @@ function readSecretOptionFile(given: ParsedArguments, option: string): Uint8Arra
  * Reads the one line of the file that an option names, such as a PIN or a key in hex. Returns null when the option was
  * not given.
  *
- * @throws ClusterError `USAGE` if it cannot be read, is too large, or every user of the machine can read it.
+ * @throws ClusterError `USAGE` if the file cannot be read, is too large, or is readable by every user of the machine.
  */
 export function readSecretLineOption(given: ParsedArguments, option: string): string | null {
   const path = readStringOption(given, option)
@@ -35,7 +35,8 @@ export function readSecretLineOption(given: ParsedArguments, option: string): st
  * Reads certificates or a certificate request, as PEM, from the file that an option names. Returns null if the option
  * was not given.
  *
- * @throws ClusterError `USAGE` if it cannot be read or is too large; IdentityError if it holds nothing of that kind.
+ * @throws ClusterError `USAGE` if the file cannot be read or is too large; IdentityError if the file lacks the expected
+ * PEM block.
  */
 export function readPemOption(
   given: ParsedArguments,

@@ -33,7 +33,10 @@ function parseFlagUsage(usage: string): { readonly name: string; readonly placeh
   return { name: flag.slice('--'.length), placeholder }
 }
 
-/** Returns the configuration of `parseArgs` for a table. The first row of a flag decides its type. */
+/**
+ * Returns the configuration of `parseArgs` for a table of flags. If a flag has several rows, the first row decides the
+ * flag's type.
+ */
 export function toParserOptions(flags: readonly FlagTableRow[]): Record<string, ParserOption> {
   const options: Record<string, ParserOption> = {}
   for (const [usage, , { multiple = false } = {}] of flags) {

@@ -3,7 +3,7 @@ import type { IssueFrom } from '../../contract/issue-from.ts'
 import { ClusterError } from '../../errors.ts'
 import { type ParsedArguments, readStringOption } from './command.ts'
 
-/** The option of `manager` that chooses the issuer of workers' certificates. */
+/** The flag of `leastwise manager` that selects which CA issues the certificates of workers. */
 const ISSUE_FROM_FLAG = 'issue-from'
 
 /** @throws ClusterError `USAGE` */
@@ -13,10 +13,11 @@ export function readIssueFromFlag(given: ParsedArguments): IssueFrom {
   throw new ClusterError('USAGE', `--${ISSUE_FROM_FLAG} takes root or intermediate`)
 }
 
-/** The option of `manager` that gives nodes SPIFFE IDs. */
+/** The flag of `leastwise manager` that sets the trust domain for the SPIFFE IDs of nodes. */
 const TRUST_DOMAIN_FLAG = 'spiffe-trust-domain'
 
-// The host names that a name constraint in an intermediate can express. The SPIFFE standard also allows underscores.
+// Matches the host names that a name constraint of an intermediate CA can express. This is stricter than the SPIFFE
+// standard, which also allows underscores.
 const HOST_NAME_PATTERN = /^[a-z0-9]([a-z0-9-]*[a-z0-9])?(\.[a-z0-9]([a-z0-9-]*[a-z0-9])?)*$/
 
 /**

@@ -4,7 +4,7 @@ import type { ParsedArguments } from './command.ts'
 import { readPemOption, readPrivateKeyOption } from './file-flags.ts'
 
 /**
- * Reads the files that the options name; null when neither was given.
+ * Reads the files of a CA that the operator supplies. Returns null if neither of the two file flags was given.
  *
  * @throws ClusterError `USAGE`.
  */

@@ -2,8 +2,8 @@ import type { AnyManagerOptions } from '../../manager/startup/manager-options.ts
 import type { NodeOptions } from '../../worker/node-options.ts'
 import type { FlagDefinition } from './flag-table.ts'
 
-// The flags of the commands that run a process. The parser, the help and the options all come from these tables. The
-// tables hold only data, so printing the help does not load the manager's code.
+// The flags of the commands that run a process. The parser, the help and the options are all derived from these tables.
+// The tables hold only data, so printing the help does not load the manager's code.
 
 const etcdFlagRows = [
   ['--engine etcd', 'keep the log in etcd, where several managers share it'],

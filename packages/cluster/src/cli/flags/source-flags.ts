@@ -16,7 +16,7 @@ type SourceFlagParts = Readonly<Partial<Record<string, string>>>
 
 const usageError = (message: string): ClusterError => new ClusterError('USAGE', message)
 
-/** Each kind of source, with its required and optional parts besides `name`. */
+/** Each kind of secret source, with its required and optional settings besides `name`. */
 const SOURCE_KINDS: readonly {
   readonly needs: readonly string[]
   readonly takes: readonly string[]
@@ -86,7 +86,8 @@ export function readSourceFlags(given: ParsedArguments): SourcesByName {
     checkSources(byName)
     return byName
   } catch (error) {
-    // A `TypeError` is worded for programs and starts with a function's name, which is removed here.
+    // The message of a `TypeError` is written for programmers and starts with a function's name. That name is removed
+    // here.
     if (error instanceof TypeError) throw usageError(`--${SECRET_SOURCE_FLAG}: ${error.message.replace(/^\w+: /, '')}`)
     throw error
   }

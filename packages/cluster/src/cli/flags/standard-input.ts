@@ -1,8 +1,8 @@
 import { ClusterError } from '../../errors.ts'
 
 /**
- * The user is told after this time that the command waits for input. A pipe may never end, for example if a parent
- * process left it open.
+ * After this time, the command tells the user that it is waiting for input. A pipe may never end, for example if a
+ * parent process left the pipe open.
  */
 const WAITING_NOTICE_DELAY_MS = 2_000
 

@@ -25,7 +25,8 @@ export async function readTargetManager(given: ParsedArguments): Promise<string 
     if (readStringOption(given, 'data') !== undefined)
       throw new ClusterError('USAGE', 'a manager is named by --data or by --manager, not by both')
     const address = parseAddress(manager)
-    // These modules load lazily. Most commands are local, and loading would take longer than such a command.
+    // These modules load lazily. Most commands go to a local manager, and loading the modules would take longer than
+    // such a command.
     const [{ openIdentity }, { readTrustFlags }] = await Promise.all([
       import('../../operator/signed-identity.ts'),
       import('./trust-flags.ts'),

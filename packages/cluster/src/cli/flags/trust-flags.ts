@@ -14,7 +14,8 @@ const openMetadataSource = (place: string, signal: AbortSignal): MetadataSource 
 }
 
 /**
- * Returns the content trust settings of the command line; null if it requires no signatures of operators.
+ * Returns the content trust settings of the command line. Returns null if the command line does not require tasks to be
+ * signed by operators.
  *
  * @param hasManagers - Whether the managers can be the source of the metadata.
  * @throws ClusterError `USAGE` if the options are incomplete.
@@ -28,7 +29,7 @@ export function readTrustFlags(
   const root = isFingerprint(named) ? named : readOptionFile(given, 'trust-root')
   const zone = readStringOption(given, 'trust-zone')
   if (root === null && place === undefined && zone === undefined) return null
-  // An empty string usually comes from a shell variable that is not set.
+  // An empty value is refused, because it usually comes from a shell variable that is not set.
   if (root === null || (place === undefined && !hasManagers) || place === '' || zone === '')
     throw new ClusterError('USAGE', 'give --trust-root FILE and --trust-source PLACE together')
   const from = place === undefined ? {} : { source: openMetadataSource(place, signal) }

@@ -13,7 +13,10 @@ const expandSecretReference = (given: string): string => (/[=,]/.test(given) ? g
 
 const TEMPLATE_USAGE = 'write a template as --template source=FILE[,target=FILE][,format=FORMAT]'
 
-/** Reads a template's file. The path alone is enough if the task's file should have the same name. */
+/**
+ * Parses a template flag, and reads the template's file. The flag may be only a path. The task's file then gets the
+ * name of the template's file.
+ */
 async function readTemplateFlag(given: string): Promise<readonly [string, TemplateSource]> {
   const parts = (/[=,]/.test(given) ? given : `source=${given}`)
     .split(',')
@@ -38,7 +41,7 @@ function parseSpecFlag(text: string): unknown {
   }
 }
 
-/** Returns null if none of the flags of an identity is given. */
+/** Parses the flags for a task's identity. Returns null if none of these flags is given. */
 function readIdentityFlags(given: ParsedArguments): TaskIdentity | null {
   const [certificate, lifetime, uid] = ['certificate', 'identity-lifetime', 'identity-uid'].map((flag) => {
     const [value, ...more] = readListOption(given, flag)
@@ -57,8 +60,8 @@ function readIdentityFlags(given: ParsedArguments): TaskIdentity | null {
 }
 
 /**
- * Completes the fields that were read from the flags of `TASK_WORK_FIELDS`. It adds the command after `--`, the spec,
- * the identity and the templates, and expands the short form of secrets.
+ * Completes the fields that were read from the flags of `TASK_WORK_FIELDS`. Adds the command after `--`, the spec, the
+ * identity and the templates. Also expands the short form of secrets.
  *
  * @throws ClusterError `USAGE`
  */
@@ -79,7 +82,7 @@ export async function completeWorkFromFlags<Input extends TaskWorkRequest>(
   }
 }
 
-/** Like {@link completeWorkFromFlags}, and refuses flags that name nothing to run. */
+/** Like {@link completeWorkFromFlags}, but throws if the flags do not specify anything to run. */
 export const readRequiredWorkFromFlags: typeof completeWorkFromFlags = async (input, given) => {
   if (given.rest.length === 0 && (input.handler ?? input.image ?? readStringOption(given, 'spec')) === undefined)
     throw new ClusterError('USAGE', 'the command is missing; put it after --')

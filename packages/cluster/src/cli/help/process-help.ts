@@ -1,4 +1,4 @@
-/** The help for a command that runs by itself and sends no request to a manager. */
+/** The help for a command that does its work in its own process, and sends no request to a manager. */
 export interface ProcessHelp {
   readonly name: string
   readonly usage: string

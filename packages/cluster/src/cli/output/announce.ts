@@ -18,11 +18,11 @@ function formatTimeField(name: string, value: unknown): readonly [string, unknow
 
 /**
  * Whether the command prints this event. `leastwise-orchestrator` omits two kinds of events, because existing scripts
- * read its output.
+ * parse the output and do not expect these events.
  */
 export const shouldPrintEvent = (announcement: Announcement, profile: CommandProfile): boolean =>
   !profile.isForScripts ||
-  // A worker's `task-ended` event has no `nodeId`. That event is printed, as in the first release.
+  // A worker's `task-ended` event has no `nodeId`. The worker's event is still printed, as in the first release.
   !(announcement.event === 'node-removed' || (announcement.event === 'task-ended' && 'nodeId' in announcement))
 
 /** Formats an event as one human-readable line. `leastwise-orchestrator` prints numbers without formatting. */
@@ -42,7 +42,7 @@ export function formatEventLine(
  */
 const LINE_BATCH_WINDOW_MS = 20
 
-/** Writes the first line at once. Lines that follow soon after it are combined into one write. */
+/** Writes the first line at once. Lines that follow shortly afterwards are combined into one write. */
 function createLineWriter(write: (text: string) => void): (line: string) => void {
   let waiting: string | null = null
   const flush = (): void => {

@@ -4,7 +4,7 @@ import type { OutputStyle } from '../flags/command.ts'
 export const describeUnreachableLog = (why: string): string =>
   `The log cannot be reached (${why}): tasks go on, and nothing can be changed. Check etcd or PostgreSQL, and the network.`
 
-/** Describes a condition in one line: its subject, its effect and its remedy. */
+/** Describes a health condition in one line: what is affected, the effect, and the remedy. */
 export function describeCondition(condition: Condition, { instant }: Pick<OutputStyle, 'instant'>): string {
   const { kind, secret = '-', version = '-', taskId = '-', nodeId = '-', zone, code, reason } = condition
   const why = [code, reason].filter((part) => part !== undefined && part !== '').join(': ') || '-'
@@ -25,7 +25,7 @@ export function describeCondition(condition: Condition, { instant }: Pick<Output
     case 'trust-stale':
       return `Node ${nodeId} cannot refresh the signed metadata since ${since} (${why}). It misses new and revoked work. Check its --trust-source, and: leastwise trust status`
     default:
-      // A manager of a later release may report other kinds of conditions.
+      // A manager of a later release may report kinds of health conditions that this release does not know.
       return `${String(kind)} since ${since} (${why})`
   }
 }

@@ -3,7 +3,10 @@ import type { TaskAnswer, TaskWithNodeState } from '../../contract/answers/tasks
 import { WORKER_STOPPING_MESSAGE } from '../../contract/task-message.ts'
 import { listIdentityFiles, type TaskIdentity } from '../../contract/tasks/task-identity.ts'
 
-/** The exit codes with which a shell or the task launcher reports that the command could not run, or got a signal. */
+/**
+ * The exit codes with which a shell or the task launcher reports that a command could not run, or that a signal ended
+ * the command.
+ */
 const EXIT_CODE_NOT_FOUND = 127
 const EXIT_CODE_NOT_EXECUTABLE = 126
 const SIGNAL_EXIT_CODE_BASE = 128
@@ -49,7 +52,8 @@ export function describeWaitForNode({ nodeState, state, message }: TaskWithNodeS
 /** Explains why a task is in its current state. */
 export function describeTaskState(task: TaskWithNodeState): string {
   const { state, exitCode, message } = task
-  // Workers and Docker engines send the name of the state as the message if they have no other message.
+  // Workers and Docker engines send the state's name as the message if they have nothing else to report. Such a message
+  // is replaced with an explanation of the state.
   const said = message === '' || message === state ? TASK_STATE_TEXTS[state] : message
   const meaning = exitCode === null ? null : describeExitCode(exitCode)
   return describeWaitForNode(task) ?? (meaning === null ? said : `${said} (${meaning})`)

@@ -5,8 +5,8 @@ import { formatHostName, formatTable, truncateEnd } from './table.ts'
 import { describeTaskState, formatCommandOrSpec } from './task-in-words.ts'
 
 /**
- * The length of the node id prefix in the table. Commands and filters accept this prefix. The host name is not enough,
- * because the node chooses it.
+ * The length of the node id prefix in the table. Commands and filters accept this prefix. The host name does not
+ * identify a node, because each node chooses its own host name.
  */
 const NODE_ID_PREFIX_CHARS = 8
 

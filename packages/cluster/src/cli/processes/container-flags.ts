@@ -3,9 +3,9 @@ import type { NodeOptions } from '../../worker/node-options.ts'
 import { type ParsedArguments, readListOption, readStringOption } from '../flags/command.ts'
 
 /**
- * Returns a worker's option `containers`, or no option without `--containers`.
+ * Returns the worker's option `containers`. Returns an empty object if `--containers` is not given.
  *
- * @throws ClusterError `USAGE` for an empty value, and for another flag of containers without that one.
+ * @throws ClusterError `USAGE` for an empty value, and for any other container flag without `--containers`.
  */
 export function readContainerFlags(given: ParsedArguments): Pick<NodeOptions, 'containers'> {
   const names = ['containers', 'container-network', 'registry-auth']

@@ -51,7 +51,7 @@ function readManagerSettings(given: ParsedArguments, command: CommandName): Mana
       `${describeUsageProblem(given, ['data', 'listen'])}usage: ${command} manager --data DIR --listen HOST:PORT [--advertise HOST:PORT] [--engine etcd ...]; see ${command} help`,
     )
   }
-  // A wrong address is reported before any file is read.
+  // The addresses are validated first, so that an invalid address is reported before any file is read.
   for (const address of [listen, ...readListOption(given, 'operator-listen')]) parseHostAndPort(address)
   const etcd = readEtcdFlags(given, command)
   const replica = given.options['postgres'] === true ? readPostgresFlags(given) : null
@@ -67,7 +67,7 @@ function readManagerSettings(given: ParsedArguments, command: CommandName): Mana
     )
   const plain = readOptionsFromFlags(managerFlags, given)
   const join = readStringOption(given, 'join')
-  // Without `--join` the manager would ignore the token and found its own cluster.
+  // A token without `--join` is refused, because the manager would ignore the token and create a new cluster.
   if (
     join === undefined &&
     !hasClusterState(directory) &&
@@ -97,8 +97,8 @@ function readManagerSettings(given: ParsedArguments, command: CommandName): Mana
     ...(first === undefined ? {} : { managers: [first, ...others] }),
     ...(isExposed ? { [dangerouslyExposeManagerToTheInternet]: true } : {}),
   })
-  // The token's file is read only when the token is needed. A missing `--ca-key` is reported when the cluster is
-  // founded.
+  // The token's file is read only when the token is needed. A missing `--ca-key` is reported only when a new cluster is
+  // created.
   return {
     ...settings,
     ownCa,
@@ -130,7 +130,7 @@ export async function runManager(given: ParsedArguments, profile: CommandProfile
     command,
     signal: stop.signal,
   }).catch((error: unknown) => {
-    // The command was told to stop while it waited for its directory or for another manager.
+    // The command was stopped while it was waiting for the data directory or for another manager.
     if (stop.signal.aborted && error === stop.signal.reason) return null
     throw error
   })

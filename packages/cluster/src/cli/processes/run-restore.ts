@@ -55,7 +55,7 @@ export async function runRestore(given: ParsedArguments, { command, givesHints }
       `${describeUsageProblem(given, ['data'], 1)}usage: ${command} restore FILE --data DIR [--digest HEX] [--engine etcd ...] < UNLOCK-KEY`,
     )
   const digest = readStringOption(given, 'digest')
-  // Refuses a wrong digest before the key is asked for.
+  // Refuses a malformed digest before the command asks for the unlock key.
   if (digest !== undefined) parseDigest(digest)
   const unlockKey = await readUnlockKey(readStandardInput)
   const restored = await restoreManager({

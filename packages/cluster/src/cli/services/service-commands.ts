@@ -18,7 +18,7 @@ import { formatServiceDetails, formatServices, formatWaitingNotice } from './ser
 const SERVICE_OPTIONS_USAGE =
   '[--replicas N] [--zone ZONE|--node NODE] [--secret source=NAME[,target=FILE] ...] [OPTION ...] [--image NAME|--handler NAME] [-- COMMAND [ARG ...]]'
 
-/** Commands accept this prefix of a task's id. */
+/** The length of a shortened task id. Commands accept an id prefix of this length. */
 const TASK_ID_PREFIX_CHARS = 8
 
 const formatServiceName = ({ name }: { readonly name: string }): string => name

@@ -7,7 +7,7 @@ import { formatTasks } from '../output/task-table.ts'
 
 const formatRunningReplicaCount = ({ running, replicas }: ServiceAnswer): string => `${running}/${replicas}`
 
-/** Tells the user that a service cannot run as it is. */
+/** Returns a notice with the reason why a service is in the state `waiting`. Returns null for any other state. */
 export const formatWaitingNotice = ({ state, reason = '' }: ServiceAnswer): string | null =>
   state === 'waiting' ? `the service waits: ${reason}` : null
 

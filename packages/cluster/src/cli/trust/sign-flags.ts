@@ -9,8 +9,8 @@ import { flagName, isRepeatableField, readFields } from '../flags/field-flags.ts
 import { readRequiredWorkFromFlags } from '../flags/work-flags.ts'
 
 /**
- * The fields of a task that are the manager's word. Each other field must be a member of `WorkToSign`. So a new field
- * does not compile until it is classed.
+ * The fields of a task that the manager chooses, and that a signature does not cover. Every other field must be a
+ * member of `WorkToSign`. So a new field causes a compile error until it is added here or to `WorkToSign`.
  */
 const FLAGS_OUTSIDE_SIGNATURE: Readonly<Record<Exclude<keyof TaskRequest, keyof WorkToSign>, string>> = {
   nodeId: '--node',
@@ -33,19 +33,24 @@ export const TASK_RUN_OPTIONS = {
 
 const isSecretNamePattern = (secret: string): boolean => !/[=,]/.test(secret)
 
-/** Validates the work as a manager would, so that no signature is published for a task that cannot be created. */
+/**
+ * Validates the task definition as a manager would, so that no signature is published for a task that cannot be
+ * created.
+ */
 async function validateWorkToSign(request: TaskRequest, patterns: readonly string[]): Promise<void> {
   const { secrets = [], templates, env, ...rest } = request
   const files = secrets.map((secret) => parseSourcedReference(secret).target)
   const permitted = [...new Set(patterns)].filter((file) => !files.includes(file) && !(file in (templates ?? {})))
-  // With a wildcard, the files that templates and variables may name are not known.
+  // If a secret pattern has a wildcard, the names of the secret files are unknown. Templates and variables refer to
+  // those names, so they are not validated in that case.
   if (permitted.some((pattern) => !/^\w[\w.-]*$/.test(pattern))) await parseTask({ ...rest, secrets })
   else if (Object.keys({ ...templates, ...env }).length === 0) await parseTask(request)
   else await parseTask({ ...request, secrets: [...secrets, ...permitted.map((file) => `source=any,target=${file}`)] })
 }
 
 /**
- * Reads the flags of `task run` as work to sign. A bare `--secret PATTERN` is a permission, and all else is exact.
+ * Converts the flags of `task run` to the task definition to sign. `--secret PATTERN` without further settings permits
+ * all secrets that match the pattern. A task must match all other flags exactly.
  *
  * @throws ClusterError `USAGE` or `TASK_INVALID`
  */

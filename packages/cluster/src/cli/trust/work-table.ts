@@ -3,7 +3,10 @@ import { escapeToOneLine } from '../../system/print.ts'
 import { formatSigningFlags } from '../../trust/signing-flags.ts'
 import type { OutputStyle } from '../flags/command.ts'
 
-/** Formats work as the flags that sign it. The parts that have no flag follow as a comment. */
+/**
+ * Formats a signed task definition as the command-line flags that would sign it. Fields that have no flag are appended
+ * as a shell comment.
+ */
 function formatWork(name: string, { image, files = {}, may = {}, ...fields }: WorkToSign): string {
   const { secrets: patterns, ...otherKinds } = may
   const reference = typeof image === 'object' ? `${name}@sha256:${image.sha256}` : image

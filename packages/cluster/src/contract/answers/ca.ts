@@ -44,13 +44,15 @@ export type RootAnswer = Pick<
   RotationPlan,
   'abort' | 'affected' | 'blockers' | 'converged' | 'etaMs' | 'pacePerSecond' | 'phase' | 'remaining' | 'stragglers'
 > & {
-  /** The names of the join rules, if there are any. Their workers need the digest of the new root to join. */
+  /**
+   * The names of the join rules, if there are any. Workers that join by these rules need the digest of the new root.
+   */
   readonly joinRules?: readonly string[]
 }
 
 export interface CrlAnswer {
   readonly pem: string
-  /** The CRL number. It increases with the evictions. */
+  /** The CRL number. Evictions increase this number. */
   readonly number: number
   readonly entries: number
   readonly nextUpdate: number

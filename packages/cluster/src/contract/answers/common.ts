@@ -8,6 +8,6 @@ export interface RemovalAnswer {
 /** One page of a list. */
 export interface ListPage<Item> {
   readonly items: readonly Item[]
-  /** The key with which to request the next page; null on the last page. */
+  /** The cursor with which to request the next page; null on the last page. */
   readonly next: string | null
 }

@@ -41,8 +41,8 @@ export interface Warning {
   /** The number of affected nodes, secrets or requests. */
   readonly count: number
   /**
-   * Examples of the affected items: node ids or secret names. For `log-unreachable` and `signing-delayed` it holds the
-   * error code.
+   * Examples of the affected items: node ids or secret names. For `log-unreachable` and `signing-delayed`, the list
+   * holds the error code instead.
    */
   readonly some: readonly string[]
   /** The time at which the first of the affected certificates expires. */
@@ -62,8 +62,8 @@ export interface OverviewAnswer {
     readonly version?: string
   })[]
   /**
-   * The number of tasks in each state that occurs, including the ended tasks in the history. Managers before release
-   * 0.3 omit this field.
+   * The number of tasks in each state, including the ended tasks that are still stored. States without tasks are left
+   * out. Managers before release 0.3 omit this field.
    */
   readonly tasks?: readonly { readonly state: TaskState; readonly count: number }[]
   /** The number of workers for each zone and state. `zone` is null for workers without a zone. */

@@ -1,4 +1,4 @@
-/** A join rule, with the values that its workers need. */
+/** A join rule, with the values that a worker needs to join by the rule. */
 export interface JoinRuleAnswer {
   readonly name: string
   readonly issuer: string
@@ -6,16 +6,19 @@ export interface JoinRuleAnswer {
   readonly claims: Readonly<Record<string, string>>
   readonly zone?: string
   readonly maxNodes: number
-  /** The number of members that have joined by the rule. */
+  /** The number of cluster nodes that have joined by the rule. */
   readonly nodes: number
-  /** True if the rule has its own keys, so that managers fetch none. */
+  /** True if the rule contains the issuer's public keys, so that managers do not fetch keys. */
   readonly hasKeys: boolean
   readonly caFile?: string
   readonly tokenFile?: string
   readonly createdAt: number
   /** The audience that a JWT must have. It never changes. */
   readonly audience: string
-  /** The digest by which a worker verifies its manager. It is public, and a root rotation changes it. */
+  /**
+   * The digest of the cluster's root, with which a worker verifies its manager. The digest is public, and changes with
+   * each root rotation.
+   */
   readonly cluster: string
 }
 

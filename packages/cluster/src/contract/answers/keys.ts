@@ -6,7 +6,7 @@ export interface BackupAnswer {
   readonly digest: string
 }
 
-/** The answer of an operation that may replace a manager's pinned key. */
+/** The answer of an operation that may replace a manager's pinned key (a key that renewals keep). */
 export interface UnpinningAnswer {
   /** Present if the operation has replaced the pinned key. */
   readonly unpinned?: true

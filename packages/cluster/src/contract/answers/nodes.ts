@@ -24,10 +24,10 @@ export interface NodeAnswer {
   /** The host name that the node reports; null until this manager has received it. */
   readonly host: string | null
   /**
-   * The time of the last contact with the node. It is null while the node is connected, and if this manager never saw
-   * it connected. This time and `host` survive a restart of the manager. After a crash of the manager, the time can be
-   * a minute too early for a node that was connected. A crash can also lose the changes of the last second, or of one
-   * second per 1,000 nodes in a larger cluster.
+   * The time of the last contact with the node. The value is null while the node is connected, and if the node has
+   * never been connected to this manager. This time and `host` survive a restart of the manager. After a crash of the
+   * manager, the time can be a minute too early for a node that was connected. A crash can also lose the changes of the
+   * last second. In a larger cluster, a crash can lose one second of changes per 1,000 nodes.
    */
   readonly heardAt: number | null
 }
@@ -37,15 +37,15 @@ export interface NodeDetails extends NodeAnswer {
   /** The number of the node's tasks that have not ended. */
   readonly activeTasks: number
   /**
-   * What the node says that it can run. Absent for a manager, for a worker before release 0.3, and for a node that this
-   * manager has not seen since its start.
+   * What the node can run, according to the node's own report. Absent for a manager, and for a worker before release
+   * 0.3. Also absent if the node has not connected since this manager started.
    */
   readonly runs?: {
     readonly programs: boolean
     readonly containers: boolean
-    /** The names of its functions. `''` stands for the function without a name. */
+    /** The names of the node's task functions. `''` stands for the function without a name. */
     readonly handlers: readonly string[]
-    /** The most tasks that it runs at once. Absent if it has no limit. */
+    /** The maximum number of tasks that the node runs at once. Absent if the node has no limit. */
     readonly maxTasks?: number
   }
 }

@@ -1,12 +1,15 @@
 /** The documents of OIDC discovery as JSON strings, by their paths below the issuer's URL. */
 export type OidcDocuments = Readonly<Record<'.well-known/jwks.json' | '.well-known/openid-configuration', string>>
 
-/** The ids of the keys that sign for tasks. Each id stands for a key for JWTs, and a CA for certificates. */
+/**
+ * The ids of the keys that sign the identities of tasks. Each id identifies both a key for JWTs and a CA for
+ * certificates.
+ */
 export interface TaskKeysAnswer {
-  /** These keys have signed before the last rotation. Null if there are none. */
+  /** The id of the keys that were used for signing before the last rotation; null if there are none. */
   readonly former: string | null
   readonly current: string
-  /** These keys are published already, and sign after the next rotation. */
+  /** The id of the keys that will be used for signing after the next rotation. These keys are already published. */
   readonly next: string
 }
 

@@ -17,8 +17,8 @@ export interface OperatorIdentityAnswer {
   /** The root certificates with which the operator verifies managers, in PEM. */
   readonly trustBundle: string
   /**
-   * The list of evicted nodes, as a PEM block. With it, the operator's client refuses a manager that was removed.
-   * Managers of earlier releases omit this field.
+   * The list of evicted nodes, as a PEM block. The operator's client uses the list to refuse a manager that was
+   * removed. Managers of earlier releases omit this field.
    */
   readonly evictions?: string
 }

@@ -52,18 +52,19 @@ export interface BlastRadiusAnswer {
  *
  * - a file or a template, in a command: when the program has got its signal.
  * - a variable: never.
- * - `task.secrets.watch`, of the secret or a template: when each loop that watches it asks for the next value.
- * - `task.secret`: when the function has reread each file with that secret that it had read before.
+ * - `task.secrets.watch`, of the secret or a template: when each loop that watches the secret or template asks for the
+ *   next value.
+ * - `task.secret`: when the function has read the secret again, from each file that the function had read before.
  * - `task.spawn`: when a program was started with the version, and each older program has ended or has received the
  *   signal.
  *
- * If a task reads the secret in several ways, each way must have the version. If a function watches a secret, its
- * earlier reads and its programs without a signal are ignored.
+ * If a task reads the secret in several ways, each way must have the version. If a function watches a secret, the
+ * function's earlier reads are ignored. Programs that the function started without a signal are ignored too.
  *
  * After a rollback, the former version is `retired`, and a newer version has its value.
  */
 export interface VersionHolders extends SecretVersion {
-  /** The ids of the tasks that should have this version, and of the nodes that read it through a grant. */
+  /** The ids of the tasks that should have this version, and of the nodes that read the secret through a grant. */
   readonly granted: readonly string[]
   /** The ids in `granted` that have the version, according to the reports of nodes. */
   readonly held: readonly string[]

@@ -1,6 +1,6 @@
 import type { ListedTask, TaskAnswer } from './tasks.ts'
 
-/** A service and its state. The fields of its work are those of its tasks. */
+/** A service and its state. The fields that describe what the service runs are the same as the fields of a task. */
 export interface ServiceAnswer
   extends Pick<
     TaskAnswer,
@@ -16,9 +16,9 @@ export interface ServiceAnswer
     | 'templates'
   > {
   readonly name: string
-  /** The number of copies that should run. */
+  /** The number of copies (tasks of the service) that should run. */
   readonly replicas: number
-  /** The number of copies that run on connected nodes. */
+  /** The number of copies (tasks of the service) that run on connected nodes. */
   readonly running: number
   /**
    * - `settled`: exactly the wanted copies run.
@@ -28,11 +28,14 @@ export interface ServiceAnswer
    * - `waiting`: a copy has failed, has no node, or cannot be created.
    */
   readonly state: 'changing' | 'settled' | 'update-stopped' | 'updating' | 'waiting'
-  /** Why the service is not settled, if there is more to say than its state. */
+  /** Why the service is not `settled`. Absent if `state` already gives the whole reason. */
   readonly reason?: string
   readonly zone?: string
   readonly nodeId?: string
-  /** A number for what the copies should run. It changes whenever they have to be replaced. */
+  /**
+   * The revision number of the service's task definition. The number changes whenever the running copies must be
+   * replaced.
+   */
   readonly revision: number
   readonly lostAfterMs: number
   readonly monitorMs: number
@@ -43,8 +46,8 @@ export interface ServiceAnswer
 
 /** A service with its tasks. */
 export interface ServiceDetails extends ServiceAnswer {
-  /** The task of each copy that has one, in the order of the copies. */
+  /** The task of each copy (replica) of the service, in the order of the copies. A copy without a task is left out. */
   readonly tasks: readonly ListedTask[]
-  /** The last three ended tasks of each copy, the oldest first. */
+  /** The last three ended tasks of each copy (replica) of the service, the oldest first. */
   readonly endedTasks: readonly ListedTask[]
 }

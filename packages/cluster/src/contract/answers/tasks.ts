@@ -7,18 +7,19 @@ import type { NodeAnswer } from './nodes.ts'
  *
  * The outcome of each failure:
  *
- * - **The connection is lost, or the manager restarts:** The task runs on, and is reported later.
+ * - **The connection is lost, or the manager restarts:** The task keeps running, and its state is reported later.
  * - **The worker is stopped before the task has begun:** The task runs when the worker is started again.
- * - **The worker is stopped while it runs:** The task is stopped, and `failed`: `… when its worker was stopped`.
- * - **It ends while no manager is reachable, and the worker restarts:** The task is reported later, with its result.
- * - **It is removed while its worker is suspended or cut off:** The task does not begin: a worker confirms its session
- *   first. A task that has begun is stopped when the worker is back.
- * - **Its node is removed after it has ended:** The task stays in the list, without its output.
- * - **Its node is removed before that:** The task is `orphaned`: its end is unknown. `tasks.ended` and
+ * - **The worker is stopped while the task runs:** The task is stopped, and `failed`: `… when its worker was stopped`.
+ * - **The task ends while no manager is reachable, and the worker restarts:** The task is reported later, with its
+ *   result.
+ * - **The task is removed while its worker is suspended or disconnected:** The task does not begin: a worker confirms
+ *   its session first. A task that has begun is stopped when the worker is back.
+ * - **The node is removed after the task has ended:** The task stays in the list, without its output.
+ * - **The node is removed before the task has ended:** The task is `orphaned`: its end is unknown. `tasks.ended` and
  *   `task run --wait` fail with `NOT_FOUND`.
- * - **The manager that waits for it cannot reach etcd:** The wait continues, even beyond `lostAfterMs`.
- * - **The worker or its machine dies while it runs, or the worker's disk is restored:** The task is `failed`:
- *   `unknown end`. It is not repeated: look at what it did, and run a new one.
+ * - **The manager that waits for the task cannot reach etcd:** The wait continues, even beyond `lostAfterMs`.
+ * - **The worker or its machine dies while the task runs, or the worker's disk is restored:** The task is `failed`:
+ *   `unknown end`. The task is not repeated: check what the task did, and run a new task.
  * - **The manager is restored from a backup from before the task ran:** The task is reported again, and not run.
  * - **The worker's disk is full:** The task is rejected.
  */
@@ -75,7 +76,7 @@ export interface ListedTask extends TaskWithNodeState {
 export interface TaskProgress {
   readonly task: TaskWithNodeState
   readonly hasEnded: boolean
-  /** True if the task's node was disconnected and has reconnected. */
+  /** True if the task's node has reconnected after a disconnection. */
   readonly isBack?: boolean
 }
 
@@ -92,7 +93,7 @@ export interface TaskLine {
   readonly stream: 'stderr' | 'stdout'
   /** The time of the output, in epoch milliseconds. */
   readonly at: number
-  /** The line with its line feed. A line of more than 16 KiB comes in parts. */
+  /** The line with its line feed. A line of more than 16 KiB is split into several items. */
   readonly text: string
   /** Present if some output before this line is no longer stored. */
   readonly missed?: true

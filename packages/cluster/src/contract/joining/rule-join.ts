@@ -12,7 +12,8 @@ export const joinAudienceOf = (clusterId: string): string => `leastwise:${cluste
 export const publicHalfOf = (token: string): string => token.split('-')[2] ?? ''
 
 /**
- * Returns a join token without a secret. A node verifies its manager with it, and never sends it.
+ * Builds a join token that has the cluster's root digest, and zeros in place of the secret. A node uses this token only
+ * to verify its manager, and never sends the token.
  *
  * @throws TokenError `TOKEN_MALFORMED`
  */

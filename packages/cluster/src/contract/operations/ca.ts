@@ -55,23 +55,27 @@ export const signCrl: CallOperation<{ readonly lifetimeMs?: number }, CrlAnswer>
 export interface CaMethods<Where extends Place = 'here'> {
   /** Describes the root certificate, and how certificates are issued. */
   readonly info: () => Reading<Where, CaAnswer>
-  /** Lists the managers that issue from an intermediate of their own. */
+  /** Lists the managers that issue certificates from their own intermediate CA. */
   readonly issuers: () => Reading<Where, readonly IssuerAnswer[]>
   /**
-   * Gives the trust bundle in the format of SPIFFE, with the keys for tasks. Its sequence number grows with each
-   * step of a rotation. After a restore from before a rotation the number is lower, and other trust domains refuse the bundle.
+   * Returns the trust bundle in the SPIFFE format, including the keys that sign the identities of tasks. The bundle's
+   * sequence number increases with each step of a rotation. If you restore a backup from before a rotation, the number
+   * is lower, and other trust domains refuse the bundle.
    *
    * @throws ClusterError `NOT_FOUND` if the cluster has no trust domain.
    */
   readonly bundle: () => Reading<Where, BundleAnswer>
   /**
-   * Returns the CAs for the certificates of tasks, and creates them at their first use. They are not related to the
-   * cluster's root. Give them to each server again after `oidc.rotate`.
+   * Returns the CAs that issue the certificates of tasks. The CAs are created when they are first used, and are
+   * independent of the cluster's root. After `oidc.rotate`, give the CAs to each server again.
    *
    * @throws ClusterError `IDENTITY_NOT_CONFIGURED` if the cluster has no trust domain.
    */
   readonly tasks: () => Promise<TaskCaAnswer>
-  /** Signs a CRL of the refused certificates, for other software. It is valid for a day unless `lifetimeMs` is given. */
+  /**
+   * Signs a CRL of the revoked certificates, for use by other software. The CRL is valid for a day unless `lifetimeMs`
+   * is given.
+   */
   readonly crl: (options?: { readonly lifetimeMs?: number }) => Promise<CrlAnswer>
 }
 

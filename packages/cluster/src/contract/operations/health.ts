@@ -43,7 +43,8 @@ export const followEvents: StreamOperation<{ readonly follow?: boolean }, Manage
 /** The methods that report the health of a manager and its cluster. */
 export interface HealthMethods<Where extends Place = 'here'> {
   /**
-   * Reports the state of this manager, and what needs an operator. It also answers while the log is unreachable.
+   * Reports the state of this manager, and the problems that need an operator's attention. The call also works while
+   * the log is unreachable.
    *
    * @example
    * ```ts
@@ -52,7 +53,10 @@ export interface HealthMethods<Where extends Place = 'here'> {
    * ```
    */
   readonly status: () => Promise<ManagerStatus>
-  /** Gives counters and gauges in the text format of Prometheus. Answer them as `text/plain; version=0.0.4`. */
+  /**
+   * Returns counters and gauges in the text format of Prometheus. Serve the text with the content type
+   * `text/plain; version=0.0.4`.
+   */
   readonly metrics: () => Reading<Where, string>
 }
 

@@ -2,7 +2,10 @@ import type { JoinRuleAnswer } from '../answers/join-rules.ts'
 import type { OperationCaller, Place, Reading } from '../caller.ts'
 import { type CallOperation, defineListOperation, type ListOperation, type NoFields } from '../operation.ts'
 
-/** A rule by which workers join with a JWT of their platform. It must name an account, a repository or a project. */
+/**
+ * A rule that lets workers join with a JWT from their platform, such as Kubernetes. The rule must name an account, a
+ * repository or a project.
+ */
 export interface NewJoinRule {
   /** 1 to 40 lower-case letters, digits and hyphens. */
   readonly name: string
@@ -13,9 +16,12 @@ export interface NewJoinRule {
    * They fetch at most every 30 seconds, so a JWT with a new `kid` can be refused for that long.
    */
   readonly issuer: string
-  /** A service account of Kubernetes, as `NAMESPACE/NAME`. Its token must be bound to a pod. */
+  /** A Kubernetes service account, as `NAMESPACE/NAME`. The account's token must be bound to a pod. */
   readonly kubernetes?: string
-  /** The claim `repository_id` of GitHub Actions. Unlike a name, an id never gets another owner. */
+  /**
+   * The claim `repository_id` of GitHub Actions. Unlike a repository name, an id is never reused for another
+   * repository.
+   */
   readonly githubRepositoryId?: string
   /** The claim `project_id` of GitLab. */
   readonly gitlabProjectId?: string
@@ -30,9 +36,15 @@ export interface NewJoinRule {
   readonly zone?: string
   /** How many nodes the rule may have at once. The default is 100. */
   readonly maxNodes?: number
-  /** The issuer's public keys as the text of a JWK Set, for closed networks. Managers then fetch nothing. */
+  /**
+   * The issuer's public keys as the text of a JWK Set. Use this option if managers cannot reach the issuer. Managers
+   * then fetch no keys.
+   */
   readonly keys?: string
-  /** The absolute path, on every manager, of the roots for the issuer's HTTPS. It is read for each fetch. */
+  /**
+   * The absolute path of a file with the root certificates for HTTPS connections to the issuer. The file must exist on
+   * every manager, and is read for each fetch.
+   */
   readonly caFile?: string
   /**
    * The absolute path, on every manager, of a bearer token for the discovery, which Kubernetes needs. It is read for
@@ -114,8 +126,9 @@ export interface JoinRuleMethods<Where extends Place = 'here'> {
    * Creates a rule. A second call with the same name, issuer, claims and zone replaces the other options, such as
    * `keys`, and keeps the nodes.
    *
-   * A JWT needs RS256 or ES256, the rule's `audience`, `sub`, `iat`, a life of at most a day, and a pod or a `jti`. Each
-   * pod, or else each `jti`, gets one temporary worker. The event `join-refused` has the reason for a refusal.
+   * A JWT needs RS256 or ES256, the rule's `audience`, `sub`, `iat`, a lifetime of at most a day, and a pod or a `jti`.
+   * One temporary worker can join for each pod. For JWTs without a pod, one can join for each `jti`. The event
+   * `join-refused` has the reason for a refusal.
    *
    * @throws ClusterError `USAGE`, `JOIN_RULE_EXISTS`, `MANAGER_TOO_OLD`
    *
@@ -129,7 +142,8 @@ export interface JoinRuleMethods<Where extends Place = 'here'> {
   readonly create: (rule: NewJoinRule) => Promise<JoinRuleAnswer>
   readonly list: () => Reading<Where, readonly JoinRuleAnswer[]>
   /**
-   * Removes a rule, evicts its nodes, and lifts the bans of its pods. Repeat a call that was interrupted.
+   * Removes a rule, and evicts the nodes that joined by the rule. Pods that were banned under the rule are no longer
+   * banned. If the call is interrupted, repeat the call.
    *
    * @throws ClusterError `JOIN_RULE_UNKNOWN`
    */

@@ -32,7 +32,10 @@ export const stopAutolock: CallOperation<NoFields, AutolockAnswer> = {
   fields: {},
 }
 
-/** Only a client has this method. `openManager` takes the unlock key as an option. */
+/**
+ * The operation that unlocks a manager. Only a client has this method, because `openManager` takes the unlock key as an
+ * option.
+ */
 export const unlockManager: CallOperation<{ readonly unlockKey: string | Uint8Array }, StatusAnswer> = {
   path: 'unlock',
   form: 'call',
@@ -59,9 +62,9 @@ export const writeBackup: CallOperation<{ readonly file: string }, BackupAnswer>
 export interface KeyMethods {
   readonly autolock: {
     /**
-     * Encrypts the manager's keys under this unlock key, which replaces an earlier one. Store the key first: nothing
-     * else opens the manager after a restart. Replicas on PostgreSQL must all have it as their first key; if the call
-     * fails there, repeat it.
+     * Encrypts the manager's keys with this unlock key, which replaces any earlier unlock key. Store the unlock key
+     * first: after a restart, the manager cannot be opened without it. With PostgreSQL, every replica must have this
+     * key as its first unlock key. If the call fails with PostgreSQL, repeat the call.
      *
      * @throws ClusterError `REPLICA_LACKS_KEY`
      */
@@ -69,20 +72,20 @@ export interface KeyMethods {
     readonly off: () => Promise<void>
   }
   /**
-   * Pins the manager's key, so that renewals keep it. Returns the key's SHA-256, for the field `managers` of a signed
-   * policy. `autolock.on` replaces the key even if it is pinned.
+   * Pins the manager's key, so that certificate renewals reuse the key. Returns the key's SHA-256, for the field
+   * `managers` of a signed policy. `autolock.on` replaces the key even if the key is pinned.
    */
   readonly pinKey: () => Promise<string>
   /**
-   * Writes the manager's log and identity to a file on its machine, encrypted under its unlock key. Store the digest
-   * elsewhere, and give it to `restoreManager`.
+   * Writes the manager's log and identity to a file on the manager's machine. The file is encrypted with the manager's
+   * unlock key. Store the returned digest separately, and pass the digest to `restoreManager`.
    *
    * @throws ClusterError `NOT_LOCKED` while autolock is off, `OPERATOR_REFUSED` for an operator on another machine.
    */
   readonly backup: (file: string) => Promise<BackupAnswer>
 }
 
-/** Validates the options of a call that takes an unlock key, and finds the key in them. */
+/** Validates the options of a call that takes an unlock key, and returns the unlock key. */
 export const readUnlockKeyOption = (method: string, options: { readonly unlockKey: string }): string =>
   extractCredential('unlock key', validateOptions(method, options, { unlockKey: 'a string or bytes' }).unlockKey)
 

@@ -109,13 +109,13 @@ export interface NodeMethods<Where extends Place = 'here'> {
    * ```
    */
   readonly list: (filter?: NodeFilter) => Reading<Where, readonly NodeAnswer[]>
-  /** Describes one node, with the number of its tasks and what it can run. */
+  /** Describes one node, including the number of its tasks and what the node can run. */
   readonly inspect: (id: string) => Reading<Where, NodeDetails>
   /**
-   * Gives a worker no new tasks, also none that name it, until `undrain`. The tasks that it has run to their end, and
-   * the copies of services move one by one. A copy stays while no other node can take it, and its service says so. The
-   * call waits for neither. A drain outlasts restarts, and takes no right from the node: use `evict` for a node that
-   * you do not trust.
+   * Stops assigning new tasks to a worker until `undrain` is called. This includes tasks that name the worker. The
+   * worker's current tasks run to their end, and the copies of services move to other nodes one by one. A copy stays
+   * while no other node can take it, and the service reports that. The call does not wait for the tasks or the copies.
+   * A drain survives restarts, and does not reduce the node's rights: use `evict` for a node that you do not trust.
    *
    * @throws ClusterError `MANAGER_TOO_OLD` while a manager runs a release before 0.3.
    *
@@ -131,8 +131,8 @@ export interface NodeMethods<Where extends Place = 'here'> {
   /** Ends a drain. The node gets new tasks again. */
   readonly undrain: (id: string) => Promise<NodeDetails>
   /**
-   * Removes the node. All managers and nodes refuse it at once. Its ended tasks stay in the list, and the others become
-   * `orphaned`.
+   * Removes the node. All managers and nodes refuse the node at once. The node's ended tasks stay in the task list, and
+   * its other tasks become `orphaned`.
    *
    * @example
    * ```ts
@@ -141,7 +141,7 @@ export interface NodeMethods<Where extends Place = 'here'> {
    * ```
    */
   readonly evict: (id: string) => Promise<void>
-  /** Lists the removed nodes and the refused certificates. */
+  /** Lists the removed nodes and the revoked certificates. */
   readonly evictions: () => Reading<Where, EvictionsAnswer>
   /**
    * Lists the credentials to replace if the node was stolen. With `change`, the call also removes the node and revokes
@@ -149,11 +149,11 @@ export interface NodeMethods<Where extends Place = 'here'> {
    */
   readonly blastRadius: (id: string, options?: { readonly change?: boolean }) => Promise<readonly RadiusStep[]>
   /**
-   * Gives a node the role `manager`. Its old certificates are refused. The call changes only the role: the node serves
-   * other nodes only after you start a manager.
+   * Gives a node the role `manager`. The node's old certificates are refused from then on. The call changes only the
+   * role: the node serves other nodes only after you start a manager.
    */
   readonly promote: (id: string) => Promise<RoleAnswer>
-  /** Gives a manager the role `worker`. It loses access to the log at once. */
+  /** Gives a manager the role `worker`. The demoted manager loses access to the log at once. */
   readonly demote: (id: string) => Promise<RoleAnswer>
   /**
    * Asks a node to renew its certificate with a new key. Unless the node is this manager, the call does not wait for

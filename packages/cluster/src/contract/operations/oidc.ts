@@ -32,22 +32,24 @@ export const rotateTaskKeys: CallOperation<{ readonly all?: boolean; readonly fo
 /** The calls for the keys that sign the identities of tasks. */
 export interface OidcMethods<Where extends Place = 'here'> {
   /**
-   * Returns the discovery document and the public keys. Publish them below the issuer's URL, and again after each
-   * rotation.
+   * Returns the discovery document and the public keys. Publish both below the issuer's URL, and publish them again
+   * after each rotation.
    *
    * @throws ClusterError `IDENTITY_NOT_CONFIGURED` if the cluster has no issuer.
    */
   readonly documents: () => Reading<Where, OidcDocuments>
   /**
-   * Rotates the keys for JWTs and the CA for certificates: the next keys sign from now on, the current ones stay valid,
-   * and the former ones are dropped. Running tasks get new files at once. No login fails if each server has fetched
-   * `oidc.documents()` or `ca.tasks()` since the previous rotation. No timer rotates these keys, since exported copies
-   * would go stale.
+   * Rotates the keys for JWTs and the CA for certificates. The next keys are used for signing from now on. The current
+   * keys stay valid, and the former keys are dropped. Running tasks get new identity files at once. No login fails if
+   * each server has fetched `oidc.documents()` or `ca.tasks()` since the previous rotation. These keys are never
+   * rotated automatically, because exported copies would become outdated.
    *
-   * `all` replaces all three keys, and so does the removal of a manager. Vault accepts a dropped key from its cache until
-   * its `auth/jwt/config` is written again. A restored backup has the keys of its time.
+   * `all` replaces the former, the current and the next keys. The removal of a manager has the same effect. Vault
+   * accepts a dropped key from its cache until its `auth/jwt/config` is written again. A restored backup has the keys
+   * from the time of the backup.
    *
-   * @throws ClusterError `TASK_KEYS_IN_USE` if a task may still use a file of the former keys, unless `force` is set.
+   * @throws ClusterError `TASK_KEYS_IN_USE` if a task may still use a file that the former keys have signed, unless
+   * `force` is set.
    */
   readonly rotate: (options?: { readonly all?: boolean; readonly force?: boolean }) => Promise<TaskKeysAnswer>
 }

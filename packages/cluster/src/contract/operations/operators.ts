@@ -7,9 +7,9 @@ import { type CallOperation, defineListOperation, type ListOperation, type NoFie
 export interface NewOperator {
   /** The operator's name. If an operator with this name exists, that operator gets an additional certificate. */
   readonly name: string
-  /** PEM of the certificate request that `createIdentityFile` or `leastwise operator request` has made. */
+  /** The certificate request from `createIdentityFile` or `leastwise operator request`, in PEM. */
   readonly csr: string
-  /** Eight hours unless given, and at most a day. */
+  /** The lifetime of the certificate. The default is eight hours, and the maximum is one day. */
   readonly lifetimeMs?: number
 }
 
@@ -43,7 +43,10 @@ export const formatIssuedIdentity = ({ certificate, trustBundle, evictions = '' 
 
 /** The calls for operators on other machines. */
 export interface OperatorMethods<Where extends Place = 'here'> {
-  /** Signs an operator's request. The operator appends `pem` to the identity file. All of the answer is public. */
+  /**
+   * Signs an operator's certificate request. The operator appends `pem` to the identity file. The answer contains
+   * nothing secret.
+   */
   readonly issue: (operator: NewOperator) => Promise<OperatorIdentityAnswer & { readonly pem: string }>
   readonly list: () => Reading<Where, readonly OperatorAnswer[]>
   /** Removes an operator by name or id. All managers refuse the operator at once. */

@@ -6,20 +6,25 @@ import type { CallOperation, NoFields, ReadOperation, StreamOperation } from '..
 /** Options of a root rotation. */
 export interface RootRotation {
   /**
-   * Set this if others know the key of the old root. When the old root stops being trusted, its connections are then
-   * closed at once instead of drained. Managers and nodes of release 0.2 close them in every rotation.
+   * Set this if the old root's private key was exposed. When the old root stops being trusted, connections that use the
+   * old root are then closed at once instead of drained. Managers and nodes of release 0.2 close these connections at
+   * once in every rotation.
    */
   readonly exposed?: boolean
-  /** Removes the nodes that have not renewed after this time. Without it, the rotation waits for them. */
+  /**
+   * Removes the nodes that have not renewed their certificates after this time. Without this option, the rotation waits
+   * for those nodes.
+   */
   readonly evictAfterMs?: number
-  /** How long join tokens of the old root still work. One day unless given. */
+  /** How long join tokens of the old root still work. The default is one day. */
   readonly tokenOverlapMs?: number
   /**
-   * PEM of a root of your own, or of an intermediate and its root. The cluster makes a root unless given. A new root
-   * needs a name, key and key identifier of its own, and must live longer than the nodes' certificates.
+   * Your own root certificate, or an intermediate and its root, in PEM. By default the cluster creates a root. A new
+   * root must differ from the old root in name, key and key identifier. The new root must also be valid for longer than
+   * the nodes' certificates.
    */
   readonly certificates?: string
-  /** PEM or DER of the key of `certificates`. Leave it out if an external CA has the key. */
+  /** The private key for `certificates`, in PEM or DER. Omit this option if an external CA has the key. */
   readonly privateKey?: string | Uint8Array
 }
 
@@ -79,7 +84,7 @@ export const awaitRootRotation: StreamOperation<NoFields, RootAnswer> = {
 /** The calls that replace the root of the cluster. */
 export interface RootMethods<Where extends Place = 'here'> {
   /**
-   * Begins to replace the root. Nodes renew by themselves.
+   * Starts to replace the root certificate. Nodes renew their certificates automatically.
    *
    * @example
    * ```ts
@@ -92,7 +97,7 @@ export interface RootMethods<Where extends Place = 'here'> {
   readonly rotate: (options?: RootRotation) => Promise<RootAnswer>
   /**
    * Resolves at the phase `finishing`: all nodes have certificates of the new root, and the old root is not trusted any
-   * more. It resolves at once if no rotation is under way. Operators need new identities afterwards.
+   * more. The call resolves at once if no rotation is in progress. Operators need new identities afterwards.
    *
    * @throws ClusterError `ROTATION_STOPPED` if the rotation is aborted.
    */
@@ -106,7 +111,7 @@ export interface RootMethods<Where extends Place = 'here'> {
   readonly abort: () => Promise<RootAnswer>
 }
 
-/** Converts the key in the options to DER. The code for that loads on demand. */
+/** Converts the private key in the options to DER. The conversion code loads on demand. */
 async function convertKeyToDer(options: RootRotation): Promise<Parameters<NonNullable<typeof rotateRoot.validate>>[0]> {
   if (!hasExpectedType(options, 'an object') || !('privateKey' in options))
     return options as Omit<RootRotation, 'privateKey'>

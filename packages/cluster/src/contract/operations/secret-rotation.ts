@@ -1,7 +1,7 @@
 import type { CallOperation, NoFields, StreamOperation } from '../operation.ts'
 import type { SecretRotation } from '../rotation-stage.ts'
 
-// The steps of `secrets.rotate`, which `operator/rotate-secret.ts` takes in order.
+// The operations for the steps of `secrets.rotate`. `operator/rotate-secret.ts` calls these operations in order.
 
 export const followRotation: StreamOperation<{ readonly secret: string }, SecretRotation | null> = {
   path: 'secret/rotation',
@@ -13,7 +13,7 @@ export const followRotation: StreamOperation<{ readonly secret: string }, Secret
 interface OfferValueInput {
   readonly secret: string
   readonly value: string | Uint8Array
-  /** The version that was offered before. */
+  /** The previously offered version, which the new value replaces. */
   readonly replaced?: number
 }
 

@@ -22,14 +22,14 @@ export interface NewSecret {
   readonly name: string
   readonly value?: string | Uint8Array
   /**
-   * In place of `value`: `SOURCE:PATH`, such as `vault:db/prod#password`, of a source that the manager was opened with.
-   * The secret follows each change there.
+   * An alternative to `value`: a reference `SOURCE:PATH`, such as `vault:db/prod#password`. `SOURCE` names a secret
+   * source in the manager's options. The secret is updated whenever the value at the source changes.
    */
   readonly from?: string
   readonly labels?: Readonly<Record<string, string>>
-  /** Tasks on nodes outside of these zones never get it. */
+  /** Tasks on nodes outside these zones never get the secret. */
   readonly zone?: string | readonly string[]
-  /** Tasks of other services never get it. */
+  /** Tasks of other services never get the secret. */
   readonly service?: string | readonly string[]
   /**
    * Replaces an existing secret with this name. No task may be using that secret. Its `zone` and `service` are kept
@@ -38,11 +38,14 @@ export interface NewSecret {
   readonly replace?: boolean
 }
 
-/** Options of a new value. */
+/** Options for updating a secret's value. */
 export interface SecretUpdate {
   /** After this time, no new task gets the value. */
   readonly expiresInMs?: number
-  /** How many former values are kept for `rollback`, from this update on. If it was never set, two are kept. */
+  /**
+   * How many former values are kept for `rollback`. The setting applies to this update and to later updates. If the
+   * option was never set, two values are kept.
+   */
   readonly keep?: number
 }
 
@@ -64,7 +67,10 @@ export interface SecretFilter {
 /** A secret with the tasks that have each version. */
 export interface SecretDetails extends SecretAnswer {
   readonly versions: readonly VersionHolders[]
-  /** The current problems of the secret, such as a stale value. Managers before release 0.3 omit this field. */
+  /**
+   * The health conditions (current problems) of the secret, such as a stale value. Managers before release 0.3 omit
+   * this field.
+   */
   readonly conditions?: readonly Condition[]
 }
 
@@ -264,19 +270,21 @@ export const signReceipts: StreamOperation<NoFields, Receipt | ReceiptsFileHeade
  *
  * Erasure of values:
  *
- * - **A long series.** Each erasure writes the whole state of the cluster. After erasures have taken 2 seconds, they
- *   get a tenth of the time, and one erasure serves many removals. The last values of a series then leave the log after
- *   about 30 seconds, or when the manager is closed; in a very large cluster after some minutes.
+ * - **Many removals in a row.** Each erasure writes the whole state of the cluster. After erasures have taken 2
+ *   seconds, the manager spends only a tenth of its time on erasures, and one erasure covers many removals. The last
+ *   removed values are then erased from the log after about 30 seconds, or when the manager is closed. In a very large
+ *   cluster this takes some minutes.
  * - **Failures.** A command whose erasure fails ends with `ERASING_DELAYED`. The manager tries again, also after a
  *   crash.
- * - **Backups** that are made afterwards never have the value, unless the erasure fails. Earlier ones keep it.
+ * - **Backups** that are made afterwards never have the value, unless the erasure fails. Earlier backups keep the
+ *   value.
  * - **With etcd,** the manager replaces the entries by a snapshot and compacts etcd's history. Where only `root` may
  *   compact, the history keeps the encrypted value until etcd compacts it.
  */
 export interface SecretMethods<Where extends Place = 'here'> {
   /**
-   * Makes a secret. If the same one exists with the same value, nothing changes. So a program can call this at each
-   * start.
+   * Creates a secret. If an identical secret with the same value exists, nothing changes. So a program can call this
+   * method at each start.
    *
    * @example
    * ```ts
@@ -286,7 +294,8 @@ export interface SecretMethods<Where extends Place = 'here'> {
    */
   readonly create: (secret: NewSecret) => Promise<SecretAnswer>
   /**
-   * Changes the value while tasks use it. All tasks get the new one, except those that asked for a certain version.
+   * Changes a secret's value, even while tasks use the secret. All tasks get the new value, except tasks that asked for
+   * a specific version.
    *
    * @example
    * ```ts
@@ -297,7 +306,7 @@ export interface SecretMethods<Where extends Place = 'here'> {
    */
   readonly update: (secret: string, value: string | Uint8Array, options?: SecretUpdate) => Promise<SecretAnswer>
   /**
-   * Creates or updates a secret for each variable of an .env file, as `dotenv` reads it. All succeed, or none does. A
+   * Creates or updates a secret for each variable of an .env file, as `dotenv` parses the file. The import is atomic. A
    * secret that has the value already gets no new version. Bytes may be UTF-8 or UTF-16. With etcd, all changed values
    * together have to fit into one log entry of 1 MiB.
    *
@@ -316,7 +325,8 @@ export interface SecretMethods<Where extends Place = 'here'> {
    * Lets one node, or every node of a zone, read a secret with `node.secrets`. That includes nodes that join the zone
    * later. A repeated call changes nothing. A granted secret cannot be removed or replaced.
    *
-   * @throws SecretsError `SECRET_WRONG_ZONE` outside of the secret's zones, `SECRET_WRONG_SERVICE` if it has services.
+   * @throws SecretsError `SECRET_WRONG_ZONE` outside of the secret's zones, `SECRET_WRONG_SERVICE` if the secret is
+   * restricted to services.
    *
    * @example
    * ```ts
@@ -327,15 +337,15 @@ export interface SecretMethods<Where extends Place = 'here'> {
    */
   readonly grant: (secret: string, to: Grantee) => Promise<SecretAnswer>
   /**
-   * Ends one grant, or all grants of the secret if you name none. Nodes without another grant wipe the value when they
-   * are connected. A program may have kept a copy, so update the secret, too. If there is no such grant, as after
-   * a repeated call or a mistyped zone, nothing changes and the answer has `nothingRevoked`.
+   * Revokes one grant. Without `from`, revokes all grants of the secret. Nodes that have no other grant wipe the value
+   * when they are connected. A program may have kept a copy, so also update the secret. If the grant does not exist,
+   * nothing changes, and the answer has `nothingRevoked`. This happens after a repeated call, or with a mistyped zone.
    *
    * @throws ClusterError `USAGE` for a node that has the secret only through its zone.
    */
   readonly revoke: (secret: string, from?: Grantee) => Promise<SecretAnswer & { readonly nothingRevoked?: true }>
   /**
-   * Restores the previous value, or the value of the version `to`. Tasks get it as a new version.
+   * Restores the previous value, or the value of the version `to`. Tasks get that value as a new version.
    *
    * @throws SecretsError `SECRET_VERSION_UNKNOWN` if that value was erased, as it is after a rotation.
    */
@@ -345,11 +355,12 @@ export interface SecretMethods<Where extends Place = 'here'> {
   /**
    * Changes the value in all tasks and at its source, such as a database. First all tasks get the new value in addition
    * to the old one, as `NAME.next`. Then `change` makes the new value valid at the source, and all tasks start to use
-   * it. Finally the old value is erased. If the rotation stops, both values stay valid, and another call continues or
-   * undoes it. The answer always has `rotation`, which says whether tasks have the new value or the former one.
+   * the new value. Finally the old value is erased. If the rotation stops, both values stay valid, and another call
+   * continues or undoes the rotation. The answer always has `rotation`, which says whether tasks have the new value or
+   * the former one.
    *
-   * @throws ClusterError `ROTATION_STOPPED` if a task does not take up the value, `ROTATION_UNFINISHED` if an earlier
-   * rotation has stopped.
+   * @throws ClusterError `ROTATION_STOPPED` if a task does not start to use the value, `ROTATION_UNFINISHED` if an
+   * earlier rotation has stopped.
    *
    * @example
    * ```ts
@@ -366,14 +377,17 @@ export interface SecretMethods<Where extends Place = 'here'> {
   /** Lists the versions, the newest first, without their values. */
   readonly versions: (secret: string) => Reading<Where, readonly SecretVersion[]>
   readonly list: (filter?: SecretFilter) => Reading<Where, readonly SecretAnswer[]>
-  /** Describes one secret. For each version, it lists the tasks that should have it, that have it, and that use it. */
+  /**
+   * Describes one secret. For each version, the answer lists the tasks that should have the version, the tasks that
+   * have it, and the tasks that use it.
+   */
   readonly inspect: (secret: string) => Reading<Where, SecretDetails>
   /**
    * Lists the receipts, the oldest first. A receipt records that a task was granted a version, received it, started to
    * use it, or wiped it.
    */
   readonly receipts: () => Reading<Where, readonly Receipt[]>
-  /** Gives the receipts as the content of a signed file, which `verifyReceipts` checks. */
+  /** Returns the receipts as the content of a signed file. `verifyReceipts` can verify that file. */
   readonly signedReceipts: () => Promise<string>
   /** Lists who can read a secret, and why. */
   readonly explain: (secret: string) => Reading<Where, SecretExplained>

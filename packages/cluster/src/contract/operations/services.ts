@@ -15,41 +15,47 @@ import {
 import { TASK_WORK_FIELDS, type TaskWorkRequest } from './tasks.ts'
 
 /**
- * Work that the manager keeps running. Each copy is a task with these fields.
+ * A service: a task definition that the manager keeps running. Each copy (replica) of the service is a task with these
+ * fields.
  *
- * A change of `replicas`, `lostAfterMs` or `monitorMs` leaves the copies running. A change of their work, zone or node
- * replaces them one by one.
+ * A change of `replicas`, `lostAfterMs` or `monitorMs` leaves the copies running. A change of the task definition, the
+ * zone or the node replaces the copies one by one.
  *
- * A worker that is root runs all programs of a service as one user, which it remembers by the service's name in its
- * data directory. So a copy can use the files of earlier copies. Other services and single tasks never get that user.
- * With content trust, sign the work with `service`. Otherwise work that is signed under another name gets another user.
+ * A worker that runs as root uses one user for all programs of a service. The worker stores that user in its data
+ * directory, under the service's name. So a copy can use the files of earlier copies. Other services and single tasks
+ * never get that user. With content trust, include `service` when you sign the task definition. Otherwise a definition
+ * that is signed under another name gets another user.
  */
 export interface NewService extends Omit<NewTask, 'key' | 'service' | 'timeoutMs'> {
   /** 1 to 40 characters of a-z, 0-9 and hyphen, a letter first. A secret can be restricted to this name. */
   readonly name: string
-  /** The number of copies. The default is 1. */
+  /** The number of copies (tasks of the service) to run. The default is 1. */
   readonly replicas?: number
   /**
-   * How long a node may be disconnected before its copies start elsewhere. The default is 30 seconds. After a manager
-   * has started or failed, and after all suitable nodes were away, nodes get at least 30 seconds to connect.
+   * How long a node may be disconnected before its copies of the service are started on other nodes. The default is 30
+   * seconds. Nodes get at least 30 seconds to connect after a manager has started or failed, and after all suitable
+   * nodes were disconnected.
    */
   readonly lostAfterMs?: number
-  /** How long a new copy must run before it counts as working. The default is 2 seconds. */
+  /** How long a new copy of the service must run before the copy counts as healthy. The default is 2 seconds. */
   readonly monitorMs?: number
   /** Replaces the copies one by one when one of their secrets gets a new value. */
   readonly restartOnSecretChange?: boolean
 }
 
-/** A service as a request carries it. */
+/** A service definition, in the form that is sent in a request. */
 export interface ServiceRequest
   extends Omit<NewService, 'secrets' | 'templates'>,
     Pick<TaskWorkRequest, 'secrets' | 'templates'> {}
 
-/** Selects services. A service has to match each property, and one value of a list. */
+/**
+ * Selects services. A service must match every given property. If a property is a list, the service must match one of
+ * its values.
+ */
 export interface ServiceFilter {
   /** A part of the name. */
   readonly name?: string | readonly string[]
-  /** The name or id of one of its secrets. */
+  /** The name or id of one of the service's secrets. */
   readonly secret?: string | readonly string[]
   readonly state?: ServiceAnswer['state'] | readonly ServiceAnswer['state'][]
   readonly zone?: string | readonly string[]
@@ -158,8 +164,9 @@ export const removeService: CallOperation<ServiceNameInput, RemovalAnswer> = {
 /** The calls for services. */
 export interface ServiceMethods<Where extends Place = 'here'> {
   /**
-   * Creates a service, or gives it this definition. The same definition changes nothing, so a program can call it at
-   * each start. The call does not wait for the copies, and needs no ready node.
+   * Creates a service, or replaces the definition of an existing service. An unchanged definition has no effect, so a
+   * program can call this method at each start. The call does not wait for the service's copies to start, and needs no
+   * ready node.
    *
    * @throws ClusterError `NOT_FOUND` if a secret does not exist, `TASK_INVALID` as `tasks.create` does.
    * @throws SecretsError `SECRET_WRONG_ZONE` or `SECRET_WRONG_SERVICE` if no copy could have a secret.
@@ -187,11 +194,14 @@ export interface ServiceMethods<Where extends Place = 'here'> {
   /** Describes one service, with its tasks. */
   readonly inspect: (name: string) => Reading<Where, ServiceDetails>
   /**
-   * Replaces all copies one by one. That also continues a stopped update, and spreads the copies over nodes that have
-   * come since they started.
+   * Replaces all copies of the service one by one. This also continues a stopped update. The new copies are also spread
+   * over nodes that were added after the old copies started.
    */
   readonly restart: (name: string) => Promise<ServiceAnswer>
-  /** Removes the service and its tasks. Their nodes stop them within their grace period, and the call does not wait. */
+  /**
+   * Removes the service and its tasks. The nodes stop the tasks within the grace period. The call does not wait for the
+   * tasks to stop.
+   */
   readonly remove: (name: string) => Promise<void>
 }
 

@@ -4,9 +4,14 @@ import type { CallOperation, NoFields, ReadOperation } from '../operation.ts'
 
 /** New settings of the cluster. A setting that is left out stays as it is. */
 export interface SettingsUpdate {
-  /** The lifetime of new certificates. Nodes whose certificate lasts longer are asked to renew it. */
+  /**
+   * The lifetime of new certificates. A node whose certificate is valid for longer is asked to renew the certificate.
+   */
   readonly nodeCertificateLifetimeMs?: number
-  /** How long after its certificate has expired a node may come back without approval. At most 7 days; 0 for never. */
+  /**
+   * How long a node with an expired certificate may still reconnect without an operator's approval. The time counts
+   * from the expiry. The maximum is 7 days. With 0, approval is always needed.
+   */
   readonly recoveryGraceMs?: number
   /** How many ended tasks are kept. */
   readonly taskHistory?: number
@@ -46,7 +51,7 @@ export const updateSettings: CallOperation<SettingsUpdate, ClusterSettingsAnswer
 export interface SettingsMethods<Where extends Place = 'here'> {
   readonly get: () => Reading<Where, ClusterSettingsAnswer>
   /**
-   * Changes settings, and gives all of them.
+   * Changes the given settings, and returns all settings.
    *
    * @example
    * ```ts

@@ -20,9 +20,9 @@ import {
   type StreamOperation,
 } from '../operation.ts'
 
-/** A new task as a request carries it. */
+/** A new task, in the form that is sent in a request. */
 export interface TaskRequest extends Omit<NewTask, 'secrets' | 'templates'> {
-  /** Each as `source=NAME,target=FILE,…`. */
+  /** The task's secrets, each as `source=NAME,target=FILE,…`. */
   readonly secrets?: readonly string[]
   readonly templates?: Readonly<Record<string, TemplateSource>>
 }
@@ -35,9 +35,9 @@ export interface TaskFilter {
   /** The beginning of the id. */
   readonly id?: string | readonly string[]
   readonly key?: string | readonly string[]
-  /** The beginning of the id of its node. */
+  /** The beginning of the id of the task's node. */
   readonly node?: string | readonly string[]
-  /** The name or id of one of its secrets. */
+  /** The name or id of one of the task's secrets. */
   readonly secret?: string | readonly string[]
   readonly service?: string | readonly string[]
   readonly state?: TaskAnswer['state'] | readonly TaskAnswer['state'][]
@@ -52,7 +52,7 @@ const taskIdField = { kind: 'id', wire: 'task', argument: 'TASK' } as const sati
 /** The part of a request that says what a task runs. */
 export type TaskWorkRequest = Omit<TaskRequest, 'key' | 'nodeId' | 'service' | 'zone'>
 
-/** The fields and flags of a task's work. */
+/** The fields and flags that describe what a task runs. */
 export const TASK_WORK_FIELDS: OperationFields<TaskWorkRequest> = {
   // Managers of earlier releases require `command` and `secrets`.
   command: { kind: 'strings', optional: true, preset: [] },
@@ -187,10 +187,12 @@ export const removeTask: CallOperation<TaskIdInput, RemovalAnswer> = {
 /** The calls for tasks. */
 export interface TaskMethods<Where extends Place = 'here'> {
   /**
-   * Starts a task. If no worker can take it, the call waits for one, at most `readyWithinMs`. The default is 0, and two
-   * seconds for a task with a `handler`, since a manager hears of `node.run` a moment later.
+   * Starts a task. If no worker can take the task, the call waits for a worker for at most `readyWithinMs`. The default
+   * is 0. For a task with a `handler` the default is two seconds, because the manager learns about a `node.run` call
+   * with a short delay.
    *
-   * @throws ClusterError `NO_NODE_READY` if there is still none; `TASK_KEY_IN_USE` if a different task has the `key`.
+   * @throws ClusterError `NO_NODE_READY` if no worker can take the task after the wait; `TASK_KEY_IN_USE` if a
+   * different task has the `key`.
    *
    * @example
    * ```ts
@@ -207,28 +209,28 @@ export interface TaskMethods<Where extends Place = 'here'> {
   /**
    * Resolves when the task has ended, even if it has failed. While the task's node is disconnected, the manager cannot
    * know whether the task has ended. With `lostAfterMs`, the call stops waiting after the node has been disconnected
-   * for that long. For a worker that is stopping, it allows for the task's grace period.
+   * for that long. For a worker that is stopping, the call also allows time for the task's grace period.
    *
-   * @throws ClusterError `NODE_LOST` after `lostAfterMs`. The task may still run on that node: remove it before you
-   * start another one for the same work.
-   * @throws ClusterError `NOT_FOUND` if the task is removed before its end, or its node is. In the second case `list`
-   * shows it as `orphaned`.
+   * @throws ClusterError `NODE_LOST` after `lostAfterMs`. The task may still run on that node: remove the task before
+   * you start another task for the same work.
+   * @throws ClusterError `NOT_FOUND` if the task or its node is removed before the task ends. If the node was removed,
+   * `list` shows the task as `orphaned`.
    */
   readonly ended: (id: string, options?: { readonly lostAfterMs?: number } & Abortable) => Promise<TaskAnswer>
   /**
-   * Yields the task's output, line by line; with `follow` until the task ends. Its secrets are masked. The node keeps
-   * the last MiB of output, until an hour after the task has ended.
+   * Yields the task's output, line by line. With `follow`, the stream continues until the task ends. The task's secrets
+   * are masked in the output. The node keeps the last MiB of output, until an hour after the task has ended.
    *
-   * The mask knows the present and former values, and each form that a template or variable gave them. It also covers
-   * the result and the error of a function.
+   * Masking covers the current and former values of the secrets, including each form in which a template or variable
+   * contains a value. The result and the error of a function are masked too.
    *
-   * @throws SwarmError `OUTPUT_FORGOTTEN` when it is not kept any more, `OUTPUT_UNREACHABLE` when the node does not
-   * answer.
+   * @throws SwarmError `OUTPUT_FORGOTTEN` when the output is no longer stored, `OUTPUT_UNREACHABLE` when the node does
+   * not answer.
    */
   readonly output: (id: string, options?: { readonly follow?: boolean } & Abortable) => AsyncIterable<TaskLine>
   /**
-   * Removes the task. Its node stops it within its grace period, and then wipes its secrets. The call does not wait for
-   * that.
+   * Removes the task. The node stops the task within the grace period, and then wipes the task's secrets. The call does
+   * not wait for the task to stop.
    */
   readonly remove: (id: string) => Promise<void>
 }

@@ -12,25 +12,33 @@ import {
 /** Options of a new join token. */
 export interface NewToken {
   readonly role: 'manager' | 'worker'
-  /** One hour unless given. With `Infinity` the token works until it is revoked or rotated, or the root changes. */
+  /**
+   * The lifetime of the token. The default is one hour. With `Infinity` the token works until it is revoked or rotated,
+   * or the root changes.
+   */
   readonly lifetimeMs?: number
-  /** One unless given. With `Infinity` any number of nodes can join. */
+  /** How many nodes can join with the token. The default is one. With `Infinity` any number of nodes can join. */
   readonly uses?: number
-  /** The zone of the nodes that join with it: 1 to 40 letters, digits and hyphens. Their certificates name it. */
+  /**
+   * The zone of the nodes that join with this token: 1 to 40 letters, digits and hyphens. The certificates of these
+   * nodes contain the zone.
+   */
   readonly zone?: string
   /**
-   * Makes the workers that join with it temporary. Each is removed after it has had no session for this long, from one
-   * minute to 366 days. The certificates of these nodes last a day at most, and they cannot be promoted.
+   * Makes the workers that join with this token temporary. A temporary worker is removed after it has had no session
+   * for this long. The time can be from one minute to 366 days. The certificates of temporary workers are valid for a
+   * day at most. Temporary workers cannot be promoted.
    *
-   * Setting the clock changes nothing. The time away does not count in these cases:
+   * A change of the system clock has no effect. The time without a session is not counted in these cases:
    *
-   * - No manager runs, or the log is unreachable. A restart of all managers loses up to an hour of each count.
-   * - The last workers were all lost within 30 seconds without `close`, and none has returned or joined. That holds for
-   *   a day at most. A single worker is enough if the manager has a `url`, because its proxy may be down.
-   * - The node's manager has fallen silent, also for a day at most.
+   * - No manager runs, or the log is unreachable. A restart of all managers loses up to an hour of the time that was
+   *   counted for each worker.
+   * - The last workers were all lost within 30 seconds without `close`, and none has returned or joined. This exception
+   *   lasts for a day at most. A single worker is enough if the manager has a `url`, because its proxy may be down.
+   * - The node's manager has stopped responding. This exception also lasts for a day at most.
    *
-   * After an outage every node has 10 minutes to return, or its own time if that is shorter. A node whose certificate
-   * has expired has 70 minutes.
+   * After an outage every node has 10 minutes to return, or its `removeAfterMs` if that is shorter. A node whose
+   * certificate has expired has 70 minutes.
    */
   readonly removeAfterMs?: number
 }
@@ -109,7 +117,7 @@ export const revokeToken: CallOperation<{ readonly id: string }, RemovalAnswer> 
 /** The calls for join tokens. */
 export interface TokenMethods<Where extends Place = 'here'> {
   /**
-   * Makes a join token. Only this answer shows the token.
+   * Creates a join token. Only the answer of this call contains the token.
    *
    * @example
    * ```ts
@@ -120,10 +128,10 @@ export interface TokenMethods<Where extends Place = 'here'> {
    * ```
    */
   readonly create: (token: NewToken) => Promise<NewTokenAnswer>
-  /** Makes a join token, and lets all older tokens of its role expire. */
+  /** Creates a join token, and makes all older tokens of the same role expire. */
   readonly rotate: (token: TokenRotation) => Promise<NewTokenAnswer>
   readonly list: () => Reading<Where, readonly TokenAnswer[]>
-  /** Makes a token invalid. Nodes that have joined with it stay. */
+  /** Revokes a token. Nodes that have already joined with the token stay in the cluster. */
   readonly revoke: (id: string) => Promise<void>
 }
 

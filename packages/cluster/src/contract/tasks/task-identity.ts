@@ -6,10 +6,11 @@ import { hasExpectedType } from '../../system/options.ts'
  * the id has no `/zone/ZONE`. The task needs a `service`, and the cluster needs a `trustDomain`.
  *
  * The task finds these files beside its secrets. The worker renews each file after half of its lifetime, and when the
- * keys change. So read the file for each login, or follow it by `secretSignal` or `task.secrets.watch`. A template can
- * hold such a file. A variable cannot, since it is never renewed.
+ * keys change. So read the file for each login, or watch for changes with `secretSignal` or `task.secrets.watch`. A
+ * template can include such a file. An environment variable cannot, because a variable is never updated.
  *
- * Without a manager, a task waits for its start. A running task keeps its files, which expire.
+ * While no manager is reachable, a new task waits and does not start. A running task keeps its files, but the files are
+ * not renewed and will expire.
  */
 export interface TaskIdentity {
   /**
@@ -24,11 +25,14 @@ export interface TaskIdentity {
    * certificate and a key that do not match, and has to try again.
    */
   readonly certificate?: string
-  /** From one minute to one day. The default is ten minutes for a JWT, and one hour for a certificate. */
+  /**
+   * The lifetime of the JWTs and the certificate, from one minute to one day. The default is ten minutes for a JWT, and
+   * one hour for a certificate.
+   */
   readonly lifetimeMs?: number
   /**
    * The owner of the files. The default is the user of the task. All users of a container can read files without an
-   * owner, and `psql` refuses such a key.
+   * owner, and `psql` refuses a key file that all users can read.
    */
   readonly uid?: number
 }
@@ -36,7 +40,7 @@ export interface TaskIdentity {
 /** One file of a task's identity. */
 export interface IdentityFile {
   readonly name: string
-  /** Null for the certificate. */
+  /** The audience of the JWT; null if the file holds the certificate. */
   readonly audience: string | null
   readonly lifetimeMs: number
 }
@@ -49,7 +53,10 @@ const MAX_LIFETIME_MS = 24 * 60 * MINUTE_MS
 // Limit (Secrets and tasks): JWTs of a task | $ | `TASK_INVALID`
 const MAX_JWTS = 16
 const MAX_UID = 2 ** 32 - 2
-/** In the permissions of signed work, the word `certificate` stands for the certificate. */
+/**
+ * Matches a valid JWT audience. The word `certificate` is excluded, because the permissions of a signed task use that
+ * word for the task's certificate.
+ */
 // Limit (Secrets and tasks): audience of a JWT | 512 characters | `TASK_INVALID`
 const AUDIENCE_PATTERN = /^(?!certificate$)[!-~]{1,512}$/
 
@@ -60,7 +67,8 @@ const invalidError = (problem: string): ClusterError =>
   new ClusterError('TASK_INVALID', `the identity of the task ${problem}`)
 
 /**
- * Validates an identity, and returns it in one form. The caller validates the file names, with those of the secrets.
+ * Validates a task's identity, and returns the identity in a normalized form. The caller validates the file names,
+ * together with the file names of the secrets.
  *
  * @throws ClusterError `TASK_INVALID`
  */
@@ -114,7 +122,10 @@ export const identityInVariableError = (file: string): ClusterError =>
 /** The content of a task's label `IDENTITY_LABEL`. */
 export interface AssignedIdentity {
   readonly identity: TaskIdentity
-  /** The id of the keys that sign now; empty if there are none yet. A task is sent again when the id changes. */
+  /**
+   * The id of the current signing keys; empty if there are no keys yet. When the id changes, the manager sends the task
+   * to its node again.
+   */
   readonly keyId: string
 }
 
@@ -124,7 +135,7 @@ export function parseAssignedIdentity(label: string): AssignedIdentity {
   try {
     parsed = JSON.parse(label)
   } catch {
-    // The error below covers this case.
+    // The error that is thrown below also covers this failure.
   }
   const { identity, keyId } = Object(parsed) as Readonly<Record<string, unknown>>
   return { identity: parseTaskIdentity(identity), keyId: typeof keyId === 'string' ? keyId : '' }

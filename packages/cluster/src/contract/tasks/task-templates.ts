@@ -34,8 +34,8 @@ const TEMPLATE_FORMATS: readonly TemplateFormat[] = [
 const isTemplateFormat = (text: unknown): text is TemplateFormat => TEMPLATE_FORMATS.includes(text as TemplateFormat)
 
 /**
- * Whether the command loads the file with a shell and with no other reader, as in
- * `. "$LEASTWISE_SECRETS_DIR/shop.env"`. A file of the same name in another directory does not count.
+ * Whether only a shell loads the file in this command, as in `. "$LEASTWISE_SECRETS_DIR/shop.env"`. A file of the same
+ * name in another directory does not count.
  */
 function isSourcedOnlyByShell(command: readonly string[], file: string): boolean {
   const script = command
@@ -54,7 +54,7 @@ function isSourcedOnlyByShell(command: readonly string[], file: string): boolean
   return false
 }
 
-/** Returns the format of a template that names none. */
+/** Returns the default format for a template that does not specify a format. */
 export function detectTemplateFormat(file: string, command: readonly string[]): TemplateFormat | undefined {
   const format = FORMAT_BY_EXTENSION.get(file.split('.').at(-1)?.toLowerCase() ?? '')
   if (format !== undefined || !ENV_FILE_PATTERN.test(file)) return format
@@ -69,8 +69,8 @@ async function parseNamedTemplate(name: string, text: string, format: TemplateFo
 }
 
 /**
- * Parses one template. A manager does that for a task, and a worker for a signature. The two results must be equal, or
- * the signed task is refused.
+ * Parses one template. A manager parses the template of a task, and a worker parses the template in a signature. The
+ * two results must be equal, or the signed task is refused.
  */
 export async function parseTemplateSource(
   file: string,
@@ -134,7 +134,10 @@ const VARIABLE_NAME_PATTERN = /^(?!LEASTWISE_)[A-Za-z_][A-Za-z0-9_]*$/
 const SECRET_VARIABLE_NAME_PATTERN = /(?:PASS(?:WORD|WD|PHRASE)|SECRET|TOKEN|KEY)$/
 const CONTAINER_SECRETS_DIRECTORY = '/run/secrets/'
 
-/** Refuses a variable that would leave a program without its secret, or with two values for it. */
+/**
+ * Refuses an environment variable that is invalid, or that conflicts with a secret file or with a `NAME_FILE` variable.
+ * With such a conflict, the program would miss its secret or get two values for the secret.
+ */
 function checkVariable(name: string, value: string, names: readonly string[], secretFiles: readonly string[]): string {
   const refuse = (why: string): ClusterError => new ClusterError('TASK_INVALID', `the variable ${name} ${why}`)
   if (!VARIABLE_NAME_PATTERN.test(name) || value.includes('\0'))

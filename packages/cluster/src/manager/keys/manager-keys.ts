@@ -23,22 +23,27 @@ export const LOG_KEYRING_NAME = 'raftlog'
 export type ManagerIdentity = Omit<KeyFileContent, 'companion'>
 
 /**
- * The manager's key file. It holds the manager's identity and the log's data keys. Both are encrypted with one key
- * wrapper, and are always saved together.
+ * The manager's key file, which holds the manager's identity and the log's data keys. The identity and the data keys
+ * are encrypted with the same key wrapper, and are always saved together.
  */
 export interface ManagerKeys {
   readonly identity: () => ManagerIdentity
-  /** Present if the identity is in the log instead of a file. Any replica may replace it then. */
+  /**
+   * Present if the identity is stored in the log instead of a file. In that case, any replica may replace the identity.
+   */
   readonly shared?: {
-    /** Runs a task on the newest identity, while no other replica runs one. */
+    /**
+     * Runs a function with the newest identity. A lock ensures that no other replica runs such a function at the same
+     * time.
+     */
     readonly exclusively: <T>(task: () => Promise<T>) => Promise<T>
     /** Calls the listener after each new certificate. `isOwn` is true if this replica has saved the certificate. */
     readonly onChange: (listener: (isOwn: boolean) => void) => void
   }
   readonly locked: () => boolean
   /**
-   * Returns the key wrapper that encrypts the file now. Code that stores a secret companion (an extra entry) must
-   * encrypt it with this wrapper.
+   * Returns the key wrapper that currently encrypts the key file. Code that stores a secret in a companion (an extra
+   * entry of the key file) must encrypt the secret with this wrapper.
    */
   readonly wrapper: () => KeyWrapper
   /** The store for the log's encrypted data keys. */
@@ -46,8 +51,8 @@ export interface ManagerKeys {
   /** Returns the companion (an extra entry of the key file) with this name, or null if there is none. */
   readonly companion: (name: string) => Uint8Array | null
   /**
-   * Saves a companion (an extra entry) in the key file. If `wrapper` is given, the file is encrypted with it. The same
-   * write saves the identity of {@link withReplicaIdentity}.
+   * Saves a companion (an extra entry) in the key file. If `wrapper` is given, the file is encrypted with that wrapper.
+   * The same write saves the identity of {@link withReplicaIdentity}.
    */
   readonly saveCompanion: (name: string, bytes: Uint8Array, wrapper?: KeyWrapper) => Promise<void>
   /**
@@ -61,8 +66,8 @@ export interface ManagerKeys {
    */
   readonly saveSealed: (name: string, bytes: Uint8Array | null) => Promise<void>
   /**
-   * Reads the file from the disk in the same way as the next start will. Rejects if the read fails, or if the file is
-   * encrypted with another key wrapper.
+   * Reads the key file from the disk, as the manager will do at its next start. Rejects if the read fails, or if the
+   * file is encrypted with another key wrapper.
    */
   readonly checkOpens: (wrapper: KeyWrapper) => Promise<void>
   /** Replaces the identity. The change is durable when the call resolves. */
@@ -157,7 +162,8 @@ export function createManagerKeys({
       content: { ...content, ...staged, companion: { ...content.companion, [name]: bytes } },
       wrapper: nextWrapper ?? wrapper,
     }))
-    // The staged identity is saved now. A later save must not write it again over a newer identity.
+    // The staged identity has been saved, so it is cleared. Otherwise a later save would overwrite a newer identity
+    // with the staged identity.
     staged = null
   }
 

@@ -44,8 +44,8 @@ export function createFileEngine(log: SealedLog, keys: ManagerKeys): LogEngine {
         return null
       } catch (error) {
         if (keys.wrapper() !== wrapper) throw error
-        // The key file is already encrypted with the new unlock key. If this call threw, the operator would never get
-        // that key.
+        // The error is not thrown, because the key file is already encrypted with the new unlock key. If this call
+        // threw, the operator would never get that key.
         isUnfinished = true
         return errorCodeOf(error) ?? 'INTERNAL'
       }

@@ -12,8 +12,8 @@ export interface FindNodeOptions {
   /** Searches only the nodes with this role. */
   readonly role?: Role
   /**
-   * Supplies host names for the error message. A node is never found by its host name, because it chooses that name
-   * itself. It could otherwise take the name of another node and get that node's tasks and rights.
+   * Supplies host names for the error message. The search never uses host names, because each node chooses its own. A
+   * node could otherwise use the host name of another node, and get that node's tasks and rights.
    */
   readonly presence?: Pick<PresenceTracker, 'seen'>
 }
@@ -40,7 +40,7 @@ export function findNode(state: ClusterState, given: string, wanted: FindNodeOpt
     if (node !== null && (role === undefined || node.role === role)) found.push(node)
   }
   look(given)
-  // Comparing with an empty membership lists every node. This is cheaper than `listNodes`, which also sorts.
+  // A diff against an empty membership lists every node. This is cheaper than `listNodes`, which also sorts.
   if (found.length === 0 && given.length >= MIN_PREFIX_CHARS)
     for (const id of changedNodes(life.initial, membership)) if (id.startsWith(given)) look(id)
   const [node, ...others] = found

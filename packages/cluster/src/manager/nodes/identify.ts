@@ -24,10 +24,10 @@ export interface PeerIdentifier {
   /**
    * Authenticates the peer. Returns null for a peer without a certificate.
    *
-   * A node whose issuer was revoked is admitted for a renewal, if it presents exactly the certificate that the log has
-   * for it. An attacker with the issuer's key can forge a certificate for the node, but it would differ from the one in
-   * the log. A node that presents one of its earlier certificates is admitted as anonymous, so that it can fetch its
-   * new certificate.
+   * A node whose issuer was revoked is admitted for a renewal, if the node presents exactly the certificate that is
+   * stored in the log. An attacker with the issuer's key can forge a certificate for the node, but the forged
+   * certificate would differ from the stored one. A node that presents one of its earlier certificates is admitted as
+   * anonymous, so that it can fetch its new certificate.
    *
    * @throws IdentityError for any other problem.
    */
@@ -36,9 +36,13 @@ export interface PeerIdentifier {
    * Verifies the chain of an open connection again. @throws IdentityError, including for an issuer that was revoked.
    */
   readonly verify: (socket: TLSSocket, roots: readonly Certificate[]) => PeerIdentity | null
-  /** Verifies a chain that did not come with a connection. It does not check whether an issuer was revoked. */
+  /**
+   * Verifies a chain that did not come with a connection. This function does not check whether an issuer was revoked.
+   */
   readonly verifyChain: (chain: readonly Certificate[], roots: readonly Certificate[]) => PeerIdentity
-  /** @throws IdentityError `PEER_ISSUER_REVOKED` if the peer's issuer was revoked, before or after it connected. */
+  /**
+   * @throws IdentityError `PEER_ISSUER_REVOKED` if the peer's issuer was revoked, before or after the peer connected.
+   */
   readonly issuerCounts: Authorizer
 }
 
@@ -80,8 +84,8 @@ export function createPeerIdentifier({ state, clusterId, trustedRoots, now }: Pe
     }
   }
   /**
-   * The name constraints of an intermediate cover only the trust domain, not the path. So the SPIFFE ID must be
-   * compared with the node's id.
+   * The name constraints of an intermediate restrict only the trust domain of a SPIFFE ID, not the path. So the SPIFFE
+   * ID must be compared with the node's id.
    */
   const checkId = ({ spiffeId, nodeId }: PeerIdentity): void => {
     const { spiffe } = state()

@@ -12,7 +12,7 @@ import {
 
 /** The interval at which the time of the last contact with each connected node is saved. */
 const SAVE_INTERVAL_MS = 60_000
-/** Changes within this time share one write. In a large cluster the pause is one millisecond for each node. */
+/** Changes within this time share one write. In a large cluster the time is longer: one millisecond for each node. */
 const WRITE_DEBOUNCE_MS = 500
 
 export interface LastSeenOptions
@@ -27,8 +27,8 @@ export interface LastSeenOptions
  */
 export interface LastSeenSaver {
   /**
-   * Saves the records. If the manager is about to use the identity `next`, the key of that identity can also decrypt
-   * the file.
+   * Saves the host names and contact times. If the manager is about to use the identity `next`, the key of that
+   * identity can also decrypt the file.
    */
   readonly save: (next?: ManagerIdentity) => Promise<void>
   /** Saves after each change and once a minute, and a last time when the signal fires. Heartbeats cause no write. */

@@ -24,12 +24,12 @@ export interface PeerAuthorization {
    */
   readonly arrived: (peer: PeerIdentity) => boolean
   /**
-   * Authorizes an open connection again. A connection that opened with full rights is closed, with its streams, when it
-   * loses them. A connection that opened with an outdated certificate may only renew, and that renewal must not be
-   * interrupted.
+   * Authorizes an open connection again. A connection that opened with full rights is closed when the peer loses those
+   * rights. The connection's streams are closed, too. A connection that opened with an outdated certificate may only
+   * renew, and that renewal must not be interrupted.
    */
   readonly authorizeConnection: Authorizer
-  /** Records a peer whose certificate was accepted in `state`, the membership at the time when it connected. */
+  /** Records a peer whose certificate was accepted. `state` is the membership at the time when the peer connected. */
   readonly noteMember: (peer: PeerIdentity, state: Membership) => void
   /**
    * Like `authorize`, but returns `superseded` for an accepted peer whose node merely uses a newer certificate now.
@@ -37,8 +37,9 @@ export interface PeerAuthorization {
    */
   readonly judgeOpen: (peer: PeerIdentity) => 'current' | 'superseded'
   /**
-   * Starts the grace period for connections that use a superseded certificate. It covers the connections that
-   * `authorizeConnection` has left open since the last call of `beginGrace`. Returns a function that ends the period.
+   * Starts the grace period for connections that use a superseded certificate. The period applies to the connections
+   * that `authorizeConnection` has left open since the last call of `beginGrace`. Returns a function that ends the
+   * period.
    */
   readonly beginGrace: () => () => void
 }
@@ -61,7 +62,7 @@ export function createPeerAuthorization(
       return false
     }
   }
-  /** For each accepted peer, the number of role changes that its node had at that time. */
+  /** For each accepted peer, how often its node had changed roles when the peer was accepted. */
   const epochs = new WeakMap<PeerIdentity, number>()
   const noteEpoch = (peer: PeerIdentity, state: Membership): void => {
     const node = nodeOf(state, peer.nodeId)
@@ -73,7 +74,7 @@ export function createPeerAuthorization(
    */
   const isListed = ({ nodeId, serial }: PeerIdentity): boolean =>
     nodeOf(members(), nodeId)?.certificates.some((each) => each.serial === serial) === true
-  /** The peers that connected with a certificate of an earlier role, in order to renew it. */
+  /** The peers that have connected with a certificate of an earlier role, in order to renew that certificate. */
   const ofFormerRole = new WeakSet<PeerIdentity>()
   const judgeBy = (judge: Authorizer, peer: PeerIdentity): 'current' | 'superseded' => {
     try {

@@ -10,7 +10,7 @@ import { checkIdentityNotDuplicated } from './two-holders.ts'
 
 export type RecoveryPortOptions = Pick<ManagerParts, 'issuing' | 'now' | 'store'>
 
-/** Restores the identity of nodes whose certificate has expired, or makes them wait for an operator's approval. */
+/** Restores the identity of a node whose certificate has expired, or makes the node wait for an operator's approval. */
 export function createRecoveryPort({ store, issuing, now }: RecoveryPortOptions): RecoveryPort {
   const challenges = createRecoveryChallenges({ random: systemRandom, digest: systemDigest })
   return {

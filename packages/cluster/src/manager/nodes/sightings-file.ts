@@ -6,9 +6,9 @@ import { decodePlainData, encodePlainData, readTypedFields } from '../../storage
 import type { LastSeen } from '../state/presence-board.ts'
 
 // The file is the plain data `[LABEL, boxes]`. Each box is `{ salt, body, tag }`: the host name and time of last
-// contact of every node, encrypted with AES-256-GCM. Its key is derived by HKDF-SHA256 from the manager's node key and
-// the salt, with LABEL as the info. Each box has a new salt, so the nonce is zero. Autolock protects and replaces the
-// node key, and so covers this file.
+// contact of every node, encrypted with AES-256-GCM. The AES key is derived by HKDF-SHA256 from the manager's node key
+// and the salt, with LABEL as the info. Each box has a new salt, so the nonce is zero. Autolock protects and replaces
+// the node key, and so also protects this file.
 
 /**
  * The file in which a manager stores the host name and time of last contact of each node. Null means that there is no
@@ -29,8 +29,8 @@ const HKDF_INFO = new TextEncoder().encode(FILE_FORMAT_LABEL)
 const ZERO_NONCE = new Uint8Array(12)
 const KEY_BYTES = 32
 /**
- * The size limit for reading the file. It fits two encrypted copies of a list of 100,000 nodes with the longest host
- * names.
+ * The size limit for reading the file. The limit is enough for two encrypted copies of a list of 100,000 nodes with the
+ * longest host names.
  */
 const MAX_FILE_BYTES = 128 * 1024 * 1024
 /** The latest timestamp that JavaScript supports. */
@@ -60,7 +60,7 @@ function deriveCipher(nodeKey: Uint8Array, salt: Uint8Array): ReturnType<typeof 
   return cipher
 }
 
-/** Encrypts the records, so that each of the given node keys can decrypt them. */
+/** Encrypts the host names and contact times, so that each of the given node keys can decrypt the result. */
 export function encryptLastSeenRecords(
   sightings: readonly NodeLastSeen[],
   nodeKeys: readonly Uint8Array[],
@@ -83,8 +83,8 @@ function parseLastSeenRecord(value: unknown): readonly NodeLastSeen[] {
 }
 
 /**
- * Decrypts the records in a file. Returns none if the file is damaged, or if the node key cannot decrypt it. That
- * happens when an older release replaces the key without updating the file.
+ * Decrypts the host names and contact times in a file. The result is empty if the file is damaged, or if the node key
+ * cannot decrypt the file. The key does not match if an older release has replaced it without updating the file.
  */
 export function decryptLastSeenRecords(bytes: Uint8Array, nodeKey: Uint8Array): readonly NodeLastSeen[] {
   try {
@@ -95,7 +95,8 @@ export function decryptLastSeenRecords(bytes: Uint8Array, nodeKey: Uint8Array): 
       if (plain !== null) return arrayOrEmpty(decodePlainData(plain)).flatMap(parseLastSeenRecord)
     }
   } catch {
-    // The manager works without these records, and collects them again.
+    // The error is ignored. The manager works without the saved host names and contact times, and collects this data
+    // again.
   }
   return []
 }

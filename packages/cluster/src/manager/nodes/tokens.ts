@@ -8,7 +8,7 @@ export interface TokenRequest {
   readonly role: Role
   readonly ttlMs: number | null
   readonly maxUses: number | null
-  /** The zone of the nodes that join with the token. By default they have none. */
+  /** The zone of the nodes that join with the token. By default these nodes have no zone. */
   readonly zone?: Zone
   /** Makes the nodes that join with the token temporary. */
   readonly removeAfterMs?: number
@@ -16,7 +16,10 @@ export interface TokenRequest {
   readonly overlapMs: number | null
 }
 
-/** Creates a join token. Returns the command that stores only its hash, and the answer that shows the token once. */
+/**
+ * Creates a join token. Returns a command that stores only the token's hash, and the answer for the operator. Only that
+ * answer contains the token.
+ */
 export function prepareJoinToken(
   trustBundle: Uint8Array,
   { role, ttlMs, maxUses, overlapMs, ...forNodes }: TokenRequest,

@@ -3,8 +3,8 @@ import type { ClusterCommand, ClusterState } from '../state/cluster-state.ts'
 
 /**
  * Whether two machines were seen with a node's identity, and no operator has decided yet. The node then waits for
- * approval, like a node that returns too late. The time of the request distinguishes the two cases: a late node asks
- * after its certificate has expired.
+ * approval, like a node that reconnects with an expired certificate. The time of the request distinguishes the two
+ * cases: only in the second case is the request made after the certificate's expiry.
  */
 export function hasDuplicatedIdentity({ membership, recoveries }: ClusterState, nodeId: string): boolean {
   const claim = recoveryClaimOf(recoveries, nodeId)
@@ -12,7 +12,9 @@ export function hasDuplicatedIdentity({ membership, recoveries }: ClusterState, 
   return claim?.approvedUntil === null && notAfter !== null && claim.askedAt <= notAfter
 }
 
-/** Returns the commands that make a node wait for an operator's approval, or none if it waits already. */
+/**
+ * Returns the commands that make a node wait for an operator's approval, or no commands if the node is already waiting.
+ */
 export function duplicatedIdentityCommands(
   state: ClusterState,
   nodeId: string,

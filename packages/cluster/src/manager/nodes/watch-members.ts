@@ -7,8 +7,8 @@ const followersOfMembershipChange = (before: ClusterState, after: ClusterState):
   before.membership === after.membership ? [] : null
 
 /**
- * Yields the membership at once and after each change of it, until the signal aborts. Changes to other parts of the
- * state are ignored.
+ * Yields the membership immediately, and again after each membership change, until the signal aborts. Other changes of
+ * the state are ignored.
  */
 export const watchMembers = (
   store: Pick<ClusterStore, 'follow'>,

@@ -22,7 +22,7 @@ export interface MembershipWatchOptions
   readonly sleep?: Clock['sleep']
 }
 
-/** How long a node may take to move its streams to its new certificate. New calls are authorized at once. */
+/** How long a node may take to reopen its streams with its new certificate. New calls are authorized at once. */
 export const SUPERSEDED_GRACE_MS = 30_000
 
 /** The connections are checked once for all renewals that occur within this many milliseconds. */
@@ -52,7 +52,10 @@ function findLostRights(before: Membership, after: Membership): ReadonlySet<Lost
   return lost
 }
 
-/** Closes each connection with a superseded certificate after its own grace period. Runs until the signal aborts. */
+/**
+ * Closes each connection that uses a superseded certificate, after a separate grace period for each connection. Runs
+ * until the signal aborts.
+ */
 async function closeSupersededConnections(options: MembershipWatchOptions, wake: Trigger['wake']): Promise<never> {
   const { signal, recheck, beginGrace, sleep = systemClock.sleep } = options
   for (;;) {

@@ -28,7 +28,8 @@ export function backupOperations({
           'NOT_LOCKED',
           'a backup is encrypted with the unlock key, and there is none yet; run autolock on first',
         )
-      // Pending erasures run first, so that the backup does not contain a secret value that was just removed.
+      // Removed secret values are first erased from the log, so that the backup does not contain a value that was just
+      // removed.
       await eraser.flush()
       const { clusterId } = requireFoundedAuthority(store.state())
       const making = createBackup(engine.source, {

@@ -24,12 +24,17 @@ import type { OperationContext } from './operation-context.ts'
 const REFRESH_HINT_MS = 300_000
 /** The default validity of a CRL is one day. Clients fetch a new CRL every few hours. */
 const DEFAULT_CRL_LIFETIME_MS = 86_400_000
-/** The longest validity of a CRL. An older list gives no protection, and X.509 dates end with the year 9999. */
+/**
+ * The longest validity of a CRL. A CRL that is older than this gives no protection, and X.509 dates end with the year
+ * 9999.
+ */
 const MAX_CRL_LIFETIME_MS = 3_650 * DEFAULT_CRL_LIFETIME_MS
-/** A CRL is dated back by this time, so that a client whose clock is slightly behind accepts it. */
+/**
+ * The issue time of a CRL is set this far in the past, so that a client whose clock is slightly behind accepts the CRL.
+ */
 const CRL_BACKDATE_MS = 300_000
 
-/** Describes the CA, and serves its trust bundle and its CRL to other software. */
+/** Creates the operations that describe the CA, and that serve the trust bundle and the CRL to other software. */
 export function caOperations(context: OperationContext): readonly OperationHandler[] {
   const { store, keys, issuing, externalCa, rootSigner, own, now } = context
   let lastNumber = 0
@@ -80,7 +85,7 @@ export function caOperations(context: OperationContext): readonly OperationHandl
       const authority = requireFoundedAuthority(store.state())
       const { roots } = parseTrustBundle(trustBundleOf(authority))
       // `aims` increases with each new target root. Each target has two bundles: one with both roots during the
-      // rotation, and one with a single root after it. So different bundles never share a sequence number.
+      // rotation, and one with a single root after the rotation. So different bundles never share a sequence number.
       const sequence = 2 * authority.aims + (authority.rotation?.target ? 0 : 1) + taskKeys.sequence
       const ofTasks = listTaskKeySets(taskKeys.ring).map(({ caCertificate }) => parseCertificate(caCertificate))
       const bundle = formatSpiffeBundle(
@@ -99,8 +104,8 @@ export function caOperations(context: OperationContext): readonly OperationHandl
         ', which makes its lists itself; node evictions says what belongs on them',
       )
       const [thisUpdate, nextUpdate] = [now() - CRL_BACKDATE_MS, now() + lifeMs]
-      // Each list has its own number (RFC 5280 section 5.2.3), even within one millisecond and when nothing was evicted
-      // in between.
+      // Each CRL gets a unique number (RFC 5280 section 5.2.3), even if two CRLs are issued in one millisecond with no
+      // eviction between them.
       const number = Math.max(thisUpdate, lastNumber + 1)
       lastNumber = number
       const crl = await createCrl(authority, evictionsIn(state.evictions), { number, thisUpdate, nextUpdate })

@@ -12,7 +12,10 @@ import type { OperationHandler } from './handler.ts'
 export interface OperationDispatcher {
   /** Finds the responder for the path of a request. */
   readonly find: (path: string) => RequestResponder | undefined
-  /** Returns the caller for methods in this process. Aborting the signal rejects pending and new calls. */
+  /**
+   * Returns the object that runs operations for method calls in this process. Aborting the signal rejects pending and
+   * new calls.
+   */
   readonly caller: (closed: AbortSignal) => OperationCaller<'here'>
 }
 
@@ -39,7 +42,7 @@ export function createDispatcher(
       wipeSecretFields(operation, input)
     }
   }
-  // `handle` has checked the type of each answer against its definition.
+  // The cast is safe, because `handle` has checked each answer type against the operation's definition.
   const readNow = <Answer>(
     operation: Pick<OperationDefinition<never, Answer>, 'answer'> & AnyOperation,
     input: object,

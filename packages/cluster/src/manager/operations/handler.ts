@@ -2,13 +2,13 @@ import type { ListPage } from '../../contract/answers/common.ts'
 import type { AnyOperation, HandlerInput, OperationDefinition } from '../../contract/operation.ts'
 import type { StreamedAnswer } from '../../contract/wire-form.ts'
 
-/** The implementation of one operation. Its input is validated before it runs. */
+/** The implementation of one operation. The input is validated before the handler runs. */
 export interface OperationHandler {
   readonly operation: AnyOperation
   readonly run: (input: never) => unknown
   /**
-   * Replaces the default step that reads the log to its end. An operation sets this if it must answer while the log is
-   * unreachable.
+   * Replaces the default step that reads the log to its end. Set this field if the operation must answer while the log
+   * is unreachable.
    */
   readonly catchUp?: () => Promise<void>
 }
@@ -21,7 +21,10 @@ interface HandlerResultByForm<Answer> {
   readonly stream: StreamedAnswer<Answer> | Promise<StreamedAnswer<Answer>>
 }
 
-/** Connects an operation with its code. The compiler checks input and answer against the definition. */
+/**
+ * Pairs an operation's definition with its implementation. The compiler checks the input and answer types against the
+ * definition.
+ */
 export const defineHandler = <Input, Answer, Form extends AnyOperation['form']>(
   operation: OperationDefinition<Input, Answer> & { readonly form: Form },
   run: (input: HandlerInput<NoInfer<Input>>) => HandlerResultByForm<NoInfer<Answer>>[NoInfer<Form>],

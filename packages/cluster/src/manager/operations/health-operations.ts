@@ -25,10 +25,11 @@ export const healthOperations = (context: OperationContext): readonly OperationH
   withoutLogCatchUp(
     defineHandler(readStatus, async ({ cluster = false }) => {
       const overview = cluster ? { version: VERSION, cluster: await currentOverview(context) } : {}
-      // Conditions do not change `state`, because scripts read `ready` to learn whether this manager accepts calls.
+      // Health conditions do not change `state`, because scripts check for `ready` to learn whether this manager
+      // accepts calls.
       const conditions = context.conditions.list()
       const degraded = conditions.length > 0
-      // Without a problem, the short answer has only the fields of the first release.
+      // If there is no problem, the short status has only the fields that the first release had.
       return { ...toStatusAnswer(context), ...(cluster || degraded ? { degraded, conditions } : {}), ...overview }
     }),
   ),

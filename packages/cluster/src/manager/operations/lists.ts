@@ -13,7 +13,7 @@ interface EnumFilter<Item> {
   readonly of: (item: Item) => string
 }
 
-/** The definition of a list that operators can request: its items, sort key and filters. */
+/** The definition of a list that operators can request: the items, the sort key and the filters. */
 export interface ListDefinition<Item, Answer> {
   readonly items: Iterable<Item>
   /** The sort key, which is unique for each item. */
@@ -56,9 +56,9 @@ function createFilterPredicate<Item>(
 }
 
 /**
- * Returns the whole list if the request asks for no pages, as commands of release 0.1 do. Otherwise it returns the page
- * after the key in `after`, which is empty for the first page. Only the remaining items are sorted, so finding one item
- * costs a single scan.
+ * Returns the whole list if the request asks for no pages, as the command line of release 0.1 does. Otherwise returns
+ * the page after the key in `after`, which is empty for the first page. Only the remaining items are sorted, so finding
+ * one item costs a single scan.
  */
 export function answerListRequest<Item, Answer>(
   { after, filters: given = [] }: ListInput,
@@ -84,7 +84,7 @@ export function answerListRequest<Item, Answer>(
   return { items: answers, next: null }
 }
 
-/** Answers a list that is short, and has neither filters nor pages. */
+/** Answers a request for a short list that has neither filters nor pages. */
 export function answerUnpagedList<Answer>({ filters = [] }: ListInput, answers: readonly Answer[]): readonly Answer[] {
   if (filters.length > 0) throw new ClusterError('USAGE', 'this list has no filters; leave them out')
   return answers

@@ -10,9 +10,9 @@ import { defineHandler, type OperationHandler } from './handler.ts'
 import type { OperationContext } from './operation-context.ts'
 
 /**
- * Parses the given unlock key, or creates one. The command line always sends a key, so that it has the key before the
- * manager does. A caller that sends no key learns the new key only from the answer. The key's bytes are wiped before
- * any other code runs, so that no copy is made.
+ * Parses the given unlock key, or creates one. The command line always sends a key, so that the operator has the key
+ * before the manager uses it. A caller that sends no key learns the new key only from the answer. The key's bytes are
+ * wiped before any other code runs, so that no copy is made.
  */
 function prepareUnlockKey(given: string | undefined): { readonly wrapper: KeyWrapper; readonly unlockKey: string } {
   using key = given === undefined ? createUnlockKey(systemRandom) : parseUnlockKey(given)
@@ -39,8 +39,8 @@ export function lockOperations({
       // The check runs inside the queue, because an earlier call may have changed the autolock state meanwhile.
       check()
       if (engine.replicas !== undefined) {
-        // The caller must supply the key. For replicas, no background job finishes this change, so the call can fail
-        // after the key has become valid. A key that was created here would then be lost.
+        // The caller must supply the new unlock key. For replicas, no background job finishes this change, so the call
+        // can fail after the key has become valid. A key that was created here would then be lost.
         if (given === undefined) throw new ClusterError('USAGE', 'replicas create no unlock key; give the new one')
         await engine.replicas.keepOnlyKey(unlockKey, store.snapshot)
         // The new identity is written only after the old unlock key has lost its access to the log.
@@ -77,7 +77,8 @@ export function lockOperations({
       const before = keys.wrapper()
       return await lock(unlockKey, () => {
         if (!keys.locked()) throw new ClusterError('NOT_LOCKED', 'autolock is off; switch it on first')
-        // Without this check, two concurrent callers would each get an unlock key, and only one of the keys would work.
+        // Without this check for a concurrent key change, two concurrent callers would each get an unlock key, and only
+        // one of the keys would work.
         if (keys.wrapper() !== before)
           throw new ClusterError('ALREADY_LOCKED', 'another caller has just changed the unlock key')
       })

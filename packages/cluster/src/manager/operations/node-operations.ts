@@ -31,7 +31,7 @@ import { answerListRequest, answerUnpagedList, timeSortKey } from './lists.ts'
 import { nodeStateOf, toNodeAnswer, toNodeDetails } from './node-answer.ts'
 import type { OperationContext } from './operation-context.ts'
 
-/** Removes a node, and returns its id and the number of connections that were cut. */
+/** Removes a node. Returns the node's id and the number of connections that were closed. */
 export async function removeNodeAndDisconnect(
   { store, now, nodeId: self, presence, recheck, connectionsOf, engine }: OperationContext,
   given: string,
@@ -55,7 +55,7 @@ export function nodeOperations(context: OperationContext): readonly OperationHan
   const { store, now, nodeId: self, identity, keys, presence } = context
   const inspect = (id: string): NodeDetails => toNodeDetails(context, findNode(store.state(), id, { presence }))
   const changeDrain = async (type: 'drain' | 'undrain', given: string): Promise<NodeDetails> => {
-    // A drained worker may have been promoted since.
+    // Only `drain` requires the worker role, because a worker may have been promoted after it was drained.
     const wanted = type === 'drain' ? ({ presence, role: 'worker' } as const) : { presence }
     const { nodeId } = findNode(store.state(), given, wanted)
     await store.commit((state) => [{ part: 'drains', command: { type, nodeId: findNode(state, nodeId).nodeId } }])

@@ -17,7 +17,9 @@ import { commitTokenRevocation } from './token-operations.ts'
 /** The operations that show which nodes, tasks and operators can access which secrets. */
 export function secretAccessOperations(context: OperationContext): readonly OperationHandler[] {
   const { store, keys, now, outside } = context
-  /** Finds a node. An evicted node is also found, as long as tasks, identities or receipts name it. */
+  /**
+   * Finds a node. An evicted node is also found, as long as a task, a task identity or a receipt refers to the node.
+   */
   const known = (given: string): string => {
     const state = store.state()
     if (tasksOnNode(state.tasks, given).size > 0) return given
@@ -43,9 +45,9 @@ export function secretAccessOperations(context: OperationContext): readonly Oper
         // Removing the node and revoking tokens are done automatically, because they need no decision by an operator.
         if (step.kind === 'identity') await removeNodeAndDisconnect(context, step.id)
         if (step.kind === 'token') await commitTokenRevocation(context, step.id)
-        // The removal of a manager that could read the key of the root starts a rotation.
+        // Removing a manager that could read the root key starts a root rotation.
         const isRotating = requireFoundedAuthority(store.state()).rotation?.policy.isExposed === true
-        // It also withdraws the keys for tasks.
+        // Removing a manager also withdraws the keys that sign task identities.
         const hasNewKeys = step.kind === 'task-identity' && store.state().taskKeys.sequence > state.taskKeys.sequence
         const isDone =
           hasNewKeys || step.kind === 'identity' || step.kind === 'token' || (step.kind === 'root' && isRotating)

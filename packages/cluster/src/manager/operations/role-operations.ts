@@ -11,7 +11,7 @@ import type { OperationContext } from './operation-context.ts'
 
 /**
  * Creates the operations that promote and demote nodes. After the role change is in the log, all earlier certificates
- * of the node are refused. The node is told to renew, and may do nothing else until it has renewed.
+ * of the node are refused. The node is told to renew its certificate, and may do nothing else until then.
  */
 export function roleOperations({
   nodeId: self,
@@ -32,7 +32,7 @@ export function roleOperations({
     ])
     // `recheck` may count too few connections, because the membership watcher may have closed them already.
     const cutSessions = Math.max(open, recheck())
-    // A demoted manager also loses its key to the log.
+    // A demoted manager also loses its key for decrypting the log.
     if (role === 'worker') await engine.expel(nodeId, { snapshot: store.snapshot })
     return { id: nodeId, role, cutSessions }
   }
@@ -63,7 +63,7 @@ function roleChangeCommands(state: ClusterState, { nodeId, role, self, now }: Ro
       'USAGE',
       'a temporary node cannot be a manager; let the machine join with a token for managers',
     )
-  // The membership decider refuses the demotion of the last manager.
+  // The demotion of the last manager is not checked here, because the membership's `decide` function refuses it.
   if (nodeId === self && role === 'worker' && managers.length > 1)
     throw new ClusterError('NODE_IS_THIS_MANAGER', 'a manager cannot demote itself; ask another manager')
   return [

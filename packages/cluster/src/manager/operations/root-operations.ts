@@ -15,12 +15,15 @@ export function rootStatus({ nodeId, store, presence, now, rootSigner, issuing }
   const members = listRotationMembers(state, nodeId, presence)
   const plan = planRotation(requireFoundedAuthority(state), { members, load: issuing.load(), now: now() })
   const { phase, affected, converged, remaining, pacePerSecond, etaMs, stragglers, abort } = plan
-  // If this manager has a root signer, it can sign for the root even though the key is not in the log.
+  // With a root signer, this manager can sign with the root key even though that key is not in the log.
   const blockers = plan.blockers.filter(({ code }) => rootSigner === null || code !== 'root-key-elsewhere')
   return { phase, affected, converged, remaining, pacePerSecond, etaMs, stragglers, blockers, abort }
 }
 
-/** The operator's commands for the root. The manager's rotation driver does the remaining work. */
+/**
+ * Creates the operations that manage the root certificate. The manager's rotation driver does the remaining steps of a
+ * root rotation.
+ */
 export function rootOperations(context: OperationContext, signal: AbortSignal): readonly OperationHandler[] {
   const { store, now, rootSigner } = context
   const status = (): RootAnswer => {
@@ -43,8 +46,8 @@ export function rootOperations(context: OperationContext, signal: AbortSignal): 
         tokenOverlapMs: tokenOverlapMs ?? DEFAULT_ROTATION_POLICY.tokenOverlapMs,
         drains: !exposed,
       }
-      // The cluster may have been founded while the clock was ahead. The new root must use the current time, so that it
-      // is valid at once.
+      // The cluster may have been founded while the clock was ahead. The new root must use the current time, so that
+      // the root is valid immediately.
       context.believeClock()
       await startRotation(ownCa, policy, { store, rootSigner, now, signal })
       return status()

@@ -20,8 +20,8 @@ type CatalogueCommand = Extract<ClusterCommand, { readonly part: 'secrets' }>['c
 const PAUSE_PER_TASK_MS = 0.05
 
 /**
- * Refuses a rotation if a task is pinned to the current version. That task would stop the rotation at its last step,
- * after the source has changed.
+ * Refuses a rotation if a task is pinned to the current version. That task would block the last step of the rotation,
+ * when the value at the source has already changed.
  */
 function checkNoTaskPinsCurrentVersion(state: ClusterState, id: string): void {
   const { users, valueVersion } = findSecret(state, id)

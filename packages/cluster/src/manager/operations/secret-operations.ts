@@ -55,7 +55,7 @@ type SecretValueCommand = SecretCatalogueCommand & { readonly type: 'retire' | '
 
 export function secretOperations(context: OperationContext): readonly OperationHandler[] {
   const { store, eraser, conditions, now, keys, presence } = context
-  /** Commits the commands for a secret, and returns the secret as it is afterwards. */
+  /** Commits the commands for a secret, and returns the updated secret. */
   const commit = async (
     given: string,
     plan: (state: ClusterState, secret: SecretDetails) => readonly ClusterCommand[],
@@ -91,8 +91,8 @@ export function secretOperations(context: OperationContext): readonly OperationH
         ...(keep === undefined ? {} : { keep }),
         ...(expiresInMs === undefined ? {} : { expiresAt: now() + expiresInMs }),
       }))
-      // Only an update with `keep` waits for the erasure. Other updates also drop an old value, but do not wait until
-      // it is erased from the log.
+      // Only an update with `keep` waits until the old value is erased from the log. Other updates also drop an old
+      // value, but do not wait.
       if (keep !== undefined) await eraser.eraseSoon()
       return secret
     }),

@@ -73,7 +73,8 @@ export function taskOperations(context: OperationContext): readonly OperationHan
         )
       })
     } catch (error) {
-      // Another call with the same key may have been faster. Its task may also have filled the last free node.
+      // A concurrent call with the same key may have created the task first. That task may also have used the last free
+      // capacity of the nodes.
       const faster = findTaskOfRepeatedRequest(store.state().tasks, key)
       if (faster === null) throw error
       return awaited(faster)

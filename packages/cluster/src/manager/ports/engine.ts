@@ -32,7 +32,7 @@ export interface PresenceDependencies {
   readonly announce: Announce
   readonly presence: PresenceTracker
   readonly store: ClusterStore
-  /** Is notified when another running process has the identity of this manager. */
+  /** The object to notify when another running process has the identity of this manager. */
   readonly manager: Pick<SwarmManager, 'rival'>
   /** Reads the output of tasks from the nodes that are connected here. */
   readonly logs: Pick<LogBroker, 'read'>
@@ -43,7 +43,7 @@ export interface LogEngine {
   readonly kind: 'etcd' | 'file' | 'postgres'
   /** The features of replicas. Absent for a manager with a key file. */
   readonly replicas?: ReplicaFeatures
-  /** The log from which backups are made. It also gives the index of the oldest stored entry. */
+  /** The log from which backups are made. This log also supplies the index of the oldest stored entry. */
   readonly source: BackupSource & Pick<SealedLog, 'firstIndex' | 'snapshotAt'>
   /** How many bytes of an unfinished write were dropped when the log was opened, or null. */
   readonly repairedBytes: number | null
@@ -57,8 +57,8 @@ export interface LogEngine {
    * Encrypts this manager's keys with another unlock key. Keys that were stored unprotected are replaced. The same
    * write saves `identity`. If the call rejects, the old unlock key stays valid.
    *
-   * @returns null when the old key opens nothing any more. Otherwise the code of the error that prevented this; the
-   * background work then continues the change.
+   * @returns null if the old unlock key can no longer decrypt anything. Otherwise the code of the error that
+   * interrupted the change; a background job then continues the change.
    */
   readonly lock: (
     wrapper: KeyWrapper,
@@ -68,18 +68,20 @@ export interface LogEngine {
   /** Revokes the access of a removed manager to the log. */
   readonly expel: (nodeId: string, options: { readonly snapshot: SnapshotSource }) => Promise<void>
   /**
-   * Erases the values that were removed from the state. They are erased from all data that was written earlier. The
-   * call can be repeated after a failure.
+   * Erases the secret values that were removed from the state, from all data that was written earlier. The call can be
+   * repeated after a failure.
    */
   readonly erase: (options: { readonly snapshot: SnapshotSource }) => Promise<void>
   /** Whether only the current managers can read future log entries. */
   readonly isPrivate: (members: Membership) => boolean
   /**
    * Tells the other managers which nodes are connected to this one, and receives their lists, until the signal fires.
-   * Rejects when another process with the identity of this manager was there first.
+   * Rejects if an older running process has this manager's identity.
    */
   readonly sharePresence: (work: PresenceDependencies, options: { readonly signal: AbortSignal }) => Promise<void>
-  /** Runs the background jobs that only one manager runs for the cluster, until they are done or the signal aborts. */
+  /**
+   * Runs the background jobs that only one manager runs for the cluster, until the jobs are done or the signal aborts.
+   */
   readonly background: (work: BackgroundDependencies, options: { readonly signal: AbortSignal }) => Promise<void>
   readonly close: () => Promise<void>
 }

@@ -1,6 +1,6 @@
 /**
- * Erases removed secret values from the log, whose older entries still contain them. Each erasure writes the whole
- * state, so erasures have a time budget. One erasure covers all values that were removed before it.
+ * Erases removed secret values from the log, because older entries still contain these values. Each erasure writes the
+ * whole state, so erasures have a time budget. One erasure covers all values that were removed earlier.
  */
 export interface SecretEraser {
   /** Erases now, even if the time budget is used up. @throws ClusterError `ERASING_DELAYED` */
@@ -17,8 +17,8 @@ export interface SecretEraser {
   /** Erases the values that `eraseSoon` has postponed, before the manager stops. A failure is reported as an event. */
   readonly close: () => Promise<void>
   /**
-   * Erases removed values in the background, until the signal fires. It handles the values whose erasure no caller
-   * awaits, including values that were removed before this start.
+   * Erases removed values in the background, until the signal fires. This job handles the values whose erasure no
+   * caller awaits, including values that were removed before this start.
    */
   readonly run: (signal: AbortSignal) => Promise<void>
 }

@@ -2,15 +2,15 @@ import type { Csr, IssuingLoad, IssuingParts, SigningAuthority } from '@leastwis
 
 /** Signs pending certificate requests. */
 export interface CertificateIssuing {
-  /** Returns the current signing load. It is used to decide how many nodes are asked to renew. */
+  /** Returns the current signing load. The load determines how many nodes are asked to renew. */
   readonly load: () => IssuingLoad
   /**
    * Signs the node's pending request; resolves when the certificate is durable. Does nothing when none is pending.
    *
-   * It also resolves after a temporary refusal. The request then stays pending and is signed later, by this manager or
-   * by one that has the key for it. Other refusals reject.
+   * The call also resolves after a temporary refusal. The request then stays pending and is signed later, by this
+   * manager or by another manager that has the signing key. Other refusals reject.
    *
-   * @param request - The same request, if the caller has it. Its validation is then not repeated.
+   * @param request - The pending request, if the caller already has it. The request is then not validated again.
    */
   readonly issueOrRetry: (nodeId: string, request?: Csr) => Promise<void>
   /** Like {@link issueOrRetry}, but rejects whenever the request could not be signed, and does not retry. */
@@ -32,11 +32,11 @@ export interface OwnIssuer {
    */
   readonly authority: (parts: IssuingParts) => Promise<SigningAuthority>
   /**
-   * Marks the current key as exposed: it was stored unprotected, or under an unlock key that is being replaced. The
-   * mark is durable when the call resolves. The manager keeps using the key until another intermediate is signed. The
-   * old intermediate is then revoked, with all certificates that it has issued.
+   * Marks the intermediate's current key as exposed: the key was stored unprotected, or under an unlock key that is
+   * being replaced. The mark is durable when the call resolves. The manager keeps using the key until another
+   * intermediate is signed. The old intermediate is then revoked, with all certificates that it has issued.
    */
   readonly expose: () => Promise<void>
-  /** Requests an intermediate, and the next one before it expires, until the signal fires. */
+  /** Requests an intermediate certificate, and requests a new one before each expiry. Runs until the signal aborts. */
   readonly run: (signal: AbortSignal) => Promise<void>
 }

@@ -9,7 +9,7 @@ export interface IdentityChangeMethods {
    */
   readonly renew: (save?: (identity: ManagerIdentity) => Promise<void>) => Promise<ManagerIdentity>
   /**
-   * Revokes the former certificates because their keys were exposed. All nodes are told. Never rejects.
+   * Revokes the former certificates because their keys were exposed. All nodes are notified. Never rejects.
    *
    * @returns null, or the code of the error that prevented the revocation.
    */
@@ -19,20 +19,22 @@ export interface IdentityChangeMethods {
 /** This manager's own key and certificate. */
 export interface OwnIdentity {
   /**
-   * Changes the key and certificate, or the wrapper of the key file. Changes run one at a time. Each starts from the
-   * result of the previous one, so no change restores what another has replaced.
+   * Changes the key and certificate, or the wrapper of the key file. Changes run one at a time. Each change starts from
+   * the result of the previous change, so a replaced key or wrapper is never written back.
    */
   readonly change: <T>(task: (parts: IdentityChangeMethods) => Promise<T>) => Promise<T>
   /** @param key - `new` requires a key that has never had a certificate. */
   readonly renew: (key?: 'new') => Promise<ManagerIdentity>
   /**
-   * Finishes a change that a crash interrupted. Returns whether the certificate in use is then the only one of this
-   * manager in the log. If it is not, the caller must renew.
+   * Finishes a key change that a crash interrupted. Returns true if the log then lists only the certificate in use for
+   * this manager. Otherwise the caller must renew the certificate.
    *
    * @param exposed - Whether the keys of the other certificates were exposed.
    */
   readonly settle: (exposed: boolean) => Promise<boolean>
-  /** Returns a signal that fires when another replica next replaces the certificate. Absent without replicas. */
+  /**
+   * Returns a signal that aborts the next time that another replica replaces the certificate. Absent without replicas.
+   */
   readonly replacedElsewhere?: () => AbortSignal
   /** Replaces the trust bundle of this manager. */
   readonly trust: (trustBundle: string) => Promise<void>

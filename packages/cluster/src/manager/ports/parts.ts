@@ -10,7 +10,7 @@ import type { CertificateIssuing, OwnIssuer } from './issuing.ts'
 import type { OwnIdentity } from './own-identity.ts'
 import type { RootSigner } from './root-signer.ts'
 
-/** The parts of a running manager. Each part is created with the other parts that it needs. */
+/** The components of a running manager. Each component is created with the other components that it needs. */
 export interface ManagerParts extends Clock {
   readonly nodeId: string
   readonly clusterId: ClusterId
@@ -28,6 +28,6 @@ export interface ManagerParts extends Clock {
   readonly rootSigner: RootSigner | null
   readonly presence: PresenceTracker
   readonly announce: Announce
-  /** Authorizes every open connection again, and returns how many were closed. */
+  /** Authorizes every open connection again, and returns how many connections were closed. */
   readonly recheck: () => number
 }

@@ -2,12 +2,12 @@ import type { SnapshotSource } from '@leastwise/raftlog'
 import type { LogBroker } from '@leastwise/swarm'
 import type { PresenceTracker } from '../state/presence-board.ts'
 
-/** The additional parts of an engine whose processes are identical replicas of one manager. */
+/** The additional features of a log engine whose processes are identical replicas of one manager. */
 export interface ReplicaFeatures {
-  /** Resolves when this replica has first tried to exchange its list of nodes with the others. */
+  /** Resolves after this replica's first attempt to exchange lists of connected nodes with the other replicas. */
   readonly introduced: Promise<void>
   /**
-   * Makes this the only unlock key, and changes the data key. The call can be repeated after a failure.
+   * Makes the given key the only unlock key, and changes the data key. The call can be repeated after a failure.
    *
    * @throws ClusterError `REPLICA_LACKS_KEY` while another replica runs with another key.
    */

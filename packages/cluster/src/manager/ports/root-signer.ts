@@ -16,7 +16,7 @@ export interface RootSigner {
   readonly signer?: (root: Certificate) => Promise<Signer>
   /** Creates and stores a key for a new root. */
   readonly createSigner?: () => Promise<Pick<NewRoot, 'discard' | 'signer'>>
-  /** Returns a CA that signs under a root and does not expose its key. */
+  /** Returns a CA that issues certificates under a root without exposing the root key. */
   readonly ca?: (root: Certificate) => ExternalAuthority
 }
 
@@ -37,7 +37,10 @@ export interface ExternalRootOptions {
   readonly urls: readonly string[]
   /** The root certificate for a new cluster, in PEM. */
   readonly root?: string | undefined
-  /** PEM of the roots for the servers' own certificates, if the cluster's root has not issued these. */
+  /**
+   * PEM of the root certificates for verifying the CA servers. Needed only if the cluster's root has not issued the
+   * servers' TLS certificates.
+   */
   readonly serverRoots?: string | undefined
   /** The client certificate and its key. The default is this manager's identity. */
   readonly client?: ClientIdentity | undefined
@@ -58,7 +61,9 @@ export interface ExternalCaSettings extends Omit<ExternalRootOptions, 'urls'> {
 export interface NewRoot {
   readonly root: AuthorityRoot
   readonly signer: Signer
-  /** Removes the data that was created for this root outside the log. Call it if the root will not be used. */
+  /**
+   * Removes the data that was created for this root outside the log. Call this function if the root will not be used.
+   */
   readonly discard: () => Promise<void>
 }
 

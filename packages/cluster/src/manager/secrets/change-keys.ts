@@ -15,7 +15,8 @@ async function rotateNetworkKeysIfDue({ store, now }: Pick<ManagerParts, 'now' |
 }
 
 /**
- * Rotates the network keys while the manager runs, if the cluster has any. With `isAsked` it creates the first keys.
+ * Rotates the network keys while the manager runs, if the cluster has network keys. If `isAsked` is true, the function
+ * also creates the first keys.
  *
  * @throws the reason of `signal`.
  */

@@ -15,12 +15,12 @@ interface CreateSecretDependencies extends Pick<ManagerParts, 'eraser' | 'now' |
   readonly outside: Pick<ExternalSources, 'takeForSecret'>
 }
 
-/** The secret that a request has made or found. */
+/** The secret that a request has created, or the identical secret that already existed. */
 export interface CreatedSecret {
   readonly id: string
   /**
-   * True if the secret has kept zone or service restrictions of the secret that it replaced, in addition to the
-   * requested ones.
+   * True if the new secret has inherited zone or service restrictions from the replaced secret, in addition to the
+   * requested restrictions.
    */
   readonly keptLimits: boolean
 }
@@ -37,7 +37,7 @@ const splitNameLists = (given: string | readonly string[] | undefined): readonly
 export const requestedRestrictions = ({ zone, service }: Pick<NewSecret, 'service' | 'zone'>): Reach =>
   reachOf({ zones: splitNameLists(zone)?.map(parseZone), services: splitNameLists(service) })
 
-/** Returns the secret if it exists exactly as requested. */
+/** Returns the existing secret if it matches the request exactly; otherwise null. */
 function findIdenticalSecret(
   { secrets }: ClusterState,
   { name, value = NO_VALUE, from, labels = {}, replace = false }: CreateSecretRequest,
@@ -83,7 +83,7 @@ async function commitNewSecret(
   return { id, keptLimits: Object.keys(reach).length > Object.keys(given).length }
 }
 
-/** Creates a secret. With `keepsSame`, a secret that exists exactly as requested stays as it is. */
+/** Creates a secret. With `keepsSame`, an existing secret that matches the request exactly is left unchanged. */
 export async function createOrKeepSecret(
   parts: CreateSecretDependencies,
   { keepsSame = false, ...request }: CreateSecretRequest & { readonly keepsSame?: boolean },
@@ -94,7 +94,8 @@ export async function createOrKeepSecret(
     return find() ?? (await commitNewSecret(parts, request, reach))
   } catch (error) {
     if (!keepsSame || errorCodeOf(error) !== 'SECRET_EXISTS') throw error
-    // Another program may have just created the same secret, for example if both programs started together.
+    // The log is read, because another program may have just created the same secret, for example if both programs
+    // started together.
     await parts.store.upToDate()
     const same = find()
     if (same === null) throw error

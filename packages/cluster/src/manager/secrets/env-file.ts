@@ -13,8 +13,8 @@ const QUOTED_VALUE_PATTERN = ["'", '"', '`']
   .map((quote) => String.raw`${quote}(?:\\${quote}|[^${quote}])*${quote}`)
   .join('|')
 /**
- * Matches an assignment with a quoted value, which may have several lines and may begin on a later line. Otherwise it
- * matches one line.
+ * Matches an assignment with a quoted value, or else a single line. A quoted value may have several lines, and may
+ * begin on a later line.
  */
 const STATEMENT_PATTERN = new RegExp(
   String.raw`[^\S\n]*(?:export[^\S\n]+)?[\w.-]+(?:[^\S\n]*=|:[^\S\n])\s*(?:${QUOTED_VALUE_PATTERN})[^\S\n]*(?:#[^\n]*)?\n|[^\n]*\n`,
@@ -28,10 +28,11 @@ export const formatShortList = (all: readonly (number | string)[]): string =>
   `${all.slice(0, MAX_LISTED_ITEMS).join(', ')}${all.length > MAX_LISTED_ITEMS ? ` and ${all.length - MAX_LISTED_ITEMS} more` : ''}`
 
 /**
- * Reads an .env file with `dotenv`. Of two variables with the same name, the later one counts. The file is parsed one
+ * Reads an .env file with `dotenv`. If two variables have the same name, the later one is used. The file is parsed one
  * statement at a time, because `dotenv` skips what it cannot read, and gives no line numbers.
  *
- * @throws ClusterError `USAGE` with the numbers of the unreadable lines. Their content may be a secret.
+ * @throws ClusterError `USAGE` with the numbers of the unreadable lines. The message omits the content of those lines,
+ * which may be a secret.
  */
 export async function readEnvFile(bytes: Uint8Array): Promise<readonly EnvEntry[]> {
   const { parse } = (await import('dotenv')).default

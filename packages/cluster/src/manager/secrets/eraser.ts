@@ -10,7 +10,10 @@ import type { ManagerParts } from '../ports/parts.ts'
 //   about 30 seconds
 // - the expiry of a former value | within an hour
 
-/** Values that are removed within this time share one erasure, unless a caller waits for the erasure. */
+/**
+ * Secret values that are removed within this time are erased from the log together, unless a caller waits for the
+ * erasure.
+ */
 export const ERASE_AFTER_MS = 30_000
 /**
  * The time budget for a burst of erasures. When the budget is used up, erasures may take only the fraction
@@ -31,8 +34,8 @@ export function createEraser({
   const log = engine.source
   /** The newest removal whose value has been erased from the log. */
   let erased: object | null = null
-  // True if entries from before the snapshot remain. The snapshot does not show whether those entries hold removed
-  // values.
+  // True if the log still has entries from before the snapshot. The snapshot does not show whether those entries hold
+  // removed secret values.
   let hasUnknown = log.firstIndex <= (log.snapshotAt?.index ?? 0n)
   let isOwed = false
   let budget = { ms: ERASURE_BUDGET_MS, at: now() }
@@ -48,7 +51,8 @@ export function createEraser({
   const eraseAll = async (): Promise<void> => {
     const [{ lastDrop }, began] = [store.state(), now()]
     await engine.erase({ snapshot: store.snapshot })
-    // If several callers wait for the same erasure, its duration is subtracted from the time budget only once.
+    // If several callers wait for the same erasure, the erasure's duration is subtracted from the time budget only
+    // once.
     const spentMs = Math.max(0, now() - Math.max(began, budget.at))
     budget = { ms: leftMs() - Math.min(spentMs, MAX_COUNTED_ERASURE_MS), at: now() }
     noteErased(lastDrop)
@@ -77,8 +81,8 @@ export function createEraser({
       else isOwed = true
     },
     close: async () => {
-      // Only a local log is erased when the manager stops. A shared log may be unreachable now, and the other managers
-      // will erase it.
+      // A stopping manager erases removed values only from a local log. A shared log may be unreachable now, and the
+      // other managers will erase the values.
       if (isOwed && engine.kind === 'file') await flush()
     },
     run: async (signal) => {

@@ -26,7 +26,7 @@ import { checkNotFromSource } from './sources/sourced-secrets.ts'
 const MAX_IMPORTED_SECRETS = 1000
 
 /**
- * Matches names that are safe to repeat in an error message. A name in mixed case may be the last line of a Base64
+ * Matches names that are safe to include in an error message. A name in mixed case may be the last line of a Base64
  * value, which looks like `NAME=`.
  */
 const PRINTABLE_NAME_PATTERN = /^(?:[A-Z0-9_.-]{1,80}|[a-z0-9_.-]{1,80})$/
@@ -45,7 +45,7 @@ function hasInvalidName({ name }: EnvEntry): boolean {
   }
 }
 
-/** Refuses the entries that cannot be secrets, and names them. */
+/** Throws if any variables cannot be stored as secrets. The error message identifies those variables. */
 function checkEntries(entries: readonly EnvEntry[]): void {
   if (entries.length > MAX_IMPORTED_SECRETS)
     throw new ClusterError('INPUT_TOO_LARGE', `an import has at most ${MAX_IMPORTED_SECRETS} variables; split the file`)

@@ -26,13 +26,13 @@ const recordReaderCommand = (reader: NodeReaderRecord): ClusterCommand => ({
 export const newestVersion = ({ secrets }: ClusterState, secretId: string): number =>
   secretVersions(secrets, secretId)[0]?.valueVersion ?? 0
 
-/** Whether a node still receives values of the secret, or has not reported that it wiped them. */
+/** Whether a node still receives values of the secret, or has not yet reported wiping the received values. */
 const canReaderStillHaveValues = (reader: NodeReaderRecord): boolean =>
   isReaderActive(reader) || reader.holding.held.length > 0
 
 /**
- * Returns the commands that end the reads of a node that was closed or restarted. The node had the values only in
- * memory.
+ * Returns the commands that record that a closed or restarted node no longer reads secrets. The node had the values
+ * only in memory.
  */
 const endReaderCommands = (
   state: ClusterState,
@@ -51,10 +51,11 @@ const endReaderCommands = (
   ])
 
 /**
- * Returns a function that ends the reads of secrets which the node's previous process had started; null if there are
- * none. The new process then gets only values that it has asked for, and no rotation waits for the previous process.
+ * Returns a function that ends the secret subscriptions of the node's previous process; null if there are no such
+ * subscriptions. The new process then gets only the values that it has asked for, and no rotation waits for the
+ * previous process.
  *
- * @param readerId - The id of the present process; undefined if it cannot read secrets without a task.
+ * @param readerId - The id of the node's current process; undefined if that process cannot read secrets without a task.
  */
 export function prepareEndOfEarlierReaders(
   { store, now }: NodeReaderDependencies,
@@ -80,7 +81,10 @@ function findSecretIdByName({ secrets }: ClusterState, name: string): string | n
   }
 }
 
-/** Decides a node's request for secrets. An unknown secret gets the same refusal as one that is not granted. */
+/**
+ * Grants or refuses a node's request for secrets. An unknown secret gets the same refusal as a secret that is not
+ * granted.
+ */
 function decideSecretRequest(state: ClusterState, nodeId: string, { readerId, names }: SecretRequest, at: number) {
   checkIdentityNotDuplicated(state, nodeId)
   const node = nodeOf(state.membership, nodeId)
@@ -116,7 +120,7 @@ function decideSecretRequest(state: ClusterState, nodeId: string, { readerId, na
   return { commands, refusals }
 }
 
-/** Answers a node's request for secrets. The values follow in its assignments. */
+/** Answers a node's request for secrets. The values are sent later, in the node's assignments. */
 export async function answerSecretRequest(
   { store, now }: NodeReaderDependencies,
   nodeId: string,
@@ -146,7 +150,10 @@ export async function answerSecretRequest(
   }
 }
 
-/** Returns the commands for a node's reports about secrets that it reads itself. Other reports are ignored. */
+/**
+ * Returns the commands for a node's reports about the secrets that the node reads without a task. Other reports are
+ * ignored.
+ */
 export function readerReportCommands(
   state: ClusterState,
   nodeId: string,

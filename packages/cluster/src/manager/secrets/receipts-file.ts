@@ -45,8 +45,8 @@ const receiptsAlteredError = (what: string): ClusterError =>
   new ClusterError('RECEIPTS_ALTERED', `${what}; this is not the file that a manager has written`)
 
 /**
- * Parses a line of a receipts file. The line must be exactly as a manager writes it. Any other JSON formatting of the
- * same data means that the file was edited.
+ * Parses a line of a receipts file. The line must be formatted exactly as a manager formats it. Any other JSON
+ * formatting of the same data means that the file was edited.
  */
 function parseReceiptLine(text: string, number: number): Readonly<Record<string, unknown>> {
   try {
@@ -54,7 +54,7 @@ function parseReceiptLine(text: string, number: number): Readonly<Record<string,
     const isAsWritten = JSON.stringify(value) === text || toTerminalSafeJson(value) === text
     if (typeof value === 'object' && value !== null && isAsWritten) return value as Readonly<Record<string, unknown>>
   } catch {
-    // The error below is thrown instead.
+    // The parse error is ignored, and the error below is thrown instead.
   }
   throw receiptsAlteredError(`line ${number} is damaged or was written anew`)
 }
@@ -74,11 +74,11 @@ function readClusterId(head: Readonly<Record<string, unknown>>): ClusterId {
 }
 
 /**
- * Verifies a file of receipts: every line, their hash chain, and the signature by a manager of the cluster whose root
- * is in `trustBundle`.
+ * Verifies a file of receipts: every line, the hash chain of the lines, and the signature by a manager of the cluster
+ * whose root is in `trustBundle`.
  *
- * @param known - The hash from an earlier file. This file's chain must contain it, since a manager could sign another
- * history.
+ * @param known - The hash from an earlier file. This file's hash chain must contain that hash, because a manager could
+ * sign a different sequence of receipts.
  * @throws ClusterError `RECEIPTS_ALTERED`
  */
 export async function checkReceipts(text: string, trustBundle: string, known?: string): Promise<ReceiptsCheck> {

@@ -15,7 +15,7 @@ import { findTask } from '../state/parts/task-list.ts'
 import { findSecretUses } from './secret-uses.ts'
 
 interface TaskUsingSecret {
-  /** The id of the node, if the node reads the secret without a task. */
+  /** The task's id, or the node's id if the node reads the secret without a task. */
   readonly taskId: string
   readonly nodeId: string
   readonly isNode?: true
@@ -68,8 +68,8 @@ function listTasksUsingSecret({ secrets, receipts, grants }: ClusterState, id: s
 const VALID_VERSION_STATES: ReadonlySet<SecretVersion['state']> = new Set(['current', 'next', 'previous'])
 
 /**
- * Lists the versions of a secret, the newest first. Each version lists the tasks that should have it, that have it, and
- * that use it.
+ * Lists the versions of a secret, the newest first. Each version lists the tasks that should receive the version, the
+ * tasks that have received it, and the tasks that use it.
  */
 export function listVersionHolders(state: ClusterState, id: string): readonly VersionHolders[] {
   const users = listTasksUsingSecret(state, id)
@@ -89,8 +89,8 @@ export function listVersionHolders(state: ClusterState, id: string): readonly Ve
 }
 
 /**
- * Returns the progress of a secret's rotation; null if it is not being rotated. It is derived from the versions and
- * from the reports of nodes, so any manager can continue a rotation.
+ * Returns the progress of a secret's rotation; null if the secret is not being rotated. The progress is derived from
+ * the versions and from the reports of nodes, so any manager can continue a rotation.
  */
 export function secretRotationProgress(state: ClusterState, id: string): SecretRotation | null {
   const versions = secretVersions(state.secrets, id)

@@ -1,7 +1,7 @@
 import { filesOf, type Template } from '@leastwise/secrets'
 import type { TaskRecord } from '../state/parts/task-list.ts'
 
-/** The ways in which a task reads one secret, each by name. */
+/** The names of the files, templates and environment variables through which a task reads one secret. */
 export interface SecretUses {
   readonly files: readonly string[]
   readonly templates: readonly string[]

@@ -17,8 +17,8 @@ function parseAssignedSecretId(
 }
 
 /**
- * Returns the name of a secret that a task of this node has, or had when the task was removed. Returns null for any
- * other secret.
+ * Returns the name of a secret that a task of this node has. For a removed task of this node, the name comes from the
+ * cluster's secrets. Returns null in all other cases.
  */
 function findSecretNameOfTask(state: ClusterState, taskId: string, secretId: string, nodeId: string): string | null {
   const task = findTask(state.tasks, taskId)
@@ -29,7 +29,9 @@ function findSecretNameOfTask(state: ClusterState, taskId: string, secretId: str
     : null
 }
 
-/** Replaces each report about all secrets of a task by one report for each version that the task holds. */
+/**
+ * Expands each report that covers all secrets of a task into one report for each secret version that the task holds.
+ */
 export const expandAllSecretsReports = (
   { receipts }: ClusterState,
   reports: readonly SecretReport[],
@@ -43,7 +45,10 @@ export const expandAllSecretsReports = (
     })
   })
 
-/** Returns the commands for a node's reports about its own tasks and readers. Other reports are ignored. */
+/**
+ * Returns the commands for a node's reports about its own tasks, and about the secrets that the node reads without a
+ * task. Other reports are ignored.
+ */
 export function secretReportCommands(
   state: ClusterState,
   nodeId: string,

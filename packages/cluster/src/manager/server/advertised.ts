@@ -6,8 +6,8 @@ import { type Address, formatAddress, parseHostAndPort } from '../../system/addr
 /** The addresses at which nodes reach a manager. */
 export interface AdvertisedAddresses {
   /**
-   * The address for nodes that are connected to this manager. If it names all interfaces, each node gets the address
-   * through which it connected.
+   * The address for nodes that are connected to this manager. If this is the wildcard address, each node gets the
+   * address through which that node connected.
    */
   readonly here: string
   /** The address for nodes that are connected to other managers. */
@@ -17,7 +17,8 @@ export interface AdvertisedAddresses {
 const isWildcardHost = (host: string): boolean => classifyAddress(host) === 'unspecified'
 
 /**
- * Parses the address that a manager should advertise. Nodes store this address, so they must be able to connect to it.
+ * Parses the address that a manager should advertise. Nodes store this address, so the address must be one that nodes
+ * can connect to.
  */
 export function parseAdvertisedAddress(text: string): Address {
   const address = parseHostAndPort(text)

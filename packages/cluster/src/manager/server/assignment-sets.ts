@@ -39,7 +39,7 @@ function diffActiveTasks(before: ImmutableMap<TaskRecord>, after: ImmutableMap<T
   const come: TaskRecord[] = []
   for (const one of diffMaps(before, after)) {
     // After a status report, the task has the same `secrets` array. A different array means that a new task reuses the
-    // id of a removed task. A task that is no longer wanted is sent again.
+    // id of a removed task. A task that must stop is sent to the node again.
     const isSame = one.before?.secrets === one.after?.secrets && one.before?.isUnwanted === one.after?.isUnwanted
     if (isSame && isActiveTask(one.before) && isActiveTask(one.after)) continue
     if (isActiveTask(one.before)) gone.push(one.before)
@@ -63,7 +63,10 @@ const secretIdsOf = (tasks: readonly TaskRecord[]): readonly string[] =>
  */
 const rotationValueIds = (id: string): readonly string[] => [`${id}.next`, `${id}.previous`]
 
-/** Tracks the secrets that a node has: the version of each, and the number of the node's tasks that need it. */
+/**
+ * Tracks the secrets that a node has. For each secret, it stores the version and the number of the node's tasks that
+ * need the secret.
+ */
 class NodeSecretTracker {
   readonly #held = new Map<string, { readonly version: number | undefined; users: number }>()
 
@@ -106,7 +109,10 @@ class NodeSecretTracker {
 
 const isTemplateWithoutSecrets = ([, template]: readonly [string, Template]): boolean => filesOf(template).length === 0
 
-/** Returns the restrictions on the task's secrets, so that its node can enforce them, too. */
+/**
+ * Returns the zone and service restrictions of the task's secrets, so that the task's node can also enforce the
+ * restrictions.
+ */
 const secretRestrictionsOfTask = (secrets: SecretsState, task: TaskRecord): readonly Reach[] =>
   task.secrets.flatMap(({ secretId }) => {
     const reach = reachOf(inspectSecret(secrets, secretId) ?? {})
@@ -179,7 +185,7 @@ const toRemoveChange = (kind: 'secret' | 'task', id: string): AssignmentChange =
 
 type SecretsState = ClusterState['secrets']
 
-/** The secrets that have a new value, and for each node the tasks that use one of them. */
+/** The secrets that have a new value, and for each node the tasks that use any of these secrets. */
 interface ChangedSecrets {
   readonly secretIds: readonly string[]
   readonly taskIds: ReadonlyMap<string, ReadonlySet<string>>
@@ -188,8 +194,8 @@ interface ChangedSecrets {
 const NO_CHANGED_SECRETS: ChangedSecrets = { secretIds: [], taskIds: new Map() }
 
 /**
- * A cache whose key is the later state. It refers to the earlier state only weakly. Otherwise a chain of old states and
- * their secret values would stay in memory.
+ * A cache for the comparison of two states, keyed by the later state. The cache holds only a weak reference to the
+ * earlier state. Otherwise a chain of old states and their secret values would stay in memory.
  */
 const changedSecretsCache = new WeakMap<SecretsState, ChangedSecrets & { readonly before: WeakRef<SecretsState> }>()
 
@@ -209,7 +215,10 @@ function findChangedSecrets(before: SecretsState, after: SecretsState): ChangedS
 
 const hasIdentity = (task: TaskRecord): boolean => task.identity !== undefined && isActiveTask(task)
 
-/** Returns the nodes whose tasks or readers differ, or use a secret with a new value or an identity of former keys. */
+/**
+ * Returns the nodes whose assignments may have changed. The causes are a changed task, a change in the secrets that a
+ * node reads without a task, a new secret value, and a new signing key for task identities.
+ */
 const affectedNodeIds = (before: ClusterState, after: ClusterState): readonly string[] => [
   ...[...diffMaps(before.tasks.byNode, after.tasks.byNode)].map(({ key }) => key),
   ...[...diffMaps(before.grants.readersByNode, after.grants.readersByNode)].map(({ key }) => key),
@@ -224,9 +233,9 @@ const affectedNodeIds = (before: ClusterState, after: ClusterState): readonly st
 
 /** Selects the tasks that a node must not get. */
 export interface TaskWithholdingRule {
-  /** The answer for a task must not change while the node follows its assignments. */
+  /** The result for a task must not change while the node's assignment stream is open. */
   readonly applies: (task: TaskRecord) => boolean
-  /** Called once for each such task. */
+  /** Called once for each task that is withheld from the node. */
   readonly onWithheld: (task: TaskRecord) => void
 }
 
@@ -246,8 +255,8 @@ class NodeAssignments implements Follower<ClusterState, AssignmentSet> {
   }
   look(state: ClusterState, before: ClusterState | null): AssignmentSet | null {
     const tasks = tasksOnNode(state.tasks, this.name)
-    // A task is granted its secrets when it is created, and loses them when it ends or is removed. So a node with the
-    // same tasks has the same secrets, except for new values.
+    // A task is granted its secrets at creation, and the grant lasts until the task ends or is removed. So a node with
+    // the same tasks has the same secrets, except for new values.
     const { secretIds, taskIds } = findChangedSecrets((before ?? state).secrets, state.secrets)
     const changed = secretIds.filter(this.#held.has)
     const read = this.#read.look(state, this.name, secretIds)
@@ -265,7 +274,8 @@ class NodeAssignments implements Follower<ClusterState, AssignmentSet> {
     const idle = [...this.#held.leave(gone), ...this.#held.withdraw(changed, secrets), ...read.idle]
     // A new task may reuse the id of a removed task.
     const stays = new Set(come.map(({ id }) => id))
-    // A task with an identity is sent again when the keys change, so that its worker renews its files at once.
+    // A task with an identity is sent again when the signing keys change, so that the worker renews the task's identity
+    // files immediately.
     const rekeyed =
       keyId === this.#keyId
         ? []
@@ -288,8 +298,8 @@ class NodeAssignments implements Follower<ClusterState, AssignmentSet> {
 }
 
 /**
- * Yields the node's complete assignments, and then each difference. The cost of a change depends on its size, not on
- * the number of the node's tasks.
+ * Yields the node's complete assignments, and then each difference. The cost of a change depends on the size of the
+ * change, not on the number of the node's tasks.
  *
  * @param begin - Is awaited before the first set.
  */

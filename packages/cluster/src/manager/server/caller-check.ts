@@ -7,15 +7,15 @@ export type CallerCheck = (state: ClusterState) => void
 
 const currentCallerCheck = new AsyncLocalStorage<CallerCheck>()
 
-/** Runs an operation for a caller whose rights may end before the operation does. */
+/** Runs an operation for a caller who may lose authorization while the operation runs. */
 export const runWithCallerCheck = async <Answer>(
   judge: CallerCheck,
   operation: () => Answer,
 ): Promise<Awaited<Answer>> => await currentCallerCheck.run(judge, operation)
 
 /**
- * Wraps the store for operations. The caller is authorized against the newest state before a read. In each commit it is
- * authorized against exactly the state that the commit changes, including changes by other managers.
+ * Wraps the store for operations. The caller is authorized against the newest state before a read. In each commit, the
+ * caller is authorized against exactly the state that the commit changes, including changes by other managers.
  */
 export const withCallerChecks = (store: ClusterStore): ClusterStore => ({
   ...store,

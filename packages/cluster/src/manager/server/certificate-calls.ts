@@ -85,15 +85,15 @@ export function createCertificateCalls({
         if (requestedRole === 'manager' && role === 'worker') {
           throw new SwarmError('ROLE_NOT_GRANTED', 'the join token is for workers; a manager needs a manager token')
         }
-        // A Docker engine never asks for the role of a manager. With a manager's token it would become a manager, fail
-        // to find a Raft service, and still keep a manager's certificate.
+        // A Docker engine never asks for the role of a manager. With a manager's token, the engine would become a
+        // manager, fail to find a Raft service, and still keep a manager's certificate.
         if (requestedRole === 'worker' && role === 'manager') {
           throw new SwarmError('ROLE_NOT_GRANTED', 'the join token is for managers; a worker needs a worker token')
         }
         if (before !== null) {
           nodeId = parseNodeId(before.nodeId)
-          // A token records which nodes have used it. A node that was evicted since then must not rejoin by repeating
-          // its request.
+          // A token records which nodes have joined with it. A node that was evicted since then must not rejoin by
+          // repeating its request.
           if (isEvicted(state.membership, nodeId))
             throw new IdentityError('NODE_EVICTED', 'this node was removed from the cluster')
           return []

@@ -1,10 +1,13 @@
 import type { AssignmentChange, AssignmentSet, Task } from '@leastwise/swarm'
 import { containerFileMode } from '../../contract/container-task.ts'
 
-/** An engine expands Go templates in variables. */
+/** Escapes `{{`, because a Docker engine expands Go templates in environment variables. */
 const escapeGoTemplate = (text: string): string => text.replaceAll('{{', '{{"{{"}}')
 
-/** Converts a task with an image to the form in which a stock Docker engine runs it as a worker would. */
+/**
+ * Converts a task with an image for an unmodified Docker engine, so that the engine runs the task in the same way as a
+ * worker.
+ */
 function toDockerEngineTask(task: Task, sentSecretIds: ReadonlySet<string>): Task {
   const { container } = task
   if (container.image === '') return task
@@ -12,13 +15,14 @@ function toDockerEngineTask(task: Task, sentSecretIds: ReadonlySet<string>): Tas
     ...task,
     container: {
       ...container,
-      // The words replace the command of the image, and not its entry point.
+      // The task's command goes into `args`, so that it replaces the image's `CMD` and keeps the image's `ENTRYPOINT`.
       command: [],
       args: container.command,
       env: container.env.map(escapeGoTemplate),
       secrets: container.secrets.map((file) => ({
         ...file,
-        // A pinned version is sent under an id of its own, which an engine does not derive.
+        // A pinned version is sent under a separate secret id. A Docker engine does not derive that id, so the id is
+        // set here.
         secretId: sentSecretIds.has(`${file.secretId}.${task.id}`) ? `${file.secretId}.${task.id}` : file.secretId,
         uid: file.uid || '0',
         gid: file.gid || '0',
@@ -40,7 +44,10 @@ function toDockerEngineAssignmentSet(set: AssignmentSet): AssignmentSet {
 
 type AssignmentSets = AsyncIterableIterator<AssignmentSet, void, void>
 
-/** Converts the assignments of a stock engine. Unlike a generator, the result can be ended while it waits for a set. */
+/**
+ * Converts assignment sets for an unmodified Docker engine. The result is not a generator, because a generator cannot
+ * be ended while it waits for the next set.
+ */
 export function toDockerEngineAssignments(sets: AssignmentSets): AssignmentSets {
   const converted: AssignmentSets = {
     next: async () => {

@@ -25,12 +25,16 @@ async function resolveAllowedHost(where: Address): Promise<string> {
 }
 
 /**
- * How many connections the operating system queues until they are accepted; it also has its own limit. A client that
- * finds the queue full retries a second later, and all nodes may connect at once.
+ * How many connections the operating system queues until they are accepted. The operating system also has its own
+ * limit. The queue is long because all nodes may connect at once, and a client that finds the queue full retries only a
+ * second later.
  */
 const LISTEN_BACKLOG = 4096
 
-/** Makes the server listen. Throws a readable error if the machine refuses the address or a manager must not use it. */
+/**
+ * Makes the server listen. Throws a readable error if the operating system refuses the address, or if a manager must
+ * not listen on that address.
+ */
 export async function listenOnAddress(server: Server, where: Address): Promise<AddressInfo> {
   const { port } = where
   const host = await resolveAllowedHost(where)
@@ -53,7 +57,8 @@ export async function listenOnAddress(server: Server, where: Address): Promise<A
         )
       } else reject(asError(error))
     })
-    // Without `exclusive`, the workers of node:cluster would share a port, and a node would reach any of their managers.
+    // Without `exclusive`, the workers of node:cluster would share a port, and a cluster node could reach the manager
+    // in any of those processes.
     server.listen({ port, host, backlog: LISTEN_BACKLOG, exclusive: true }, () => {
       resolve(server.address() as AddressInfo)
     })
@@ -61,8 +66,8 @@ export async function listenOnAddress(server: Server, where: Address): Promise<A
 }
 
 /**
- * Checks that the manager can listen on all addresses at once. Call it before creating anything that a failure would
- * have to undo.
+ * Checks that the manager can listen on all its addresses at the same time. Call this function before creating anything
+ * that would have to be removed after a failure.
  */
 export async function checkAddressesAvailable([address, ...others]: readonly Address[]): Promise<void> {
   if (address === undefined) return

@@ -7,12 +7,13 @@ export interface ManagerHttp extends RequestVerifier {
   /** The normalized option `url`; null if that option is not set. */
   readonly url: string | null
   /**
-   * Serves nodes and operators at the path of `url`, until the manager is closed. They run their mutual TLS inside a
-   * WebSocket, so a proxy cannot read the traffic.
+   * Serves nodes and operators at the path of `url`, until the manager is closed. Nodes and operators run mutual TLS
+   * inside a WebSocket, so a proxy cannot read the traffic.
    *
-   * The server's own listeners get every other request and upgrade, and none for this path. A second call with the
-   * same server does nothing. Close the manager before you wait for `server.close()`, which waits for WebSockets. An
-   * HTTP/2 server needs `allowHTTP1`. Both sides ping every 20 seconds, and give up after 80 silent seconds.
+   * The server's own listeners get every other request and upgrade, and none for this path. A second call with the same
+   * server does nothing. Close the manager before you wait for `server.close()`, which waits for WebSockets. An HTTP/2
+   * server needs `allowHTTP1`. Both sides ping every 20 seconds, and close the connection after 80 seconds without
+   * data.
    *
    * A connection that arrives on a public address of this machine is refused, unless the manager was opened with
    * `dangerouslyExposeManagerToTheInternet`. A proxy that connects to a private address needs no option.

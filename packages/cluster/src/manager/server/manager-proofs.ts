@@ -32,7 +32,10 @@ export interface ManagerProofVerifierOptions {
   readonly signal: AbortSignal
 }
 
-/** Records when each certificate stopped being accepted, by its fingerprint, for as long as a proof may need it. */
+/**
+ * Records the time at which each certificate stopped being accepted, by fingerprint. An entry is kept for as long as a
+ * request proof may need it.
+ */
 async function recordSupersededCertificates(
   times: Map<string, number>,
   { store, clock, signal }: ManagerProofVerifierOptions,
@@ -54,8 +57,8 @@ async function recordSupersededCertificates(
 }
 
 /**
- * Creates a verifier that checks proofs against the members in the log. A proof stays valid if its node renews while
- * the request is in transit.
+ * Creates a verifier that checks request proofs against the members in the log. A proof stays valid if the sending node
+ * renews its certificate while the request is in transit.
  */
 export function createManagerProofVerifier(options: ManagerProofVerifierOptions): ManagedRequestVerifier {
   const { origins, store, identifying, standing, logLag, roots, clock, announce } = options

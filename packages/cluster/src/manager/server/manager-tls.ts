@@ -18,7 +18,7 @@ export function createManagerTls(first: ManagerIdentity, options: ManagerProofVe
   const { identifying, standing, logLag, store, roots, announce } = options
   const door: CreateConnectionVerifier = () => {
     const verified = createConnectionTrustCheck(roots)
-    // Keeps the membership from the start of the handshake, because the node may renew its certificate during the
+    // Saves the membership as it is when the handshake starts, because the node may renew its certificate during the
     // handshake.
     let atBegin: Membership | null = store.state().membership
     return {

@@ -11,7 +11,7 @@ import { DOCKER_ENGINE_LIMITS_TEXT, hasFieldsUnsupportedByNode } from '../tasks/
 import type { TaskWithholdingRule } from './assignment-sets.ts'
 
 export function abilitiesInDescription({ labels, plugins }: NodeDescription): NodeAbilities {
-  // Only Docker engines report this network driver. They reject any task that is not a container.
+  // Only Docker engines report this network driver. Docker engines reject any task that is not a container.
   const isEngine = plugins.some(({ type, name }) => type === 'Network' && name === 'bridge')
   return isEngine ? DOCKER_ENGINE_ABILITIES : parseAbilities(labels[ABILITIES_LABEL] ?? '')
 }
@@ -20,8 +20,9 @@ const TASK_WITHHELD_MESSAGE =
   'TASK_INVALID: the node would ignore the handler, the image, the identity or the time limit of the task; use a worker of release 0.3 or later'
 
 /**
- * Ends the tasks that a node would run without one of their fields, and keeps their secrets from it. Such a task has
- * named the node while it was away, or the node was started again with an older release.
+ * Ends each task that has a field which the node does not support, and withholds the task's secrets from the node. Such
+ * a task exists if it was created for this node while the node was disconnected, or if the node restarted with an older
+ * release.
  */
 export function withholdUnsupportedTasks(
   { store, now }: Pick<ManagerParts, 'now' | 'store'>,
@@ -37,7 +38,7 @@ export function withholdUnsupportedTasks(
     onWithheld: (task) => {
       const { id, nodeId } = task
       const end = { state: hasTaskStarted(task) ? 'failed' : 'rejected', exitCode: null } as const
-      // If the write fails, the node's next stream of assignments repeats it.
+      // If the write fails, it is repeated when the node next opens an assignment stream.
       store
         .commit(() => [
           { part: 'tasks', command: { type: 'report', id, nodeId, ...end, message, now: now() } },

@@ -16,7 +16,10 @@ export type OpenNodeListener = (
   options: SwarmServerOptions & { readonly tls: HotTls; readonly tunnels: TunnelServer | null },
 ) => Promise<NodeListener>
 
-/** Serves nodes on a port, at the manager's URL, or both. The limits count the connections of both together. */
+/**
+ * Serves nodes on a port, at the manager's URL, or both. The connection limits apply to the total for the port and the
+ * URL.
+ */
 export const openNodeListener: OpenNodeListener = async (where, { tls, tunnels, ...options }) => {
   const swarm = createSwarmServer(options)
   const tlsServer = (): Server => {

@@ -17,7 +17,7 @@ export interface OperatorPortOptions {
 }
 
 /**
- * The connection limits of the operator port. They are low because there are few operators. Each command uses one
+ * The connection limits of the operator port. The limits are low because there are few operators. Each command uses one
  * connection.
  */
 const CONNECTION_LIMITS = {
@@ -39,7 +39,10 @@ const OPERATOR_TIMEOUTS = {
 /** The idle time after which TCP sends a keep-alive probe, as on the port for nodes. */
 const KEEP_ALIVE_MS = 30_000
 
-/** Creates the HTTPS server for remote operators. It enforces the limits, and passes on only requests of operators. */
+/**
+ * Creates the HTTPS server for remote operators. The server enforces the connection limits, and forwards only the
+ * requests of operators.
+ */
 export function createOperatorPort(
   tls: TlsOptions,
   { identify, onRefused, onRequest, times = OPERATOR_TIMEOUTS }: OperatorPortOptions,
@@ -50,7 +53,7 @@ export function createOperatorPort(
     maxHeaderSize: MAX_HEADER_BYTES,
     handshakeTimeout: times.handshakeMs,
     requestTimeout: times.requestMs,
-    // Node checks for timed-out requests only at this interval.
+    // Node.js checks for timed-out requests only at this interval.
     connectionsCheckingInterval: Math.ceil(times.requestMs / 60),
     keepAlive: true,
     keepAliveInitialDelay: KEEP_ALIVE_MS,
@@ -62,8 +65,8 @@ export function createOperatorPort(
   /** Marks the connection as refused, and returns the body of the refusal. */
   const refuse = (socket: Socket, error: unknown): string => {
     refused.add(socket)
-    // No more data is passed to the HTTP parser. The rest is discarded, so that the caller can finish sending and read
-    // the refusal.
+    // No more data is passed to the HTTP parser. The remaining data is discarded, so that the caller can finish sending
+    // and read the refusal.
     socket.removeAllListeners('data').on('data', () => undefined)
     const face = toPublicError(error)
     onRefused(socket.remoteAddress ?? '', face.code)
@@ -71,8 +74,8 @@ export function createOperatorPort(
   }
 
   /**
-   * Applies a smaller header size limit to callers that are not operators. Operators may send large headers, but nodes
-   * and removed operators also pass the TLS handshake.
+   * Applies a smaller header size limit to callers that are not operators. Operators may send large headers. Nodes and
+   * removed operators also pass the TLS handshake, and must not get that large limit.
    */
   const limitStranger = (socket: Socket): void => {
     let size = 0

@@ -12,8 +12,8 @@ import { formatStackTrace } from '../../system/print.ts'
 import { operatorSocketPath } from '../../system/socket-paths.ts'
 
 /**
- * The labels of a secret are in the request's URL, where a quote takes six characters. This size fits the largest set
- * of labels that a secret may have.
+ * The labels of a secret are in the request's URL, where an encoded quotation mark takes six characters. This size fits
+ * the largest set of labels that a secret may have.
  */
 export const MAX_HEADER_BYTES = 2 * 1024 * 1024
 
@@ -30,7 +30,7 @@ async function readBody(request: IncomingMessage): Promise<Uint8Array> {
     request.once('end', resolve)
     request.once('error', reject)
   })
-  // The body may be a secret. Only one copy must remain, which the receiver can wipe.
+  // The body may be a secret. Only one copy must remain in memory, so that the caller can wipe it.
   const body = new Uint8Array(size)
   let at = 0
   for (const chunk of chunks) {
@@ -41,7 +41,7 @@ async function readBody(request: IncomingMessage): Promise<Uint8Array> {
   return body
 }
 
-/** Sends each part as one line, no faster than the client reads. */
+/** Sends each part of a streamed answer as one line, no faster than the client reads. */
 async function sendStreamedAnswer(response: ServerResponse, parts: StreamedAnswer): Promise<void> {
   const gone = new AbortController()
   response.once('close', () => {
@@ -58,7 +58,7 @@ async function sendStreamedAnswer(response: ServerResponse, parts: StreamedAnswe
   }
 }
 
-/** Runs the operation that a request names, and answers. */
+/** Runs the operation that a request names, and sends the response. */
 export async function answerOperatorRequest(
   request: IncomingMessage,
   response: ServerResponse,
@@ -90,8 +90,8 @@ export async function answerOperatorRequest(
 }
 
 /**
- * Listens on the data directory's socket, which only its owner can reach. If several managers start at once, only one
- * gets the socket.
+ * Listens on the data directory's socket, which only the directory's owner can access. If several managers start at
+ * once, only one gets the socket.
  */
 export async function serveOperatorSocket(
   dataDirectory: string,

@@ -23,7 +23,7 @@ async function openFileOrNull(path: string): Promise<FileHandle | null> {
  * Serves nodes the metadata that the operators have signed. Each request reads the current file from the directory.
  *
  * @param directory - The operators' directory `trust/public`, or a copy of it.
- * @throws ClusterError `USAGE` if it is another directory.
+ * @throws ClusterError `USAGE` if `directory` is any other directory.
  */
 export function createMetadataPort(directory: string): MetadataPort {
   if (!existsSync(join(directory, 'root.json')))

@@ -6,10 +6,10 @@ import { indexEntriesOf, isReaderActive, type NodeReaderRecord } from '../state/
 
 const NO_NODE_READERS = emptyImmutableMap<NodeReaderRecord>()
 
-/** Tracks the values that were sent to a node because it reads them without a task. */
+/** Tracks the values that were sent to a node for the secrets that the node reads without a task. */
 export class SentValueTracker {
   #readers: ImmutableMap<NodeReaderRecord> = NO_NODE_READERS
-  /** For each secret, the versions by the ids under which they were sent. */
+  /** For each secret, a map from the id under which a value was sent to the version of that value. */
   readonly #sent = new Map<string, ReadonlyMap<string, number | undefined>>()
 
   /**
@@ -36,7 +36,7 @@ export class SentValueTracker {
       const before = this.#sent.get(secretId)
       const after = new Map(values.map(({ id, valueVersion }) => [id, valueVersion]))
       // The order is reversed, because a large assignment set is sent in parts. The previous value goes first, so that
-      // the node still has it when the new value arrives.
+      // the node has the previous value when the new value arrives.
       fresh.push(...values.filter(({ id, valueVersion }) => before?.get(id) !== valueVersion).reverse())
       idle.push(...[...(before?.keys() ?? [])].filter((id) => !after.has(id)))
       if (after.size === 0) this.#sent.delete(secretId)

@@ -19,14 +19,14 @@ export interface OperatorEndpointOptions {
   readonly announce: Announce
 }
 
-/** A server for remote operators. It does not listen yet. */
+/** A server for remote operators that is not listening yet. */
 export interface OperatorEndpoint {
   readonly server: Server
   readonly close: () => void
 }
 
 /**
- * Serves remote operators the operations of the local socket, over TLS. The client's certificate must belong to an
+ * Offers the operations of the local socket to remote operators, over TLS. The client's certificate must belong to an
  * active operator at the time of each request. Nodes are refused, including managers.
  */
 export function createOperatorEndpoint(
@@ -63,7 +63,7 @@ export function createOperatorEndpoint(
       return async function* (signal: AbortSignal) {
         const over = new AbortController()
         const until = AbortSignal.any([signal, over.signal])
-        // Also ends a waiting request that sends no data, if its operator is removed.
+        // Ends a request when its operator is removed, even if the request is only waiting and sends no data.
         const endIfRefused = async (): Promise<void> => {
           for await (const state of store.watch({ signal: until })) judge(operator, state)
         }

@@ -61,7 +61,9 @@ function encodeTrustBundle(state: ClusterState): Uint8Array {
 /** The fields of a session update that are the same for all sessions. */
 type CommonSessionFields = Omit<SessionUpdate, 'availability' | 'certificate'>
 
-/** Returns the same object while its content is unchanged, so that thousands of sessions share one copy. */
+/**
+ * Returns the same object while the common session fields are unchanged, so that thousands of sessions share one copy.
+ */
 function createCommonFieldsCache(managers: () => ManagerList): (state: ClusterState) => CommonSessionFields {
   let last: { readonly said: string; readonly news: CommonSessionFields } | null = null
   return (state) => {
@@ -107,7 +109,7 @@ class SessionUpdateFollower implements Follower<ClusterState, SessionUpdate> {
   }
 }
 
-/** Returns the nodes whose sessions a change affects, or null for all. */
+/** Returns the nodes whose sessions are affected by a state change. Null means all nodes. */
 const affectedNodeIds = (before: ClusterState, after: ClusterState): Iterable<string> | null =>
   before.authority === after.authority &&
   before.managers === after.managers &&
@@ -127,8 +129,8 @@ export function createSwarmManager(options: SwarmManagerOptions): SwarmManager {
     if (!isKnown && hasDuplicatedIdentity(state, nodeId)) announce({ event: 'identity-duplicated', nodeId })
   }
   /**
-   * Waits until no other manager reports the node as connected. After a node has moved, its previous manager soon stops
-   * reporting it. If the reports continue, a second machine uses the node's identity.
+   * Waits until no other manager reports the node as connected. After a node has moved, the previous manager soon stops
+   * reporting the node. If the reports continue, a second machine uses the node's identity.
    */
   const aloneHere = async (nodeId: string, options: Waiting): Promise<void> => {
     for (let waitedMs = 0; presence.managerOf(nodeId) !== null; waitedMs += POLL_INTERVAL_MS) {
@@ -137,7 +139,7 @@ export function createSwarmManager(options: SwarmManagerOptions): SwarmManager {
     }
   }
   const hear = (nodeId: string, seen: NodePresence, heardAt?: number): void => {
-    // An evicted node's session stays open for a moment. Its connection state must not be recorded again.
+    // An evicted node's session stays open for a moment. The node's connection state must not be recorded again.
     if (nodeOf(store.state().membership, nodeId) === null) {
       presence.forget(nodeId)
       return
@@ -166,7 +168,8 @@ export function createSwarmManager(options: SwarmManagerOptions): SwarmManager {
     assignments: ({ nodeId }, options) => {
       const begin = async (): Promise<void> => {
         await aloneHere(nodeId, options)
-        // Another manager may have evicted the node, or revoked its access to a secret.
+        // The log is read first, because another manager may have evicted the node, or revoked the node's access to a
+        // secret.
         await store.upToDate()
         checkIdentityNotDuplicated(store.state(), nodeId)
       }
@@ -179,14 +182,16 @@ export function createSwarmManager(options: SwarmManagerOptions): SwarmManager {
       // A node sends an empty report to confirm that its assignments are current. So the log is read first: another
       // manager may have removed one of the node's tasks.
       if (updates.length === 0) await store.upToDate()
-      // Complete tasks are ignored here. Their message is the result of a function, and could be any string.
+      // Tasks in the state `complete` are ignored here. The message of such a task is the result of a function, and
+      // could be any string.
       const isStopping = updates.some(
         ({ state, message }) => message === WORKER_STOPPING_MESSAGE && state !== 'complete',
       )
       // Marks the node as disconnected, so that a task which the application retries at once is not assigned to this
       // node.
       if (isStopping) hear(nodeId, 'disconnected')
-      // The reports of a thousand tasks would not fit into one entry of a log in etcd.
+      // The reports are committed in batches, because the reports of a thousand tasks would not fit into one log entry
+      // in etcd.
       for (let at = 0; at < updates.length; at += TASK_UPDATES_PER_LOG_ENTRY)
         await store.commit((state) =>
           updates
@@ -203,7 +208,7 @@ export function createSwarmManager(options: SwarmManagerOptions): SwarmManager {
                 message: error === '' ? message : error,
                 now: now(),
               } as const
-              // An ended task no longer needs its secrets, so its grant is released in the same entry.
+              // An ended task no longer needs its secrets, so the task's grant is released in the same log entry.
               const ended = hasTaskEnded({ ...task, state: reached })
               return ended
                 ? [

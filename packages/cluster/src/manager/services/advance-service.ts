@@ -5,7 +5,7 @@ import { needsRestartForSecrets, serviceRestartCommand } from './define-service.
 import { buildServiceView, type ServiceView, type ServiceViewInputs } from './service-view.ts'
 import { type StartCopyDependencies, startServiceCopy } from './start-copy.ts'
 
-/** The steps have to fit into one entry of a log in etcd. */
+/** The maximum number of steps in one log entry, which must stay below the size limit of etcd. */
 const STEPS_PER_LOG_ENTRY = 200
 
 type AdvanceServiceDependencies = StartCopyDependencies & ServiceViewInputs
@@ -13,18 +13,19 @@ type AdvanceServiceDependencies = StartCopyDependencies & ServiceViewInputs
 const isTaskReportCommand = ({ part, command }: ClusterCommand): boolean =>
   part === 'tasks' && command.type === 'report'
 
-/** Returns the commands for all next steps of a service, except its starts. */
+/** Returns the commands for all next steps of a service, except for the steps that start a copy. */
 function nextServiceCommands(state: ClusterState, service: ServiceRecord, view: ServiceView, now: number) {
   if (needsRestartForSecrets(state, service)) return [serviceRestartCommand(state, service, now)]
   const steps = view.plan.steps.slice(0, STEPS_PER_LOG_ENTRY)
   const commands = steps.flatMap((step) => planStepCommands(state, service, step, now))
-  // A report can drop old tasks from the history, and their removal would then be refused.
+  // Task reports come last. A report can drop old tasks from the task history, and a later command to remove those
+  // tasks would be refused.
   return [...commands.filter((one) => !isTaskReportCommand(one)), ...commands.filter(isTaskReportCommand)]
 }
 
 /**
- * Takes the next steps of a service. Each is decided again on the newest state of the log. So all managers can do this
- * at once, and no step is taken twice.
+ * Performs the next steps of a service. Each step is decided again on the newest state of the log. So all managers can
+ * run this function at the same time, and no step is performed twice.
  *
  * @param mayStart - If false, no copy is started.
  * @returns whether a step was tried.

@@ -8,13 +8,16 @@ import { findTask, hasTaskEnded, type TaskRecord, tasksOnNode } from '../state/p
 import type { ConnectionTimes } from './connection-times.ts'
 import { listMemberIds } from './service-nodes.ts'
 
-/** What a change of the log means for services. The cost of finding it does not depend on their number. */
+/**
+ * The effect of a change in the log on services. The cost of computing the effect does not depend on the number of
+ * services.
+ */
 interface ChangesAffectingServices {
   /** The services whose definition, copies or tasks have changed. */
   readonly changed: readonly string[]
   /** The services with a secret that has a new value. */
   readonly withNewValues: readonly string[]
-  /** The nodes that have joined, left, or changed their role or their drain. */
+  /** The nodes that have joined or left, or whose role or drain state has changed. */
   readonly nodeIds: readonly string[]
   /** The nodes on which a task has ended. */
   readonly freedNodeIds: readonly string[]
@@ -32,7 +35,8 @@ const servicesOnNode = ({ tasks }: ClusterState, nodeId: string): readonly strin
 function servicesWithSecret(state: ClusterState, secretId: string): readonly string[] {
   const named = servicesOfSecret(state.services, secretId)
   if (named.length > 0) return named
-  // A value from a source is a secret of one task.
+  // The services are found through the secret's tasks, because a value from a source is stored as a secret of a single
+  // task.
   const users = inspectSecret(state.secrets, secretId)?.users ?? []
   return users.flatMap(({ taskId }) => serviceNamesOfTask(findTask(state.tasks, taskId)))
 }
@@ -56,12 +60,14 @@ function findChangesAffectingServices(before: ClusterState, after: ClusterState)
 
 interface ServiceChangeListener {
   readonly times: ConnectionTimes
-  /** Returns the services that could use another node of a zone. The empty string stands for any zone. */
+  /** Returns the services that need an additional node in a zone. The empty string means any zone. */
   readonly lacking: (zone: string) => readonly string[]
   readonly touch: (name: string, hasNewValues?: boolean) => void
 }
 
-/** Calls `touch` for each service that a change of the log or of a node's connection concerns. */
+/**
+ * Calls `touch` for each service that is affected by a change in the log, or by a change of a node's connection state.
+ */
 export function followServiceChanges(
   { store, presence }: Pick<ManagerParts, 'presence' | 'store'>,
   { times, lacking, touch }: ServiceChangeListener,

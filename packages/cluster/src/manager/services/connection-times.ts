@@ -6,9 +6,12 @@ export interface ConnectionTimes {
   /** Call it when a node may have connected or disconnected. */
   readonly note: (nodeId: string) => void
   readonly forget: (nodeId: string) => void
-  /** Starts all measurements again. Call it when nodes may look absent although they work. */
+  /** Restarts all measurements. Call this function when working nodes may wrongly appear as disconnected. */
   readonly reset: () => void
-  /** Returns how long the node has had its present state; null if it has had that state since the last reset. */
+  /**
+   * Returns how long the node has been in its current connection state; null if the state is unchanged since the last
+   * reset.
+   */
   readonly msInState: (nodeId: string) => number | null
   readonly msSinceReset: () => number
 }

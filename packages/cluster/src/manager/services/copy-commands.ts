@@ -3,26 +3,29 @@ import type { ClusterCommand, ClusterState } from '../state/cluster-state.ts'
 import { findCopy, type ServiceRecord, type ServiceUpdate } from '../state/parts/service-list.ts'
 import { findTask, type TaskRecord } from '../state/parts/task-list.ts'
 
-/** Older tasks of a copy are removed, so that a copy that keeps failing does not displace other tasks' history. */
+/**
+ * The number of ended tasks that are kept for each service copy. Older tasks are removed, so that a copy that keeps
+ * failing does not fill the task history.
+ */
 // Limit (Secrets and tasks): ended tasks that are remembered for each copy of a service | $ | the oldest is removed
 const MAX_ENDED_TASKS_PER_COPY = 3
 const MAX_REASON_CHARS = 500
 
 const TASK_ABANDONED_MESSAGE = 'unknown end: its node was away for too long, and stops the task when it is back'
 
-/** Says how a task has ended. */
+/** Returns a message that describes how a task has ended. */
 export const describeTaskEnd = (task: TaskRecord | null): string =>
   task === null || task.message === '' ? 'it has ended' : task.message.slice(0, MAX_REASON_CHARS)
 
 const toReleaseCommand = (taskId: string): ClusterCommand => ({ part: 'secrets', command: { type: 'release', taskId } })
 
-/** Returns the commands that remove those of the tasks that still exist. */
+/** Returns the commands that remove the given tasks. Tasks that no longer exist are skipped. */
 export const taskRemovalCommands = ({ tasks }: ClusterState, ids: readonly string[]): readonly ClusterCommand[] =>
   ids.flatMap((id): readonly ClusterCommand[] =>
     findTask(tasks, id) === null ? [] : [{ part: 'tasks', command: { type: 'remove', id } }, toReleaseCommand(id)],
   )
 
-/** Returns the commands that store a copy with its new task, or without a task. */
+/** Returns the commands that store a service copy, either with its new task or without a task. */
 export function storeServiceCopyCommands(
   state: ClusterState,
   service: ServiceRecord,
@@ -38,7 +41,10 @@ export function storeServiceCopyCommands(
   ]
 }
 
-/** Returns the commands for a step of a plan. A start has none here, because it may need values from a source. */
+/**
+ * Returns the commands for one step of a service's plan. A step that starts a copy gets no commands here, because it
+ * may need values from a secret source.
+ */
 export function planStepCommands(
   state: ClusterState,
   service: ServiceRecord,

@@ -34,7 +34,7 @@ export interface ParsedService extends Omit<ServiceDefinition, 'current'> {
   readonly work: ServiceWork
 }
 
-/** Validates a request. The state of the cluster is not needed for that. `nodeId` has to be a whole id. */
+/** Validates a service request without reading the cluster's state. `nodeId` must be a complete id, not a prefix. */
 export async function parseServiceRequest(given: ServiceRequest): Promise<ParsedService> {
   const {
     name,
@@ -57,7 +57,7 @@ export async function parseServiceRequest(given: ServiceRequest): Promise<Parsed
     throw new ClusterError('USAGE', 'a new copy is monitored for at most one hour; give a shorter time')
   if (nodeId !== undefined && zone !== undefined)
     throw new ClusterError('USAGE', 'name the node of the service or its zone, not both')
-  // The copy is plain data, which the caller cannot change afterwards.
+  // The request is cloned as plain data, so that the caller cannot change it afterwards.
   const request = JSON.parse(JSON.stringify(fields)) as typeof fields
   const { references, ...task } = await parseTask(request)
   if (references.length > MAX_REFERENCES)
@@ -71,7 +71,7 @@ export async function parseServiceRequest(given: ServiceRequest): Promise<Parsed
   return { name, replicas, lostAfterMs, monitorMs, restartOnSecretChange, request, work }
 }
 
-/** Returns the request that a service has after some of its fields are changed. */
+/** Merges changed fields into a service's stored request, and returns the complete new request. */
 export function mergeServiceRequest(service: ServiceRecord, changes: ServiceRequest): ServiceRequest {
   const { command = [], secrets = [], templates = {}, ...others } = changes
   const { zone, nodeId } = (changes.zone ?? changes.nodeId) === undefined ? service.current.work : changes
@@ -96,7 +96,10 @@ export function pickServiceSettings({
   return { replicas, lostAfterMs, monitorMs, restartOnSecretChange }
 }
 
-/** Compares two pieces of work. The order of the properties in a spec does not count, nor a default that is given. */
+/**
+ * Compares two definitions of what a service runs. The order of the properties in a spec is ignored. An explicit
+ * default value equals an omitted value.
+ */
 function isSameWork(a: ServiceWork, b: ServiceWork): boolean {
   const comparable = (work: ServiceWork): unknown =>
     JSON.parse(
@@ -115,14 +118,14 @@ export const isSameService = (service: ServiceRecord, wanted: ParsedService): bo
 
 const namedSecretReferencesOf = ({ references }: ServiceWork) => references.filter(({ from }) => from === null)
 
-/** Returns the sum of the present versions of the secrets that the work follows. */
+/** Returns the sum of the current version numbers of the unpinned secrets in `work`. */
 export const sumSecretVersions = (state: ClusterState, work: ServiceWork): number =>
   namedSecretReferencesOf(work).reduce(
     (sum, { source, version }) => sum + (version === undefined ? findSecret(state, source).valueVersion : 0),
     0,
   )
 
-/** Returns the ids of the secrets of the work. It refuses a secret that no copy could get. */
+/** Returns the ids of the secrets that `work` references. Throws for a secret that no copy of the service could get. */
 function resolveSecretIds(state: ClusterState, service: string, work: ServiceWork): readonly string[] {
   const isPlaced = (work.zone ?? work.nodeId) !== undefined
   const zone = work.nodeId === undefined ? work.zone : nodeOf(state.membership, work.nodeId)?.zone
@@ -153,7 +156,7 @@ function toSetServiceCommand(
   }
 }
 
-/** Returns the commands that give a service this definition; none if it has it. */
+/** Returns the commands that give a service this definition. Returns no commands if the definition is unchanged. */
 export function serviceDefinitionCommands(
   state: ClusterState,
   wanted: ParsedService,
@@ -163,7 +166,8 @@ export function serviceDefinitionCommands(
   const before = findService(state.services, name)
   if (before !== null && isSameService(before, wanted)) return []
   resolveTaskIdentityNames(state, { ...work, service: name })
-  // After an update that has stopped, most copies have a former revision. They keep running if it is wanted again.
+  // A former revision with the same work is reused. After a stopped update, most copies still run that revision, so
+  // those copies keep running.
   const known = before === null ? undefined : revisionsOf(before).find((one) => isSameWork(one.work, work))
   const revision = known ?? {
     number: (before?.lastRevision ?? 0) + 1,
@@ -174,20 +178,24 @@ export function serviceDefinitionCommands(
   return [toSetServiceCommand(wanted, revision, at)]
 }
 
-/** Returns the command that replaces all copies: it gives the same work a new revision. */
+/**
+ * Returns the command that replaces all copies of a service. The command creates a new revision with an unchanged
+ * definition.
+ */
 export function serviceRestartCommand(state: ClusterState, service: ServiceRecord, at: number): ClusterCommand {
   const { current, lastRevision } = service
   const revision = { ...current, number: lastRevision + 1, secretVersions: sumSecretVersions(state, current.work) }
   return toSetServiceCommand(service, revision, at)
 }
 
-/** Whether the service asks for a restart because one of its secrets has a new value. */
+/** Whether the service's copies must restart because one of the service's secrets has a new value. */
 export function needsRestartForSecrets(state: ClusterState, service: ServiceRecord): boolean {
   const { current, restartOnSecretChange } = service
   if (!restartOnSecretChange) return false
   if (sumSecretVersions(state, current.work) !== current.secretVersions) return true
   if (current.work.references.every(({ from }) => from === null)) return false
-  // A value from a source becomes a secret of one task, which begins at version 1.
+  // A value from a source is stored as a secret of a single task. That secret starts at version 1, so a higher version
+  // is a new value.
   const hasNewValue = (secretId: string): boolean =>
     !current.secretIds.includes(secretId) && (inspectSecret(state.secrets, secretId)?.valueVersion ?? 1) > 1
   return listCopies(service).some(

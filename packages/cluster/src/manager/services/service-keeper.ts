@@ -11,14 +11,14 @@ import { describeService, findServiceProblem } from './service-status.ts'
 import { buildServiceView, type ServiceView } from './service-view.ts'
 import type { StartCopyDependencies } from './start-copy.ts'
 
-/** Keeps the copies of all services running. A change wakes only the services that it concerns. */
+/** Keeps the copies of all services running. After a change, only the affected services are checked. */
 export interface ServiceReconciler {
   /** Returns the present state of a service. */
   readonly describe: (service: ServiceRecord) => ReturnType<typeof describeService>
   /** Resolves when the state of a service may have changed, or the signal fires. */
   readonly untilChange: (name: string, signal: AbortSignal) => Promise<void>
   readonly conditions: () => readonly Condition[]
-  /** Starts the work, which goes on until the signal fires. */
+  /** Starts managing the services, and continues until the signal aborts. */
   readonly start: (signal: AbortSignal) => void
 }
 
@@ -27,10 +27,10 @@ export interface ServiceReconcilerOptions extends Pick<ManagerParts, 'announce' 
   readonly outside: StartCopyDependencies['outside']
 }
 
-/** The pause after a refused step doubles within these bounds. */
+/** The shortest and the longest pause after a refused step. The pause doubles after each refusal. */
 const FIRST_RETRY_PAUSE_MS = 1000
 const MAX_RETRY_PAUSE_MS = 60_000
-/** Timers have a maximum delay. */
+/** The longest single sleep. The limit is needed because timers have a maximum delay. */
 const LONGEST_SLEEP_MS = 86_400_000
 
 /** What this manager remembers about one service. */
@@ -40,11 +40,11 @@ interface ServiceReconcileState {
   timer: AbortController | null
   /** The error of the last step. While `isPaused`, no copy is started. */
   refusal: { readonly message: string; readonly pauseMs: number; readonly revision: number; isPaused: boolean } | null
-  /** The key under which the service is listed as lacking a node. */
+  /** The zone under which `lacking` lists this service as needing a node; null if the service is not listed. */
   lacksIn: string | null
 }
 
-/** Sets by key. An empty set is deleted. */
+/** Creates a map whose values are sets. A set is deleted when it becomes empty. */
 function createSetMap<Item>() {
   const sets = new Map<string, Set<Item>>()
   return {
@@ -64,12 +64,14 @@ export function createServiceReconciler(options: ServiceReconcilerOptions): Serv
   const parts = { ...options, times, now: clock.now }
   const watches = new Map<string, ServiceReconcileState>()
   const troubled = new Map<string, Condition>()
-  /** The services that could use another node, by their zone. The empty string stands for any zone. */
+  /** The services that need an additional node, by zone. The empty string means any zone. */
   const lacking = createSetMap<string>()
   const waiters = createSetMap<Set<() => void>>()
   let stopped = AbortSignal.abort()
 
-  /** Records what others need to know about a service, and wakes the callers that wait for it. */
+  /**
+   * Records whether a service needs a node and whether it is failing. Then wakes the callers that wait for the service.
+   */
   const publish = (
     name: string,
     watch: ServiceReconcileState,
@@ -117,7 +119,8 @@ export function createServiceReconciler(options: ServiceReconcilerOptions): Serv
       const isPaused = watch.refusal?.isPaused === true
       const hasTried = await advanceService(parts, { service, view, mayStart: !isPaused })
       if (!isPaused || view.plan.steps.length === 0) watch.refusal = null
-      // A step that was taken causes the next visit. This pause is for a step that was dropped.
+      // A committed step triggers the next check of the service. This timer is needed for a step that was tried but not
+      // committed.
       const validForMs = Math.min(view.validForMs, hasTried ? FIRST_RETRY_PAUSE_MS : Infinity)
       if (validForMs === Infinity || watch.isDue || stopped.aborted) return
       watch.timer = new AbortController()
@@ -132,7 +135,7 @@ export function createServiceReconciler(options: ServiceReconcilerOptions): Serv
   }
 
   const work = async (name: string, watch: ServiceReconcileState): Promise<void> => {
-    // All changes of one log entry share one visit.
+    // Waits a moment, so that all changes of one log entry cause only one check of the service.
     await Promise.resolve()
     while (watch.isDue && !stopped.aborted) {
       watch.isDue = false

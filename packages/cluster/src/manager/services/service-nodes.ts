@@ -18,7 +18,7 @@ import {
   taskRequirementsOf,
 } from '../tasks/node-fit.ts'
 
-/** What decides, beside the log, whether a node can take a copy. */
+/** The information outside the log that decides whether a node can run a service copy. */
 export interface NodeSources {
   readonly presence: NodePresenceLookup
   readonly outside: Pick<ExternalSources, 'reachFor'>
@@ -29,7 +29,7 @@ const copyNeedsOf = (state: ClusterState, { outside }: NodeSources, service: str
     for (const { from } of work.references) if (from !== null) outside.reachFor(state, from, { nodeId, service })
   })
 
-/** Whether the copies of a member have to move. */
+/** Whether service copies must move away from a node, because the node is drained or is not a worker. */
 export function isNodeDrained(state: ClusterState, nodeId: string): boolean {
   const node = nodeOf(state.membership, nodeId)
   return node !== null && (node.role !== 'worker' || node.availability === 'drain' || isDrained(state.drains, nodeId))
@@ -39,7 +39,10 @@ export function isNodeDrained(state: ClusterState, nodeId: string): boolean {
 export const isNodeReady = (state: ClusterState, presence: NodePresenceLookup, nodeId: string): boolean =>
   presence.get(nodeId) === 'ready' && !hasDuplicatedIdentity(state, nodeId)
 
-/** Returns a function that says why a node cannot take a copy with this work; null if it can. */
+/**
+ * Creates a function that returns the reason why a node cannot run a service copy with this `work`, or null if the node
+ * can run it.
+ */
 export function createPlacementObstacleFinder(
   state: ClusterState,
   sources: NodeSources,
@@ -52,7 +55,7 @@ export function createPlacementObstacleFinder(
     if ((work.nodeId ?? nodeId) !== nodeId) return 'zone'
     const obstacle = findPlacementObstacle(state, presence, nodeId, needs)
     const abilities = presence.abilitiesOf(nodeId)
-    // A stock engine gets only work that names it.
+    // An unmodified Docker engine gets a service copy only if the service names that node.
     if (
       obstacle === 'unable' &&
       work.nodeId === nodeId &&
@@ -60,7 +63,8 @@ export function createPlacementObstacleFinder(
       canNodeRunWork(abilities, work)
     )
       return isNodeReady(state, presence, nodeId) ? null : 'away'
-    // A single task can wait on a node for its function. A copy waits here, and so can still go to any node.
+    // A standalone task can wait on a node until the node registers its function. A service copy waits at the manager
+    // instead, so the copy can still be placed on any node.
     const lacksFunction = work.spec !== undefined && hasNoHandlersYet(abilities)
     return lacksFunction && (obstacle === null || obstacle === 'full') ? 'unable' : obstacle
   }
@@ -70,7 +74,10 @@ export const listMemberIds = (state: ClusterState): readonly string[] => [
   ...changedNodes(membership.initial, state.membership),
 ]
 
-/** Describes the members among these nodes for a plan. It calls no node `lost` or expected. */
+/**
+ * Describes the given nodes for a service's plan, and skips the nodes that are not members. No node is marked as `lost`
+ * or as expected here.
+ */
 export function describeNodes(
   state: ClusterState,
   sources: NodeSources,
@@ -98,7 +105,7 @@ export function describeNodes(
   })
 }
 
-/** Says why no node can take a copy of a service. */
+/** Returns the reason why no node can run a copy of a service. */
 export function explainWhyNoNodeFits(
   state: ClusterState,
   sources: NodeSources,

@@ -7,14 +7,17 @@ import { needsRestartForSecrets } from './define-service.ts'
 import { explainWhyNoNodeFits, isNodeDrained, type NodeSources } from './service-nodes.ts'
 import type { ServiceCopyView, ServiceView } from './service-view.ts'
 
-/** What keeps a service from its desired state. It has no message of a task, which may repeat a secret. */
+/**
+ * The reason why a service is not in its desired state. The reason never includes a task's message, which may contain a
+ * secret.
+ */
 export type ServiceProblem =
   | 'a copy cannot be created'
   | 'a copy has no node'
   | 'a copy keeps failing'
   | 'its update has stopped'
 
-/** Whether a copy of the present revision has failed, and has not run for `monitorMs` since. */
+/** Whether a service copy of the current revision has failed, and has not run for `monitorMs` since the failure. */
 function isCopyFailing({ copy }: ServiceCopyView, { current, monitorMs }: ServiceRecord, now: number): boolean {
   if (copy.revision !== current.number) return false
   const isProven = copy.state === 'running' && Math.abs(now - (copy.startedAt ?? now)) >= monitorMs
@@ -36,11 +39,11 @@ export function findServiceProblem(
 export interface ServiceStatusInputs extends NodeSources {
   readonly state: ClusterState
   readonly now: number
-  /** The message of the error that has refused the last start; null if there is none. */
+  /** The message of the error that prevented the last start of a copy; null if there is none. */
   readonly refusal: string | null
 }
 
-/** Returns the state of a service, and the reason for it. */
+/** Returns the state of a service, and the reason for that state. */
 export function describeService(
   service: ServiceRecord,
   view: ServiceView,

@@ -11,23 +11,29 @@ import type { NodePresenceLookup } from '../tasks/node-fit.ts'
 import type { ConnectionTimes } from './connection-times.ts'
 import { describeNodes, isNodeDrained, isNodeReady, listMemberIds, type NodeSources } from './service-nodes.ts'
 
-/** Nodes try to connect every 8 seconds at the latest, and need 15 seconds to notice that a connection is dead. */
+/**
+ * The time that nodes get to reconnect. Nodes retry at least every 8 seconds, and need 15 seconds to detect a broken
+ * connection.
+ */
 const RECONNECT_GRACE_MS = 30_000
 /** A node that has just joined or connected gets this long to connect and to register its functions. */
 const NODE_ARRIVAL_GRACE_MS = 1000
-/** The other managers learn within this time that a worker stops. */
+/** The longest time until the other managers know that a worker is stopping. */
 const MAX_STOP_NOTICE_DELAY_MS = 1000
-/** No event names the services that a changed limit of a source concerns. */
+/**
+ * The interval for checking a service again when restrictions on a secret source may have changed. No event identifies
+ * the services that such a change affects.
+ */
 const SOURCE_LIMIT_POLL_MS = 5000
 
-/** What a manager knows beside the log. */
+/** The information that a manager has in addition to the log. */
 export interface ServiceViewInputs extends NodeSources {
   readonly presence: NodePresenceLookup & Pick<PresenceTracker, 'isCurrent'>
   readonly times: ConnectionTimes
   readonly now: () => number
 }
 
-/** A copy with its present task, or else its last one. */
+/** A service copy with its current task, or with its last task if it has no current task. */
 export interface ServiceCopyView {
   readonly copy: ServiceCopy
   readonly task: TaskRecord | null
@@ -38,9 +44,9 @@ export interface ServiceCopyView {
 export interface ServiceView {
   readonly copies: readonly ServiceCopyView[]
   readonly plan: ServicePlan
-  /** After this time the plan may differ, although nothing has changed. */
+  /** After this time the service's plan may be different, even if no event occurs. */
   readonly validForMs: number
-  /** Whether the plan depends on nodes that have no copy. */
+  /** Whether the plan depends on nodes that run no copy of the service. */
   readonly wantsNode: boolean
 }
 
@@ -69,7 +75,10 @@ function buildServiceCopyView(
 const isActive = ({ copy: { state } }: ServiceCopyView): boolean =>
   state === 'running' || state === 'starting' || state === 'stopping'
 
-/** Returns, for each absent node with a copy, the time until it has been away for the service's `lostAfterMs`. */
+/**
+ * For each disconnected node with a service copy, returns the time until the node's absence reaches the service's
+ * `lostAfterMs`.
+ */
 function msUntilLostByNode(
   { lostAfterMs }: ServiceRecord,
   copies: readonly ServiceCopyView[],
@@ -78,7 +87,7 @@ function msUntilLostByNode(
   const left = new Map<string, number>()
   for (const { copy, task } of copies.filter((one) => isActive(one) && !one.isReachable)) {
     const awayMs = times.msInState(copy.nodeId)
-    // A worker that stops looks absent while its tasks use their grace period.
+    // A stopping worker appears as disconnected during the grace period of its tasks.
     const graceMs = task !== null && isBeingStopped(task) ? (task.stopGraceMs ?? DEFAULT_STOP_GRACE_MS) : 0
     const leftMs =
       awayMs === null ? Math.max(lostAfterMs, RECONNECT_GRACE_MS) - times.msSinceReset() : lostAfterMs - awayMs
@@ -89,8 +98,9 @@ function msUntilLostByNode(
 }
 
 /**
- * Returns the time until a ready node proves that the absence of another node is not a general outage. After an outage,
- * the first node that is back must not get the copies of all others.
+ * Returns how long to wait until a general outage is ruled out as the cause of a node's absence. The evidence is
+ * another node that stays ready. Without this wait, the first node that reconnects after an outage would get the
+ * service copies of all other nodes.
  */
 function msUntilOutageRuledOut(
   state: ClusterState,
@@ -109,7 +119,7 @@ function msUntilOutageRuledOut(
   return leftMs
 }
 
-/** Returns for how much longer a node that cannot take a copy yet is expected to become able to. */
+/** Returns the remaining time to wait for a newly joined or connected node that cannot run a service copy yet. */
 function remainingArrivalGraceMs(
   state: ClusterState,
   nodeId: string,
@@ -122,14 +132,14 @@ function remainingArrivalGraceMs(
   return NODE_ARRIVAL_GRACE_MS - Math.min(Math.abs(memberMs), times.msSinceReset())
 }
 
-/** Plans a service. The cost depends on the number of nodes only while a copy has to be placed. */
+/** Plans the next steps of a service. The cost depends on the number of nodes only while a copy needs a node. */
 export function buildServiceView(state: ClusterState, service: ServiceRecord, sources: ServiceViewInputs): ServiceView {
   const { presence, times } = sources
   const { replicas, monitorMs, current, update } = service
   const now = sources.now()
   const copies = listCopies(service).map((record) => buildServiceCopyView(state, presence, record))
   let validForMs = Infinity
-  /** Whether a wait goes on. The view is then valid until its end. */
+  /** Returns whether a wait has time left. If so, the view is valid only until the wait ends. */
   const lasts = (ms: number): boolean => {
     if (ms > 0) validForMs = Math.min(validForMs, ms)
     return ms > 0

@@ -15,10 +15,16 @@ export interface StartCopyDependencies extends Pick<ManagerParts, 'now' | 'store
   readonly outside: Pick<ExternalSources, 'reachFor' | 'takeForTask'>
 }
 
-/** Ends a start that the log has overtaken. Values that were fetched for it are revoked. */
+/**
+ * Cancels the start of a service copy when a change in the log has made the plan outdated. Values that were fetched for
+ * that start are revoked.
+ */
 class PlanOutdatedError extends Error {}
 
-/** Whether the facts on which a start was planned still hold. Of several managers, only the first one finds that. */
+/**
+ * Whether the planned start of a service copy is still valid. If several managers plan the same start, the result is
+ * true only for the first manager.
+ */
 function isPlannedStartStillValid(planned: ServiceRecord, service: ServiceRecord, copy: ServiceCopy): boolean {
   const present = findCopy(service, copy.slot)
   const isFree =
@@ -35,9 +41,10 @@ function isPlannedStartStillValid(planned: ServiceRecord, service: ServiceRecord
 }
 
 /**
- * Creates the task of a copy, with the grants of its secrets. It does nothing if the start is no longer due.
+ * Creates the task of a service copy, with the grants for the task's secrets. Does nothing if the start is no longer
+ * needed.
  *
- * @param planned - The service as the plan has seen it.
+ * @param planned - The service's record at the time of planning.
  * @throws the error that refuses the task, for example because a secret has expired or its source fails.
  */
 export async function startServiceCopy(

@@ -17,7 +17,7 @@ import type { ListenerParts } from './listen-for-nodes.ts'
 import type { ManagerSettings } from './manager-settings.ts'
 import type { LocalManagerParts } from './open-parts.ts'
 
-/** The parts that the background jobs use. */
+/** The manager's components that the background jobs use. */
 export interface BackgroundJobParts extends LocalManagerParts, ListenerParts {
   readonly settings: ManagerSettings
   readonly eraser: SecretEraser

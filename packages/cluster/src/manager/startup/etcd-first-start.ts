@@ -23,10 +23,10 @@ async function saveManagerKeyFile(founding: string, identity: ManagerIdentity, o
 }
 
 /**
- * Founds a cluster with its log in etcd. This manager is its first manager.
+ * Founds a cluster with its log in etcd. This manager becomes the cluster's first manager.
  *
- * The cluster is registered in etcd last. A crash before that leaves an unused log, which does not block the next
- * attempt.
+ * Registering the cluster in etcd is the last step. A crash before that step leaves an unused log, which does not block
+ * the next attempt.
  */
 export async function createClusterInEtcd(
   dataDirectory: string,

@@ -34,7 +34,8 @@ export function etcdLog(options: EtcdLogOptions): SharedLog {
 }
 
 /**
- * Returns the shared log in the etcd that `connect` reaches. Each client that `connect` returns is closed after use.
+ * Returns the shared log that is stored in etcd. `connect` creates the etcd clients, and each client is closed after
+ * use.
  */
 export function createEtcdSharedLog(connect: () => EtcdClient, accepted: number | null): SharedLog {
   return {

@@ -15,7 +15,10 @@ export interface FirstStartOptions
   extends ExternalRootKey,
     Pick<ManagerSettings, 'anchoring' | 'join' | 'ownCa' | 'shared' | 'signal' | 'tokensFor' | 'waitForManagerMs'> {}
 
-/** Returns the CA on which the options found a cluster. Null means a new root whose key is in the log. */
+/**
+ * Returns the CA that the options specify for a new cluster. Null means that a new root is created, with its key in the
+ * log.
+ */
 export async function openFoundingAuthority(
   { externalCa, rootSigner, ownCa, signal }: Pick<FirstStartOptions, 'externalCa' | 'ownCa' | 'rootSigner' | 'signal'>,
   now: number,

@@ -31,8 +31,8 @@ export const hasClusterState = (dataDirectory: string): boolean =>
 /**
  * Creates the state directory at the first start of a manager.
  *
- * `make` fills a temporary directory, which is then renamed in one step. So a crash leaves no half-made cluster, and no
- * root key in an abandoned log.
+ * `make` fills a temporary directory, which is then renamed in one step. So a crash leaves no incomplete cluster, and
+ * no root key in an abandoned log.
  */
 export async function createStateDirectory<T>(
   dataDirectory: string,
@@ -63,7 +63,7 @@ export interface FoundClusterOptions extends NewClusterOptions {
 /**
  * Founds a cluster with a log in the manager's own data directory.
  *
- * @returns the join tokens. They are not stored, so show them now.
+ * @returns the join tokens. The tokens are not stored, so the caller must show them now.
  */
 export async function foundCluster(
   dataDirectory: string,

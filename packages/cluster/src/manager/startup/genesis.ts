@@ -29,7 +29,7 @@ export interface NewCluster {
   readonly tokens: readonly NewTokenAnswer[]
 }
 
-/** Opens the founding authority for a root whose key this manager can use. */
+/** Opens the CA for a new cluster, from a root whose key this manager can use. */
 export async function toFoundingAuthority({ root, signer, discard }: NewRoot): Promise<FoundingAuthority> {
   try {
     const authority = await openAuthority({ ...issuingPartsOfRoot(root), signer }, systemCrypto)

@@ -32,16 +32,16 @@ export interface ListenOptions extends Pick<SwarmManager, 'metadata'>, Pick<Rota
   readonly settings: ManagerSettings
   /** Opens the listener for nodes. The default listens on the network. */
   readonly openListener?: OpenNodeListener
-  /** Accepts connections at the manager's URL; null if it has none. */
+  /** The WebSocket server that accepts connections at the manager's URL; null if the manager has no URL. */
   readonly tunnels: TunnelServer | null
   /** Aborts when the manager stops. */
   readonly signal: AbortSignal
 }
 
-/** The listener for nodes, and the parts that depend on its connections or its certificate. */
+/** The listener for nodes, and the components that depend on the listener's connections or certificate. */
 export type ListenerParts = Awaited<ReturnType<typeof listenForNodes>>
 
-/** Connects the manager's certificate, the authorization of peers and the node protocol, and starts to listen. */
+/** Sets up the manager's certificate, the authorization of peers and the node protocol, and then starts to listen. */
 export async function listenForNodes(parts: LocalManagerParts, { settings, signal, ...ports }: ListenOptions) {
   const { nodeId, clusterId, store, keys, issuing, presence, clock, now, announce } = parts
   const { listen: where, advertise, url = '' } = settings
@@ -115,7 +115,7 @@ export async function listenForNodes(parts: LocalManagerParts, { settings, signa
       return next
     },
   })
-  // The rotation driver must exist before the first connection, since it is notified of each connection.
+  // The rotation driver must exist before the first connection, because the driver is notified of each connection.
   const rotation = createRotationDriver({
     ...parts,
     identity,

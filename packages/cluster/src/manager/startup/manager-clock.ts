@@ -4,14 +4,14 @@ import type { Announce } from '../../contract/events.ts'
 import type { SteadyClock } from '../../system/steady-clock.ts'
 
 /**
- * A clock that shows an earlier time must be wrong. Node 20.19, the oldest version that runs this program, is from
+ * A clock that shows an earlier time must be wrong. Node.js 20.19, the oldest version that runs this program, is from
  * March 2025.
  */
 export const EARLIEST_PLAUSIBLE_TIME: number = Date.UTC(2025, 0, 1)
 
 /**
  * How long the manager waits for a wrong clock to be corrected. Machines without a hardware clock start with a time in
- * the past. Their time is corrected within seconds after they reach the network.
+ * the past. Such a machine corrects its time within seconds after it reaches the network.
  */
 export const CLOCK_CORRECTION_WAIT_MS = 60_000
 
@@ -36,9 +36,9 @@ export interface ManagerClockOptions {
 
 /**
  * Returns the system clock, with one exception. If the system clock shows a time before this manager joined the
- * cluster, the manager counts from the issue time of its own certificate instead. That lasts until the clock is
- * corrected or {@link CLOCK_CORRECTION_WAIT_MS} have passed. With such a wrong clock, the manager would replace valid
- * certificates, its own first, with certificates that no peer accepts.
+ * cluster, the manager counts from the issue time of its own certificate instead. This exception applies until the
+ * clock is corrected or {@link CLOCK_CORRECTION_WAIT_MS} have passed. With such a wrong clock, the manager would
+ * replace valid certificates with certificates that no peer accepts, starting with the manager's own certificate.
  *
  * The system clock is still trusted if it is only earlier than the certificate's issue time. The certificate may have
  * been issued while the clock was ahead, and using that issue time would expire evictions too early.

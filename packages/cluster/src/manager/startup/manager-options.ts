@@ -21,19 +21,21 @@ export interface ManagerOptions<States extends Readonly<Record<string, AnyDecide
   /** How long to wait while another manager holds the directory, as in an overlapping deploy. The default is 0. */
   readonly waitForDirectoryMs?: number
   /**
-   * How long the first join with `managers` keeps retrying while no manager is running. The last attempt may end later.
+   * How long the first join keeps retrying while none of the `managers` is running. The last attempt may end after this
+   * time.
    */
   readonly waitForManagerMs?: number
   /**
-   * The `HOST:PORT` on which the manager listens for nodes. With port 0 the system chooses a port. It is optional if
-   * `url` is set, but Docker engines and nodes of release 0.2 need it.
+   * The `HOST:PORT` on which the manager listens for nodes. With port 0 the system chooses a port. This option may be
+   * omitted if `url` is set, but Docker engines and nodes of release 0.2 cannot connect without it.
    */
   readonly listen?: string
   /** The public URL at which nodes and operators reach the manager through the application's own server, such as `https://app.example/leastwise`. See {@link ManagerHttp.attach}. */
   readonly url?: string
   /**
-   * The public origin that `http.peerOf` expects in proofs, such as `https://app.example`, or a list of them. The
-   * default is the origin of `url`. If a proxy removes a prefix from each path, append that prefix to the origin.
+   * The public origin that `http.peerOf` expects in request proofs, such as `https://app.example`, or a list of
+   * origins. The default is the origin of `url`. If a proxy removes a prefix from each path, append that prefix to the
+   * origin.
    */
   readonly origin?: string | readonly string[]
   /**
@@ -52,8 +54,8 @@ export interface ManagerOptions<States extends Readonly<Record<string, AnyDecide
    */
   readonly state?: States
   /**
-   * The address at which other nodes reach the manager, if it differs from `listen`. It cannot have port 0 or the host
-   * `0.0.0.0`. It needs `listen`.
+   * The address at which other nodes reach the manager, if it differs from `listen`. The address cannot have port 0 or
+   * the host `0.0.0.0`. This option requires `listen`.
    */
   readonly advertise?: string
   /**
@@ -68,8 +70,8 @@ export interface ManagerOptions<States extends Readonly<Record<string, AnyDecide
    */
   readonly log?: Anchoring | ReplicaLog | SharedLog
   /**
-   * The addresses of managers of the cluster that this manager joins. They are needed only at the first start. One
-   * address is enough.
+   * The addresses of managers of the cluster that this manager joins. The addresses are needed only at the first start.
+   * One address is enough.
    */
   readonly managers?: readonly [string, ...string[]]
   /** The join token with which this manager joins an existing cluster. */
@@ -79,7 +81,10 @@ export interface ManagerOptions<States extends Readonly<Record<string, AnyDecide
    * the key is in the log.
    */
   readonly root?: RootPlace
-  /** Founds the cluster on your own CA: PEM of the root, or of an intermediate and its root, and PEM or DER of the key. */
+  /**
+   * Founds the cluster with your own CA. `certificates` is the PEM of the root, or of an intermediate and its root.
+   * `privateKey` is the CA's key in PEM or DER.
+   */
   readonly ownCa?: { readonly certificates: string; readonly privateKey: string | Uint8Array }
   /**
    * With `intermediate`, the manager issues the certificates of workers from its own intermediate CA. The manager then
@@ -89,14 +94,14 @@ export interface ManagerOptions<States extends Readonly<Record<string, AnyDecide
   /** The SPIFFE trust domain. Nodes get the SPIFFE ID `spiffe://DOMAIN/node/ID`. */
   readonly trustDomain?: string
   /**
-   * The URL at which verifiers find the keys for the JWTs of tasks, such as `https://id.example`. Serve them there with
-   * `oidc.handler`, or publish `oidc.documents()`. It needs a trust domain. The cluster keeps the URL that a manager has
-   * given last.
+   * The URL at which verifiers find the keys for the JWTs of tasks, such as `https://id.example`. Serve the keys at
+   * that URL with `oidc.handler`, or publish `oidc.documents()`. This option requires a trust domain. The cluster
+   * stores the URL that was set most recently by any manager.
    */
   readonly issuer?: string
   /**
-   * Enables keys that all nodes share to encrypt their traffic; see `node.networkKeys()`. The keys stay enabled from
-   * then on. Docker engines encrypt their overlay networks with them.
+   * Enables keys that all nodes share to encrypt their traffic; see `node.networkKeys()`. The keys then stay enabled
+   * permanently. Docker engines use these keys to encrypt overlay networks.
    */
   readonly networkKeys?: boolean
   /**
@@ -111,7 +116,7 @@ export interface ManagerOptions<States extends Readonly<Record<string, AnyDecide
   readonly maxConnections?: number
   /**
    * The maximum number of unauthenticated connections from one address. The default is 1,024, and 2,048 with `url`.
-   * Raise it if more nodes share one address.
+   * Raise the limit if more nodes share one address.
    */
   readonly maxConnectionsPerAddress?: number
   /** Aborts the start, or closes the manager if it is open. */
@@ -121,7 +126,7 @@ export interface ManagerOptions<States extends Readonly<Record<string, AnyDecide
   readonly [dangerouslyExposeManagerToTheInternet]?: true
 }
 
-/** The options of a manager with any deciders. */
+/** The options of a manager, for any type of the option `state`. */
 export type AnyManagerOptions = ManagerOptions<Readonly<Record<string, AnyDecider>>>
 
 const MANAGER_OPTION_TYPES = {
@@ -158,7 +163,7 @@ const REPLICA_OPTION_TYPES = {
   unlockKey: 'a string or a list of strings?',
 } as const
 
-/** Validates the names and types of the options that a program passes to `openManager`, and returns them. */
+/** Validates the names and types of the options that a program passes to `openManager`, and returns the options. */
 export function validateManagerOptions(options: AnyManagerOptions): AnyManagerOptions {
   const isReplica = isReplicaLog((Object(options) as AnyManagerOptions).log)
   const known = validateOptions('openManager', options, isReplica ? REPLICA_OPTION_TYPES : MANAGER_OPTION_TYPES)

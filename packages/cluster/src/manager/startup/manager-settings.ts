@@ -25,7 +25,7 @@ import type { SharedLog } from './shared-log.ts'
 export type ManagerSettings = ParsedManagerSettings &
   Omit<AnyManagerOptions, keyof ParsedManagerSettings | 'log' | 'managers' | 'token'>
 
-/** The settings that are parsed, have a default, or differ between a program and the command. */
+/** The settings that are parsed, have a default, or differ between a program and the command line. */
 interface ParsedManagerSettings {
   /** The address to listen on; null for a manager without a port of its own. */
   readonly listen: Address | null
@@ -54,11 +54,11 @@ interface ParsedManagerSettings {
   /** Receives the tokens of `tokensFor`, which are not stored. */
   readonly onToken: (token: NewTokenAnswer) => void
   /**
-   * Called once the manager's stored state exists. Returns the unlock key, or null to open without one. With `wait` the
-   * manager stays locked until an operator unlocks it.
+   * Called as soon as the manager's stored state exists. Returns the unlock key, or null to open without one. With
+   * `wait` the manager stays locked until an operator supplies the key.
    */
   readonly unlockKey: (isLocked: boolean) => Uint8Array | 'wait' | null
-  /** The command name that messages use in their instructions. */
+  /** The name of the CLI program, for messages that tell the operator what to run. */
   readonly command: string
   /** Stops the start, or the running manager. */
   readonly signal: AbortSignal
@@ -102,7 +102,10 @@ function parseJoinSettings(
   }
 }
 
-/** Parses a manager's options and fills in the defaults. The command, `openManager` and the testbed all use it. */
+/**
+ * Parses a manager's options and fills in the defaults. The command line, `openManager` and the testbed all use this
+ * function.
+ */
 export function resolveManagerOptions(options: AnyManagerOptions): ManagerSettings {
   const { log = null, managers, token, ownCa, unlockKey, advertise, operatorListen, trustDomain, ...given } = options
   const expose = given[dangerouslyExposeManagerToTheInternet]

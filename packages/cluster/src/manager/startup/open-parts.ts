@@ -30,10 +30,13 @@ export interface LocalManagerPartsOptions extends ExternalRootKey {
   readonly signal: AbortSignal
 }
 
-/** The parts of a manager that need no network. */
+/** The components of a manager that need no network. */
 export type LocalManagerParts = Awaited<ReturnType<typeof openLocalManagerParts>>
 
-/** Opens the store, validates the settings against it, and creates the clock and the parts that issue certificates. */
+/**
+ * Opens the store, and validates the settings against the stored state. Then creates the clock and the components that
+ * issue certificates.
+ */
 export async function openLocalManagerParts(opened: UnlockedManager, options: LocalManagerPartsOptions) {
   const { settings, externalCa, rootSigner, announce, fail, signal } = options
   const { issueFrom, trustDomain } = settings
@@ -75,7 +78,7 @@ export async function openLocalManagerParts(opened: UnlockedManager, options: Lo
     externalCa === null
       ? rootSigner
       : { kind: 'external-ca', ca: externalCaClientFactory(externalCa, () => toClientIdentity(keys.identity())) }
-  // Checks now that the root key is available, not when the first node asks.
+  // The root key is checked now, so that a missing key is detected before the first node asks for a certificate.
   if (rootSigner !== null && requireFoundedAuthority(store.state()).roots[0].privateKey === null)
     await rootSigner.signer(currentRootCertificate(store.state()))
   const onPutOff = ({ code, retryable }: Refusal): void => {

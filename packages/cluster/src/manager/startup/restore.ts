@@ -36,18 +36,19 @@ export interface RestoreOptions {
   /** The path of the backup file. Omit it only to move `directory` into PostgreSQL. */
   readonly file?: string
   /**
-   * The data directory for the restored manager. It must not hold a manager. With `postgresLog`, pass either `file` or
-   * `directory`. The stopped manager in that directory then moves into the database, and can no longer start in the
-   * directory. Destroy the directory afterwards, because it still holds the keys and secrets.
+   * The data directory for the restored manager. The directory must not already hold a manager. With `postgresLog`,
+   * pass either `file` or `directory`. The stopped manager in that directory then moves into the database, and can no
+   * longer start in the directory. Destroy the directory afterwards, because it still holds the keys and secrets.
    */
   readonly directory?: string
   /**
-   * The unlock key under which the backup was made. If an unlocked manager moves into PostgreSQL, this key becomes its
-   * unlock key.
+   * The unlock key under which the backup was made. If a manager without an unlock key moves into PostgreSQL, this key
+   * becomes the manager's unlock key.
    */
   readonly unlockKey: string | Uint8Array
   /**
-   * The digest that `backup` returned. Without it, every backup under this unlock key is accepted, even an older one.
+   * The digest that `backup` returned. Without a digest, every backup under this unlock key is accepted, even an older
+   * one.
    */
   readonly digest?: string
   /**
@@ -59,8 +60,8 @@ export interface RestoreOptions {
 }
 
 /**
- * Parses the digest that `backup` gave. It may be in upper or lower case, in quotes, and in groups with spaces, colons
- * or hyphens between them.
+ * Parses the digest that `backup` returned. The digest may be in upper or lower case, and may be in quotes. Spaces,
+ * colons or hyphens may separate groups of digits.
  */
 export function parseDigest(text: string): Uint8Array {
   const digits = text.replaceAll(/[\s:"'`\u200b-]/g, '').replace(/^0x/i, '')
@@ -79,7 +80,8 @@ function validateRestoreOptions(options: RestoreOptions): RestoreOptions {
     signal: 'an AbortSignal?',
     unlockKey: 'a string or bytes',
   })
-  // An `undefined` digest may come from an unset variable. It must not turn off the check of the digest.
+  // An `undefined` digest may come from an unset variable. That value is refused, so that it does not disable the
+  // digest check.
   refuseUndefinedOptions('restoreManager', options)
   if (log !== undefined) checkHasProperty('restoreManager', 'as log etcdLog(…)', log, 'connect')
   return options
@@ -102,10 +104,10 @@ async function lockDirectory(dataDirectory: string): Promise<(() => void) | null
 
 /**
  * Restores a manager from a backup into a data directory that holds no manager. The manager is locked with the unlock
- * key of the backup. Its log goes into the directory or into an etcd that holds no cluster, wherever the original log
- * was.
+ * key of the backup. The log goes into the directory, or into an etcd that holds no cluster. The location of the
+ * original log does not matter.
  *
- * The whole backup is verified before anything gets its final name.
+ * The whole backup is verified before any restored data is moved to its final location.
  *
  * @throws {@link ClusterError} `ALREADY_FOUNDED`, `CLUSTER_EXISTS`
  */
@@ -163,7 +165,8 @@ async function restoreDirectory(
       }
       const log = await openLog(place)
       const own = await (async () => {
-        // A backup of replicas has the manager's key in its state. That key must now be stored only in the key file.
+        // In a backup of replicas, the manager's key is part of the cluster's state. After the restore, that key must
+        // be stored only in the key file.
         await skipEvictionNumbers(log, { part: 'replicas', command: null })
         return etcd === null ? null : await moveIntoEtcd(log, { etcd, clusterId, nodeId: logId, signal })
       })().finally(log.close)
@@ -175,8 +178,8 @@ async function restoreDirectory(
       }
       rmSync(directory, { recursive: true })
       await save({ [MEMBERSHIP_ENTRY_NAME]: await encodeMembership(own, wrapper) })
-      // The cluster is registered in etcd last, as when it is founded. Data from a crash before this step does not
-      // block the next attempt.
+      // Registering the cluster in etcd is the last step, as for a new cluster. Data from a crash before this step does
+      // not block the next attempt.
       await claimCluster(etcd, clusterId, { signal })
     })
     return { clusterId, nodeId: logId, entries: Number(last.index) }

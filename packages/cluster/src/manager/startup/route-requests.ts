@@ -21,7 +21,10 @@ export interface ManagerLifecycle {
   readonly command: string
 }
 
-/** Routes the requests of operators. Until the manager serves, it answers only `status`, `events` and `unlock`. */
+/**
+ * Routes the requests of operators. Until the manager is unlocked and has started, it answers only `status`, `events`
+ * and `unlock`.
+ */
 export function routeRequests({
   serving,
   isStarting,
@@ -51,7 +54,7 @@ export function routeRequests({
       ),
       defineHandler(unlockManager, async ({ unlockKey }) => {
         if (serving() !== null) throw new ClusterError('NOT_LOCKED', 'the manager is not locked')
-        // One attempt at a time: the log can be opened only once.
+        // Unlock attempts run one at a time, because the log can be opened only once.
         unlocking = unlocking
           .catch(() => undefined)
           .then(async () => {

@@ -25,11 +25,11 @@ import type { UnlockedManager } from './unlocking.ts'
 export interface ServeOptions
   extends Omit<ListenOptions & LocalManagerPartsOptions, 'announce' | 'signal' | 'tunnels'> {
   readonly events: EventStream<ManagerAnnouncement>
-  /** Routes the requests of remote operators. By default they get the manager's operations. */
+  /** Routes the requests of remote operators. By default the requests go to the manager's operations. */
   readonly find?: (path: string) => RequestResponder | undefined
 }
 
-/** Opens the state, and serves nodes and operators until it is closed. */
+/** Opens the cluster's state, and serves nodes and operators until the manager is closed. */
 export async function serveCluster(opened: UnlockedManager, options: ServeOptions): Promise<ServingManager> {
   const { settings, externalCa, events, fail } = options
   const { announce } = events

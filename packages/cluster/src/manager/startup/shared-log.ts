@@ -5,7 +5,7 @@ import type { NewTokenAnswer } from '../../contract/answers/tokens.ts'
 import type { LogEngine, LogMember } from '../ports/engine.ts'
 import type { FoundClusterOptions } from './found.ts'
 
-/** A log that several managers share outside their data directories, and the ways in which a manager gets access. */
+/** A log that several managers share outside their data directories. The methods give a manager access to that log. */
 export interface SharedLog {
   /** Opens a connection, which the caller closes. */
   readonly connect: () => EtcdClient

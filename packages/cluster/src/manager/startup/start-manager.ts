@@ -26,7 +26,7 @@ import { isLocked, openManager, type UnlockedManager } from './unlocking.ts'
 export interface RunningManager {
   /** Returns null while the manager is locked. */
   readonly serving: () => ServingManager | null
-  /** Resolves when the manager is closed: with the error that stopped it, or with null. */
+  /** Resolves when the manager is closed. The value is the error that stopped the manager, or null. */
   readonly ended: Promise<Error | null>
   /** Aborts when the manager begins to stop. */
   readonly signal: AbortSignal
@@ -73,8 +73,8 @@ interface ManagerDirectory {
 }
 
 /**
- * Opens the directory and the operator's socket, which locks it against a second manager. A replica may have no
- * directory.
+ * Opens the directory and the operator's socket. The socket also locks the directory against a second manager. A
+ * replica does not need a directory.
  */
 async function openManagerDirectory(
   directory: string | undefined,
@@ -118,7 +118,7 @@ async function tryStartManager(settings: ManagerSettings): Promise<RunningManage
   const fail = (error: unknown): void => {
     failure ??= asError(error)
     announce({ event: 'failed', code: errorCodeOf(error) ?? 'INTERNAL' })
-    // A manager that cannot store its state, or that was evicted, must not admit any node.
+    // The manager is closed, because a manager that cannot store its state or was evicted must not admit any node.
     close().catch(() => undefined)
   }
   const serve = async (opened: UnlockedManager): Promise<void> => {

@@ -85,8 +85,8 @@ export async function openManager(
     try {
       // One write encrypts the whole key file again, with a derived key that is used for nothing else.
       if (wrapper !== null) await log.rewrap(wrapper)
-      // Opening the log has already recorded the accepted rollback. So every start with the option skips eviction
-      // numbers, in case an earlier start crashed before this step.
+      // Opening the log has already recorded the accepted rollback. So every start with `acceptRolledBackLog` skips
+      // some sequence numbers of eviction lists, in case an earlier start crashed before this step.
       if (anchoring?.[acceptRolledBackLog] !== undefined) await skipEvictionNumbers(log)
     } catch (error) {
       await log.close()

@@ -22,7 +22,7 @@ import { trustDomainPart } from './parts/trust-domain.ts'
 
 /**
  * The parts of the cluster's state. The log stores these names, and a snapshot has the parts in this order. So add a
- * new part at the end, and rename none.
+ * new part at the end, and do not rename a part.
  */
 export const STATE_PARTS = {
   authority: authorityPart,

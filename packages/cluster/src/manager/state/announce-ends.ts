@@ -19,7 +19,7 @@ function nodeRemovedEvents({ before, after, events }: ClusterChange): readonly M
 
 function taskEndedEvents({ before, after, events }: ClusterChange): readonly ManagerAnnouncement[] {
   if (before.tasks === after.tasks) return []
-  // If the task history limit is small, one log entry can both end a task and remove it. The task's last report is then
+  // If the task history limit is small, one log entry can both end and remove a task. The task's last report is then
   // found only in the events.
   const reports = new Map<string, TaskEndState>()
   for (const each of events ?? [])
@@ -34,13 +34,14 @@ function taskEndedEvents({ before, after, events }: ClusterChange): readonly Man
     const task = now ?? old
     if (task === null || (old !== null && hasTaskEnded(old)) || (now !== null && !hasTaskEnded(now))) return []
     const { id: taskId, nodeId, service } = task
-    // The message is left out. It holds the result or the error of a function, which may repeat a secret.
+    // The task's message is left out. The message holds the result or the error of a function, which may contain a
+    // secret.
     const { state, exitCode } = now ?? endOfGone(task)
     return [{ event: 'task-ended', taskId, nodeId, ...(service === undefined ? {} : { service }), state, exitCode }]
   })
 }
 
-/** Announces each node that is removed and each task that ends from now on, whichever manager makes the change. */
+/** Emits an event for each later node removal and each later task end, whichever manager makes the change. */
 export function announceRemovalsAndTaskEnds(store: Pick<ClusterStore, 'onChange'>, announce: Announce): void {
   store.onChange((change) => {
     for (const announcement of [...nodeRemovedEvents(change), ...taskEndedEvents(change)]) announce(announcement)

@@ -28,7 +28,7 @@ import { receiptCommands } from './receipt-commands.ts'
 import type { StatePart } from './state-part.ts'
 import { checkStoredSize } from './stored-size.ts'
 
-/** This type lets the compiler match a part's name with its state, commands and events. */
+/** This type lets the compiler match the name of a state part with that part's state, commands and events. */
 const typedStateParts: {
   readonly [Part in PartName]: StatePart<StatesByPart[Part], CommandsByPart[Part], EventsByPart[Part]>
 } = STATE_PARTS
@@ -54,7 +54,7 @@ const findOlderManager = (
 
 /**
  * Refuses to remove a secret that a service needs, or that is granted to nodes. Otherwise returns the event that
- * deletes the records of the secret's former readers.
+ * deletes the records of the nodes that have read the secret.
  */
 function decideSecretRemoval(state: ClusterState, secretId: string): readonly ClusterEvent[] {
   const [service] = servicesOfSecret(state.services, secretId)
@@ -69,12 +69,14 @@ function decideSecretRemoval(state: ClusterState, secretId: string): readonly Cl
 }
 
 function decideSingleCommand(state: ClusterState, input: ClusterCommand): readonly ClusterEvent[] {
-  // Release 0.1 cannot read receipts. They are skipped, so that no command is refused because of them.
+  // Release 0.1 cannot read receipts. If the cluster has a manager of that release, receipts are skipped, so that they
+  // cause no command to be refused.
   if (input.part === 'receipts' && findOlderManager(state, RECEIPTS_GENERATION) !== null) return []
-  // A manager of an older release may join later, and cannot read absences. They are then tracked only in memory, and
-  // absent nodes can still be removed.
+  // A manager of an older release may join later, and cannot read the events about absent nodes. Absences are then
+  // tracked only in memory, and absent nodes can still be removed.
   if (input.part === 'absences' && findOlderManager(state, TEMPORARY_NODES_GENERATION) !== null) return []
-  // Such a manager must not block the hourly cleanup either.
+  // The cleanup of join rules is skipped if a manager of an older release cannot read its events. Otherwise that
+  // manager would block the whole hourly cleanup.
   if (input.part === 'joinRules' && input.command.type === 'forget-ended')
     return findOlderManager(state, JOIN_RULES_GENERATION) === null ? decideStatePart(state, input) : []
   if (input.part === 'membership') return decideMembership(state, input.command, input.now ?? 0)
@@ -95,7 +97,7 @@ function evolvePart<Part extends PartName>(state: ClusterState, { part, event }:
   return { ...state, storedBytes, [part]: definition.evolve(before, event) }
 }
 
-/** Caches the state that `decide` computed for each event, so that `evolve` can reuse it. */
+/** Caches the state that `decide` computed for each event, so that `evolve` can reuse that state. */
 const stateAfterEventCache = new WeakMap<
   ClusterEvent,
   { readonly before: ClusterState; readonly after: ClusterState }
@@ -106,7 +108,7 @@ export function evolveCluster(before: ClusterState, change: ClusterEvent): Clust
   return cached?.before === before ? cached.after : applyEvent(before, change)
 }
 
-/** Applies an event to its part, and to the other parts that depend on it. */
+/** Applies an event to the state part that owns the event, and to the state parts that depend on that part. */
 function applyEvent(state: ClusterState, change: ClusterEvent): ClusterState {
   if (change.part === 'tokens-kept') return { ...state, tokens: change.state }
   const after = evolvePart(state, change)
@@ -136,8 +138,8 @@ function applyEvent(state: ClusterState, change: ClusterEvent): ClusterState {
 }
 
 /**
- * Refuses events that a manager of the cluster could not read. Release 0.1 loses its state when it skips an event that
- * it does not know.
+ * Refuses events that a manager of the cluster could not read. A manager of release 0.1 loses its state when it skips
+ * an unknown event.
  *
  * @throws {@link ClusterError} `MANAGER_TOO_OLD`
  */
@@ -154,7 +156,10 @@ function checkManagersCanReadEvents(state: ClusterState, events: readonly Cluste
   )
 }
 
-/** Decides the commands in sequence, each on the state that the previous ones produced. All succeed, or none does. */
+/**
+ * Decides the commands in sequence. Each command sees the state that the previous commands produced. Either all
+ * commands succeed, or none does.
+ */
 export function decideCluster(state: ClusterState, commands: readonly ClusterCommand[]): readonly ClusterEvent[] {
   const events: ClusterEvent[] = []
   let current = state

@@ -8,7 +8,10 @@ export type StatesByPart = { readonly [Part in PartName]: StateParts[Part]['init
 export type CommandsByPart = { readonly [Part in PartName]: Parameters<StateParts[Part]['decide']>[1] }
 export type EventsByPart = { readonly [Part in PartName]: Parameters<StateParts[Part]['evolve']>[1] }
 
-/** The durable state of the cluster: the state of each part, all from one log. */
+/**
+ * The durable state of the cluster. The state is divided into parts, such as membership and secrets, which all come
+ * from one log.
+ */
 export interface ClusterState extends StatesByPart {
   /** The size of all secrets and tasks in a snapshot, in bytes. */
   readonly storedBytes: number

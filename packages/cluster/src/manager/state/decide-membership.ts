@@ -26,9 +26,11 @@ const membershipEventTime = (event: MembershipEvent, now: number): number =>
   event.type === 'node-evicted' || event.type === 'role-changed' ? event.at : now
 
 /**
- * Refuses a certificate whose serial number another certificate has. Evicting one would evict both.
+ * Refuses a certificate that has the same serial number as another certificate. Evicting one of the two would evict
+ * both.
  *
- * @param others - The certificates of operators if a node's certificate is checked, and the reverse.
+ * @param others - For a node's certificate, the certificates of operators. For an operator's certificate, the
+ * certificates of nodes.
  * @throws IdentityError `ISSUED_SERIAL_REPEATED`
  */
 function checkSerialIsUnique(book: EvictionBook, serial: string, others: Iterable<LiveCertificate>): void {
@@ -64,7 +66,7 @@ function decideEvictions(
       'the list of evictions has no room for certificates that were merely renewed; the node goes on with the one that it has',
     )
   // A full eviction list must not block an eviction, because managers also check the membership. If not all entries
-  // fit, only the entry for the node is added, without those for its serial numbers.
+  // fit, only the entry for the node is added, without the entries for the node's certificate serial numbers.
   for (const some of [evictions, evictions.filter(({ kind }) => kind === 'node')])
     try {
       return evictionBook.decide(book, { type: 'add', evictions: some })
@@ -74,7 +76,7 @@ function decideEvictions(
   return []
 }
 
-/** Decides a membership command. The evictions that follow from it go into the same log entry. */
+/** Decides a membership command. The resulting evictions go into the same log entry. */
 export function decideMembership(
   parts: MembershipStateParts,
   command: MembershipCommand,
@@ -100,7 +102,7 @@ export function decideMembership(
   return changes
 }
 
-/** Decides an operator command. The evictions that follow from it go into the same log entry. */
+/** Decides a command that changes the operators. The resulting evictions go into the same log entry. */
 export function decideOperators(parts: MembershipStateParts, command: OperatorCommand): readonly ClusterEvent[] {
   const events = operators.decide(parts.operators, command)
   if (command.type === 'record-certificate' && events.length > 0)

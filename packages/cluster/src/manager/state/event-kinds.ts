@@ -4,7 +4,7 @@ import { STATE_PARTS } from './all-parts.ts'
 import type { ClusterEvent } from './cluster-state.ts'
 import type { EventKind } from './state-part.ts'
 
-/** The kinds of events, by the name of the part and the type of the event. */
+/** The kinds of events, by the name of the state part and the type of the event. */
 const EVENT_KINDS_BY_PART = new Map<unknown, ReadonlyMap<unknown, unknown>>(
   Object.entries(STATE_PARTS).map(([name, { kinds }]) => [name, new Map(Object.entries(kinds))]),
 ) as ReadonlyMap<unknown, ReadonlyMap<unknown, EventKind<unknown>>>
@@ -24,7 +24,7 @@ export function requiredGenerationOf(change: ClusterEvent): number {
   return typeof kind.generation === 'number' ? kind.generation : kind.generation(change.event)
 }
 
-/** Whether one of the events revokes or uses up a right. A rollback of the log would restore that right. */
+/** Whether one of the events revokes a right or consumes it. A rollback of the log would restore that right. */
 export const hasRevokingEvent = (events: readonly ClusterEvent[]): boolean =>
   events.some((event) => eventKindOf(event)?.effect === 'takes')
 
@@ -32,7 +32,7 @@ export const hasRevokingEvent = (events: readonly ClusterEvent[]): boolean =>
 export const isSnapshotOnly = (event: ClusterEvent): boolean => eventKindOf(event)?.effect === 'snapshot-only'
 
 /**
- * Yields the events of a log record one by one. A snapshot may hold more than fits into one string.
+ * Yields the events of a log record one by one. A snapshot may be too large for one string.
  *
  * @throws {@link ClusterError} `JOURNAL_UNREADABLE` also for a kind of event that this release does not know. Skipping
  * the event would lose a part of the state.

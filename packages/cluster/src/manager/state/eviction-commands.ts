@@ -4,8 +4,8 @@ import { removeGranteeCommands } from './reader-commands.ts'
 import { withdrawIntermediates } from './withdraw-intermediates.ts'
 
 /**
- * Returns the commands that evict a node. They end its membership, its active tasks with their grants, and the
- * certificates that it has issued.
+ * Returns the commands that evict a node. The commands end the node's membership and active tasks, release the tasks'
+ * grants, and revoke the certificates that the node has issued.
  */
 export function evictionCommands(
   state: ClusterState,

@@ -5,7 +5,7 @@ import { formatAbilities, type NodeAbilities } from '../../contract/abilities.ts
 import { sleepUntilWoken } from '../../system/sleepers.ts'
 import { type GroupedNodeAbilities, readGroupedNodeAbilities } from './shared-abilities.ts'
 
-/** The longest DNS name. A node may report a longer name. */
+/** The maximum length of a DNS name. A node may report a longer host name. */
 const MAX_HOST_CHARS = 253
 
 /** A node's host name and the time of the last contact with it. A field is null if the manager does not know it. */
@@ -26,7 +26,7 @@ export interface PresenceReport {
   readonly version?: string
 }
 
-/** Tracks where nodes are connected: to this manager, or to another manager that reports them. */
+/** Tracks where nodes are connected: to this manager, or to another manager that reports its connected nodes. */
 export interface PresenceTracker {
   /** Returns the node's connection state; undefined if no manager has seen the node yet. */
   readonly get: (nodeId: string) => NodePresence | undefined
@@ -37,21 +37,24 @@ export interface PresenceTracker {
    */
   readonly recall: (nodeId: string, sighting: LastSeen) => void
   /**
-   * Resolves when a host name or a time of last contact may have changed since it last resolved. Only one caller may
-   * use it.
+   * Resolves when a host name or a time of last contact may have changed since the previous call resolved. Only one
+   * caller may use this function.
    */
   readonly untilSighting: Trigger['wake']
   /** Records a node's host name. */
   readonly named: (nodeId: string, host: string) => void
-  /** Records what a node can run, as the node has told this manager. */
+  /** Records what a node can run, according to the node's report to this manager. */
   readonly described: (nodeId: string, abilities: NodeAbilities) => void
-  /** Returns what a node can run; null if that is not known. For a node that is away, it is the last known answer. */
+  /**
+   * Returns what a node can run; null if that is not known. For a disconnected node, the result is the last known
+   * value.
+   */
   readonly abilitiesOf: (nodeId: string) => NodeAbilities | null
   /** Resolves when the signal fires, or when the connection state or the abilities of any node may have changed. */
   readonly untilChange: (signal: AbortSignal) => Promise<void>
   /**
    * Calls the listener with each node whose connection state or abilities may have changed. Null means that any node
-   * may look absent for a while, because another manager or the log has failed.
+   * may wrongly appear as disconnected for a while, because another manager or the log has failed.
    */
   readonly onChange: (listener: (nodeId: string | null) => void) => void
   /**
@@ -65,11 +68,11 @@ export interface PresenceTracker {
   readonly here: () => readonly string[]
   /** Records the report of another manager. Null means that this other manager no longer reports. */
   readonly elsewhere: (managerId: string, report: PresenceReport | null) => void
-  /** The version of another manager; null unless its current report names one. */
+  /** The version of another manager. Null if that manager's current report has no version. */
   readonly versionOf: (managerId: string) => string | null
   /**
-   * Sets the time from which the reports of the other managers are complete. It is infinite while their reports cannot
-   * be received.
+   * Sets the time from which the reports of the other managers are complete. The time is `Infinity` while those reports
+   * cannot be received.
    */
   readonly currentFrom: (at: number) => void
   /** Returns false while this manager may not know all nodes that are connected to other managers. */
@@ -78,7 +81,7 @@ export interface PresenceTracker {
   readonly managerOf: (nodeId: string) => string | null
   /** Whether this manager has a current report from the given other manager. */
   readonly isReporting: (managerId: string) => boolean
-  /** Makes each `watchHere` yield the current list again. */
+  /** Makes each `watchHere` generator yield the current list of connected nodes again. */
   readonly repeat: () => void
   /** Yields the nodes that are connected to this manager, at once and after each change, until the signal fires. */
   readonly watchHere: (options: { readonly signal: AbortSignal }) => AsyncGenerator<readonly string[], void, void>
@@ -199,7 +202,8 @@ export function createPresenceTracker(
       for (const [nodeId, host] of others.get(managerId) ?? [])
         if (!nodes.has(nodeId) && own.get(nodeId) !== 'ready') {
           recall(nodeId, { host: host === '' ? null : host, heardAt: now() })
-          // The node has had a later session than the one that this manager knows.
+          // The stored abilities are dropped, because the node has opened a newer session than the one that this
+          // manager knows.
           abilities.delete(nodeId)
         }
       if (report === null) abilitiesElsewhere.delete(managerId)

@@ -7,7 +7,7 @@ import { indexEntriesOf, type NodeReaderRecord } from './parts/grant-book.ts'
 
 /**
  * For one version of a secret, receipts are recorded for at most this many starts of a node. Otherwise a node that
- * restarts in a loop would displace all other receipts.
+ * keeps restarting would push all other receipts out of the limited list.
  */
 // Limit (Secrets and tasks): starts of a node with receipts for the same version of a granted secret | $ | later starts get none
 const MAX_NODE_STARTS_WITH_RECEIPTS = 10
@@ -17,7 +17,10 @@ export const readersOnNode = ({ grants }: ClusterState, nodeId: string): readonl
   ...valuesOfMap(indexEntriesOf(grants.readersByNode, nodeId)),
 ]
 
-/** Returns the command that records a receipt for a node's reader, or none beyond the limit. */
+/**
+ * Returns the command that records a receipt for a node that reads a secret without a task. Returns no command if the
+ * node has exceeded the limit on recorded starts.
+ */
 export function readerReceiptCommands(
   { secrets }: ClusterState,
   { secretId, nodeId, first, starts }: NodeReaderRecord,
@@ -43,8 +46,8 @@ export function validVersionsSent(
 }
 
 /**
- * Returns the commands that remove a node's grants and reader records. They also add receipts for the versions that
- * were sent to the node and not reported.
+ * Returns the commands that remove a node's grants, and the records of the secrets that the node has read. The commands
+ * also add receipts for the versions that were sent to the node and not reported.
  */
 export const removeGranteeCommands = (state: ClusterState, nodeId: string, at: number): readonly ClusterCommand[] => [
   ...readersOnNode(state, nodeId).flatMap((reader) =>

@@ -2,14 +2,20 @@ import { formatAbilities, type NodeAbilities, parseAbilities } from '../../contr
 
 /**
  * The abilities of the nodes in a manager's report. Each entry has the positions of all nodes with these abilities, so
- * a fleet of equal nodes takes little space.
+ * many identical nodes take little space.
  */
 export type GroupedNodeAbilities = readonly (readonly [abilities: string, positions: readonly number[]])[]
 
-/** Nodes choose their abilities, and must not be able to push the report over its size limit. */
+/**
+ * The size limit for the abilities in a manager's report. Nodes declare their own abilities, and must not be able to
+ * make the report too large.
+ */
 const MAX_ABILITIES_CHARS = 128 * 1024
 
-/** Groups the nodes by their abilities. If not all groups fit, the groups with the most nodes per character stay. */
+/**
+ * Groups the nodes by their abilities. If the groups exceed the size limit, the groups with the most nodes per
+ * character of encoded text are kept.
+ */
 export function groupNodesByAbilities(nodes: readonly (NodeAbilities | null)[]): GroupedNodeAbilities {
   const groups = new Map<string, number[]>()
   for (const [position, abilities] of nodes.entries()) {

@@ -4,7 +4,7 @@ import type { Decider } from '@leastwise/base'
 export type EventKind<Event> =
   | {
       /**
-       * `takes` if the event revokes a right or uses it up, so that a rollback of the log would restore the right.
+       * `takes` if the event revokes or consumes a right, so that a rollback of the log would restore the right.
        * Otherwise `gives`.
        */
       readonly effect: 'gives' | 'takes'
@@ -22,11 +22,12 @@ export interface StatePart<State, Command, Event extends { readonly type: string
   extends Decider<State, Command, Event> {
   /** Returns the fewest events that lead from `initial` to `state`. A snapshot stores these events. */
   readonly history: (state: State) => Iterable<Event>
-  /** Every kind of event of this part. A missing kind does not compile. */
+  /** Every kind of event of this state part. A missing kind causes a compile error. */
   readonly kinds: { readonly [Type in Event['type']]: EventKind<Event & { readonly type: Type }> }
   /**
-   * Returns by how many bytes the event changes the part's size in a snapshot. The sum must never be below the encoded
-   * size, and counts against `MAX_STORED_BYTES`. A part without this function needs a limit of its own.
+   * Returns by how many bytes the event changes this state part's size in a snapshot. The sum over all events must
+   * never be below the encoded size. That sum counts against `MAX_STORED_BYTES`. A state part without this function
+   * needs its own size limit.
    *
    * @param state - The state before the event.
    */

@@ -1,7 +1,7 @@
 import { ClusterError } from '../../errors.ts'
 
 /**
- * The size limit for all secrets and tasks in the log. A snapshot holds 1 GiB. The rest of that is for nodes,
+ * The size limit for all secrets and tasks in the log. A snapshot can hold 1 GiB. The remaining space is for nodes,
  * certificates, tokens and evictions.
  */
 // Limit (Secrets and tasks): all secrets and tasks, as the log holds them | $ | `CLUSTER_FULL`

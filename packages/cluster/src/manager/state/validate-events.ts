@@ -7,15 +7,15 @@ import { decodeEvents, isSnapshotOnly, readEvents } from './event-kinds.ts'
 
 /**
  * Whether an event is allowed in this state. An event in the log only proves that its author had write access. A
- * manager without the root key must not add a root, or found a cluster where one exists.
+ * manager without the root key must not add a root, or create a new cluster in a log that already has one.
  */
 function isEventAllowed({ authority }: ClusterState, change: ClusterEvent): boolean {
   if (change.part !== 'authority') return true
   const { event } = change
   if (event.type === 'authority-founded') return authority.phase === 'unfounded'
   if (event.type === 'lifetime-set' || authority.phase === 'unfounded') return true
-  // A cluster with an imported intermediate accepts no rotation. The root has signed that intermediate, and its key is
-  // in the log. So a reader of the log could use that key to forge a new root.
+  // A cluster with an imported intermediate accepts no root rotation. The root has signed that intermediate, and the
+  // intermediate's key is in the log. So anyone who can read the log could use that key to forge a new root.
   if (event.type === 'rotation-started' && (authority.roots[0].intermediates ?? []).length > 0) return false
   return isRootVouchedFor(authority, event, systemVerifier)
 }
@@ -52,7 +52,7 @@ export function decodeClusterSnapshot(data: Uint8Array): ClusterState {
 }
 
 /**
- * Refuses a state whose root does not descend from the roots that the reader trusted at its last read.
+ * Refuses a state whose root does not descend from the roots that this manager trusted when it last read the log.
  *
  * @throws {@link ClusterError} `ROOT_NOT_VOUCHED`
  */

@@ -16,8 +16,8 @@ const SECOND_MS = 1000
 const PEM_BEGIN_MARKER = '-----BEGIN'
 
 /**
- * Parses certificates, and returns none for invalid PEM. A manager must not be able to block its own removal by writing
- * an invalid certificate into the log.
+ * Parses certificates, and returns an empty list for invalid PEM. A manager must not be able to block its own removal
+ * by writing an invalid certificate into the log.
  */
 function parseIssuers(pem: string): readonly Certificate[] {
   try {
@@ -29,14 +29,16 @@ function parseIssuers(pem: string): readonly Certificate[] {
 }
 
 /**
- * Returns the nodes whose certificate was issued by an intermediate of this manager, except by the intermediate `kept`.
+ * Returns the nodes whose certificate was issued by an intermediate of the given manager. The intermediate `kept` is
+ * excluded.
  */
 function nodesCertifiedByManager(
   { membership }: ClusterState,
   managerId: string,
   kept: string | null,
 ): readonly NodeId[] {
-  // Thousands of nodes share few issuers. The PEM after the leaf is the same string for all nodes of one issuer.
+  // Results are cached by issuer, because thousands of nodes share few issuers. The PEM after the leaf certificate is
+  // the same string for all nodes of one issuer.
   const known = new Map<string, boolean>()
   const isBelow = (above: string): boolean => {
     const seen = known.get(above)
@@ -59,8 +61,8 @@ function nodesCertifiedByManager(
 const NODES_PER_LOG_ENTRY = 1000
 
 /**
- * Whether a node may have issued certificates, which requires that it was a manager. This check avoids a scan of all
- * nodes for each removed worker, and many workers may be removed at once.
+ * Whether a node may have issued certificates. Only a current or former manager can have done so. This check avoids a
+ * scan of all nodes for each removed worker, and many workers may be removed at once.
  */
 function isPossibleCertificateIssuer({ membership }: ClusterState, nodeId: string): boolean {
   const node = nodeOf(membership, nodeId)
@@ -68,9 +70,9 @@ function isPossibleCertificateIssuer({ membership }: ClusterState, nodeId: strin
 }
 
 /**
- * Asks the nodes whose certificates come from a manager's intermediates to renew, in batches. Call it before
- * {@link withdrawIntermediates}. That function writes a single log entry, which then stays small, however many nodes
- * there are.
+ * Asks nodes to renew, in batches, if their certificates come from a manager's intermediates. Call this function before
+ * {@link withdrawIntermediates}. The single log entry of that function then stays small, regardless of the number of
+ * nodes.
  */
 export async function requestRenewalsUnderManager(
   store: ClusterStore,
@@ -91,9 +93,11 @@ export async function requestRenewalsUnderManager(
 
 /**
  * Returns the commands that revoke a former manager's intermediates by serial number. The commands also ask the nodes
- * with certificates from those intermediates to renew. Commit them before the manager is removed from the membership.
+ * with certificates from those intermediates to renew. Commit the commands before the manager is removed from the
+ * membership.
  *
- * @param kept - Serial number of the one intermediate that the manager keeps. Without it the manager no longer issues.
+ * @param kept - Serial number of the one intermediate that the manager keeps. Without `kept`, the manager no longer
+ * issues certificates.
  */
 export function withdrawIntermediates(
   state: ClusterState,

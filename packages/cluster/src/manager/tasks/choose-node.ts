@@ -25,7 +25,9 @@ interface CandidateNode {
 const pickLessLoadedNode = (a: CandidateNode | null, b: CandidateNode): CandidateNode =>
   a === null || b.load < a.load || (b.load === a.load && b.id < a.id) ? b : a
 
-/** Names the ability that a task needs, and the remedy. */
+/**
+ * Returns the text for an error message: the ability that a task needs from a node, and how to provide that ability.
+ */
 function describeWork({ handler, identity, image, spec, timeoutMs }: FieldsRequiringAbilities): string {
   if (image !== undefined) return 'containers; start a worker with --containers'
   if (handler !== undefined) return `the function ${handler}; register it with node.run('${handler}', fn)`
@@ -37,7 +39,10 @@ function describeWork({ handler, identity, image, spec, timeoutMs }: FieldsRequi
   return timeoutMs === undefined ? work : `${work}. A time limit needs a worker of release 0.3 or later`
 }
 
-/** Explains why no node can take a task, by the obstacle that is most likely to end. */
+/**
+ * Returns the error that explains why no node can take a task. If there are several obstacles, the error names the one
+ * that is most likely temporary.
+ */
 function explainWhyNoNodeFits(
   state: ClusterState,
   needs: TaskRequirements,
@@ -67,8 +72,9 @@ function explainWhyNoNodeFits(
 }
 
 /**
- * Returns the node with the fewest tasks among those that can take the task. A node without any function gets a task
- * with a `spec` only as a last resort, and not if a node that has the function is merely full or drained.
+ * Returns the node with the fewest tasks among the nodes that can take the task. A node that has registered no function
+ * gets a task with a `spec` only if no other node fits. Such a node is not chosen if another node has the function and
+ * is only full or drained.
  *
  * @throws ClusterError `NO_NODE_READY`; SecretsError `SECRET_WRONG_ZONE` or `SECRET_WRONG_SERVICE` if no worker may
  * have the task's secrets.
@@ -97,8 +103,8 @@ export function chooseNode(state: ClusterState, needs: TaskRequirements, presenc
 }
 
 /**
- * Validates the node that a task names. The task may wait for a node that is away or full. A worker itself rejects a
- * command or a `spec` that it cannot run.
+ * Validates the node that a task names. The task may wait for a node that is disconnected or full. A worker itself
+ * rejects a command or a `spec` that it cannot run.
  *
  * @throws ClusterError `NO_NODE_READY` if the node is drained, or is known to lack an ability.
  */

@@ -14,16 +14,22 @@ import { checkTaskWork, type TaskWork } from '../state/parts/decide-tasks.ts'
 import type { TaskRecord } from '../state/parts/task-list.ts'
 import { resolveTaskIdentityNames } from './identities/task-names.ts'
 
-/** A validated task that has no id and no node yet. It is plain data. */
+/** A validated task that has no id and no node yet. The object is plain data. */
 export interface ParsedTask extends TaskWork, Pick<TaskRecord, 'service'> {
   readonly references: readonly SourcedSecretReference[]
 }
 
-/** Parses the reference as a node would. The parser is loaded only for a task with an image. */
+/**
+ * Whether a string is a valid image reference, according to the parser that nodes use. The parser is loaded only for a
+ * task with an image.
+ */
 const isImageReference = async (image: string): Promise<boolean> =>
   (await import('@leastwise/trust')).parseImage(image) !== null
 
-/** Validates the work and the service of a request. The state of the cluster is not needed for that. */
+/**
+ * Validates the fields of a task request that describe what to run and for which service. This validation does not need
+ * the cluster state.
+ */
 export async function parseTask(request: Omit<TaskRequest, 'key' | 'nodeId' | 'zone'>): Promise<ParsedTask> {
   const { command = [], secrets = [], handler, image, secretSignal, service, spec, stopGraceMs, timeoutMs } = request
   if (handler !== undefined && !isHandlerName(handler))

@@ -14,7 +14,10 @@ export type FieldsRequiringAbilities = Pick<
   'handler' | 'identity' | 'image' | 'secretSignal' | 'spec' | 'templates' | 'timeoutMs'
 >
 
-/** What a task requires of its node. It is valid for one state of the cluster. */
+/**
+ * The requirements that a task has for its node. They are valid only for the cluster state from which they were
+ * computed.
+ */
 export interface TaskRequirements extends FieldsRequiringAbilities {
   readonly zone?: string | undefined
   /** Returns the error if the node may not have the task's secrets, and otherwise null. */
@@ -22,15 +25,15 @@ export interface TaskRequirements extends FieldsRequiringAbilities {
 }
 
 /**
- * Why a node cannot take a task. `role` also stands for a node that is no member. `away` and `full` are reported only
- * if no other reason is known.
+ * The reason why a node cannot accept a task. `role` is also reported for a node that is not a cluster member. `away`
+ * (not ready) and `full` (at its task limit) are reported only if no other reason is known.
  */
 export type PlacementObstacle = 'role' | 'zone' | 'secrets' | 'drained' | 'unable' | 'away' | 'full'
 
 export type NodePresenceLookup = Pick<PresenceTracker, 'abilitiesOf' | 'get'>
 
 /**
- * Returns what a task requires of its node. A secret that does not exist sets no limit here.
+ * Returns what a task requires of its node. A secret that does not exist does not restrict the choice of node.
  *
  * @param checkSources - Throws if the node may not have the values that the task reads from sources.
  */
@@ -64,7 +67,10 @@ export function taskRequirementsOf(
   }
 }
 
-/** Whether the node would run the task, but without one of its fields. */
+/**
+ * Whether the task has a field that this kind of node does not support. The node would run the task and ignore that
+ * field.
+ */
 export function hasFieldsUnsupportedByNode({ kind }: NodeAbilities, work: FieldsRequiringAbilities): boolean {
   const { handler, image, secretSignal, templates, timeoutMs } = work
   if (kind === 'worker') return false
@@ -72,11 +78,17 @@ export function hasFieldsUnsupportedByNode({ kind }: NodeAbilities, work: Fields
   return image !== undefined && (kind === 'older' || secretSignal !== undefined || templates !== undefined)
 }
 
-/** The fields that {@link hasFieldsUnsupportedByNode} finds for a stock engine, for messages. */
+/**
+ * Describes, for error messages, the task fields that a standard Docker Engine does not support. See
+ * {@link hasFieldsUnsupportedByNode}.
+ */
 export const DOCKER_ENGINE_LIMITS_TEXT =
   'a stock engine runs only images, without templates, secretSignal, identity and time limit'
 
-/** A node without any function may still register the unnamed one, so a task with only a `spec` can wait there. */
+/**
+ * Whether a node can run this work. A node that has no handlers yet accepts a task with only a `spec`, because the node
+ * may still register the unnamed handler.
+ */
 export function canNodeRunWork(abilities: NodeAbilities, work: FieldsRequiringAbilities): boolean {
   const { containers, handlers, programs } = abilities
   if (hasFieldsUnsupportedByNode(abilities, work)) return false
@@ -87,8 +99,9 @@ export function canNodeRunWork(abilities: NodeAbilities, work: FieldsRequiringAb
 }
 
 /**
- * Returns why a node cannot take one more task with these needs, or null if it can. Zone and secrets are decided by the
- * node's record, never by the node's own claim. A stock engine is `unable`: it gets only tasks that name it.
+ * Returns the reason why a node cannot accept one more task with these requirements, or null if the node can. The zone
+ * and secret checks use the node's record in the cluster state, never data that the node reports. A standard Docker
+ * Engine gives `unable`, because it gets only tasks that specify its node id.
  */
 export function findPlacementObstacle(
   state: ClusterState,
@@ -109,6 +122,6 @@ export function findPlacementObstacle(
   return countActiveTasksOnNode(state.tasks, nodeId) >= (abilities?.maxTasks ?? Infinity) ? 'full' : null
 }
 
-/** Whether the node can have functions, and has registered none so far. */
+/** Whether the node supports task handlers but has not registered any yet. */
 export const hasNoHandlersYet = (abilities: NodeAbilities | null): boolean =>
   abilities?.kind === 'worker' && abilities.handlers?.length === 0

@@ -15,8 +15,8 @@ const sortProperties = (_name: string, value: unknown): unknown =>
     : value
 
 /**
- * Returns the key of a request, or null if it has none. Digests are stored, so a later release must compute the same
- * digest for the same request.
+ * Returns the idempotency key of a task request together with a digest of the request; null if the request has no key.
+ * Digests are stored, so a later release must compute the same digest for the same request.
  */
 export function parseTaskKey({ key, nodeId, zone }: TaskRequest, task: ParsedTask): TaskKey | null {
   if (key === undefined) return null

@@ -44,8 +44,9 @@ const OUTPUT_QUIET_PERIOD_MS = 2_000
 export const TIMESTAMP_RESOLUTION_MS = 0.001
 
 /**
- * Yields a task's output until the task has ended. Docker engines never end a followed stream. So the stream is closed
- * when the task has ended and has printed nothing for a while, and one more request gets the rest of the output.
+ * Yields a task's output until the task has ended. Docker engines never end a log stream in follow mode. So this
+ * function closes the stream when the task has ended and has printed nothing for some time. One more request then
+ * fetches the remaining output.
  *
  * @throws SwarmError `OUTPUT_FORGOTTEN`, `OUTPUT_UNREACHABLE`
  */
@@ -81,7 +82,8 @@ export async function* followOutputUntilTaskEnds(
   } finally {
     over.abort()
   }
-  // The stream is also quiet while the node is slow or reconnects.
+  // One more request fetches the remaining output. The stream may have been silent only because the node was slow or
+  // was reconnecting.
   yield* logs.read({ nodeId, taskId: id }, { since: unreadSince, signal })
 }
 

@@ -22,8 +22,8 @@ export interface FollowTaskOptions extends TaskLinesOptions {
 }
 
 /**
- * Yields a task's output as it arrives. It also yields the task itself: at the start, whenever its node disconnects or
- * reconnects, and at the end. If the node is disconnected, it waits for the node.
+ * Yields a task's output as it arrives. The function also yields the task's status: at the start, whenever the task's
+ * node disconnects or reconnects, and at the end. While the node is disconnected, the function waits.
  *
  * @throws ClusterError `NOT_FOUND` if the task or its node is removed before the task ends.
  */

@@ -17,8 +17,9 @@ interface WaitOptions {
 }
 
 /**
- * Waits until the node of a task has been disconnected for `lostAfterMs`. A worker that is stopping also gets the
- * task's grace period. A manager that cannot reach its log knows nothing about the node, and keeps waiting.
+ * Waits until the node of a task has been disconnected for `lostAfterMs`. If the worker is shutting down, the task's
+ * grace period is added to that time. A manager that cannot reach the state log does not know the node's state, and
+ * keeps waiting.
  *
  * @throws ClusterError `NODE_LOST` when the wait ends.
  */

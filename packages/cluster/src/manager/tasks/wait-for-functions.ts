@@ -4,15 +4,21 @@ import type { PresenceTracker } from '../state/presence-board.ts'
 import type { ClusterStore } from '../state/store.ts'
 import { hasNoHandlersYet, type NodePresenceLookup } from './node-fit.ts'
 
-/** The longest wait if no ready node has a function. Other managers report their nodes twice a second. */
+/**
+ * The longest wait while no ready node has a task handler. Other managers report the state of their nodes twice a
+ * second.
+ */
 const FIRST_HANDLER_WAIT_MS = 1_000
-/** The longest wait if a ready node has a function. The wait then only helps to spread the tasks. */
+/**
+ * The longest wait when some ready node already has a task handler. In that case, waiting only helps to spread tasks
+ * over more nodes.
+ */
 const MORE_HANDLERS_WAIT_MS = 100
 
 /**
- * Returns a function that waits for nodes to report their first function. A program may create a task right after its
- * call of `node.run`, and the task must not go to another node that never makes this call. The function waits only once
- * for each node.
+ * Returns a function that waits for nodes to report their first task handler. A program may create a task right after
+ * calling `node.run`. Without the wait, that task could be assigned to another node that never calls `node.run`. The
+ * returned function waits only once for each node.
  */
 export function createHandlerWaiter(
   store: Pick<ClusterStore, 'state'>,

@@ -8,8 +8,8 @@ const affectedTaskIds = ({ tasks: before }: ClusterState, { tasks: after }: Clus
   [...diffMaps(before.byId, after.byId)].map(({ key }) => key)
 
 /**
- * Yields a task at once and after each change, until the signal fires; null if there is no such task. A change wakes
- * only the watchers of its task, however many tasks are watched.
+ * Yields a task's record immediately and after each change, until the signal aborts. Yields null if the task does not
+ * exist. A change of one task wakes only the watchers of that task.
  */
 export async function* watchTask(
   store: Pick<ClusterStore, 'follow'>,

@@ -15,7 +15,7 @@ export interface IncomingRequest {
   readonly proof: string | null
   /** The IP address of the connection; empty if it is not known. */
   readonly address: string
-  /** Returns the whole body, and leaves it in the request for the next reader. */
+  /** Returns the whole body without consuming it. Later code can still read the body from the request. */
   readonly peekBody: (maxBytes: number) => Promise<Uint8Array>
 }
 
@@ -76,7 +76,7 @@ async function peekStreamBody(request: NodeJsRequest, maxBytes: number): Promise
         // The body is put back now, before the stream emits `end` in the next tick. A stream that has data again does
         // not emit `end`.
         request.unshift(body)
-        // Resolves in the next tick, because only then does the stream notice that its listener was removed.
+        // Resolves in the next tick, because the stream detects the removal of the listener only in that tick.
         process.nextTick(resolve, body)
       }
     }
@@ -118,7 +118,8 @@ function fromNodeJsRequest(request: NodeJsRequest): IncomingRequest {
 /** @throws TypeError for anything but a request. */
 export function toIncomingRequest(request: AnyRequest): IncomingRequest {
   if (request instanceof Readable && 'headers' in request) {
-    // Node removes its own listener from an upgraded socket. A reset during the verification would end the process.
+    // Adds an error listener, because Node.js removes its own from an upgraded socket. Without a listener, a connection
+    // reset during the verification would end the process.
     if (Reflect.get(request, 'upgrade') === true) request.socket.on('error', () => undefined)
     return fromNodeJsRequest(request)
   }

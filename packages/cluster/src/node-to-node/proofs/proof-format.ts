@@ -98,7 +98,8 @@ export async function createProofSigner(identity: {
       qsh: hashContent(target.query),
       ...(body === undefined ? {} : { bsh: hashContent(body) }),
     }
-    // `jose` wants an array of its own realm, which Node's encoders do not return under Jest.
+    // The bytes are copied because `jose` requires a `Uint8Array` of its own JavaScript realm. Under Jest, the encoders
+    // of Node.js return arrays of another realm.
     const proof = await new CompactSign(new Uint8Array(Buffer.from(JSON.stringify(claims))))
       .setProtectedHeader(header)
       .sign(key)
@@ -128,7 +129,7 @@ function parseObject(json: Uint8Array): Readonly<Record<string, unknown>> {
 const isCertificateList = (value: unknown): value is readonly string[] =>
   Array.isArray(value) && value.length <= MAX_CERTIFICATES && value.every((one) => typeof one === 'string')
 
-/** Returns the certificates in the first part of a proof. They are not verified yet. */
+/** Returns the certificate chain from the JWT header of a proof. The chain is not verified yet. */
 export function parseChain(header: string): readonly [Certificate, ...Certificate[]] {
   const { typ, alg, jwk, x5c, ...others } = parseObject(Buffer.from(header, 'base64url'))
   if (typ !== PROOF_JWT_TYPE || alg !== PROOF_ALGORITHM || !isCertificateList(x5c) || Object.keys(others).length > 0)

@@ -7,7 +7,8 @@ import type { Refusal } from '../service-types.ts'
 export interface RequestPeer extends Peer {
   /**
    * Aborts when the node is evicted or changes its role, when the certificate of the proof expires or is withdrawn, and
-   * when the verifier is closed. A renewal does not abort it. Use it to close a WebSocket or an endless response.
+   * when the verifier is closed. A certificate renewal does not abort the signal. Use the signal to close a WebSocket
+   * or a streaming response.
    *
    * All requests with one certificate share one signal, so remove your listener when the connection ends.
    * `addAbortSignal(peer.signal, socket)` of `node:stream` does both.
@@ -18,13 +19,16 @@ export interface RequestPeer extends Peer {
 /** Options of {@link RequestVerifier.peerOf}. */
 export interface PeerOfOptions {
   /**
-   * The body as it arrived, if a parser has read it already. A proof without a digest is then refused, unless the body
-   * is empty.
+   * The raw request body. Pass it if a body parser has already read the request. With this option, a proof without a
+   * body digest is refused, unless the body is empty.
    */
   readonly body?: string | Uint8Array
   /** The largest body that `peerOf` reads by itself. The default is 1 MiB. */
   readonly maxBodyBytes?: number
-  /** Called with the reason before `peerOf` returns `null`. An error that it throws is an uncaught exception. */
+  /**
+   * Called with the reason for the refusal before `peerOf` returns `null`. If this callback throws, the error becomes
+   * an uncaught exception.
+   */
   readonly onRefused?: (refusal: Refusal) => void
 }
 
@@ -32,15 +36,15 @@ export interface PeerOfOptions {
 export interface RequestVerifier {
   /**
    * Returns the node that made this request, or `null` if the request has no valid proof. The event `peer-refused`
-   * reports each invalid proof. Pass a request of `node:http`, `node:http2` or Express, that of an `upgrade` event,
-   * `request.raw` of Fastify, or a `Request` of `fetch`.
+   * reports each invalid proof. Pass a request of `node:http`, `node:http2` or Express, the request of an `upgrade`
+   * event, `request.raw` of Fastify, or a `Request` of `fetch`.
    *
    * - **Origin.** The proof must name the option `origin`, or else the origin of a manager's `url`. No header of the
    *   request changes that.
-   * - **Body.** If the proof has a digest, `peerOf` reads the body, checks it, and leaves it in the request for the
-   *   next reader. So call it before a body parser, or pass `body`. Otherwise the request is refused.
-   * - **Once.** A second request with the same proof is refused, and so is a proof from before this verifier started.
-   *   A second call with the same request object is allowed.
+   * - **Body.** If the proof has a digest, `peerOf` reads the body, checks it, and keeps the body readable for later
+   *   code. So call `peerOf` before a body parser, or pass `body`. Otherwise the request is refused.
+   * - **Once.** A second request with the same proof is refused, and so is a proof that was created before this
+   *   verifier started. A second call with the same request object is allowed.
    * - **Time.** A proof is valid for a minute by the manager's clock. If it is dated up to 5 seconds ahead, the call
    *   waits until that time. A node refuses all proofs until it has reached a manager once since its start.
    *

@@ -7,7 +7,7 @@ export interface ProofTarget {
 }
 
 const UNRESERVED_CHARACTER_PATTERN = /^[\w.~-]$/
-/** Matches an escape, or a character that some clients escape and others do not. */
+/** Matches a percent-encoded byte, or a character that only some clients percent-encode. */
 const CHARACTERS_TO_NORMALIZE = /%[\dA-Fa-f]{2}|["'<>[\]^`{|}]/g
 
 function normalizeCharacter(found: string): string {
@@ -17,9 +17,9 @@ function normalizeCharacter(found: string): string {
 }
 
 /**
- * Splits a path with its query, and normalizes the escapes (RFC 3986, section 6.2.2). Dot segments, doubled slashes and
- * escaped slashes are kept. A router takes `/admin/../jobs` for a path below `/admin`, so a proof for `/jobs` must not
- * match it.
+ * Splits a request target into path and query, and normalizes the percent-encoding (RFC 3986, section 6.2.2). Dot
+ * segments, double slashes and encoded slashes are not changed. A router treats `/admin/../jobs` as a path below
+ * `/admin`, so a proof for `/jobs` must not match that path.
  */
 export function parseTarget(base: string, pathAndQuery: string): ProofTarget {
   const normal = pathAndQuery.replace(CHARACTERS_TO_NORMALIZE, normalizeCharacter)
@@ -44,7 +44,8 @@ export function parseRequestUrl(call: string, given: URL | string): ProofTarget 
 }
 
 /**
- * Parses the option `origin`. Each result is an origin, followed by the path that a proxy removes, if there is one.
+ * Parses the option `origin`. Each returned string is an origin. If a proxy removes a path prefix, the string ends with
+ * that prefix.
  *
  * @throws TypeError for a value that is not an HTTP URL, or that has credentials, a query or a fragment.
  */

@@ -27,20 +27,20 @@ export interface ProofSignerRules {
   /** Verifies a chain. The result is cached, so it must not depend on members or evictions. */
   readonly identify: (chain: CertificateChain, roots: RootCertificates) => PeerIdentity
   /**
-   * Throws if the node or its certificate has lost its rights. The result is never cached.
+   * Throws if the node or its certificate is no longer authorized. The result is never cached.
    *
    * @param madeAt - The time of a new proof; null for a request that was accepted earlier.
    */
   readonly judge: (signer: Pick<VerifiedSigner, 'chain' | 'peer'>, madeAt: number | null) => void
 }
 
-/** The nodes whose proofs a verifier has seen. */
+/** Verifies the signers of request proofs, and caches their certificate chains. */
 export interface VerifiedSignerCache {
   /** Verifies the chain and the signature of a proof. */
   readonly verify: (proof: string) => Promise<{ readonly signer: VerifiedSigner; readonly claims: ProofClaims }>
-  /** Returns the signal that aborts when this certificate loses its rights. */
+  /** Returns a signal that aborts when the signer's certificate is no longer authorized. */
   readonly signalOf: (signer: VerifiedSigner) => AbortSignal
-  /** Aborts the signals of the certificates that have lost their rights. */
+  /** Aborts the signal of each certificate that is no longer authorized. */
   readonly recheck: () => void
 }
 

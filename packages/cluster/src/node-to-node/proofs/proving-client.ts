@@ -8,7 +8,10 @@ import { parseRequestUrl } from './proof-url.ts'
 type SigningIdentity = Parameters<typeof createProofSigner>[0]
 
 export interface SigningHttpClientOptions {
-  /** Returns the same object until the node has new credentials. It throws when the node has ended. */
+  /**
+   * Returns the node's signing identity. The result is the same object until the node has new credentials. Throws after
+   * the node has stopped.
+   */
   readonly identity: () => SigningIdentity
   /** Returns the manager's time in epoch milliseconds. */
   readonly now: () => Promise<number>

@@ -19,7 +19,7 @@ const DEFAULT_REPLAY_LIMITS: ReplayLimits = { share: 10_000, leastShare: 32, tot
 
 interface ProofIdBucket {
   readonly ids: Set<string>
-  /** The time of its newest proof. */
+  /** The creation time of the newest proof in this set. */
   newest: number
 }
 
@@ -45,16 +45,18 @@ export interface ReplayGuard {
 }
 
 /**
- * Creates a guard against replayed proofs. When the guard drops some of a node's proof ids, it remembers the time of
- * the newest dropped proof. From then on it refuses that node's proofs up to that time. So no proof is accepted twice,
- * and a new proof is always accepted. If a node sends too many proofs, only its own delayed proofs are refused.
+ * Creates a guard against replayed proofs. When the guard drops some of a node's proof ids, it stores the creation time
+ * of the newest dropped proof. The guard then refuses all proofs that the node created up to that time. So no proof is
+ * accepted twice, and a new proof is always accepted. A node that sends too many proofs causes only its own delayed
+ * proofs to be refused.
  */
 export function createReplayGuard({ share, leastShare, total }: ReplayLimits = DEFAULT_REPLAY_LIMITS): ReplayGuard {
   const nodes = new Map<string, UsedProofs>()
   let size = 0
   let sweptAt = -Infinity
   /**
-   * The time of the newest proof of any node whose whole record was dropped. It matters only if the clock is set back.
+   * The creation time of the newest proof among all nodes whose ids were dropped completely. This value matters only if
+   * the clock is set back.
    */
   let forgotten = -Infinity
 

@@ -36,14 +36,19 @@ export interface RequestVerifierOptions extends ProofSignerRules {
   readonly origins: readonly string[]
   /** The manager's clock. */
   readonly clock: Clock
-  /** Returns when this verifier started, by that clock. It rejects if the manager's time is not known. */
+  /**
+   * Returns the time at which this verifier started, by the manager's clock. Rejects if the manager's time is not
+   * known.
+   */
   readonly startedAt: () => Promise<number>
-  /** Reads the newest entries of the log. It is called before a node is refused as unknown. */
+  /**
+   * Reads the newest entries of the state log. The verifier calls this function before it refuses a node as unknown.
+   */
   readonly catchUp?: () => Promise<void>
   readonly announce: (refused: PeerRefusedEvent) => void
 }
 
-/** {@link RequestVerifier}, with the methods by which its node or manager controls it. */
+/** A {@link RequestVerifier} with additional internal methods for the node or manager that owns the verifier. */
 export interface ManagedRequestVerifier extends RequestVerifier {
   /** Call it when trust, members or evictions change. */
   readonly recheck: () => void
@@ -120,7 +125,8 @@ export function createRequestVerifier(options: RequestVerifierOptions): ManagedR
     try {
       judge(signer, madeAt)
     } catch (error) {
-      // The node may have joined or renewed through another manager just now.
+      // For an unknown node, the state log is read and the check is repeated. The node may have just joined or renewed
+      // its certificate through another manager.
       if (catchUp === undefined || errorCodeOf(error) !== 'PEER_UNKNOWN') throw error
       await catchUp()
       checkProofTime(madeAt, clock.now(), startedAt)
@@ -149,14 +155,14 @@ export function createRequestVerifier(options: RequestVerifierOptions): ManagedR
       const accepted = await accepting
       await checkBody(accepted, request, settings)
       const { signer } = accepted
-      // The node may have been evicted while its body arrived.
+      // The signer is checked again, because the node may have been evicted while the request body was being received.
       judge(signer, null)
       if (signer.roots !== options.roots.present()) options.identify(signer.chain, options.roots.present())
       return createRequestPeer(signer.peer, () => signers.signalOf(signer))
     } catch (error) {
       const [peer, code, { address }] = [toPublicPeer(found.peer), errorCodeOf(error) ?? 'INTERNAL', request]
-      // A request without a proof causes no event, because the application may still accept its former way of
-      // authentication.
+      // A request without a proof emits no event, because the application may still accept an older authentication
+      // method for such requests.
       if (request.proof !== null && !found.isAnnounced)
         announce({ event: 'peer-refused', code, from: address, ...peer })
       found.isAnnounced = true
@@ -181,7 +187,10 @@ interface KnownRequestDetails {
   isAnnounced: boolean
 }
 
-/** The signal is created at its first use, since most requests need none. */
+/**
+ * Creates the peer object of a request. Its abort signal is created at the first access, because most requests do not
+ * use the signal.
+ */
 function createRequestPeer({ nodeId, role, zone }: PeerIdentity, signalOf: () => AbortSignal): RequestPeer {
   let signal: AbortSignal | null = null
   return {

@@ -15,7 +15,10 @@ const COPY_BUDGET_PER_USE_BYTES = 64
 export interface EncodedStateProvider {
   /** The size of the state when it was last measured. */
   readonly size: () => number
-  /** Returns the encoded state at this history; null if it cannot be encoded, or would need a replay. */
+  /**
+   * Returns the encoded state at the given position in the event history. Returns null if the state cannot be encoded,
+   * or if events would have to be replayed to get it.
+   */
   readonly encodedAt: (history: StateHistory) => EncodedState | null
 }
 
@@ -24,7 +27,8 @@ export interface EncodedStateProvider {
  * affects no other copy and no snapshot.
  *
  * Copying for each use would cost time in proportion to the state's size. So a large state is reused, and is checked
- * for changes only from time to time. After the application has changed the copy once, it is checked at every use.
+ * for changes only from time to time. After the application has changed the copy once, the copy is checked at every
+ * use.
  */
 export class StateCopyForReading {
   readonly #replica: StateReplica
@@ -39,7 +43,7 @@ export class StateCopyForReading {
     this.#lender = lender
   }
 
-  /** Whether `evolve` will later change the last value that was returned. */
+  /** Whether the last returned value is shared with a replica, so that a later `evolve` may mutate that value. */
   get isShared(): boolean {
     return this.#copy === null && !this.#wasChanged
   }

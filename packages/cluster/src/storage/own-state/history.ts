@@ -12,8 +12,8 @@ export const FIRST_VERSION = 1
 export type AppStateRecord =
   | { readonly type: 'host-recorded'; readonly event: unknown; readonly version?: number }
   /**
-   * A checkpoint of the state, which occurs only in snapshots. If `state` has lost details, `exact` holds the encoding
-   * of `state-text.ts`.
+   * A checkpoint of the state. This record occurs only in snapshots. If the plain encoding in `state` loses details,
+   * `exact` holds the lossless encoding from `state-text.ts`.
    */
   | { readonly type: 'host-kept'; readonly state: unknown; readonly version?: number; readonly exact?: string }
 
@@ -24,16 +24,16 @@ export const versionField = (version: number): { readonly version?: number } =>
   version === FIRST_VERSION ? {} : { version }
 
 /**
- * One of the application's states at one position of the log. It consists of a checkpoint and the events after it. It
- * holds only strings, so the application's code cannot change it. It can be built without the decider, so a manager
- * that lacks the decider loses no data.
+ * The event history of one application state, up to one position in the log. A history consists of a checkpoint and the
+ * events after that checkpoint. It holds only strings, so application code cannot mutate it. Building a history does
+ * not need the decider, so a manager without the decider loses no data.
  */
 export class StateHistory {
   static readonly EMPTY: StateHistory = new StateHistory(null, '', FIRST_VERSION)
 
   /** The version of the decider that has written the last event. */
   readonly version: number
-  /** Counts the records that this process has seen. */
+  /** The number of records that this process has seen, up to the end of this history. */
   readonly length: number
   /** The last event, encoded. */
   readonly event: string
@@ -84,7 +84,7 @@ export class StateHistory {
     return next
   }
 
-  /** Replaces the events up to here with the state that they produce. */
+  /** Replaces all events of this history with a checkpoint of the state that those events produce. */
   fold(checkpoint: EncodedState): void {
     this.#checkpoint = checkpoint
     this.#before = null
@@ -92,8 +92,8 @@ export class StateHistory {
   }
 
   /**
-   * Searches backwards for the nearest history that `isStart` accepts, or for a checkpoint. Returns that history and
-   * the later ones, oldest first.
+   * Searches backwards for the nearest earlier position that `isStart` accepts or that has a checkpoint. Returns the
+   * `StateHistory` at that position and those at all later positions, oldest first.
    */
   since(isStart: (at: StateHistory, next: StateHistory | undefined) => boolean): {
     start: StateHistory

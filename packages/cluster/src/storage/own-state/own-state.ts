@@ -7,13 +7,16 @@ import type { VersionedDeciders } from './rules.ts'
 import { type EncodedState, encodeState } from './state-text.ts'
 
 /**
- * The size limit for all states of the application. A snapshot holds 1 GiB. Secrets and tasks take up to 640 MiB of it,
- * and the members of the cluster take the rest.
+ * The limit for the total size of all application states. A snapshot can hold 1 GiB. Secrets and tasks use up to 640
+ * MiB of a snapshot, and the cluster's membership data uses the rest.
  */
 // Limit (The log): all states of a host in a manager, or the state of a journal | $ | `STATE_TOO_LARGE`
 export const MAX_STATE_BYTES: number = 256 * 1024 * 1024
 
-/** A checkpoint is due when the time spent in `evolve` is this multiple of the duration of the last checkpoint. */
+/**
+ * A checkpoint is due when the time spent in `evolve`, divided by the duration of the last checkpoint, reaches this
+ * ratio.
+ */
 const EVOLVE_TO_CHECKPOINT_TIME_RATIO = 32
 
 /** The estimated encoding speed. It is used until the first checkpoint has been measured. */
@@ -51,7 +54,7 @@ function toStoredEvent(call: string, event: unknown): unknown {
  *
  * Only `evolve` sees the main replica (the live copy of the state). New events are tested on that replica, and
  * checkpoints are made from it. All other application code gets a {@link StateCopyForReading}. A checkpoint reproduces
- * the state exactly. So the time at which it is made affects performance, but never a result.
+ * the state exactly. So the timing of checkpoints affects performance, but never a result.
  */
 export class AppState {
   readonly #origin: ReplicaContext
@@ -77,7 +80,10 @@ export class AppState {
     if (this.#isEvolving) throw new TypeError(`${call}: evolve cannot use its own state; only return the next state`)
   }
 
-  /** Returns a function that gives the state at a history, for read-only use by one kind of caller. */
+  /**
+   * Returns a function that gives the state at a position in the event history, for read-only use. Each kind of caller
+   * gets its own function.
+   */
   lend(call: string): (history: StateHistory) => { readonly value: unknown; readonly isShared: boolean } {
     const loan = new StateCopyForReading(new StateReplica(this.#origin), {
       size: () => this.#last.size,
@@ -130,7 +136,7 @@ export class AppState {
   }
 
   /**
-   * Applies the events that this process has not written, and makes a checkpoint if one is due.
+   * Applies the events that other processes have written, and makes a checkpoint if one is due.
    *
    * @throws ClusterError `STATE_TOO_NEW`, `STATE_UNREADABLE`.
    */
@@ -141,7 +147,7 @@ export class AppState {
     })
   }
 
-  /** Makes a checkpoint at this history, if its state can be stored. */
+  /** Makes a checkpoint at this position in the event history, if the state at that position can be stored. */
   fold(history: StateHistory): void {
     if (history.before === null) return
     this.#evolving('fold', () =>
@@ -169,7 +175,7 @@ export class AppState {
     this.#evolvedMs += performance.now() - began
   }
 
-  /** Whether the main replica has already applied events that come after this history. */
+  /** Whether the main replica has already applied events that come after the end of `history`. */
   #isPast(history: StateHistory): boolean {
     const { at } = this.#replica
     return at !== null && at.length > history.length
@@ -191,8 +197,8 @@ export class AppState {
   }
 
   /**
-   * The cost of a checkpoint grows with the state. So one is due only after enough events, measured in bytes or in
-   * time.
+   * Whether a checkpoint is due. The cost of a checkpoint grows with the size of the state. So a checkpoint is due only
+   * after enough events, measured by their size or by the time spent applying them.
    */
   #isDue({ bytes }: StateHistory): boolean {
     const { size, historyBytes, tookMs } = this.#last

@@ -8,7 +8,10 @@ export interface ReplicaContext {
   readonly rules: VersionedDeciders
   /** The name of the state, for error messages. */
   readonly name: string
-  /** Recent encoded states, oldest first. They are not checkpoints, because they cannot be stored or were migrated. */
+  /**
+   * Recently encoded states, oldest first. These states are not used as checkpoints, because they either cannot be
+   * stored or are the result of a migration.
+   */
   readonly encoded: Map<StateHistory, EncodedState>
   /** Stored events on which `evolve` has failed, with the error. */
   readonly failed: WeakMap<StateHistory, unknown>
@@ -28,7 +31,7 @@ export class StateReplica {
     this.#origin = origin
   }
 
-  /** The events that the current value includes, as a history; null if this replica holds no value. */
+  /** The event history that the current value was computed from; null if this replica holds no value. */
   get at(): StateHistory | null {
     return this.#held?.at ?? null
   }
@@ -38,7 +41,7 @@ export class StateReplica {
   }
 
   /**
-   * Returns the state at a stored history, converted to the current version of the decider.
+   * Returns the state after all events of a stored history, migrated to the current version of the decider.
    *
    * @throws ClusterError `STATE_TOO_NEW`, `STATE_UNREADABLE`.
    */

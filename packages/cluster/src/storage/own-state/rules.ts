@@ -13,18 +13,20 @@ import { type EncodedState, encodeState } from './state-text.ts'
  *
  * While several managers are updated one at a time:
  *
- * - An updated manager reads the state through `migrate`. The others go on as before.
- * - After its first commit, the others refuse this state with `STATE_TOO_NEW`. They keep its events in their snapshots,
- *   and serve everything else.
+ * - An updated manager reads the state through `migrate`. The other managers continue as before.
+ * - After the first commit of an updated manager, the other managers refuse this state with `STATE_TOO_NEW`. They keep
+ *   the state's events in their snapshots, and all their other functions keep working.
  * - A version above 1 is refused with `MANAGER_TOO_OLD` while a manager runs Leastwise 0.2 or older.
- * - A manager that was opened without the decider keeps its events, too, and cannot replace them by a snapshot.
+ * - A manager that was opened without the decider also keeps the state's events, and cannot replace those events with a
+ *   snapshot.
  *
  * Repairs of a state that release 0.2 has stored:
  *
  * - `STATE_UNREADABLE`: Correct `evolve`, or give `recover` to each manager.
  * - the manager stopped with `log-failed` over a value that cannot be stored: Start it with this release. Then commit
  *   an event that removes the value, or correct `evolve`.
- * - a snapshot has counted events twice: The log cannot tell which. Commit an event that corrects the state.
+ * - a snapshot has counted events twice: The log does not show which events were counted twice. Commit an event that
+ *   corrects the state.
  *
  * `recover` replaces `evolve` for each stored event on which `evolve` fails. It gets the state before the event. New
  * events on which `evolve` fails are still refused.
@@ -63,9 +65,9 @@ import { type EncodedState, encodeState } from './state-text.ts'
  */
 export interface Versioned<State = unknown, Event = never> {
   /**
-   * The version of the decider. The default is 1. Raise it when you add a kind of event or change the shape of the
-   * state. After the first event of a version is stored, lower versions refuse the state with `STATE_TOO_NEW`, and keep
-   * all of its events.
+   * The version of the decider. The default is 1. Increase the version when you add a kind of event or change the shape
+   * of the state. After the first event of a new version is stored, deciders with a lower version refuse the state with
+   * `STATE_TOO_NEW`. All events of the state are still kept.
    */
   readonly version?: number
   /** Converts a state of a lower version. Without this function, that state is used unchanged. */
@@ -85,7 +87,10 @@ export interface Versioned<State = unknown, Event = never> {
   readonly recover?: (state: State, event: Event, error: unknown) => State
 }
 
-/** One version of the application's decider. Its functions throw if the application's function returns no state. */
+/**
+ * One version of the application's decider. Each function wraps an application function, and throws if that application
+ * function returns no state.
+ */
 export interface VersionedDecider {
   readonly version: number
   readonly initial: EncodedState
@@ -102,8 +107,8 @@ export interface VersionedDeciders {
 }
 
 /**
- * Whether the value is a promise. Its rejection is also handled, so that a promise that the application returned by
- * mistake cannot end the process.
+ * Whether the value is a promise. This function also attaches a rejection handler, so that a promise that the
+ * application returned by mistake cannot end the process.
  */
 export function isPromise(value: unknown): boolean {
   if (!isAnyPromise(value)) return false

@@ -3,9 +3,9 @@ import { plainClassOf } from '@leastwise/base'
 /**
  * Encodes an application's value as a string from which an exact copy can be made.
  *
- * The encoding of `plain-data.ts` loses details: an object in two places, undefined fields, -0, `Buffer`, a null
- * prototype. Without these details, a state from a snapshot would behave differently from a state that was computed
- * from its events.
+ * The encoding of `plain-data.ts` loses details: shared references to one object, undefined fields, -0, `Buffer`, a
+ * null prototype. Without these details, a state from a snapshot would behave differently from a state that was
+ * computed from its events.
  */
 
 /** An encoded value, with its size. */
@@ -15,7 +15,7 @@ export interface EncodedState {
    * first item is a type tag.
    */
   readonly text: string
-  /** Whether the encoding of `plain-data.ts` keeps every detail, too. */
+  /** Whether the simpler encoding of `plain-data.ts` can also represent this value without loss. */
   readonly isPlain: boolean
   /** Why `plain-data.ts` cannot encode the value; null if it can. */
   readonly flaw: string | null

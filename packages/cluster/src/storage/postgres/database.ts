@@ -19,7 +19,10 @@ type SqlFunctionName = 'changes' | 'compact' | 'lease' | 'range' | 'txn'
 
 interface ConnectionPools {
   readonly main: PostgresPool
-  /** Leases have a connection of their own, so that they are renewed while all other connections are busy. */
+  /**
+   * The connection for leases. Leases use a separate connection, so that they can be renewed while all other
+   * connections are busy.
+   */
   readonly leases: PostgresPool
   readonly end: () => Promise<void>
 }
@@ -57,8 +60,8 @@ const databaseUnreachableError = (what: string): EtcdLogError =>
 /** The SQLSTATEs that show a missing schema: a missing function, table or table row type, or a missing counter row. */
 const MISSING_SCHEMA_SQLSTATES = ['42883', '42P01', '42704', 'P0002']
 /**
- * The SQLSTATEs of a serialization failure and a deadlock, which roll the call back. Concurrent writes cause the first
- * one if the database's default isolation is `repeatable read` or `serializable`.
+ * The SQLSTATEs of a serialization failure and of a deadlock. Both errors roll the call back. Concurrent writes cause
+ * serialization failures if the database's default isolation level is `repeatable read` or `serializable`.
  */
 const CONFLICT_SQLSTATES = ['40001', '40P01']
 
@@ -75,7 +78,10 @@ function translateLoginError(error: unknown): EtcdLogError | null {
   return null
 }
 
-/** Translates an error of the driver. The result has no cause, because that may hold the connection string. */
+/**
+ * Translates an error of the database driver. The returned error has no `cause`, because the driver's error may contain
+ * the connection string.
+ */
 function translateDriverError(error: unknown): Error {
   if (error instanceof EtcdLogError || error instanceof ClusterError || error instanceof RaftLogError) return error
   const code = errorCodeOf(error) ?? ''
@@ -102,7 +108,7 @@ function translateDriverError(error: unknown): Error {
   )
 }
 
-/** Waits for the work until the signal fires or the time is over. The work itself may go on. */
+/** Waits for a promise until the signal aborts or the timeout expires. The underlying operation is not cancelled. */
 async function awaitWithTimeout<T>(work: Promise<T>, signal: AbortSignal): Promise<T> {
   let end = (): void => undefined
   const over = new Promise<never>((_, reject) => {
@@ -175,7 +181,10 @@ export function openDatabase(
     hasAnswered = true
     return JSON.parse(answer ?? 'null')
   }
-  /** A conflict means that another transaction has won, so the next attempt needs no pause. */
+  /**
+   * Runs a query, and retries without a pause after a conflict. No pause is needed, because a conflict means that the
+   * competing transaction has succeeded.
+   */
   const queryWithRetries = async (name: SqlFunctionName, request: unknown, call: { readonly isOver: boolean }) => {
     for (;;)
       try {

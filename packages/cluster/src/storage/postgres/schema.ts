@@ -1,13 +1,15 @@
 // The tables are a key-value store with the semantics of etcd. `leastwise_keys` has one row for each version of a key,
-// and a null value marks a deletion. The revision is a locked row, because a sequence leaves gaps that stall watches.
+// and a null value marks a deletion. The revision counter is a row that each write locks. A SQL sequence is not used,
+// because it leaves gaps in the numbers, and a gap would block watches.
 //
-// Each call is one statement, so a frozen client holds no lock, and a pooler in transaction mode needs no session.
+// Each call is one statement, so a client that hangs holds no lock. No session state is needed, so a connection pooler
+// in transaction mode works.
 
 /** The SQLSTATEs that the functions raise. */
 export const RAISED_SQLSTATES = { compacted: 'LW001', refused: 'LW002', standby: 'LW003' } as const
 
-// The options of each function, which force the use of indexes. The tables are tiny when a connection plans its
-// statements, and the connection keeps those plans when the tables grow.
+// The settings of each SQL function, which force the planner to use indexes. A connection may plan its statements while
+// the tables are still very small, and keeps those plans when the tables grow.
 const PLPGSQL_FUNCTION_OPTIONS = `LANGUAGE plpgsql
   SET plan_cache_mode = force_generic_plan SET enable_seqscan = off SET enable_bitmapscan = off SET jit = off`
 
@@ -80,8 +82,8 @@ CREATE OR REPLACE FUNCTION leastwise_v1_live(low text, high text, as_of bigint) 
 $$;`
 
 /**
- * The SQL function that begins each write. It takes the lock, ends the expired leases and one revoked lease, and
- * returns the revision.
+ * The SQL function that begins each write. It locks the revision counter, and deletes the expired leases and the lease
+ * given as `revoked`. It returns the revision.
  */
 const LOCK_FUNCTION_SQL = `
 CREATE OR REPLACE FUNCTION leastwise_v1_lock(revoked bigint) RETURNS bigint ${PLPGSQL_FUNCTION_OPTIONS} AS $$
@@ -223,8 +225,9 @@ BEGIN
 END $$;`
 
 /**
- * Limits the functions to their own schema, because a later schema of the search path may hold another cluster. The
- * inlined functions are left out: they use the path of their caller, and an option would prevent the inlining.
+ * Sets the search path of the SQL functions to their own schema, because a later schema in the search path may hold
+ * another cluster. The inlined functions are excluded. They use the search path of their caller, and a `SET` option
+ * would prevent the inlining.
  */
 const PIN_SEARCH_PATH_SQL = `
 DO $$
@@ -239,9 +242,9 @@ BEGIN
 END $$;`
 
 /**
- * The SQL that creates the tables and functions of version 1, all named `leastwise_*`, in the first schema of the
- * search path. It can run again. A replica runs it if the functions are missing. Run it in your own migrations if the
- * replicas' role may not create tables.
+ * The SQL that creates the tables and functions of schema version 1 in the first schema of the search path. All names
+ * begin with `leastwise_`. The SQL is idempotent. A manager replica runs it if the functions are missing. Run it in
+ * your own migrations if the replicas' database role may not create tables.
  */
 export const POSTGRES_SCHEMA: string = [
   // The lock ends with the transaction, so it also works through a pooler.

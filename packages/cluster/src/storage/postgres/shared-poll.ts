@@ -27,7 +27,10 @@ interface Waiting {
 const compactedError = (why: string): EtcdLogError =>
   new EtcdLogError('ETCD_COMPACTED', `${why}; read the newest revision`)
 
-/** Returns the `watch` of a client. All its watches share one query in each interval, until `closed` fires. */
+/**
+ * Returns the `watch` method of a client. All watches of the client share one query per poll interval. Polling ends
+ * when `closed` aborts.
+ */
 export function createSharedPoll(database: PostgresDatabase, closed: AbortSignal): EtcdClient['watch'] {
   const waiting = new Set<Waiting>()
   let isPolling = false
@@ -41,7 +44,8 @@ export function createSharedPoll(database: PostgresDatabase, closed: AbortSignal
     for (const [at, watch] of asked.entries()) {
       const rows = answer.watches[at] ?? []
       if (watch.from <= BigInt(answer.compacted)) watch.reject(compactedError('PostgreSQL no longer has this revision'))
-      // The database was rolled back. This error makes the reader load the newest state, where it detects the rollback.
+      // The database was rolled back to an earlier revision. This error makes the code that follows the log reload the
+      // newest state, and that code then detects the rollback.
       else if (watch.from > next) watch.reject(compactedError('PostgreSQL is at an earlier revision than before'))
       else {
         const covered = watch.from + BigInt(REVISIONS_PER_POLL)

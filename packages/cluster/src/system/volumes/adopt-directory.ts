@@ -26,7 +26,10 @@ const OWN_FILE_NAME_PATTERNS: Readonly<Record<DirectoryOwnerKind, RegExp>> = {
   node: /^(\.?((node|joining|recovery)\.key|evictions|(managers|trust)\.json|tasks\.jsonl|trust-begun)(\..+)?|tasks|worker\.sock)$/,
 }
 
-/** A directory with only these names counts as empty: those of a new volume, and the temporary names of a lock. */
+/**
+ * A directory that contains only these names counts as empty. They are the entries of a new volume and the temporary
+ * files of a lock.
+ */
 const IGNORED_NAME_PATTERN = /^(lost\+found|\.gitkeep|\.keep|\.[\da-f]{8})$/
 
 const PRIVATE_SUBDIRECTORY_NAME = '.leastwise-data'
@@ -39,9 +42,9 @@ const listRelevantNames = (path: string): readonly string[] =>
   readdirSync(path).filter((name) => !IGNORED_NAME_PATTERN.test(name))
 
 /**
- * Returns the directory that holds the state. That is `path`, unless `path` is an empty directory that root owns and
- * all users can write, such as an `emptyDir` of Kubernetes. This user cannot change its permissions, and so uses a
- * subdirectory.
+ * Returns the directory in which the state is stored. This is normally `path`. A subdirectory is used if `path` is
+ * empty, owned by root and writable by all users, such as a Kubernetes `emptyDir`. The current user cannot change the
+ * permissions of such a directory.
  */
 export function resolveDataDirectory(path: string): string {
   const user = process.geteuid?.()
@@ -62,7 +65,10 @@ export function resolveDataDirectory(path: string): string {
   }
 }
 
-/** Refuses a name that another user has created while the directory was open to that user. */
+/**
+ * Refuses a file that belongs to a user other than this user or root. Another user may have created the file while the
+ * directory was writable for others.
+ */
 function checkOwner(path: string, user: number): void {
   const owner = lstatSync(path, { throwIfNoEntry: false })?.uid ?? user
   if (owner !== user && owner !== 0)
@@ -73,8 +79,9 @@ function checkOwner(path: string, user: number): void {
 }
 
 /**
- * Prepares an existing directory of this user or of root for storing keys. It reduces the permissions of the program's
- * own files, and of the directory if that holds nothing else. It warns if the directory stays open to other users.
+ * Prepares an existing directory for storing keys. The directory belongs to this user or to root. The function
+ * restricts the permissions of the program's own files. It also restricts the directory's permissions if the directory
+ * contains no other files. It warns if other users can still access the directory.
  *
  * @throws ClusterError `DATA_DIRECTORY_OPEN` if the directory is not empty and all users can write to it.
  */
@@ -95,7 +102,8 @@ export function adoptDirectory(path: string, program: DirectoryOwnerKind, user: 
     if ((mode & (GROUP_WRITE_BIT | OTHERS_WRITE_BIT)) !== 0)
       for (const name of listRelevantNames(path).filter(isOwn)) checkOwner(join(path, name), user)
   }
-  // The first check leaves a refused directory unchanged. The second finds a file that was added meanwhile.
+  // The owners are checked before and after the `chmod`. The first check ensures that a refused directory is not
+  // changed. The second check finds files that were added in between.
   checkOwners()
   if (isTightened) chmodSync(path, mode & OWNER_BITS)
   checkOwners()

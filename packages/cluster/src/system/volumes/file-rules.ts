@@ -2,9 +2,9 @@ let areRulesStrict = false
 const emittedWarnings = new Set<string>()
 
 /**
- * Sets the rules for directories and key files in this process. Strict rules refuse a missing parent directory or wide
- * permissions, where the default rules correct the problem or warn. Only the command sets strict rules, depending on
- * the name under which it was called.
+ * Sets the rules for directories and key files in this process. Strict rules refuse a missing parent directory and
+ * permissions that are too open. The default rules correct these problems or warn. Only the CLI sets strict rules,
+ * depending on the name of the executable.
  *
  * @returns a function that restores the former rules.
  */

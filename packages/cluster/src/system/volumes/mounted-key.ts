@@ -21,8 +21,8 @@ const isKubernetesProjectedFile = (file: string): boolean =>
   file.split(sep).some((part) => /^\.\.(data$|\d{4}_)/.test(part))
 
 /**
- * Accepts a key file whose permissions are too wide but were set by its mount, and emits a warning. A file that all
- * users can write is never accepted.
+ * Accepts a key file whose permissions are too open because the mount has set them, and emits a warning. A file that
+ * all users can write is never accepted.
  *
  * @param name - What the file is called in the warning.
  */

@@ -4,8 +4,8 @@ import { acquireSocketLock } from '../listen-alone.ts'
 import { workerSocketPath } from '../socket-paths.ts'
 
 /**
- * Locks a data directory against a second worker. That worker would use the same identity and delete the first worker's
- * files.
+ * Locks a data directory, so that no second worker can use it. A second worker would use the same identity and delete
+ * the first worker's files.
  *
  * @param shown - The directory's name in error messages.
  * @param onConnection - Serves other processes of the same node. By default they get no answer.

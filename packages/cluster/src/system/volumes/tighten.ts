@@ -8,8 +8,8 @@ const OTHERS_BITS = 0o007
 const OTHERS_WRITE_BIT = 0o002
 
 /**
- * Whether the group's access should be removed. A mode that lets all users read a file or write a directory is kept, so
- * that the later check refuses it.
+ * Whether the group's permissions should be removed. Returns false for a file that other users can access, and for a
+ * directory that other users can write. Such a mode is left unchanged, so that a later check refuses the path.
  */
 function hasExcessGroupPermissions(found: Stats): boolean {
   if (found.uid !== process.geteuid?.() || (found.mode & GROUP_BITS) === 0) return false

@@ -11,7 +11,10 @@ export interface DirectoryWaitOptions {
   readonly clock?: Clock | undefined
 }
 
-/** Calls `take` until the directory is free. When the time is over, the last refusal is thrown. */
+/**
+ * Calls `take` repeatedly until no other process holds the directory. After the timeout, the last error of `take` is
+ * thrown.
+ */
 export async function retryUntilDirectoryFree<Taken>(
   { waitForDirectoryMs = 0, signal = new AbortController().signal, clock = systemClock }: DirectoryWaitOptions,
   take: () => Promise<Taken> | Taken,

@@ -9,28 +9,36 @@ import type { PulledImage } from './pull-image.ts'
 
 const SECRETS_DIRECTORY = '/run/secrets'
 
-/** The labels by which workers find their containers. No label of a task reaches the engine. */
+/**
+ * The container labels by which workers find their containers. A task's own labels are never sent to the Docker engine.
+ */
 export const OWNER_LABELS = {
   node: 'leastwise.node',
   /** One run of a worker, from its start to its end. */
   run: 'leastwise.run',
   /** The worker's directory of secret files. */
   root: 'leastwise.root',
-  /** The number of the file system in which the worker sees the parent of that directory. */
+  /**
+   * The device number of the file system that holds the parent of the worker's secrets directory, as the worker sees
+   * it.
+   */
   device: 'leastwise.device',
-  /** The kernel's id of this start of the machine. */
+  /** The kernel's boot id, which changes at each restart of the machine. */
   boot: 'leastwise.boot',
   task: 'leastwise.task',
 } as const
 
 export type ContainerOwner = Readonly<Record<Exclude<keyof typeof OWNER_LABELS, 'task'>, string>>
 
-/** These programs have to be the first process of a container, or do the work of one. */
+/**
+ * Matches init programs. Each of them either must run as PID 1 of a container, or already does the work of an init
+ * process.
+ */
 const INIT_PROGRAM_PATTERN = /^(?:catatonit|dumb-init|init|s6-.+|systemd|tini(?:-static)?)$/
 
 export const containerNameOf = (taskId: string, run: string): string => `leastwise-${taskId}-${run}`
 
-/** @throws ClusterError `TASK_INVALID` if the task asks for something that a container does not get. */
+/** @throws ClusterError `TASK_INVALID` if the task requests something that is not supported for containers. */
 export function validateContainerTask({ container, networks }: Task): void {
   const { labels, user, dir, hostname, unsupported = [] } = container
   if (labels[ENV_LABEL] !== undefined) throw secretInVariableError()
@@ -60,7 +68,8 @@ interface ContainerConfigInputs {
 /** Returns the body of the request that creates a task's container. */
 export function toContainerConfig({ id, container, serviceName }: Task, facts: ContainerConfigInputs): object {
   const { image, directory, owner, settings } = facts
-  // Signatures cover the words as one list. So a manager must gain nothing by moving them between the two fields.
+  // `command` and `args` are joined, because a signature covers them as one list. Moving words from one field to the
+  // other must not change what runs.
   const words = [...container.command, ...container.args]
   const ports = settings.ports.filter(({ service }) => service === serviceName)
   const own = {
@@ -86,18 +95,20 @@ export function toContainerConfig({ id, container, serviceName }: Task, facts: C
     },
     AttachStdout: true,
     AttachStderr: true,
-    // The engine would write the output of a health check to its disk.
+    // Health checks are disabled, because the engine would write their output to its disk.
     Healthcheck: { Test: ['NONE'] },
     ExposedPorts: Object.fromEntries(ports.map(({ containerPort }) => [containerPort, {}])),
     HostConfig: {
-      // Unlike `Binds`, this fails if the engine does not see the directory.
+      // `Mounts` is used because, unlike `Binds`, it fails if the directory does not exist for the engine.
       Mounts: [{ Type: 'bind', Source: directory, Target: SECRETS_DIRECTORY, ReadOnly: true }],
       // Output and core dumps may hold secrets, so neither reaches the engine's disk.
       LogConfig: { Type: 'none' },
       Ulimits: [{ Name: 'core', Soft: 0, Hard: 0 }],
-      // After its own restart, an engine would remove the container and leave its anonymous volumes.
+      // `AutoRemove` is off. After an engine restart, it would remove the container but leave the container's anonymous
+      // volumes.
       AutoRemove: false,
-      // Under an init, SIGTERM ends a program without a handler. A signal for new secrets would end it, too.
+      // With the engine's init process, SIGTERM ends a program that has no signal handler. The signal for changed
+      // secrets would also end such a program, so a task with that signal gets no init process.
       Init: !hasOwnInit && container.labels[SIGNAL_LABEL] === undefined,
       SecurityOpt: ['no-new-privileges'],
       CapDrop: ['MKNOD', 'NET_RAW'],

@@ -3,22 +3,28 @@ import { join } from 'node:path'
 import { openTmpfsMount } from '@leastwise/secrets/node'
 import type { DeliveryMount } from '../secrets/delivery-place.ts'
 
-/** No task id starts with a dot, so the outer mount does not list this directory. */
+/**
+ * The name of the subdirectory for the secret files of containers. No task id starts with a dot, so the worker's mount
+ * does not list this subdirectory as a task.
+ */
 const DIRECTORY_NAME = '.containers'
 
 export interface ContainerFileMounts {
-  /** The place for the files of containers. */
+  /** The mount for the secret files of containers. */
   readonly own: DeliveryMount
-  /** The worker's place, which now also lists and wipes the files of containers. Its removal removes both. */
+  /**
+   * The worker's mount, extended to also list and wipe the secret files of containers. Removing this mount also removes
+   * the mount for containers.
+   */
   readonly all: DeliveryMount
   readonly close: () => void
 }
 
 /**
- * Opens the place for the secret files of containers, inside the worker's own. Every user of a container may read those
- * files. So they are in a directory that no other user of the machine can enter.
+ * Opens the mount for the secret files of containers, inside the worker's mount. Every user in a container may read
+ * those files. So the files are in a directory that no other user of the host can enter.
  *
- * @throws SecretsError `NOT_TMPFS` if the worker's place is not in memory.
+ * @throws SecretsError `NOT_TMPFS` if the worker's mount is not in memory.
  */
 export function openContainerFileMounts(outer: DeliveryMount): ContainerFileMounts {
   const inner = openTmpfsMount(join(outer.root, DIRECTORY_NAME), { reach: 'owner' })
@@ -26,7 +32,8 @@ export function openContainerFileMounts(outer: DeliveryMount): ContainerFileMoun
     own: {
       ...inner,
       place: async (...given) => {
-        // systemd may have removed the outer directory. The inner mount validates it again.
+        // The worker's secrets directory is created again, because systemd may have removed it. `inner.place` then
+        // validates the directory.
         mkdirSync(outer.root, { recursive: true, mode: 0o700 })
         return await inner.place(...given)
       },

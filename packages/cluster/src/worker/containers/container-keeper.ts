@@ -2,8 +2,9 @@ import { spawn } from 'node:child_process'
 import type { Socket } from 'node:net'
 
 /**
- * Removes the containers that have a label. It ends when two lists in a row were empty, since the engine may still have
- * been creating a container at the first. It gives up after a minute, or if the directory of the socket is gone.
+ * The source of a program that removes all containers with a given label. The program ends after two consecutive empty
+ * container lists, because the engine may still be creating a container during the first listing. The program also ends
+ * after one minute, or if the directory of the engine's socket no longer exists.
  */
 const CONTAINER_CLEANUP_PROGRAM = `
 const [socketPath, label] = process.argv.slice(1)
@@ -28,19 +29,23 @@ const run = async () => {
 run()`
 
 /**
- * Waits for a line. If the input ends without one, the worker is gone. The program gets a second try, because a
- * supervisor may send SIGTERM to all of the worker's processes just while the program starts.
+ * A shell script that waits for a line on stdin. If stdin ends without a line, the worker has died, and the script runs
+ * the cleanup program. A failed run is repeated once, because a supervisor may send SIGTERM to all of the worker's
+ * processes while the cleanup program is starting.
  */
 const WAIT_FOR_WORKER_EXIT_SCRIPT = `trap '' HUP INT TERM
 read -r released || "$@" || "$@"`
 
-/** A process that removes the containers of a worker when that worker is gone, however it ended. */
+/** A helper process that removes a worker's containers after the worker has exited for any reason. */
 export interface ContainerCleanupProcess {
   /** Ends the process. It first removes the containers if `hasLeftovers` is true. */
   readonly release: (hasLeftovers: boolean) => void
 }
 
-/** Containers are children of the engine, so the kernel does not end them with the worker as it does programs. */
+/**
+ * Starts the process that removes the worker's containers after the worker exits. The kernel ends a worker's programs
+ * together with the worker, but not its containers, which are child processes of the engine.
+ */
 export function startContainerCleanupProcess(socket: string, label: string): ContainerCleanupProcess {
   const program = [process.execPath, '-e', CONTAINER_CLEANUP_PROGRAM, socket, label]
   const keeper = spawn('/bin/sh', ['-c', WAIT_FOR_WORKER_EXIT_SCRIPT, 'leastwise-keeper', ...program], {
@@ -49,7 +54,7 @@ export function startContainerCleanupProcess(socket: string, label: string): Con
     cwd: '/',
     detached: true,
   })
-  // Without a keeper, the next start of the worker removes the containers.
+  // The error is ignored. If the cleanup process cannot start, the worker removes the containers at its next start.
   keeper.on('error', () => undefined).unref()
   // The stream is missing if the process has no free file descriptor.
   const input = keeper.stdin as Socket | undefined

@@ -4,21 +4,21 @@ import { ClusterError } from '../../errors.ts'
 import { validateOptions } from '../../system/options.ts'
 
 /**
- * How a node runs tasks with an `image`. The manager has no say in any of these options.
+ * Options for running tasks that have an `image`. The manager cannot change any of these options.
  *
- * - **The words of a task** replace the command of the image. Its entry point stays, as with `docker run`.
+ * - **The command of a task** replaces the command of the image. The image's entry point is kept, as with `docker run`.
  * - **Rights:** a container has the engine's default capabilities without `NET_RAW` and `MKNOD`, and cannot gain
  *   privileges. It writes no core dumps. The health check of the image does not run.
- * - **Secret files** without `uid`, `gid` and `mode` can be read by every user of the container. With any of them, the
- *   file has the given mode, and belongs to the given user or else to the user of the worker.
+ * - **Secret files** without `uid`, `gid` and `mode` can be read by every user of the container. If any of these is
+ *   set, the file has the given mode, and belongs to the given user or else to the user of the worker.
  * - **The engine's init** is the first process, unless the image has its own init or the task has a `secretSignal`. A
  *   stop sends the stop signal of the image, which is SIGTERM by default.
- * - **A `secretSignal`** goes to the first process of the container. If the worker can see that process, it reports the
- *   task as held back until the process handles the signal.
+ * - **A `secretSignal`** goes to the first process of the container. If the worker can see that process, the worker
+ *   reports the task as held back (`task-held-back`) until the process has a handler for the signal.
  * - **Without content trust** a tag is pulled at each start. If that fails, the engine's image of that tag runs.
  * - **A pull** fails after two minutes without progress. Other tasks start meanwhile.
- * - **While the engine is away,** new tasks are rejected and output is lost. A task fails if its container has not
- *   survived, or after one minute.
+ * - **While the engine is unreachable,** new tasks are rejected and output is lost. A task fails if its container ended
+ *   during the outage, or if the outage lasts one minute.
  * - **A worker in a container** needs `--secrets DIR` with a tmpfs that has the same path on the engine's machine.
  *
  * @example
@@ -46,13 +46,13 @@ export interface ContainerOptions {
   readonly registryAuth?: string
 }
 
-/** A port of the machine that leads to the containers of one service. */
+/** A host port that is forwarded to the containers of one service. */
 export interface PublishedPort {
   readonly service: string
-  /** Empty for all addresses. */
+  /** The host's IP address on which the port is published; empty for all addresses. */
   readonly hostIp: string
   readonly hostPort: string
-  /** With its protocol, such as `3306/tcp`. */
+  /** The container's port with its protocol, such as `3306/tcp`. */
   readonly containerPort: string
 }
 

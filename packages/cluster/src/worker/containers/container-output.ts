@@ -6,8 +6,8 @@ const HEADER_BYTES = 8
 const STDOUT = 1
 
 /**
- * Splits the engine's stream of a container's output into its two parts. Resolves when the stream ends or breaks. The
- * container waits while a part is not read.
+ * Splits the engine's multiplexed output stream into stdout and stderr. Resolves when the stream ends or fails. The
+ * container blocks while stdout or stderr is not being read.
  */
 export async function splitOutput(
   frames: AsyncIterable<Buffer>,
@@ -35,6 +35,7 @@ export async function splitOutput(
       }
     }
   } catch {
-    // The connection is lost. The wait for the container's exit notices that, too.
+    // The error is ignored. The connection is lost, and the code that waits for the container's exit also detects the
+    // loss.
   }
 }

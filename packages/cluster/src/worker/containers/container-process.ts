@@ -1,7 +1,9 @@
 import { readFileSync } from 'node:fs'
 import { constants } from 'node:os'
 
-/** These pass a signal on to their child without a handler of their own. */
+/**
+ * Matches init programs that forward a signal to their child process, although they install no handler for that signal.
+ */
 const SIGNAL_FORWARDING_INIT_PATTERN = /^Name:\s+(?:catatonit|docker-init|dumb-init|tini(?:-static)?)$/m
 
 function readProcessFile(pid: number | string, name: string): string {
@@ -20,18 +22,21 @@ function handlesSignal(pid: number | string, signal: NodeJS.Signals): boolean {
   return ((caught >> BigInt(constants.signals[signal] - 1)) & 1n) === 1n
 }
 
-/** The first process of a container, by the ids of both. */
+/** The first process of a container: the container's id and the process id. */
 export interface ContainerProcess {
   readonly id: string
   readonly pid: number
 }
 
-/** False if the process has ended, and for a worker in another process namespace. */
+/**
+ * Whether this worker can see the container's first process. False if the process has ended, or if the worker runs in
+ * another PID namespace.
+ */
 export const isProcessVisible = ({ id, pid }: ContainerProcess): boolean => readProcessFile(pid, 'cgroup').includes(id)
 
 /**
- * Brings one change of secrets to the first process of a container. Call the result until it returns null. Until then
- * it returns the reason for the delay.
+ * Returns a function that signals one change of secrets to the first process of a container. Call that function
+ * repeatedly until it returns null. Any other result is the reason why the signal is delayed.
  *
  * @param send - Sends the signal through the engine, and resolves to whether the engine has accepted it.
  */
@@ -44,8 +49,8 @@ export function createContainerReloader(
   return () => {
     if (state === 'sent') return null
     if (state === 'due') {
-      // The kernel drops a signal that the first process of a container does not handle. So a worker that cannot see
-      // the process sends the signal anyway.
+      // The kernel discards a signal for which a container's first process has no handler. So sending the signal is
+      // harmless, and a worker that cannot inspect the process sends it without this check.
       if (isProcessVisible(first) && !handlesSignal(first.pid, signal))
         return `the first process of the container does not handle the signal ${signal}`
       state = 'sending'

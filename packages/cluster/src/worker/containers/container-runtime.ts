@@ -16,25 +16,26 @@ import { findRegistryLogin, type RegistryLogin, readRegistryLogins } from './reg
 import { createContainerRemover, createOwnerLabels, isOrphaned, listWorkerContainers } from './remove-containers.ts'
 import { type RunningContainer, runContainer } from './run-container.ts'
 
-/** A task whose image the engine has. */
+/** A container task that is ready to start: its image is present in the engine. */
 export interface PreparedContainer {
   /** The image by its digest, or by the engine's id. */
   readonly image: string
-  /** The place for the task's secret files. They have to be there before `start`. */
+  /** The mount for the task's secret files. The files must be written before `start` is called. */
   readonly mount: DeliveryMount
   readonly start: () => Promise<RunningContainer>
 }
 
 /** Runs the containers of one node. */
 export interface ContainerRuntime {
-  /** The node's place for secret files. It also lists and wipes those of containers. */
+  /** The node's mount for secret files. This mount also lists and wipes the secret files of containers. */
   readonly mount: DeliveryMount
   /** Returns the login for the registry of an image, if the worker has one. */
   readonly loginFor: (image: string) => RegistryLogin | undefined
   /**
    * Validates a task, and pulls its image.
    *
-   * @param image - The reference that admission has verified. Without content trust it is the task's own.
+   * @param image - The image reference that was verified against the operators' signatures. Without content trust, this
+   * is the reference in the task.
    * @param signal - Cancels the pull and the start.
    */
   readonly prepare: (task: Task, image: string, signal: AbortSignal) => Promise<PreparedContainer>
@@ -74,7 +75,8 @@ export async function connectContainerEngine(
     const closed = createSharedAbortController()
     const owner = createOwnerLabels(nodeId, outer.root)
     const remover = createContainerRemover(api, { announce, clock, signal: closed.signal })
-    // The previous process of this node may have created containers while this one waited for the directory.
+    // The containers are listed again. The node's previous process may have created containers while this process was
+    // waiting for the data directory.
     const listed = await listWorkerContainers(api, signal).catch(() => earlier)
     const leftovers = listed.filter((container) => container.node === nodeId || isOrphaned(container, owner))
     await Promise.all(leftovers.map(remover.remove))

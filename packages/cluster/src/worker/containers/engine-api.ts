@@ -48,7 +48,7 @@ export function parseJsonOrNull(text: string): unknown {
   }
 }
 
-/** Shortens an error message of the engine to one line. A registry may have written a part of it. */
+/** Shortens an error message of the engine to one line. The message may contain text from an image registry. */
 export const shortenReason = (message: string): string => message.replace(/\p{C}+/gu, ' ').slice(0, MAX_REASON_CHARS)
 
 export function reasonOf({ status, body }: EngineAnswer): string {
@@ -84,7 +84,10 @@ export async function readEngineAnswer(response: IncomingMessage): Promise<Engin
   return { status: response.statusCode ?? 0, body: parseJsonOrNull(Buffer.concat(chunks).toString()) }
 }
 
-/** The paths have no API version, because no version is served by both old and new engines. */
+/**
+ * Creates a client of the Docker Engine API. The request paths contain no API version, because no single version is
+ * supported by both old and new engines.
+ */
 export function createEngineApi(socketPath: string, clock: Clock): EngineApi {
   const exchange = async <Result>(
     { method, path, query, headers, body, signal }: EngineRequest,
@@ -106,7 +109,8 @@ export function createEngineApi(socketPath: string, clock: Clock): EngineApi {
       return await read(
         await new Promise<IncomingMessage>((resolve, reject) => {
           sent.on('error', reject).on('response', (response) => {
-            // A reader that starts later still sees the error.
+            // The empty listener prevents an unhandled `error` event. Code that reads the response later still gets the
+            // error.
             resolve(response.on('error', () => undefined))
           })
           sent.end(body === undefined ? undefined : JSON.stringify(body))

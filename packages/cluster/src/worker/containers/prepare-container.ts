@@ -23,7 +23,7 @@ export async function connectEngineIfConfigured(
 
 interface PrepareOptions {
   readonly containers: ContainerRuntime | undefined
-  /** The reference to start. It is null if the node has content trust, and admission has verified no image. */
+  /** The image reference to run. Null if the node uses content trust and no image was verified for the task. */
   readonly image: string | null
   readonly post: (taskId: string, state: 'preparing') => void
   readonly signal: AbortSignal

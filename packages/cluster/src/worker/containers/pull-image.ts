@@ -17,9 +17,12 @@ import { type RegistryLogin, registryHostOf } from './registry-logins.ts'
 
 /** An image that the engine has. */
 export interface PulledImage {
-  /** Names the content, by digest or by the engine's id. It is never a tag. */
+  /** The image's digest, or its id in the engine. This is never a tag. */
   readonly reference: string
-  /** The program that the image starts first; null if the words of the task decide that. */
+  /**
+   * The image's entry point program; null if the image has none, so that the task's command decides which program
+   * starts.
+   */
   readonly entryPoint: string | null
   /** The first word of the image's own command. */
   readonly command: string | null

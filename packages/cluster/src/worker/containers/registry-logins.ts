@@ -22,7 +22,10 @@ function parseLogin(entry: unknown): RegistryLogin | null {
   return username === undefined || password === undefined ? null : { username, password }
 }
 
-/** The message omits a user and a password in the entry's name. */
+/**
+ * The error for a registry entry without a password. The message omits any user name and password that the entry's name
+ * contains.
+ */
 const noPasswordError = (host: string): ClusterError =>
   new ClusterError(
     'USAGE',

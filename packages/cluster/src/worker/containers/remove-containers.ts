@@ -10,20 +10,23 @@ import { CONFLICT, type EngineApi, engineRefusedError, fieldOf, isSuccess, NOT_F
 /** A container that some worker has created. */
 export interface WorkerContainer extends ContainerOwner {
   readonly task: string
-  /** The engine's word, such as `running` or `exited`. */
+  /** The container's state as the engine reports it, such as `running` or `exited`. */
   readonly state: unknown
 }
 
 /** Removes containers with their anonymous volumes. A container that runs is killed. */
 export interface ContainerRemover {
-  /** Settles after the first attempt, and never rejects. A failure is announced, and the removal is retried. */
+  /**
+   * Removes a container. Resolves after the first attempt, and never rejects. A failure is reported as an event, and
+   * the removal is retried.
+   */
   readonly remove: (container: Pick<WorkerContainer, 'run' | 'task'>) => Promise<void>
   /** Whether a removal has not succeeded yet. */
   readonly hasPending: () => boolean
 }
 
 const RUN_ID_BYTES = 6
-/** How often and how many times to ask again while the engine itself removes a container. */
+/** The pause between retries, and the maximum number of retries, while the engine is already removing the container. */
 const BUSY_PAUSE_MS = 50
 const MAX_BUSY_ANSWERS = 100
 const FIRST_RETRY_PAUSE_MS = 1_000
@@ -44,7 +47,8 @@ export async function listWorkerContainers(api: EngineApi, signal: AbortSignal):
       boot: label('boot'),
       task: label('task'),
     }
-    // A container also inherits the labels of its image, but not its name.
+    // The container's name is checked too. The labels are not enough, because a container also inherits labels from its
+    // image.
     const names = fieldOf(one, 'Names')
     return Array.isArray(names) && names.includes(`/${containerNameOf(found.task, found.run)}`)
       ? [{ ...found, state: fieldOf(one, 'State') }]
@@ -58,7 +62,7 @@ function readBootId(): string {
   try {
     return readFileSync('/proc/sys/kernel/random/boot_id', 'utf8').trim()
   } catch {
-    // A service may run with a restricted /proc.
+    // The error is ignored, because the worker may run as a system service with restricted access to /proc.
     return ''
   }
 }
@@ -73,9 +77,9 @@ export const createOwnerLabels = (node: string, root: string): ContainerOwner =>
 })
 
 /**
- * Whether the worker of a container is dead: the machine has restarted, or the worker's directory is gone. A starting
- * worker wipes the directories of dead workers. The device is compared, since a worker in another mount namespace has a
- * directory that this one cannot see.
+ * Whether the worker that created a container is dead. This is true if the machine has restarted, or if that worker's
+ * secrets directory no longer exists. (Each worker wipes the directories of dead workers at startup.) The device
+ * numbers are compared too, because the current worker cannot see the directory of a worker in another mount namespace.
  */
 export function isOrphaned({ root, device, boot, state }: WorkerContainer, own: ContainerOwner): boolean {
   if (boot !== own.boot && boot !== '' && own.boot !== '' && state !== 'running') return true

@@ -17,7 +17,7 @@ import {
   readEngineAnswer,
 } from './engine-api.ts'
 
-/** How a container ended. The message is empty unless the engine was away. */
+/** How a container ended. `message` is empty unless the engine was unreachable. */
 export interface ContainerExit extends TaskExit {
   readonly message: string
 }
@@ -53,7 +53,10 @@ const RETRY_PAUSE_MS = 1_000
 // Limit (Secrets and tasks): time that a task outlasts its container engine | 1 minute | the task fails
 const MAX_ENGINE_ABSENCE_MS = 60_000
 const KILLED_EXIT_CODE = 128 + constants.signals.SIGKILL
-/** How long an ended container's output may take. The task's printer has given up on it by then. */
+/**
+ * The longest wait for the remaining output of an ended container. After this time, the code that reads the task's
+ * output has already stopped waiting.
+ */
 const OUTPUT_TIMEOUT_MS = 5_000
 
 const ENDED_DURING_OUTAGE_MESSAGE = 'its container ended while the container engine was away'
@@ -77,7 +80,10 @@ function createContainerConnections({ api, name }: RunOptions, signal: AbortSign
       output.stdout.end()
       output.stderr.end()
     },
-    /** Starts to copy the output. Returns the answer whose body arrives when the container has exited. */
+    /**
+     * Starts to copy the container's output, and sends the engine's `wait` request. Returns the response, whose body
+     * arrives when the container has exited.
+     */
     follow: async (condition: 'next-exit' | 'not-running'): Promise<IncomingMessage> => {
       const exit = await open('wait', { condition })
       const frames = await open('attach', { stream: '1', stdout: '1', stderr: '1' }).catch((error: unknown) => {
@@ -122,7 +128,8 @@ async function waitForExit(
         const state = await link.inspect()
         if (fieldOf(state, 'Running') !== true) {
           const code = fieldOf(state, 'ExitCode')
-          // The engine may have stopped the container itself. So the code 0 does not show that the work is done.
+          // Exit code 0 is reported as null. The engine may have stopped the container during the outage, so 0 does not
+          // prove that the task has finished its work.
           return {
             code: typeof code === 'number' && code > 0 ? code : null,
             signal: null,
@@ -165,11 +172,13 @@ export async function runContainer(options: RunOptions): Promise<RunningContaine
   closed.addEventListener('abort', disconnect)
   const link = createContainerConnections(options, connected.signal)
   const start = async () => {
-    // A cancelled request could still create the container after its removal. So the answer is always awaited.
+    // The create request is never cancelled, and its answer is always awaited. A cancelled request could still create
+    // the container after the worker has tried to remove it.
     const creation = { method: 'POST', path: '/containers/create', query: { name }, body: config } as const
     const created = await api.call({ ...creation, signal: closed }, START_TIMEOUT_MS)
     if (!isSuccess(created.status)) throw engineRefusedError('create the container', created)
-    // The container is followed before it starts, since it may print and end at once.
+    // The worker attaches to the container before starting it, because the container may print output and exit
+    // immediately.
     const exit = await link.follow('next-exit')
     const started = await api.call({ method: 'POST', path: `/containers/${name}/start`, signal }, START_TIMEOUT_MS)
     if (!isSuccess(started.status)) throw engineRefusedError('start the container', started)
@@ -187,7 +196,8 @@ export async function runContainer(options: RunOptions): Promise<RunningContaine
   let isKilled = false
   const kill = async (): Promise<void> => {
     isKilled = true
-    // The task ends now also if the engine is away. The removal, which is retried, kills the container then.
+    // The task ends now, even if the engine is unreachable. In that case, the retried removal kills the container
+    // later.
     if (!(await link.send('SIGKILL'))) waiting.abort()
   }
   const terminate = async (): Promise<void> => {

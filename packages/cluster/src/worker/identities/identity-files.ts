@@ -3,7 +3,10 @@ import type { Task } from '@leastwise/swarm'
 import { IDENTITY_LABEL } from '../../contract/labels.ts'
 import { type AssignedIdentity, listIdentityFiles, parseAssignedIdentity } from '../../contract/tasks/task-identity.ts'
 
-/** The worker delivers identity files as it does secrets, under ids that no secret of a cluster has. */
+/**
+ * The prefix of the ids of identity files. The worker delivers identity files in the same way as secrets. No cluster
+ * secret has an id with this prefix.
+ */
 const ID_PREFIX = 'leastwise-identity-'
 
 export const identityValueId = (position: number): string => `${ID_PREFIX}${position}`

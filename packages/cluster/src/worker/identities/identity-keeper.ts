@@ -13,7 +13,7 @@ import { type Credential, requestCredential, wipeCredential } from './identity-r
 /** The values that a task's files are made from. */
 export interface TaskFileValues {
   readonly reader: SecretReader
-  /** Returns the versions of the values that the reader returns now. */
+  /** Returns the current version of each value, by id. */
   readonly versions: () => ReadonlyMap<string, number>
 }
 
@@ -29,11 +29,14 @@ export interface TaskIdentityRenewer {
   readonly open: (task: Task, secrets: TaskFileValues, signal: AbortSignal) => Promise<TaskFileValues>
   /** Resolves when no file of the task is due for its renewal. Throws as `open` does. */
   readonly whenFresh: (taskId: string, signal: AbortSignal) => Promise<void>
-  /** Call it when the manager has sent a started task again. Its keys may have changed. */
+  /**
+   * Call it when the manager has sent a new assignment for a running task. The keys that sign the task's identity may
+   * have changed.
+   */
   readonly update: (task: Task) => void
   /** Ends the renewals of a task, and wipes its values. */
   readonly close: (taskId: string) => void
-  /** Closes every task, also one that could not be killed. */
+  /** Stops the renewals and wipes the values of every task, including tasks that could not be killed. */
   readonly clear: () => void
 }
 
@@ -49,7 +52,7 @@ interface IdentityFileState {
   readonly file: IdentityFile
   credential: Credential | null
   version: number
-  /** The keys that the manager has named since the last request; null if it has named none. */
+  /** The key id that the manager has assigned since the last request; null if the manager has assigned none. */
   wantedKeyId: string | null
   /** The error of the last request; null if that request succeeded. */
   failure: unknown
@@ -58,17 +61,23 @@ interface IdentityFileState {
 interface TaskIdentityState {
   readonly files: readonly IdentityFileState[]
   readonly over: AbortController
-  /** The renewals of the task, while they wait. */
+  /** The callbacks that wake the task's waiting renewal loops. */
   readonly renewals: Set<() => void>
-  /** The start of the task, while it waits for the files. */
+  /** The callbacks that wake the code that waits for the identity files before it starts the task. */
   readonly starts: Set<() => void>
 }
 
 const FIRST_RETRY_PAUSE_MS = 500
 const MAX_RETRY_PAUSE_MS = 10_000
-/** After a rotation all files are due at once. Their requests must not delay the node's heartbeats. */
+/**
+ * The maximum number of concurrent identity requests. After a key rotation, all identity files are due for renewal at
+ * the same time. The requests must not delay the node's heartbeats.
+ */
 const MAX_OPEN_REQUESTS = 8
-/** The suffix of the id under which a private key is masked. No file has that id. */
+/**
+ * The suffix of the id under which a private key is registered for masking in the task's output. No identity file has
+ * an id with this suffix.
+ */
 const KEY_SUFFIX = '.key'
 
 function wakeAll(sleepers: ReadonlySet<() => void>): void {
@@ -231,7 +240,10 @@ export function createTaskIdentityRenewer({
   }
 }
 
-/** An invalid label of one task must not fail a whole set of assignments. */
+/**
+ * Returns the key id in a task's identity label, or an empty string. An invalid label does not throw, because one task
+ * must not make a whole assignment set fail.
+ */
 function readKeyId(task: Task): string {
   try {
     return readAssignedIdentity(task)?.keyId ?? ''
@@ -240,7 +252,10 @@ function readKeyId(task: Task): string {
   }
 }
 
-/** The end of a session aborts a request with an error that has no code. */
+/**
+ * Returns the code and the message for a failed identity request. An error without a code is reported as
+ * `MANAGER_UNREACHABLE`, because the end of a session aborts requests with such an error.
+ */
 function describeFailure(error: unknown): { readonly code: string; readonly message: string } {
   const { code, message } = toPublicError(error)
   const reason =

@@ -5,10 +5,13 @@ import { type AskForTaskIdentity, SwarmError } from '@leastwise/swarm'
 import type { IdentityFile } from '../../contract/tasks/task-identity.ts'
 import { ClusterError } from '../../errors.ts'
 
-/** The content of an identity file. The owner wipes its secrets. */
+/** The content of an identity file. The code that holds this object must wipe the `Secret` values in it. */
 export interface Credential {
   readonly content: Secret
-  /** The encoded private key inside the content, which a program may print alone. Null for a JWT. */
+  /**
+   * The encoded private key that is part of `content`; null for a JWT. It is kept separately because a program may
+   * print the key without the rest of the file.
+   */
   readonly privateKey: Secret | null
   readonly keyId: string
   /** The time of the request, by this node's clock. */
@@ -29,7 +32,10 @@ function toRefusalError(code: string): Error {
   return new ClusterError('TASK_INVALID', `the manager issues no identity for the task (${reason}); check its options`)
 }
 
-/** A manager must not be able to put other text into a file of signed work. */
+/**
+ * The error for an answer that is not the task's identity. Answers are validated so that a manager cannot write
+ * arbitrary text into a file of a signed task.
+ */
 const wrongIdentityAnswerError = (): Error =>
   new ClusterError('TASK_INVALID', 'the manager has sent something other than the identity of the task; check it')
 
@@ -48,7 +54,7 @@ function checkCertificate(text: string, publicKey: Uint8Array): string {
     const certificate = parseCertificate(text)
     if (Buffer.compare(certificate.publicKey, publicKey) === 0) return certificate.pem
   } catch {
-    // The error below covers this case.
+    // The parse error is ignored, because the function throws its own error below.
   }
   throw wrongIdentityAnswerError()
 }

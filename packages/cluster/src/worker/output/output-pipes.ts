@@ -14,12 +14,15 @@ export interface OutputPipes extends Disposable {
   readonly stdio: readonly ['ignore', number, number]
 }
 
-/** The file mode of a pipe. The pipe is unlinked at once, so only a process that has it open can open it again. */
+/**
+ * The file mode of a named pipe. The pipe's path is removed immediately, so only a process that already has the pipe
+ * open can reopen it.
+ */
 const PIPE_MODE = '622'
 
 /**
- * Opens real pipes. Node's pipes are sockets, which cannot be opened by path, so a command that writes to /dev/stderr
- * would fail.
+ * Opens operating system pipes for a command's output. The "pipes" of Node.js are sockets, which cannot be opened by
+ * path. With those sockets, a command that writes to /dev/stderr would fail.
  */
 export async function openOutputPipes(): Promise<OutputPipes> {
   const directory = await mkdtemp(join(tmpdir(), 'leastwise-output-'))

@@ -158,7 +158,7 @@ export function createOutputStore(now: () => number): OutputStore {
       return {
         write: (stream, data) => {
           const block = blockWithRoom(kept, PIECE_HEADER_BYTES + data.length)
-          // Timestamps are unique, because a reader uses them as its position.
+          // Each timestamp is made unique, because clients that read the output use timestamps as their read position.
           kept.lastAt = Math.max(toMicroseconds(now()), kept.lastAt + 1)
           block.bytes[block.used] = stream === 'stdout' ? 0 : 1
           block.bytes.writeDoubleLE(kept.lastAt, block.used + 1)

@@ -3,9 +3,12 @@ import { MAX_MESSAGE_CHARS, truncateTaskMessage } from '../../contract/task-mess
 
 /** Masks secrets in a stream, even when a secret is split across chunks. */
 export interface SecretMask {
-  /** Returns the bytes that are safe to show. A possible prefix of a secret is held back until the next chunk. */
+  /**
+   * Returns the bytes that are safe to show. Trailing bytes that may be the start of a secret are buffered until the
+   * next chunk.
+   */
   readonly next: (printed: Uint8Array) => Uint8Array
-  /** Returns the bytes that were held back. An incomplete prefix of a secret is shown. */
+  /** Ends the stream, and returns the buffered bytes. Bytes that match only the start of a secret are not masked. */
   readonly end: () => Uint8Array
 }
 
@@ -13,8 +16,9 @@ export interface SecretMask {
 const MASK_REPLACEMENT = Buffer.from('***')
 const EMPTY_BUFFER = Buffer.alloc(0)
 /**
- * For a longer secret, only a prefix of this length is searched for. The mask then continues for as long as the
- * following bytes match the secret. So at most this many bytes of output are held back.
+ * The maximum length of the prefix of a secret that is searched for in the output. After the prefix of a longer secret
+ * is found, the following bytes are masked for as long as they match the secret. So at most this many bytes of output
+ * are buffered.
  */
 const MAX_PREFIX_BYTES = 4096
 /** Whitespace around a secret is ignored, because programs often drop or change its line ending. */
@@ -39,7 +43,10 @@ function buildFallbackTable(word: Uint8Array): Uint16Array {
 /** All tasks with the same secret share one table. A table takes two bytes for each byte of the prefix. */
 const fallbackTableCache = new WeakMap<Secret, Uint16Array>()
 
-/** Searches a stream of chunks for one secret. The finder returns how many trailing bytes may be a prefix of it. */
+/**
+ * Returns a function that searches a stream of chunks for one secret. That function returns the number of trailing
+ * bytes that may be the start of the secret.
+ */
 function createSecretFinder(secret: Secret): (bytes: Buffer, found: OnSecretFound) => number {
   const [from, to] = secret.expose((bytes) => [
     bytes.findIndex((byte) => !WHITESPACE_BYTE_VALUES.has(byte)),
@@ -71,7 +78,10 @@ function createSecretFinder(secret: Secret): (bytes: Buffer, found: OnSecretFoun
   return (bytes, found) => secret.expose((value) => look(value.subarray(from, to), bytes, found))
 }
 
-/** Creates a mask for one stream. The list may change later. A secret must not be wiped while it is in the list. */
+/**
+ * Creates a mask for one output stream. The array `secrets` may change later. A secret must not be wiped while it is in
+ * that array.
+ */
 export function createSecretMask(secrets: readonly Secret[]): SecretMask {
   const finders = new WeakMap<Secret, ReturnType<typeof createSecretFinder>>()
   const finderFor = (secret: Secret): ReturnType<typeof createSecretFinder> => {
@@ -123,7 +133,10 @@ export function createSecretMask(secrets: readonly Secret[]): SecretMask {
   }
 }
 
-/** At most this many characters of a message are read. That fits a secret of the largest size and the text after it. */
+/**
+ * The maximum number of characters of a message that are scanned for secrets. The limit is large enough for a secret of
+ * the maximum size and the text that follows the secret.
+ */
 const MAX_SCANNED_MESSAGE_CHARS = 1024 * 1024
 
 /** Masks a result or an error, and then cuts it to the length that the manager keeps. */
@@ -131,7 +144,7 @@ export function maskMessage(secrets: readonly Secret[], message: string): string
   if (message === '') return message
   const mask = createSecretMask(secrets)
   const shown = mask.next(Buffer.from(message.slice(0, MAX_SCANNED_MESSAGE_CHARS)))
-  // If the message was truncated, the bytes that the mask holds back are dropped. They may be the first part of a
+  // If the message was truncated, the bytes that the mask still buffers are dropped. Those bytes may be the start of a
   // secret.
   const bytes = Buffer.concat([shown, message.length > MAX_SCANNED_MESSAGE_CHARS ? EMPTY_BUFFER : mask.end()])
   return truncateTaskMessage(bytes.toString('utf8', 0, 4 * MAX_MESSAGE_CHARS))

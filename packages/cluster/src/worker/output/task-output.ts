@@ -5,7 +5,10 @@ import type { Secret } from '@leastwise/secrets'
 import type { OutputWriter } from './output-store.ts'
 import { createSecretMask, maskMessage } from './secret-mask.ts'
 
-/** How long an ended task waits for its remaining output, or for a slow reader. */
+/**
+ * After a task has ended, how long the worker waits for the task's remaining output, or for a slow consumer of that
+ * output.
+ */
 const OUTPUT_DRAIN_TIMEOUT_MS = 2_000
 
 /** A line is stored when it ends, or when it reaches this size. */
@@ -13,7 +16,7 @@ const MAX_LINE_BYTES = 16_384
 const LINE_FEED = 10
 const MAX_UTF8_CHARACTER_BYTES = 4
 
-/** Passes the output of one task's programs to its readers. */
+/** Collects the output of one task's programs, and passes it to the consumers of that output. */
 export interface TaskOutputForwarder {
   /** Reads a program's output until the streams close. */
   readonly take: (program: Readonly<Record<'stderr' | 'stdout', Readable | null>>) => void

@@ -2,14 +2,15 @@ import type { Socket } from 'node:net'
 import { isUint8Array } from 'node:util/types'
 import { MAX_EVICTION_VIEW_BYTES } from '@leastwise/identity'
 
-// A frame has the length of its JSON and the length of its bytes, four bytes each, then the JSON, then the bytes. Keys
-// and secrets stay out of the JSON, because a string cannot be wiped.
+// The size of a frame header. A frame consists of the length of its JSON (4 bytes), the length of its binary data (4
+// bytes), the JSON, and the binary data. Keys and secrets are sent only in the binary data, because a string cannot be
+// wiped.
 const HEAD_BYTES = 8
 /** The size limit of a frame. The largest message is the one with a list of evictions. */
 const MAX_FRAME_BYTES = MAX_EVICTION_VIEW_BYTES + 1024 * 1024
 /**
- * A process is disconnected when this many bytes wait for it, because it has stopped reading. It gets the current state
- * when it connects again.
+ * The limit on unsent bytes for one process. At this limit, the process is assumed to have stopped reading, and is
+ * disconnected. The process gets the current state when it reconnects.
  */
 const MAX_UNSENT_BYTES = 2 * MAX_FRAME_BYTES
 

@@ -11,14 +11,17 @@ import type { NodeMirror } from './node-mirror.ts'
 import { createSecretServer, type SecretServer } from './shared-secrets.ts'
 
 /**
- * The events that every process of the node announces. All other events concern the session and the tasks, which only
- * the holder has.
+ * The events that every process of the node emits. All other events are about the manager session and the tasks, and
+ * only the process that holds the session emits them.
  */
 const EVENTS_FOR_ALL_PROCESSES: ReadonlySet<NodeAnnouncement['event']> = new Set(['evicted', 'renewed', 'trust-bundle'])
 
 /** Sends the state of the node to the `NodeMirror` of this process, and to each of the node's other processes. */
 function createNodeStatePublisher(mirror: NodeMirror) {
-  /** The first entry is the identity, which a mirror needs before the rest. */
+  /**
+   * The latest update of each type. The first entry is the identity, because a `NodeMirror` needs the identity before
+   * any other update.
+   */
   const latest = new Map<NodeStateUpdate['type'], NodeStateUpdate>()
   const receivers = new Set([mirror.take])
   const sockets = new Set<Socket>()
@@ -60,8 +63,8 @@ function createNodeStatePublisher(mirror: NodeMirror) {
       publish(update)
     },
     close: (): void => {
-      // `destroySoon` still sends the last messages to a follower that is reading. A follower that is not reading
-      // connects to the next holder later.
+      // `destroySoon` still sends the last messages to each process that is reading its socket. A process that is not
+      // reading connects later to the next process that holds the session.
       for (const socket of sockets) socket.destroySoon()
     },
   }
@@ -70,7 +73,7 @@ function createNodeStatePublisher(mirror: NodeMirror) {
 /**
  * Runs the node in this process, and serves the other processes, until the node ends.
  *
- * @throws ClusterError `ALREADY_RUNNING` if another process was faster.
+ * @throws ClusterError `ALREADY_RUNNING` if another process has locked the node's directory first.
  */
 export async function runAsSessionHolder(settings: NodeSettings, mirror: NodeMirror): Promise<'evicted' | 'stopped'> {
   const { accept, publish, update, setSecrets, close } = createNodeStatePublisher(mirror)
@@ -93,7 +96,8 @@ export async function runAsSessionHolder(settings: NodeSettings, mirror: NodeMir
     return await runNode({
       ...settings,
       waitForDirectoryMs: 0,
-      // An open node whose identity is gone was removed. It must not join as a new node.
+      // If a node was already open and its stored identity no longer exists, the node was removed from the cluster. The
+      // node must not join again as a new node.
       token: (need) => {
         if (knownId !== null && need === undefined) throw evictedError(settings)
         return settings.token(need)

@@ -8,16 +8,19 @@ import type { NodeAnnouncement } from '../../contract/events.ts'
  */
 export const PROTOCOL_VERSION = 1
 
-/** A change of the node's state. A new follower gets the last one of each type. */
+/** A change of the node's state. A process that has just connected gets the latest update of each type. */
 export type NodeStateUpdate =
   | { readonly type: 'identity'; readonly credentials: NodeCredentials }
-  /** `view` is the form of the file `evictions`. */
+  /** `view` is encoded in the same format as the file `evictions`. */
   | { readonly type: 'evictions'; readonly view: Uint8Array }
   | { readonly type: 'former-roots'; readonly drain: boolean }
   | { readonly type: 'clock'; readonly skew: ClockSkew | null }
   | { readonly type: 'network-keys'; readonly keys: readonly NetworkKey[] }
 
-/** The outcome of a request for a secret. Without `value` and `error`, the holder is closing. */
+/**
+ * The answer to a request for a secret. If both `value` and `error` are absent, the process that holds the session is
+ * closing.
+ */
 export interface SecretAnswer {
   readonly type: 'secret'
   readonly id: number
@@ -30,17 +33,20 @@ interface Hello {
   readonly protocol: number
 }
 
-/** What the process that holds the session sends. */
+/** A message from the process that holds the node's session to another process of the node. */
 export type SessionHolderMessage =
   | Hello
   | SecretAnswer
   | NodeStateUpdate
   | { readonly type: 'event'; readonly event: NodeAnnouncement }
 
-/** `get` asks for one value. `next` begins a watch, or asks for its next value. `cancel` ends either. */
+/**
+ * A request for a secret. `get` asks for one value. `next` begins a watch, or asks for the next value of a watch.
+ * `cancel` ends a `get` or a watch.
+ */
 export type SecretRequest =
   | { readonly type: 'get' | 'next'; readonly id: number; readonly name: string }
   | { readonly type: 'cancel'; readonly id: number }
 
-/** What a process that follows the holder sends. */
+/** A message from another process of the node to the process that holds the session. */
 export type FollowerMessage = Hello | SecretRequest

@@ -16,9 +16,9 @@ import type { SessionHolderMessage } from './messages.ts'
 import { createSecretClient, type SecretClient } from './shared-secrets.ts'
 
 /**
- * One process's copy of the node's state. The holder (the process with the session) updates the copy through messages,
- * also in its own process. The copy remains when the holder changes, so the program's servers and HTTP agents keep
- * working.
+ * One process's copy of the node's state. The holder (the process with the manager session) updates each copy through
+ * messages, including the copy in its own process. The copy is kept when another process becomes the holder, so the
+ * program's servers and HTTP agents keep working.
  */
 export interface NodeMirror extends Pick<SecretClient, 'connect'> {
   readonly take: (message: SessionHolderMessage) => void
@@ -29,7 +29,7 @@ export interface NodeMirror extends Pick<SecretClient, 'connect'> {
   readonly close: (reason: Error) => void
 }
 
-/** Evictions that another process has verified. */
+/** Keeps a copy of the eviction list. The process that holds the session has already verified the list. */
 function mirrorEvictions(credentials: NodeCredentials): { held: HeldEvictions; take: (bytes: Uint8Array) => void } {
   const clusterId = parseClusterId(credentials.clusterId)
   const empty = holdEvictions({ clusterId, verifier: systemVerifier, digest: systemDigest })
@@ -43,7 +43,8 @@ function mirrorEvictions(credentials: NodeCredentials): { held: HeldEvictions; t
     },
     take: (bytes) => {
       const next = decodeEvictionView(bytes, clusterId, systemDigest)
-      // A new holder starts from the disk, which may lack the last list of a holder that was killed.
+      // An older eviction list is ignored. A process that takes over the session loads the list from the disk, and the
+      // previous process may have been killed before it saved the newest list.
       if (next.sequence < view.sequence || (next.sequence === view.sequence && next.validUntil <= view.validUntil))
         return
       view = next

@@ -17,11 +17,14 @@ import { createNodeMirror, type NodeMirror } from './node-mirror.ts'
 
 const RETRY_MS = 50
 /**
- * This many refusals are needed to conclude that a process does not share its node. One is not enough, because a holder
- * that is just ending also closes a connection without an answer.
+ * After this many refused connections, the process that holds the directory is assumed not to allow sharing of its
+ * node. One refusal is not enough, because a process that is shutting down also closes connections without an answer.
  */
 const REFUSALS_BEFORE_GIVING_UP = 5
-/** How long `openNode` waits for the holder's first answer if `waitForDirectoryMs` is 0. A holder may be busy. */
+/**
+ * How long `openNode` waits for the first answer of the process that holds the session, if `waitForDirectoryMs` is 0.
+ * That process may be busy.
+ */
 // Limit (Members): wait of `openNode` with `multiProcess` for the process with the session | $, or `waitForDirectoryMs` | `ALREADY_RUNNING`
 const DEFAULT_ANSWER_WAIT_MS = 30_000
 const MIN_ANSWER_WAIT_MS = 1000
@@ -94,7 +97,8 @@ async function holdOrFollowSession(settings: NodeSettings, mirror: NodeMirror): 
   // The program may change its working directory before this process takes over.
   const directory = resolve(resolveDataDirectory(settings.directory))
   prepareDataDirectory(directory, 'node')
-  // A follower trusts the process that listens on the socket. So no other user must be able to replace the socket.
+  // The directory must not be writable for other users. The node's processes trust the process that listens on the
+  // socket, so no other user may be able to replace the socket.
   if ((statSync(directory).mode & WRITABLE_BY_OTHERS) !== 0)
     throw new ClusterError(
       'DATA_DIRECTORY_OPEN',
@@ -108,7 +112,8 @@ async function holdOrFollowSession(settings: NodeSettings, mirror: NodeMirror): 
   let silentSince = clock.now()
   while (!signal.aborted) {
     const leftMs = Math.max(silentSince + answerWaitMs - clock.now(), MIN_ANSWER_WAIT_MS)
-    // A node that is open already keeps its services, and waits for a holder without a limit.
+    // If the node is already open in this process, its services keep running. This process then waits without a time
+    // limit for a process that holds the session.
     const timeoutMs = mirror.nodeId() === null ? leftMs : null
     const outcome = await followSessionHolder(workerSocketPath(home.path), mirror, {
       announce,
@@ -132,7 +137,8 @@ async function holdOrFollowSession(settings: NodeSettings, mirror: NodeMirror): 
       } catch (error) {
         if (errorCodeOf(error) === 'NODE_EVICTED' && mirror.nodeId() !== null) return 'evicted'
         if (errorCodeOf(error) !== 'ALREADY_RUNNING') throw error
-        // A stopped holder also seems absent, once the backlog of its socket is full.
+        // The timeout also applies when no process seems to listen. A suspended process that holds the session gives
+        // the same result once the backlog of its socket is full.
         if (timeoutMs !== null && clock.now() - silentSince >= answerWaitMs) throw sessionHolderTimeoutError(directory)
       }
     await clock.sleep(RETRY_MS, { signal }).catch(() => undefined)
@@ -149,7 +155,8 @@ export async function runSharedNode(settings: NodeSettings): Promise<'evicted' |
   if (isWindows())
     throw new ClusterError('USAGE', 'the option multiProcess does not work on Windows; give each process a directory')
   const mirror = createNodeMirror(settings)
-  // The holder's tasks may take a while to stop. The services of a removed node end at once.
+  // When the node is evicted, its services end immediately. They do not wait for the process that holds the session,
+  // whose tasks may take some time to stop.
   mirror.evicted.addEventListener('abort', () => {
     mirror.close(evictedError(settings))
   })

@@ -10,10 +10,10 @@ import type { NodeSecrets } from '../secrets/node-secrets.ts'
 import { baseSecretId } from '../secrets/task-contents.ts'
 import type { SecretAnswer, SecretRequest } from './messages.ts'
 
-/** Answers the requests of one process from the secrets of the node. */
+/** Answers the secret requests of one of the node's processes. */
 export interface SecretServer {
   readonly take: (request: SecretRequest) => void
-  /** Ends all its requests. */
+  /** Ends all pending requests of that process. */
   readonly close: () => void
 }
 
@@ -77,7 +77,10 @@ export interface SecretClient {
   readonly take: (answer: SecretAnswer) => void
 }
 
-/** The holder waits 30 seconds for a manager. This wait is longer, so that the holder's own error arrives first. */
+/**
+ * The timeout for a secret request. The process that holds the session waits 30 seconds for a manager. This timeout is
+ * longer, so that the error from that process arrives first.
+ */
 // Limit (Secrets and tasks): wait of `node.secrets.get` for the process with the session | $ | `MANAGER_UNREACHABLE`
 const SESSION_HOLDER_TIMEOUT_MS = 35_000
 

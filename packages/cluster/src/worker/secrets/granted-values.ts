@@ -7,7 +7,7 @@ import type { SecretReporter } from './secret-reports.ts'
 import { createSecretUseTracker, type SecretUseTracker } from './secret-uptake.ts'
 import { baseSecretId } from './task-contents.ts'
 
-/** A secret that the node reads without a task. */
+/** A secret that the node's own program reads through `node.secrets`, outside any task. */
 export interface GrantedSecret {
   readonly id: string
   /** The secret's name, in lower case. */
@@ -26,9 +26,14 @@ export interface GrantedValue {
   readonly value: Secret
 }
 
-/** Keeps the values for the node's own program in memory, apart from the values of its tasks. */
+/**
+ * Keeps in memory the secret values that the node's own program reads. They are stored separately from the secret
+ * values of tasks.
+ */
 export interface GrantedSecretStore {
-  /** Applies the changes that are for the node's own program, and returns the set without them. */
+  /**
+   * Applies the changes to secrets that the node's own program reads. Returns the assignment set without those changes.
+   */
   readonly apply: (set: AssignmentSet) => AssignmentSet
   /** Finds a value by `NAME`, `NAME.next` or `NAME.previous`, in lower case. */
   readonly find: (name: string) => GrantedValue | null
@@ -107,7 +112,7 @@ export function createGrantedSecretStore({
       })
       return
     }
-    // An unchanged value keeps its `Secret` object, so that a watcher does not get it again.
+    // An unchanged value keeps its `Secret` object, so that watchers do not receive the same value again.
     const kept = before?.value.equals(value) === true ? before.value : null
     if (kept === null) drop(id)
     secret.values.set(id, { value: kept ?? value.clone(), version })

@@ -71,8 +71,8 @@ async function wipeDeliveryRootIfWorkerDead(root: string): Promise<boolean> {
 }
 
 /**
- * Marks this worker's directory of secret files as in use, and wipes the directories of dead workers on this machine.
- * Those workers may never restart.
+ * Marks this worker's directory of secret files as in use, and wipes the directories of dead workers on this machine. A
+ * dead worker may never restart to wipe its own directory.
  *
  * @returns a function that removes the mark.
  */

@@ -57,7 +57,7 @@ async function openInMemoryDeliveryLocation({
   }
 }
 
-/** Opens the place for secret files, and wipes the files that dead workers have left on this machine. */
+/** Opens the directory for secret files, and wipes the files that dead workers have left on this machine. */
 export async function openDeliveryLocation(options: DeliveryLocationOptions): Promise<SecretDeliveryLocation> {
   const { chosen, dataDirectory, writeToDisk, announce } = options
   if (chosen !== null || canVerifyTmpfs()) return await openInMemoryDeliveryLocation(options)

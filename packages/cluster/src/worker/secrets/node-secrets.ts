@@ -17,10 +17,10 @@ import { baseSecretId } from './task-contents.ts'
 
 /**
  * The secrets that `secrets.grant` has given to a node or its zone. The manager sends a value only after the program
- * has asked for it. From then on the node keeps the current value in memory, until the grant is revoked or the node
- * ends. The grant does not give the value to the node's tasks.
+ * has requested that value. From then on the node keeps the current value in memory, until the grant is revoked or the
+ * node ends. The grant does not give the value to the node's tasks.
  *
- * Each result is a copy that belongs to you. Overwrite it with `fill(0)` when you are done.
+ * Each returned buffer is a new copy. Overwrite it with `fill(0)` when you are done.
  *
  * During a rotation, `NAME.next` and then `NAME.previous` name the other valid value of a secret that you have read.
  */
@@ -30,8 +30,8 @@ export interface NodeSecrets {
    * Later calls answer from memory, even while the manager is unreachable. An update or a revocation reaches the node a
    * moment after the manager's call has resolved.
    *
-   * The manager is told that the node uses the value that was read. So a rotation waits until you call this again,
-   * unless you watch the secret.
+   * The manager is told that the node uses the value that was read. So a rotation of the secret waits until you call
+   * `get` again, unless you use `watch`.
    *
    * @throws SecretsError `SECRET_NOT_GRANTED`, whether or not the secret exists; `SECRET_EXPIRED` at the first call.
    * @throws SwarmError `MANAGER_UNREACHABLE` after the wait; `NODE_EVICTED`.
@@ -39,15 +39,16 @@ export interface NodeSecrets {
    */
   readonly get: (name: string, options?: Abortable) => Promise<Buffer>
   /**
-   * Yields the current value and each new one, until the node ends or the signal fires. It waits for a manager without
-   * a time limit. The manager is told that the node uses a value when the loop asks for the next one.
+   * Yields the current value and each new value, until the node ends or the signal aborts. It waits for a manager
+   * without a time limit. When your loop requests the next value, the node reports to the manager that the previously
+   * yielded value is in use.
    *
    * @throws SecretsError `SECRET_NOT_GRANTED` also when the grant is revoked. Stop using the value then.
    */
   readonly watch: (name: string, options?: Abortable) => AsyncGenerator<Buffer, void, void>
 }
 
-/** The part of a node that reads secrets for its own program. */
+/** The component of a node that fetches secrets for the node's own program. */
 export interface NodeSecretReader {
   readonly secrets: NodeSecrets
   /** The labels to add to the node's description. */
@@ -61,7 +62,7 @@ export interface NodeSecretReader {
 // Limit (Secrets and tasks): wait of `node.secrets.get` for a manager | 30 s | `MANAGER_UNREACHABLE`
 const FIRST_READ_TIMEOUT_MS = 30_000
 const RETRY_PAUSE_MS = 1_000
-/** How long a closing node tries to tell its manager that it has stopped reading. */
+/** How long a closing node tries to tell its manager that the node no longer uses the secrets that it has read. */
 const FINAL_REPORT_TIMEOUT_MS = 2_000
 
 /** The copy avoids Node's buffer pool, whose memory is shared with other buffers. */
@@ -148,8 +149,8 @@ export function createNodeSecretReader(
     try {
       while (!signal.aborted) {
         const found = values.find(name)
-        // A missing value is requested again. The manager may have lost the record of this reader while the grant still
-        // exists.
+        // A missing value is requested again. The grant may still exist although the manager has lost its record that
+        // this node reads the secret.
         if (found === null) await request(name, signal)
         else if (found.value === last?.value) {
           reading?.took()
@@ -188,8 +189,8 @@ export function createNodeSecretReader(
       if (closed.signal.aborted) return
       closed.abort(reason)
       values.close()
-      // The manager is told that the reading has ended. Otherwise rotations would wait for this node until it restarts
-      // or is removed.
+      // The node tells the manager that it no longer reads any secret. Otherwise secret rotations would wait for this
+      // node until the node restarts or is removed.
       if (hasAsked)
         await link
           ?.ask({ readerId, names: [] }, { signal: AbortSignal.timeout(FINAL_REPORT_TIMEOUT_MS) })

@@ -9,7 +9,7 @@ export interface MaskedValueStore {
   readonly all: readonly Secret[]
   /** Takes ownership of a value. Equal values of one secret get the same handle. */
   readonly add: (secretId: string, value: Secret) => Secret
-  /** Wipes the oldest of the values that the task no longer has. */
+  /** Wipes the oldest former values that exceed the limit. The values in `current` are kept. */
   readonly trim: (current: ReadonlySet<Secret>) => void
   /** Wipes every value that no other task has. */
   readonly clear: () => void
@@ -23,7 +23,10 @@ interface MaskedValueStoreOptions {
   readonly variables: Iterable<Template>
 }
 
-/** How many former values of a task's secrets are still masked in its output, and as many of its identity. */
+/**
+ * The maximum number of former secret values that are still masked in a task's output. The same limit applies
+ * separately to former values of the task's identity files.
+ */
 const MAX_FORMER_VALUES = 64
 
 /** Returns the distinct placeholders of the templates. */
@@ -62,7 +65,10 @@ export function createMaskedValueStore({
    * The escaped forms of each value, with the most recently added value last. Each list begins with the value itself.
    */
   const entries = new Map<Secret, readonly Secret[]>()
-  /** Identities change every few minutes, and must not push former secrets out of the mask. */
+  /**
+   * The values of identity files. They are counted separately because they change every few minutes, and would
+   * otherwise replace the former secret values in the limited list.
+   */
   const ofIdentity = new WeakSet<Secret>()
   const forget = (values: readonly Secret[]): void => {
     for (const value of values) {

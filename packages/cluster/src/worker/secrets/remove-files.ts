@@ -9,13 +9,13 @@ const FIRST_PAUSE_MS = 100
 const LONGEST_PAUSE_MS = 60_000
 
 /**
- * Removes the files of tasks, and retries until it succeeds. No method rejects. A failure is announced, and affects
- * neither the worker nor other tasks.
+ * Removes the secret files of tasks, and retries until the removal succeeds. No method rejects. A failure is reported
+ * as an event, and affects neither the worker nor other tasks.
  */
 export interface FileRemover {
   /** Settles after the first attempt. A failed attempt is retried, and `onWiped` is called after the success. */
   readonly remove: (taskId: string, onWiped?: () => void) => Promise<void>
-  /** Removes the files of every task on the mount in the same way. */
+  /** Like `remove`, for the files of every task on the mount. */
   readonly removeAll: () => Promise<void>
   /** Stops the retries, makes one last attempt for every task, and returns how many tasks still have files. */
   readonly leave: () => Promise<number>

@@ -17,7 +17,7 @@ function parseRestrictionsLabel(text: string): readonly Reach[] {
     const reach: unknown = JSON.parse(text)
     if (Array.isArray(reach)) return reach.map((one) => Object(one) as Reach)
   } catch {
-    // The error below is thrown instead.
+    // The error is ignored, because the function throws its own error below.
   }
   throw new ClusterError(
     'TASK_INVALID',

@@ -28,9 +28,12 @@ export interface SecretReporter {
    * that task had.
    */
   readonly wipedAll: (taskId: string) => void
-  /** Reports that the program cannot be notified of these versions. Versions that it already uses are skipped. */
+  /**
+   * Reports that the task's program cannot be notified of these versions. Versions that the program already uses are
+   * skipped.
+   */
   readonly notNotified: (taskId: string, versions: VersionsBySecretId, reason: string) => void
-  /** Reports that the task does not get this version. A later `held` or `taken` clears the refusal. */
+  /** Reports that the task does not get this version. A later `held` or `taken` report clears the refusal. */
   readonly refused: (taskId: string, secretId: string, version: number, reason: string) => void
 }
 
@@ -40,7 +43,7 @@ export function createSecretReporter(
 ): SecretReporter {
   /** The last report for each version, by task. */
   const known = new Map<string, Map<string, SecretReport>>()
-  /** The versions in environment variables, by task. */
+  /** The versions of the secrets that each task has in its environment variables. */
   const inVariables = new Map<string, VersionsBySecretId>()
   const addReports = (taskId: string, versions: VersionsBySecretId, state: SecretReportState): void => {
     const ofTask = known.get(taskId) ?? new Map<string, SecretReport>()
@@ -66,8 +69,8 @@ export function createSecretReporter(
       addReports(taskId, versions, 'held')
     },
     taken: (taskId, versions) => {
-      // A rotation's `.next` or `.previous` value is not reported as in use. A program that was notified of that value
-      // does not use it yet, and the rotation waits until it does.
+      // A rotation's `.next` or `.previous` value is not reported as in use. A program that was notified of such a
+      // value does not use the value yet. The rotation waits until the program uses the value.
       const fixed = inVariables.get(taskId)
       const isUsed = ([id, version]: readonly [string, number]): boolean =>
         baseSecretId(id) === id && (fixed?.get(id) ?? version) === version

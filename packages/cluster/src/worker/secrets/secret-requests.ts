@@ -23,7 +23,10 @@ function toRefusalError(code: string | undefined): Error | null {
   return notGrantedError()
 }
 
-/** The outcome of a request. Without `refusal` and `failure`, the value follows in the assignments. */
+/**
+ * The outcome of a request for a secret. If neither `refusal` nor `failure` is set, the value arrives later in the
+ * node's assignments.
+ */
 export interface SecretRequestOutcome {
   readonly refusal?: Error | null
   /** The reason why no answer arrived. */

@@ -17,14 +17,20 @@ import type { TaskSecrets, VersionsBySecretId, WipeFormerFiles } from './task-se
 /** How long replaced secret files are kept, so that a program can finish reading the files that it has open. */
 const FORMER_FILES_RETENTION_MS = 2_000
 /**
- * While this many replaced sets of files are not wiped yet, further updates wait. Only the newest waiting update is
- * delivered.
+ * The limit on sets of replaced files that are not wiped yet. At the limit, further updates wait. Only the newest
+ * waiting update is delivered.
  */
 const MAX_FORMER_FILE_SETS = 4
 const RETRY_PAUSE_MS = 2_000
-/** The longest time between two checks whether a revoked task is signed again. */
+/**
+ * The longest pause between two checks of a task whose signature was revoked. Each check tests whether the task is
+ * signed again.
+ */
 const MAX_SIGNATURE_RECHECK_PAUSE_MS = 60_000
-/** How often to check a program that does not handle its signal yet. The program may have just started. */
+/**
+ * The interval for checking a program that has no handler for the notification signal yet. The program may have just
+ * started.
+ */
 const POLL_INTERVAL_MS = 100
 const SIGNAL_UNHANDLED_AFTER_MS = 2_000
 const SLOW_POLL_MS = 1_000
@@ -46,9 +52,9 @@ interface UpdaterOptions {
 
 /** Delivers new values to a running task. */
 export interface SecretUpdater {
-  /** Call it when there may be new values. A failure is reported, and the update is retried. */
+  /** Call this function when the task's secrets may have new values. A failed update is reported and retried. */
   readonly renew: () => void
-  /** Call it when a program has started, since the program may have missed a change. */
+  /** Call this function when a program has started, because the program may have missed a change of the secrets. */
   readonly tell: () => void
 }
 
@@ -64,13 +70,15 @@ export function createSecretUpdater(options: UpdaterOptions): SecretUpdater {
   let isBusy = false
   let isAllWiped = true
   let turn = 0
-  /** The pause before the next check of a revoked task; null while such a pause runs. */
+  /** The pause before the next check of a task whose signature was revoked. Null while such a pause is in progress. */
   let signaturePauseMs: number | null = RETRY_PAUSE_MS
   /** The versions that the task can read now, through any path to its files. */
   let readable: VersionsBySecretId = secrets.versions()
   let reported: ReadonlySet<string> = new Set()
 
-  /** Reports each refused version to the manager once. Returns the errors that are new. */
+  /**
+   * Reports each refused version to the manager once. Returns the errors of the versions that were not reported before.
+   */
   const reportUnfit = (): readonly unknown[] => {
     const unfit = new Map(secrets.unfit().map((one) => [`${one.secretId} ${one.version}`, one]))
     const fresh = [...unfit].flatMap(([key, one]) => (reported.has(key) ? [] : [one]))

@@ -4,16 +4,19 @@ import type { RunningTask } from '@leastwise/secrets/node'
 import type { TaskSecrets, VersionsBySecretId } from './task-secrets.ts'
 
 /**
- * Tracks each reader of a task's secrets, and reports when the task has "taken up" a version, which means that the task
- * uses it.
+ * Tracks the consumers of a task's secrets: the task's function and its programs. Reports when the task uses a version,
+ * which is called "taken up".
  *
- * A version is taken up when every reader of that secret has it. If a function watches a secret, its earlier reads and
- * its programs without a signal are ignored.
+ * A version is taken up when every consumer of the secret has that version. If a function watches a secret, the
+ * function's earlier reads are ignored, and so are programs that have no notification signal.
  */
 export interface SecretUseTracker {
-  /** Records that the function has read the current content of a file. */
+  /** Records that the task's function has read the current content of a secret file. */
   readonly read: (name: string) => void
-  /** Records that the function watches a file. Call `took` when it has processed the current content. */
+  /**
+   * Records that the task's function watches a secret file. Call `took` when the function has processed the current
+   * content.
+   */
   readonly watch: (name: string) => { readonly took: () => void; readonly end: () => void }
   /** Records that a program was started with files of these versions, or newer ones. */
   readonly started: (program: Pick<RunningTask, 'exited' | 'reload'>, versions: VersionsBySecretId) => void
@@ -22,7 +25,7 @@ export interface SecretUseTracker {
    * not be notified.
    */
   readonly tell: (versions: VersionsBySecretId) => string | null
-  /** Call it when the task has new versions. */
+  /** Call this function when the task has new versions of its secrets. */
   readonly renewed: () => void
 }
 
@@ -48,8 +51,8 @@ export function createSecretUseTracker({ secrets, signal, taken }: SecretUseTrac
   const watches = new Set<TrackedReader>()
   const programs = new Set<TrackedProgram>()
   /**
-   * The versions that the most recently started program got. `isTaken` uses them only if a secret has no other reader,
-   * because that program may have ended.
+   * The versions that the most recently started program got. That program may have ended. So `isTaken` uses these
+   * versions only for a secret that has no other consumer.
    */
   let lastStarted: VersionsBySecretId = new Map()
 
@@ -96,8 +99,8 @@ export function createSecretUseTracker({ secrets, signal, taken }: SecretUseTrac
         },
         end: () => {
           watches.delete(own)
-          // An ended watch counts as a read of the last version that it has processed. The function's loop may have
-          // failed on a later value.
+          // A watch that has ended counts as a read of the last version that the function has processed. The function's
+          // loop may have failed on a later value.
           reads.set(name, { value: null, versions: own.versions })
           report()
         },
@@ -127,8 +130,7 @@ export function createSecretUseTracker({ secrets, signal, taken }: SecretUseTrac
       return reasons[0] ?? null
     },
     renewed: () => {
-      // If a new version has the same value as the one that the function has read, the function already has that
-      // version.
+      // A new version counts as read if its value equals the value that the function has already read.
       for (const [name, read] of reads)
         if (secrets.has(name) && secrets.valueOf(name) === read.value) read.versions = secrets.versions(name)
       report()

@@ -4,7 +4,7 @@ import type { Secret } from '@leastwise/secrets'
 export interface SecretValuePool {
   /** Takes ownership of a value, and returns the shared handle for it. Each call needs one call of `release`. */
   readonly share: (secretId: string, value: Secret) => Secret
-  /** Wipes the value when no task has it any more. */
+  /** Releases a shared value. The value is wiped when no task uses it any more. */
   readonly release: (shared: Secret) => void
 }
 

@@ -15,7 +15,9 @@ export interface HeldValue {
   readonly version: number
 }
 
-/** Values by secret id. The second value of a rotation has the suffix `.next` or `.previous` on its id. */
+/**
+ * Values by secret id. During a rotation a secret has a second value, whose id has the suffix `.next` or `.previous`.
+ */
 export type HeldValues = ReadonlyMap<string, HeldValue>
 
 /** A version of a secret that a task does not get, with the reason. */
@@ -34,7 +36,7 @@ export interface TaskFileContents {
   /** The names of the files that hold a secret's plain value. */
   readonly namesOf: (secretId: string) => readonly string[]
   /**
-   * Renders the templates, and returns the contents by file name. The caller owns them.
+   * Renders the templates, and returns the contents by file name. The caller owns the returned contents.
    *
    * @throws SecretsError `TEMPLATE_VALUE_UNFIT` with the name of the template.
    */
@@ -57,7 +59,7 @@ export const baseSecretId = (id: string): string => id.replace(/\.(?:next|previo
 export function createTaskFileContents(plan: DeliveryPlan, templates: ReadonlyMap<string, Template>): TaskFileContents {
   const names = new Set(plan.files.map(({ name }) => name))
   const own = plan.files.filter(({ name }) => !templates.has(name))
-  // If the task has a file of the same name, that file takes precedence.
+  // If one of the task's own files has the same name as a rotation file, the task's own file takes precedence.
   const others = own
     .flatMap((file) =>
       ROTATION_SUFFIXES.map((other) => ({
@@ -122,7 +124,8 @@ export function createTaskFileContents(plan: DeliveryPlan, templates: ReadonlyMa
         for (const [id, held] of changed) values.set(id, held)
         for (const [id, held] of wanted) if (changedIds.includes(id) && accepts(id, held)) values.set(id, held)
       }
-      // Refusing the `.next` value stops a rotation early, before the value is changed at its source.
+      // The `.next` values are checked too. A refused `.next` value stops a rotation early, before the secret is
+      // changed at its source.
       for (const id of ids) {
         const offered = values.get(`${id}.next`)
         if (offered !== undefined && !accepts(id, offered)) values.delete(`${id}.next`)

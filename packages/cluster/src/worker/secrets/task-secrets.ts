@@ -27,8 +27,8 @@ export type WipeFormerFiles = Awaited<ReturnType<DeliveryMount['exchange']>>
 /** The secrets of one task, for its files, its handler and the masking of its output. */
 export interface TaskSecrets {
   /**
-   * Every value that the task may still print, including the escaped forms in its templates and variables. The other
-   * text of templates is not included.
+   * Every secret value that may still appear in the task's output, including the escaped forms in templates and
+   * variables. The literal text of templates is not included.
    */
   readonly printable: readonly Secret[]
   /**
@@ -46,7 +46,7 @@ export interface TaskSecrets {
    * @throws SecretsError `SECRET_NOT_GRANTED` for an unknown name. The message lists the known names.
    */
   readonly valueOf: (name: string) => Secret
-  /** Writes the files. Call it again to restore deleted files. */
+  /** Writes the secret files. Call this function again to restore deleted files. */
   readonly place: () => Promise<string>
   /**
    * Switches to the newest values atomically. A secret keeps its former value if the new one is refused or missing.
@@ -89,13 +89,16 @@ const doNothing = async (): Promise<void> => {
 const toVersionMap = (values: HeldValues): VersionsBySecretId =>
   new Map([...values].map(([id, { version }]) => [id, version]))
 
-/** Returns the values that a task keeps if it must get no new ones, and the versions that it misses. */
+/**
+ * Runs `checkRenewal` if there are new values. If the check fails, returns the values that the task keeps and the
+ * versions that are withheld. Otherwise returns null.
+ */
 async function withholdNewValues(
   wanted: HeldValues,
   former: HeldValues,
   checkRenewal: TaskSecretsOptions['checkRenewal'],
 ): Promise<{ readonly values: HeldValues; readonly unfit: readonly RefusedVersion[] } | null> {
-  // A manager can send another value under the same version.
+  // The values are compared too, because a manager can send a different value with the same version number.
   const fresh = [...wanted].filter(
     ([id, { value, version }]) => former.get(id)?.value !== value || former.get(id)?.version !== version,
   )
@@ -135,11 +138,13 @@ export async function openTaskSecrets(options: TaskSecretsOptions): Promise<Task
     isOver = true
     printable.clear()
   }
-  /** Throws after the task has ended. The check is needed because a value that another task shares stays readable. */
+  /**
+   * Throws after the task has ended. Without this check, a value that is shared with another task would stay readable.
+   */
   const checkOpen = (): void => {
     if (isOver) throw new SecretsError('SECRET_WIPED', 'the task is over; its secrets are wiped')
   }
-  /** Reads a consistent set of values. It reads again if a version has changed meanwhile. */
+  /** Reads a consistent set of values. The read is repeated if a version has changed meanwhile. */
   const read = async (): Promise<HeldValues> => {
     const versions = options.versions()
     const ids = [...new Set([...contents.ids, ...versions.keys()])]
@@ -165,7 +170,7 @@ export async function openTaskSecrets(options: TaskSecretsOptions): Promise<Task
   /** Delivers the newest values that the templates accept. */
   const take = async (): Promise<WipeFormerFiles | null> => {
     const wanted = await read()
-    // The check follows the read. So no value that arrives during the check is delivered by it.
+    // The values are read before `checkRenewal` runs. So this update delivers no value that arrives during that check.
     const kept = now === NOTHING_DELIVERED ? null : await withholdNewValues(wanted, now.values, options.checkRenewal)
     checkOpen()
     const fitting = kept ?? contents.fit(wanted, now.values)

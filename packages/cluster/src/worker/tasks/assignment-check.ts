@@ -5,7 +5,7 @@ import { sleepUntilWoken } from '../../system/sleepers.ts'
 
 type ConfirmAssignments = Parameters<Worker['applyAssignments']>[1]['confirm']
 
-/** How long a confirmation is valid, measured from the request. */
+/** How long the manager's confirmation of an assignment set is valid, measured from the time of the request. */
 const CONFIRMATION_VALID_MS = 1_000
 const RETRY_PAUSE_MS = 1_000
 
@@ -44,8 +44,8 @@ export function createStaleAssignmentGuard(clock: Clock): StaleAssignmentGuard {
       return newest.number
     },
     confirmed: async (setNumber, signal) => {
-      // If a confirmation has expired by the time it arrives, its validity period is doubled. So a slow manager delays
-      // a task, but does not block it forever.
+      // If a confirmation has already expired when it arrives, the validity period is doubled for the next request. So
+      // a slow manager delays a task, but cannot block the task forever.
       for (
         let validMs = CONFIRMATION_VALID_MS;
         last.number < setNumber || Math.abs(clock.now() - last.askedAt) > validMs;

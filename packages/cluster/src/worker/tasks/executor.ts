@@ -20,17 +20,17 @@ import { createTaskRunner, nodeStoppingError, type TaskRunOptions, type Waiting 
 export interface TaskExecutor {
   readonly worker: Worker
   /**
-   * Accepts no more tasks, and stops each running task within its grace period. Resolves when all have ended, or when
-   * `wipe` is called.
+   * Stops accepting tasks, and stops each running task within its grace period. Resolves when all tasks have ended, or
+   * when `wipe` is called.
    */
   readonly stop: () => Promise<void>
   /** Kills every task, and wipes every file and secret. It does not wait for any grace period. */
   readonly wipe: () => Promise<{ readonly held: number; readonly files: number }>
-  /** Resolves when the manager knows how each task has ended, or cannot be reached now. */
+  /** Resolves when the manager knows how each task has ended, or when the manager is unreachable. */
   readonly told: () => Promise<void>
 }
 
-/** How long a stopping worker tries to report the ends of its tasks to its manager. */
+/** How long a stopping worker tries to tell its manager how the tasks have ended. */
 const FINAL_REPORT_TIMEOUT_MS = 2_000
 
 interface RefusalParts extends Pick<TaskRunOptions, 'announce'> {
@@ -52,7 +52,8 @@ function refuseSecrets(
     for (const { id, secretIds } of hold.tasks())
       if (secretIds.includes(secretId)) reporter.refused(id, secretId, valueVersion, 'a newer version is held')
   }
-  // The task that needs the secret may come with the next part of the set.
+  // Unneeded secrets are kept while the assignment set is incomplete. A task that needs such a secret may arrive in the
+  // next part of the set.
   if (isPartialSet(resultsIn)) return
   for (const secretId of hold.dropUnneeded()) announce({ event: 'secret-refused', secretId, reason: 'not-granted' })
 }
@@ -92,7 +93,8 @@ export function createExecutor(options: TaskRunOptions): TaskExecutor {
       waiting.delete(taskId)
       copies.started(turn.task)
       const started = runs.start(turn)
-      // The pull of an image can take minutes, and so can the wait for an identity. Neither may delay other tasks.
+      // These starts are not awaited, so that they do not delay other tasks. Pulling an image or waiting for a task
+      // identity can take minutes.
       if (isContainerTask(turn.task) || hasIdentity(turn.task)) void started
       else await started
       await nextTurn()
@@ -126,8 +128,8 @@ export function createExecutor(options: TaskRunOptions): TaskExecutor {
       if (action === 'end') void runs.stop(task.id)
       return
     }
-    // If the manager knows of a start that this node has not recorded, the node's disk was restored from an older copy.
-    // The task is not run again, and its end is unknown.
+    // The manager may know that a task has started although this node has no record of the start. Then the node's disk
+    // was restored from an older copy. The task is not run again, and its result is unknown.
     const past = history.endOf(task.id) ?? (NOT_STARTED_STATES.has(task.state) ? null : UNKNOWN_TASK_END)
     if (past === null && action === 'run') {
       if (!withoutHandler.keep({ task, setNumber })) waiting.set(task.id, { task, setNumber })

@@ -38,7 +38,7 @@ export interface LaunchOptions extends PlanOptions {
 /** The callbacks for starting one task. */
 export interface LaunchCallbacks {
   readonly reader: SecretReader
-  /** The user of the task's programs; null if they have the worker's user. */
+  /** The operating system user of the task's programs; null if the programs run as the worker's user. */
   readonly user: TaskUser | null
   /** The task's container; null for a program or a function. */
   readonly prepared: PreparedContainer | null
@@ -47,7 +47,7 @@ export interface LaunchCallbacks {
   /** Rejects if the running task must get no new values. Undefined on a node without content trust. */
   readonly checkRenewal: (() => Promise<void>) | undefined
   readonly openOutput: () => OutputWriter
-  /** Called when the secret files exist, with a function that restores them. */
+  /** Called when the secret files exist. Receives a function that restores the files. */
   readonly delivered: (restoreFiles: RestoreFiles) => void
   /** The task may run only after this resolves. */
   readonly begin: () => Promise<void>
@@ -137,7 +137,8 @@ export async function launchTask(
     try {
       signal.throwIfAborted()
       await mayBegin()
-      // The first JWT or certificate may have expired while the task waited for its manager.
+      // The task's identity is renewed first. Its JWT or certificate may have expired while the start waited for the
+      // manager.
       if (hasIdentity(task)) await (await secrets.renew())?.()
     } catch (error) {
       await end()

@@ -18,7 +18,7 @@ export interface PlanOptions {
   readonly mount: DeliveryMount
   readonly capabilities: IsolationCapabilities
   readonly dataDirectory: string
-  /** The file with the JWT by which the node has joined. Tasks must not read it. */
+  /** The file that holds the JWT with which the node has joined. Tasks must not read this file. */
   readonly jwtFile?: string | undefined
   /** Directories that tasks may use when they do not run as separate users. */
   readonly share: readonly string[]
@@ -30,12 +30,12 @@ const TASK_PATH_VARIABLE = '/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/s
 
 const parseOwnerId = (text: string): number | null => (text === '' ? null : Number(text))
 
-/** Validates a working directory. Otherwise `spawn` would report that the program is missing. */
+/** Validates a working directory. Without this check, `spawn` would report a missing directory as a missing program. */
 function resolveDirectory(path: string): string {
   try {
     if (statSync(resolve(path)).isDirectory()) return resolve(path)
   } catch {
-    // Node's error quotes the path in another form, and the path may hold a secret.
+    // The error of Node.js is dropped. That error quotes the path in another form, and the path may contain a secret.
   }
   throw new ClusterError(
     'TASK_INVALID',
@@ -43,7 +43,10 @@ function resolveDirectory(path: string): string {
   )
 }
 
-/** Opens the files to the users of a container. The directory above them keeps the users of the machine out. */
+/**
+ * Makes the secret files readable for the users inside a container. The parent directory denies access to the users of
+ * the host.
+ */
 const planForContainer = ({ taskId, files }: DeliveryPlan): DeliveryPlan => ({
   taskId,
   directory: { uid: null, gid: null, mode: 0o555 },
@@ -53,7 +56,10 @@ const planForContainer = ({ taskId, files }: DeliveryPlan): DeliveryPlan => ({
   })),
 })
 
-/** Plans a task's secret files and the isolation of its programs. Without a user it runs as the worker does. */
+/**
+ * Plans a task's secret files and the isolation of its programs. If `runsAs` is null, the task runs as the worker's
+ * user.
+ */
 export function planTask(task: Task, options: PlanOptions, reader: SecretReader, runsAs: TaskUser | null) {
   const { id, container } = task
   const { mount, capabilities } = options

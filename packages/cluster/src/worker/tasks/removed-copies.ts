@@ -1,14 +1,14 @@
 import type { Task } from '@leastwise/swarm'
 
 /**
- * Tracks the copies of services that were removed and still run. The manager does not wait for the end of a removed
- * task, so the worker delays the service's next copies itself.
+ * Tracks the copies (replicas) of services that were removed but still run. The manager does not wait for a removed
+ * task to end. So the worker itself delays the start of new copies of the same service.
  */
 export interface RemovedCopies {
   readonly started: (task: Task) => void
   readonly removed: (taskId: string) => void
   readonly ended: (taskId: string) => void
-  /** Whether the task is a copy of a service that has a removed copy in its grace period. */
+  /** Whether the task must wait, because a removed copy of the same service is still in its grace period. */
   readonly delays: (task: Task) => boolean
 }
 

@@ -7,21 +7,21 @@ import { isContainerTask } from '../../contract/container-task.ts'
 import { ClusterError, errorCodeOf } from '../../errors.ts'
 import type { AdmittedTask } from '../trust/admission.ts'
 
-/** The user of a task's programs. Its group has the same number. */
+/** The operating system user of a task's programs. The group id equals the user id. */
 export interface TaskUser {
   readonly uid: number
-  /** True for the user of a service, which all copies on this worker have. */
+  /** True for the user of a service. All copies of the service on this worker share that user. */
   readonly isShared: boolean
 }
 
-/** Chooses the users of a worker's tasks. Only a worker that is root needs them. */
+/** Chooses the user ids of a worker's tasks. Only a worker that runs as root needs these ids. */
 export interface TaskUidAllocator {
-  /** Returns a new user, which no service has. */
+  /** Returns a new user id that belongs to no service. */
   readonly forTask: () => Promise<number>
   /**
-   * Returns the user of a service. It is stored in the data directory before it is first returned.
+   * Returns the user id of a service. The id is saved to a file in the data directory before it is first returned.
    *
-   * @throws ClusterError `JOURNAL_UNREADABLE` if that file is damaged, `TASK_INVALID` if it is full.
+   * @throws ClusterError `JOURNAL_UNREADABLE` if that file is damaged, `TASK_INVALID` if the file is full.
    */
   readonly forService: (key: string) => Promise<number>
 }
@@ -31,7 +31,7 @@ const USERS_FILE_VERSION = 1
 // Limit (Secrets and tasks): services whose user a worker remembers | $ | `TASK_INVALID`
 const MAX_SERVICES = 10_000
 const MAX_KEY_CHARS = 512
-/** No person and no system program has a user id from this one up. */
+/** The lowest user id for tasks. No person and no system program has this id or a higher one. */
 const FIRST_TASK_USER = TASK_USER_RANGE.first
 
 const unreadableError = (): ClusterError =>
@@ -49,7 +49,7 @@ function parseUsers(text: string): ReadonlyMap<string, number> {
       new Set(Object.values(users)).size === entries.length
     if (version === USERS_FILE_VERSION && isValid) return new Map(entries)
   } catch {
-    // The error below covers this case.
+    // A file that cannot be parsed causes the error below.
   }
   throw unreadableError()
 }
@@ -92,7 +92,7 @@ export function createTaskUidAllocator(dataDirectory: string, draw: () => number
     return uid
   }
   return {
-    // A damaged file stops only services.
+    // A damaged file of user ids is ignored here. Such a file only prevents services from starting.
     forTask: async () => drawBeside(await load().catch(() => new Map<string, number>())),
     forService: async (key) => {
       const finding = last.then(async () => await findOrAdd(key))
@@ -102,7 +102,10 @@ export function createTaskUidAllocator(dataDirectory: string, draw: () => number
   }
 }
 
-/** Returns the user of its service for a copy, and a new user for every other task. */
+/**
+ * Chooses the user for a task. A copy of a service gets the user of that service, unless the copy is a container. Every
+ * other task gets a new user.
+ */
 export async function chooseTaskUser(
   users: TaskUidAllocator,
   task: Task,
@@ -111,7 +114,8 @@ export async function chooseTaskUser(
   const { serviceName, slot } = task
   if (slot === 0 || serviceName === '' || isContainerTask(task)) return { uid: await users.forTask(), isShared: false }
   const signedName = (await admitted?.nameWithoutService()) ?? null
-  // The encoding keeps a manager from writing the key of other work as the name of a service.
+  // Each name is URL-encoded. Otherwise a manager could choose a service name that equals the key of another signed
+  // task.
   const key = [serviceName, ...(signedName === null ? [] : [signedName])].map(encodeURIComponent).join('/')
   return { uid: await users.forService(key), isShared: true }
 }

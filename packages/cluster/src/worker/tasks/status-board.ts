@@ -1,12 +1,15 @@
 import type { TaskStatusUpdate } from '@leastwise/swarm'
 import { sleepUntilWoken } from '../../system/sleepers.ts'
 
-/** Holds the newest state of each task, and passes changes to readers. */
+/** Holds the newest state of each task, and passes each change to the callers of `updates`. */
 export interface TaskStatusStore {
   readonly post: (update: TaskStatusUpdate) => void
   /** Drops the state of a task that is no longer assigned. */
   readonly forget: (taskId: string) => void
-  /** Resolves when every reader has read all updates and waits for more. Resolves at once if there is no reader. */
+  /**
+   * Resolves when every caller of `updates` has read all updates and waits for more. Resolves at once if there is no
+   * such caller.
+   */
   readonly told: (options: { readonly signal: AbortSignal }) => Promise<void>
   /** Yields all states, then each change, until the signal fires. */
   readonly updates: (options: {
@@ -16,10 +19,10 @@ export interface TaskStatusStore {
 
 export function createTaskStatusStore(): TaskStatusStore {
   const newest = new Map<string, TaskStatusUpdate>()
-  /** For each reader, the updates that it has not read yet. */
+  /** For each caller of `updates`, the updates that the caller has not read yet. */
   const unread = new Set<Map<string, TaskStatusUpdate>>()
   const sleepers = new Set<() => void>()
-  /** Readers that wait for the next update. */
+  /** The callers of `updates` that wait for the next update. */
   const idle = new Set<Map<string, TaskStatusUpdate>>()
   const waiting = new Set<() => void>()
   const notifyIdle = (): void => {

@@ -4,9 +4,9 @@ import type { TaskEnd } from './task-history.ts'
 
 /** How the program or the function of a task ended. */
 export interface TaskWorkExit extends TaskExit {
-  /** The result or the error of a function, not masked yet. */
+  /** The result message or the error message of a task's function. Secrets in the text are not masked yet. */
   readonly message: string
-  /** Whether a stop interrupted the work. */
+  /** Whether a stop request interrupted the task's work. */
   readonly isInterrupted: boolean
   /** Whether a function ended because of its abort signal, and no process received `signal`. */
   readonly isAbortOnly?: boolean
@@ -14,7 +14,7 @@ export interface TaskWorkExit extends TaskExit {
   readonly isAbandoned?: boolean
 }
 
-/** Why a task was asked to stop: the manager no longer wants it, or its worker stops. */
+/** Why a task was asked to stop: the manager no longer wants the task, or the worker is stopping. */
 export type StopReason = 'unwanted' | 'worker'
 
 /** Whether the exit code fits the protocol, which carries it as a signed 32-bit integer. */
@@ -26,9 +26,10 @@ function describeExit({ code, signal, isAbortOnly = false, isAbandoned = false }
 }
 
 /**
- * Returns the end of a task that was still running at its time limit. The task has failed, whatever its result is.
+ * Returns the outcome of a task that was still running at its time limit. The task has failed, regardless of its own
+ * result.
  *
- * @param exit - Its message must be masked already.
+ * @param exit - Secrets in `exit.message` must be masked already.
  */
 export function toTimedOutEnd(exit: TaskWorkExit, timeoutMs: number): TaskEnd {
   const { code, message } = exit
@@ -38,16 +39,16 @@ export function toTimedOutEnd(exit: TaskWorkExit, timeoutMs: number): TaskEnd {
 }
 
 /**
- * Returns the end of a task in the form that is stored and reported.
+ * Returns the outcome of a task in the form that is stored and reported.
  *
- * @param exit - Its message must be masked already.
+ * @param exit - Secrets in `exit.message` must be masked already.
  */
 export function toTaskEnd(exit: TaskWorkExit, stop: StopReason | null): TaskEnd {
   const { code, signal, message, isInterrupted } = exit
   if (code === 0 && !isInterrupted)
     return { state: 'complete', exitCode: 0, error: '', ...(message === '' ? {} : { message }) }
-  // A server exits with 0 on SIGTERM although its work is not done. That code is dropped, because callers would read it
-  // as success.
+  // Exit code 0 is omitted here, because callers would read it as success. A server exits with 0 on SIGTERM although
+  // its work is not done.
   const exitCode = code !== 0 && isInt32ExitCode(code) ? code : null
   const how = describeExit(exit)
   const why = stop === 'worker' ? `${how} ${WORKER_STOPPED_ERROR_TEXT}` : how

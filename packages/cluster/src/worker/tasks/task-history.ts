@@ -18,17 +18,20 @@ export interface TaskEnd {
 /** Records which tasks this node has started, and how they ended. A recorded task is never started again. */
 export interface TaskHistory {
   /**
-   * Returns how the task ended, or {@link UNKNOWN_TASK_END} until that is known; `null` if it never started on this
-   * node.
+   * Returns how the task ended. Returns {@link UNKNOWN_TASK_END} if only the start is recorded, and `null` if the task
+   * never started on this node.
    */
   readonly endOf: (taskId: string) => TaskEnd | null
   /** The tasks that were running when the previous worker process died. */
   readonly interrupted?: readonly string[]
-  /** Records the start. The task may run only after this resolves, when the record is durable. */
+  /** Records the start of a task. The record is durable when the promise resolves. The task may run only after that. */
   readonly begin: (taskId: string) => Promise<void>
-  /** Undoes `begin` for a task that has not run. Durable when it resolves. If it rejects, the start stays recorded. */
+  /**
+   * Undoes `begin` for a task that has not run. The change is durable when the promise resolves. If the promise
+   * rejects, the start stays recorded.
+   */
   readonly cancel: (taskId: string) => Promise<void>
-  /** Records the end. Durable when it resolves. */
+  /** Records how a task ended. The record is durable when the promise resolves. */
   readonly end: (taskId: string, end: TaskEnd) => Promise<void>
   readonly close: () => Promise<void>
 }
@@ -86,7 +89,10 @@ const unreadableHistoryError = (): ClusterError =>
     'the task history tasks.jsonl in the data directory of this worker is damaged, or a later version wrote it; use that version, or remove the file: tasks that ended while no manager was connected may then run again',
   )
 
-/** Ignores a truncated end of the file. A crash can leave one, and the tasks in those lines had not started. */
+/**
+ * Parses the history file. Damaged lines at the end of the file are ignored: a crash can leave such lines, and the
+ * tasks in those lines had not started.
+ */
 function parseLines(text: string): readonly HistoryLine[] {
   const [head, ...rest] = text.split('\n')
   if (head !== HISTORY_HEADER_LINE) throw unreadableHistoryError()
@@ -123,7 +129,9 @@ export async function openTaskHistory(dataDirectory: string): Promise<TaskHistor
   let last: Promise<void> = Promise.resolve()
   let next: Promise<void> | null = null
 
-  /** Writes the whole history from memory to a new file, which replaces the old file when it is durable. */
+  /**
+   * Writes the whole task history from memory to a new file. When the new file is durable, it replaces the old file.
+   */
   const rewrite = async (): Promise<void> => {
     for (const taskId of ends.keys()) {
       if (ends.size - running.size <= MAX_ENDED_TASKS) break

@@ -22,7 +22,7 @@ interface ReportOptions extends Pick<LaunchOptions, 'announce' | 'clock' | 'data
   readonly isStopping: () => boolean
 }
 
-/** Reports the states of tasks, and stores their ends in the history. */
+/** Reports the states of tasks, and records in the task history how each task ended. */
 export function createTaskStatusReporter({
   history,
   board,
@@ -33,7 +33,7 @@ export function createTaskStatusReporter({
 }: ReportOptions) {
   const post: PostTaskStatus = (taskId, state, facts = {}) => {
     const { exitCode = null, error = '', pid = 0, message = state } = facts
-    // The history of an earlier release may hold an exit code that does not fit into 32 bits.
+    // A task history that an earlier release wrote may hold an exit code that does not fit into 32 bits.
     const code = isInt32ExitCode(exitCode) ? exitCode : null
     board.post({ taskId, state, at: clock.now(), message, error, exitCode: code, pid })
   }
@@ -54,9 +54,10 @@ export function createTaskStatusReporter({
     post(taskId, end.state, isStopping() && end.error !== '' ? { ...end, message: WORKER_STOPPING_MESSAGE } : end)
   }
 
-  /** Stores and reports the end of a task that did not start. */
+  /** Stores and reports the outcome of a task that did not start. */
   const reject = async (taskId: string, error: unknown, stopReason: StopReason | null): Promise<void> => {
-    // The task has not started. Either the manager no longer wants it, or it will run after the worker restarts.
+    // The task has not started. Either the manager no longer wants the task, or the task will run after the worker
+    // restarts.
     if (stopReason !== null && history.endOf(taskId) === null) {
       if (stopReason === 'unwanted') post(taskId, 'shutdown')
       return

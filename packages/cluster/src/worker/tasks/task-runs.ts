@@ -37,7 +37,7 @@ export interface TaskRunOptions extends Omit<LaunchOptions, 'reporter'> {
   readonly maxTasks?: number | undefined
 }
 
-/** The parts that this module shares with the executor. */
+/** The worker components that this module shares with the executor. */
 interface WorkerParts {
   readonly hold: Hold<TaskInSecretStore>
   readonly board: TaskStatusStore
@@ -55,20 +55,20 @@ export interface Waiting {
   readonly setNumber: number
 }
 
-/** The tasks of a worker, from their start to their reported end. */
+/** Tracks each task of a worker from its start until its outcome is reported. */
 export interface TaskRunner {
   /** Resolves when the files from the worker's previous run are wiped. */
   readonly ready: Promise<void>
   readonly post: PostTaskStatus
   /** Settles when the task is running, or when it is certain that the task will not run. */
   readonly start: (turn: Waiting) => Promise<void>
-  /** Whether the task was started, and its end is not reported yet. */
+  /** Whether the task was started, and its outcome is not reported yet. */
   readonly has: (taskId: string) => boolean
-  /** Whether the node has reached its limit. A task counts until its grace period is over. */
+  /** Whether the node has reached its limit of running tasks. A task counts until its grace period is over. */
   readonly isFull: () => boolean
   /** Call it when the task may have new secrets. */
   readonly renew: (taskId: string) => void
-  /** Stops a task that the manager no longer wants. Resolves at its end. */
+  /** Stops a task that the manager no longer wants. Resolves when the task has ended. */
   readonly stop: (taskId: string) => Promise<void>
   /** Stops every task within its grace period. */
   readonly stopAll: () => Promise<void>
@@ -100,7 +100,7 @@ const KILL_WAIT_TIMEOUT_MS = 10_000
 
 export const nodeStoppingError = (): Error => new Error('this node is stopping its tasks')
 
-/** Returns the function that admits a task, records its start in the history, and launches it. */
+/** Returns the function that admits a task, records the start in the task history, and launches the task. */
 function createLauncher(
   options: TaskRunOptions,
   { hold, check, outputs, reporter, identities }: WorkerParts,
@@ -118,11 +118,12 @@ function createLauncher(
   const users = createTaskUidAllocator(options.dataDirectory)
   return async ({ task, setNumber }: Waiting, signal: AbortSignal): Promise<LaunchedTask> => {
     const { id } = task
-    // Removes the files of an earlier run. This also cancels pending retries, which would wipe the new files.
+    // Removes the task's files from an earlier run. This also cancels pending retries of that removal, which would wipe
+    // the new files.
     await files.remove(id)
     const admitted = await options.admission?.(task, signal)
     checkSecretRestrictions(task, options.zone)
-    // An invalid limit refuses the task before it starts.
+    // The call only validates the time limit. An invalid limit throws, so the task is refused before it starts.
     timeLimitOf(task)
     const image = admitted === undefined ? task.container.image : admitted.image
     const user = options.capabilities.root ? await chooseTaskUser(users, task, admitted) : null
@@ -186,7 +187,10 @@ export function createTaskRunner(options: TaskRunOptions, parts: WorkerParts): T
     hold.release(taskId)
   }
 
-  /** The previous run of the worker may have wiped the files without a report that reached the manager. */
+  /**
+   * Wipes the files and reports the wipe. The previous run of the worker may already have wiped the files, but its
+   * report may not have reached the manager.
+   */
   const wipeEarlierRun = (taskId: string): void => {
     void files.remove(taskId, () => {
       reporter.wipedAll(taskId)
@@ -262,8 +266,8 @@ export function createTaskRunner(options: TaskRunOptions, parts: WorkerParts): T
     const isFirst = !isStopping
     isStopping = true
     for (const run of started.values()) {
-      // This report tells the manager to assign no more tasks to this node. Callers that wait for this task then also
-      // wait for its grace period.
+      // This report tells the manager to assign no more tasks to this node. After the report, callers that wait for
+      // this task also wait for the task's grace period.
       if (isFirst && run.launched !== null)
         post(run.id, 'running', { pid: run.launched.running.pid, message: WORKER_STOPPING_MESSAGE })
       stop(run, 'worker')
@@ -294,7 +298,7 @@ export function createTaskRunner(options: TaskRunOptions, parts: WorkerParts): T
       const longestMs = [...started.values()].reduce((most, { graceMs }) => Math.max(most, graceMs), 0)
       // A process that survives SIGKILL must not block the worker's stop.
       using limit = createDeadline(killing.signal, Math.min(longestMs, MAX_STOP_GRACE_MS) + KILL_WAIT_TIMEOUT_MS, clock)
-      // The timers of an injected clock may not keep the process alive.
+      // This interval keeps the process alive, which the timers of an injected clock may not do.
       const alive = setInterval(() => undefined, MAX_STOP_GRACE_MS)
       await Promise.race([stopAll(), sleepUntilWoken(new Set(), limit.signal)]).finally(() => {
         clearInterval(alive)

@@ -15,7 +15,7 @@ export function timeLimitOf({ container }: Task): number | null {
   throw new ClusterError('TASK_INVALID', 'the manager sent the time limit in an unknown format; update this worker')
 }
 
-/** Resolves with true if the time passes before the work has exited, and otherwise with false. */
+/** Resolves with true if the time limit is reached before the task has exited, and otherwise with false. */
 export async function timesOutBeforeExit(
   exited: Promise<unknown>,
   ms: number,

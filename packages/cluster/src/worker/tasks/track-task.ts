@@ -17,7 +17,10 @@ export interface TrackedTask extends Pick<SecretUseTracker, 'read' | 'watch'> {
   ) => void
   /** Call it when the task's secrets may have changed. */
   readonly renew: () => void
-  /** Stops the programs that cannot see restored files. Returns whether there were any. */
+  /**
+   * Stops the programs that would not see the secret files after the files are restored. Returns whether there were
+   * such programs.
+   */
   readonly stopProgramsWithoutFiles: () => boolean
   readonly end: () => void
 }
@@ -35,13 +38,16 @@ interface TrackOptions {
   readonly clock: Clock
 }
 
-/** Starts to track a task. Call it when the task has started. The task's initial values are reported as in use. */
+/**
+ * Starts to track a task. Call this function when the task has started. The task's initial secret values are reported
+ * as in use.
+ */
 export function trackTask(options: TrackOptions): TrackedTask {
   const { taskId, secrets, signal, graceMs, reporter, clock } = options
   const over = new AbortController()
   /**
-   * The programs that run in a mount namespace. Their mount refers to the original directory, so they cannot see a
-   * recreated one.
+   * The programs that run in a mount namespace. Their mount refers to the original secrets directory, so these programs
+   * cannot see a recreated directory.
    */
   const mounted = new Set<Pick<RunningTask, 'exited' | 'signal'>>()
   reporter.held(taskId, secrets.versions())

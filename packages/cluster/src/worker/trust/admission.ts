@@ -11,20 +11,23 @@ import { readTaskWork, type TaskWork } from './task-fields.ts'
 /** A task that the operators have signed. */
 export interface AdmittedTask {
   /**
-   * The name under which the task was signed, if that signature does not name the task's service. Otherwise null. The
-   * service is then only the manager's word, and must not give the task the user of other work.
+   * Returns the name under which the task was signed, if the signature does not name the task's service. Otherwise
+   * returns null. An unsigned service name comes only from the manager. So that name alone must not give the task the
+   * operating system user of other tasks.
    */
   readonly nameWithoutService: () => Promise<string | null>
   /** The verified image as `NAME@sha256:HEX`. Start exactly this reference. Null for a program or a function. */
   readonly image: string | null
   /**
-   * Call it just before the start. It checks the task again if the start was delayed, for example by the manager.
+   * Call this function just before the task starts. The signature is checked again if the start was delayed, for
+   * example by the manager.
    *
    * @throws ClusterError `TASK_UNTRUSTED`
    */
   readonly checkStart: () => Promise<void>
   /**
-   * Call it before the running task gets new values. Metadata that has only expired revokes nothing.
+   * Call this function before the running task gets new secret values. The expiry of the signed metadata alone does not
+   * revoke the task.
    *
    * @throws ClusterError `TASK_UNTRUSTED` if the newest verified metadata does not allow the task.
    */
@@ -34,31 +37,39 @@ export interface AdmittedTask {
 /**
  * Resolves if the operators have signed the task.
  *
- * @param signal - Ends the task's requests to registries.
- * @throws ClusterError `TASK_UNTRUSTED` with the reasons if they have not.
+ * @param signal - Aborts the task's requests to registries.
+ * @throws ClusterError `TASK_UNTRUSTED` with the reasons, if the task is not signed.
  */
 export type Admission = (task: Task, signal?: AbortSignal) => Promise<AdmittedTask>
 
 /** Returns the login for the registry of an image. */
 export type RegistryLoginLookup = (image: string) => Credentials | undefined
 
-/** The facts that a verdict needs from this machine and from the registry. They are fetched when `admit` asks. */
+/**
+ * The inputs of the admission decision that come from this machine and from the registry. An input is fetched only when
+ * `admit` needs it.
+ */
 interface AdmissionInputs {
   files: Readonly<Record<string, string>>
   signatures?: ImageSignatures | null
-  /** Ends the requests that fetch them. */
+  /** Aborts the requests that fetch these inputs. */
   readonly signal?: AbortSignal
 }
 
-/** How long a verdict is valid for the start of its task. */
+/** How long an admission decision is valid. A task that starts later is checked again. */
 const VERDICT_VALID_MS = 1_000
-/** How long a registry has to resolve a tag. After that, the signed digest runs. */
+/**
+ * The timeout for resolving a tag at the registry. After the timeout, the node runs the image with the signed digest.
+ */
 const RESOLVE_TIMEOUT_MS = 5_000
 
-/** The code for registries is large, and most nodes run no images. */
+/** The registry client is imported on demand, because its code is large and most nodes run no images. */
 const importImagesModule = async () => await import('@leastwise/trust/node/images')
 
-/** Returns a function that waits for a refresh which starts after the call. Callers share refreshes. */
+/**
+ * Returns a function that waits for a refresh of the policy. That refresh always starts after the call. Concurrent
+ * callers share one refresh.
+ */
 function createPolicyRefresher(policy: SignedPolicy): () => Promise<void> {
   let last = Promise.resolve()
   let next: Promise<void> | null = null
@@ -91,17 +102,20 @@ export function createSignedTaskAdmission(policy: SignedPolicy, loginFor?: Regis
     return await imageSignatures(policy.repository(), image, { ...accessTo(image, facts), now: policy.now })
   }
 
-  /** Fetches the metadata again, and the signatures outside it. An unreachable server changes nothing. */
+  /**
+   * Fetches the signed metadata again, and the image signatures that are stored outside the metadata. If a server is
+   * unreachable, the known data is kept.
+   */
   const update = async ({ image }: TaskWork, facts: AdmissionInputs): Promise<void> => {
     await refresh()
     const known = facts.signatures
     if (image === undefined || known === undefined) return
     const fresh = await fetchSignatures(image, facts).catch(() => known)
-    // A tag that led to the digest at the start may have moved since.
+    // The known tag is kept. The tag pointed to this digest when the task started, but may point to another digest now.
     facts.signatures = fresh === null || known?.tag === undefined ? fresh : { ...fresh, tag: known.tag }
   }
 
-  /** Returns the verdict on a task. It adds the facts that are missing for that. */
+  /** Returns the admission decision for a task. Inputs that the decision needs are fetched and added to `facts`. */
   const judge = async (
     work: TaskWork,
     facts: AdmissionInputs,
@@ -129,14 +143,17 @@ export function createSignedTaskAdmission(policy: SignedPolicy, loginFor?: Regis
     return verdicts.reduce((best, verdict) => (reasonCount(verdict) < reasonCount(best) ? verdict : best))
   }
 
-  /** Returns the digest of the task's image, or null for other work. */
+  /** Throws unless the task is signed. Returns the digest of the task's image, or null for a task without an image. */
   const requireSignature = async (work: TaskWork, facts: AdmissionInputs): Promise<string | null> => {
     const verdict = await judge(work, facts)
     if (verdict.allowed) return verdict.sha256
     throw toUntrustedTaskError(work, verdict.reasons, policy.failure())
   }
 
-  /** Fixes the digest of an admitted image. The registry is asked only now, so an unsigned name causes no request. */
+  /**
+   * Pins an admitted image to a digest. The tag is resolved only after admission, so an unsigned image name causes no
+   * request to the registry.
+   */
   const pinImage = async (work: TaskWork, signed: string, facts: AdmissionInputs) => {
     const { image = '' } = work
     const { name = '', tag = null, sha256: given } = parseImage(image) ?? {}
@@ -144,7 +161,8 @@ export function createSignedTaskAdmission(policy: SignedPolicy, loginFor?: Regis
       const { resolveImage } = await importImagesModule()
       return (await resolveImage(image, { ...accessTo(image, facts), timeoutMs: RESOLVE_TIMEOUT_MS })).sha256
     }
-    // The signed digest is safe to run without an answer of the registry. The engine may have that image.
+    // If the registry does not answer, the node uses the signed digest, which is safe to run. The container engine may
+    // already have that image.
     const sha256 = given ?? facts.signatures?.sha256 ?? (await resolve().catch(() => signed))
     const pinned = { ...work, image: `${name}${tag === null ? '' : `:${tag}`}@sha256:${sha256}` }
     if (sha256 !== signed && !(await judge(pinned, facts)).allowed)
@@ -152,7 +170,10 @@ export function createSignedTaskAdmission(policy: SignedPolicy, loginFor?: Regis
     return { work: pinned, image: `${name}@sha256:${sha256}` }
   }
 
-  /** Whether a new task would run another digest. The signatures in the facts belong to the running digest. */
+  /**
+   * Whether a new task would run an image with another digest. `facts.signatures` is left out, because those signatures
+   * belong to the running digest.
+   */
   const isReplaced = async (asked: TaskWork, running: string | null, { signatures: _, ...facts }: AdmissionInputs) => {
     const verdict = running === null ? null : await judge(asked, facts).catch(() => null)
     return verdict?.allowed === true && running?.endsWith(`@sha256:${verdict.sha256}`) === false
@@ -180,7 +201,8 @@ export function createSignedTaskAdmission(policy: SignedPolicy, loginFor?: Regis
       },
       checkRenewal: async () => {
         await update(work, facts)
-        // The task runs the files that it started with, even if a deployment has replaced them since.
+        // The known file digests are reused. The task still runs the files that it started with, even if a deployment
+        // has replaced those files.
         const verdict = await judge(work, facts, { isRunning: true })
         if (verdict.allowed) return
         const remedy = (await isReplaced(asked, image, facts))

@@ -7,14 +7,14 @@ import { formatSigningFlags, quoteForShell } from '../../trust/signing-flags.ts'
 import { formatVariableValue } from './signed-texts.ts'
 import type { TaskWork } from './task-fields.ts'
 
-/** A reason against a task. */
+/** One reason why a task is refused. */
 export interface RefusalReason extends Omit<Denial, 'code'> {
   readonly code: Denial['code'] | 'TAG_MOVED'
 }
 
-/** The refusal of work that a signature would allow. */
+/** The error for a refused task that would be allowed if the operators signed it. */
 export class UnsignedWorkError extends ClusterError {
-  /** The command line that signs the work. */
+  /** The command line that signs the task. */
   readonly signWith: string
 
   constructor(message: string, signWith: string) {
@@ -38,7 +38,7 @@ const REASON_TEXTS: Readonly<Partial<Record<RefusalReason['code'], string>>> = {
   TAG_MOVED: 'the tag now leads to an image that is not signed',
 }
 
-/** The reasons that a new signature can remove. */
+/** The refusal codes that a new signature can fix. */
 const CODES_FIXABLE_BY_SIGNING: ReadonlySet<RefusalReason['code']> = new Set([
   'FIELD_DIFFERS',
   'NOT_PERMITTED',
@@ -50,7 +50,9 @@ const CODES_FIXABLE_BY_SIGNING: ReadonlySet<RefusalReason['code']> = new Set([
 
 const MAX_SUBJECTS = 4
 const KEY_END_CHARS = 12
-/** A manager keeps this much of the message, after the error's code. */
+/**
+ * The number of characters of a refusal message that a manager keeps, not counting the error code before the message.
+ */
 const MAX_REFUSAL_MESSAGE_CHARS = MAX_MESSAGE_CHARS - 'TASK_UNTRUSTED: '.length
 
 function describeUnsignedWork({ handler, image }: TaskWork): string {
@@ -58,7 +60,10 @@ function describeUnsignedWork({ handler, image }: TaskWork): string {
   return image === undefined ? 'this command with these arguments' : 'this image with this command'
 }
 
-/** The names that do not match at all say nothing if another name nearly does. */
+/**
+ * Drops the general reasons `NOT_SIGNED` and `NO_RULE` if there is a more specific reason. The general reasons come
+ * from signed names that do not match the task at all.
+ */
 function selectSpecific(reasons: readonly RefusalReason[]): readonly RefusalReason[] {
   const specific = reasons.filter(({ code }) => code !== 'NOT_SIGNED' && code !== 'NO_RULE')
   return specific.length > 0 ? specific : reasons
@@ -66,7 +71,7 @@ function selectSpecific(reasons: readonly RefusalReason[]): readonly RefusalReas
 
 const isKey = (signer: string): boolean => signer.includes('-----BEGIN ')
 
-/** Names a key by the last characters of its PEM text. */
+/** Formats a signer. A key is identified by the last characters of its PEM text. */
 const formatSigner = (signer: string): string =>
   isKey(signer) ? `the key that ends in ${signer.replaceAll(/-----[^-]*-----|\s/g, '').slice(-KEY_END_CHARS)}` : signer
 
@@ -74,7 +79,10 @@ const listMissingSigners = (reasons: readonly RefusalReason[]): readonly string[
   ...new Set(reasons.flatMap(({ missing = [] }) => missing)),
 ]
 
-/** Lists each code once, with its first subjects and the missing signers. */
+/**
+ * Formats the reasons for a refusal. Each code appears once, with the first few items that it concerns. The missing
+ * signers follow.
+ */
 export function formatReasons(all: readonly RefusalReason[], work: TaskWork): string {
   const reasons = selectSpecific(all)
   const format = (code: RefusalReason['code']): string => {
@@ -89,7 +97,9 @@ export function formatReasons(all: readonly RefusalReason[], work: TaskWork): st
   return [...texts, ...(missing.length === 0 ? [] : [`missing signers: ${missing.join(', ')}`])].join('; ')
 }
 
-/** Returns the format that a template was parsed in; undefined if its file name gives the same result. */
+/**
+ * Returns the format in which a template was parsed. Returns undefined if the file name already implies that format.
+ */
 function inferFormat(file: string, template: Template, command: readonly string[]): string | undefined {
   const byName = detectTemplateFormat(file, command)
   const places = template.filter((part) => typeof part !== 'string')
@@ -105,9 +115,10 @@ function inferFormat(file: string, template: Template, command: readonly string[
   return format === byName ? undefined : format
 }
 
-/** Returns the command line that signs exactly this work, with `DIR` and `NAME` to fill in. */
+/** Returns the command line that signs exactly this task. The operator replaces the placeholders `DIR` and `NAME`. */
 function formatSigningCommand(work: TaskWork, missing: readonly string[]): string {
-  // These three fields need no signature. But the service decides as whom a task with an identity logs in.
+  // `service`, `stopGraceMs` and `timeoutMs` need no signature. The exception is the `service` of a task with an
+  // identity, because the service decides under which name the task logs in.
   const { service, stopGraceMs: _grace, timeoutMs: _limit, templates = [], variables = [], ...rest } = work
   const sources = [...templates].map(([file, template]) => {
     const format = inferFormat(file, template, work.command ?? [])
@@ -127,11 +138,17 @@ function formatSigningCommand(work: TaskWork, missing: readonly string[]): strin
   return `leastwise trust sign DIR NAME ${role === undefined ? '' : `${quoteForShell(`--role=${role}`)} `}${flags}`
 }
 
-/** A path in place of a file name would make the operator's command read and publish any file. */
+/**
+ * Whether all template names are plain file names. With a path as the name, the suggested signing command could read
+ * and publish any file of the operator.
+ */
 const hasPlainFileNames = ({ templates = new Map() }: TaskWork): boolean =>
   [...templates.keys()].every((file: string) => !/[/,]/.test(file))
 
-/** Says why `trust sign` cannot help. Returns an empty string if the reasons say that themselves. */
+/**
+ * Explains why `trust sign` cannot fix the refusal. Returns an empty string if the refusal reasons already explain
+ * that.
+ */
 function explainUnsignable(reasons: readonly RefusalReason[], { command = [] }: TaskWork): string {
   if (reasons.some(({ code }) => code === 'NOT_PERMITTED')) return `; the policy's rule has to permit it, in "may"`
   if (command.length > 0 && reasons.some(({ missing }) => missing !== undefined))
@@ -141,8 +158,8 @@ function explainUnsignable(reasons: readonly RefusalReason[], { command = [] }: 
 }
 
 /**
- * Returns the error for a task that may not run. If a signature would help, its message ends with the line that signs
- * the work.
+ * Returns the error for a task that may not run. If a signature would allow the task, the error message ends with the
+ * command line that signs the task.
  *
  * @param failure - The reason why the metadata may be outdated, or an empty string.
  */
@@ -156,7 +173,8 @@ export function toUntrustedTaskError(work: TaskWork, reasons: readonly RefusalRe
   const line = formatSigningCommand(work, listMissingSigners(specific))
   const paths = (work.templates?.size ?? 0) === 0 ? '' : ", with the path of each template's file as PATH"
   const whole = `${why}; to sign it${paths}: ${line}`
-  // A line that a manager has truncated could sign other work.
+  // This text replaces a command line that is too long. A manager would truncate that line, and the truncated command
+  // could sign a different task.
   const pointer = `${why}; to sign it, give trust sign the flags of the task, or see the worker's event task-rejected`
   return new UnsignedWorkError(whole.length <= MAX_REFUSAL_MESSAGE_CHARS ? whole : pointer, line)
 }

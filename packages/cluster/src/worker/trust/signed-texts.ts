@@ -10,12 +10,15 @@ interface ParsedSignedTemplates {
   readonly variables: ReadonlyMap<string, Template>
 }
 
-/** No signature has an empty text. */
+/** Replaces a template that is not signed. The empty text matches no signature. */
 const UNSIGNED_TEMPLATE = ''
 
 const parsedTemplatesCache = new WeakMap<ExactFields, Promise<ParsedSignedTemplates>>()
 
-/** Formats a variable with its secret placeholders, as permissions match it. */
+/**
+ * Formats the value of a variable with its secret placeholders, in the form that the policy's permissions are matched
+ * against.
+ */
 export const formatVariableValue = (value: Template, formatText = (text: string) => text): string =>
   value
     .map((part) =>
@@ -44,7 +47,10 @@ const parseSignedTemplates = async (
   variables: await parseEach(env, parseVariableValue),
 })
 
-/** Describes a task with each signed text that parses to the task's own template or variable. */
+/**
+ * Describes a task for the signature check. A template or variable is described by its signed text, if parsing that
+ * text gives the form that the task has.
+ */
 function describeTaskWithSignedTexts(
   work: TaskWork,
   signed: ExactFields,
@@ -75,7 +81,7 @@ function describeTaskWithSignedTexts(
  * Returns the descriptions of a task that `admit` can compare with signatures; at least one.
  *
  * Operators sign the text of a template, and a manager sends its parsed form. This node parses the signed text itself.
- * So a manager can change neither the text nor the escaping of a secret in it.
+ * So a manager can change neither the template's text nor the way a secret is escaped in the template.
  */
 export async function describeTaskForSignatureCheck(
   repository: Repository | null,

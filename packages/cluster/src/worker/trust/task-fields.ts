@@ -8,7 +8,10 @@ import { parseAssignedIdentity } from '../../contract/tasks/task-identity.ts'
 import { ClusterError } from '../../errors.ts'
 import { timeLimitOf } from '../tasks/time-limit.ts'
 
-/** Everything in a task that its signature is compared with. Templates and variables are as the manager parsed them. */
+/**
+ * The fields of a task that are compared with the task's signature. Templates and variables are in the parsed form that
+ * the manager sent.
+ */
 export interface TaskWork extends Omit<ExactFields, 'env' | 'templates'> {
   readonly image?: string
   readonly handler?: string
@@ -18,12 +21,12 @@ export interface TaskWork extends Omit<ExactFields, 'env' | 'templates'> {
 }
 
 /**
- * Decides what one field of a task means for its signature. A rule returns the part of the work that has to be signed,
- * or is `refused`, `unchecked` or `coveredByOtherRule`.
+ * Decides how one field of a task is checked against the signature. A rule returns the values that must be signed. The
+ * rules `requireEmptyField`, `ignoreField` and `coveredByOtherRule` return no values.
  */
 type FieldRule<Value> = (value: Value, task: Task, name: string) => TaskWork
 
-/** Each field needs a rule. So a new field of a task does not compile until it is classed in this file. */
+/** One rule for each field. A new field of a task causes a compile error until this file has a rule for that field. */
 type FieldRules<Fields> = { readonly [Name in keyof Required<Fields>]: FieldRule<Required<Fields>[Name]> }
 
 type TaskLabelName = (typeof labels)[Extract<keyof typeof labels, `${string}_LABEL`>]
@@ -37,7 +40,7 @@ const requireEmptyField: FieldRule<string | readonly unknown[]> = (value, _, nam
   return {}
 }
 
-/** The field does not change what runs, or which rights it has. */
+/** The rule for a field that changes neither the code that runs nor the rights of the task. */
 const ignoreField = (): TaskWork => ({})
 
 /** The rule of another field includes this field. */
@@ -55,7 +58,8 @@ function readOwner(field: 'gid' | 'uid', text: string): { readonly gid?: number;
 }
 
 function readSecretFile(file: SecretFile) {
-  // The id stands for the secret's value, which a manager can change in any case. Each other field is signed.
+  // `secretId` is not signed: the id only selects the secret's value, which a manager can change anyway. All other
+  // fields are signed.
   const { target, secretName, mode, uid, gid } = {
     target: file.target,
     secretName: file.secretName,
@@ -77,24 +81,24 @@ const LABEL_RULES: Readonly<Record<TaskLabelName, FieldRule<string>>> = {
     if (image !== '' || command.length + args.length > 0) throw unsignableError('a handler with an image or a command')
     return { handler }
   },
-  // The input of a signed function is the manager's word.
+  // The spec, which is the input of a signed function, is not signed. The manager alone chooses the spec.
   [labels.SPEC_LABEL]: (_, { container }) => {
     if (container.labels[labels.HANDLER_LABEL] === undefined) throw unsignableError('a spec without a named handler')
     return {}
   },
   [labels.TEMPLATES_LABEL]: (json) => ({ templates: readTemplates(json) }),
   [labels.ENV_LABEL]: coveredByOtherRule,
-  // The id of the keys only says when the files are renewed.
+  // The id of the signing keys is not signed, because that id only decides when the identity files are renewed.
   [labels.IDENTITY_LABEL]: (label) => ({ identity: parseAssignedIdentity(label).identity }),
   [labels.SIGNAL_LABEL]: (signal) => ({ secretSignal: parseSignal(signal) }),
   [labels.TIMEOUT_LABEL]: (_, task) => ({ timeoutMs: timeLimitOf(task) ?? 0 }),
-  // Restrictions can only refuse a task.
+  // Restrictions need no signature, because they can only cause a task to be refused.
   [labels.RESTRICTIONS_LABEL]: ignoreField,
-  // This label belongs to secrets.
+  // This label is meant for secrets, so a task must not set it.
   [labels.VERSION_LABEL]: requireEmptyField,
 }
 
-/** Applies the rule of each field. A field without a rule refuses the task. */
+/** Applies the rule of each field. The task is refused if one of its fields has no rule. */
 function applyFieldRules(fields: object, rules: object, task: Task, kind: string): TaskWork {
   let work: TaskWork = {}
   for (const [name, value] of Object.entries(fields)) {
@@ -127,13 +131,13 @@ const TASK_RULES: FieldRules<Task> = {
   container: (container, task) => applyFieldRules(container, CONTAINER_RULES, task, 'field'),
   serviceName: (service) => (service === '' ? {} : { service }),
   serviceId: coveredByOtherRule,
-  // The manager decides where, when and how often signed work runs.
+  // These fields are not signed. The manager decides where, when and how often a signed task runs.
   id: ignoreField,
   nodeId: ignoreField,
   slot: ignoreField,
   state: ignoreField,
   desiredState: ignoreField,
-  // The worker's own options decide the network.
+  // This field is not signed, because the worker's own options select the network.
   networks: ignoreField,
 }
 

@@ -6,7 +6,10 @@ import { type AgentIdentity, isEvictionError } from './agent-identity.ts'
 import { runUnaryCall } from './manager-link.ts'
 import type { RunAgentOptions } from './run-agent-options.ts'
 
-/** The number of attempts to leave. An answer may be lost with its connection, and one manager may be down. */
+/**
+ * The number of attempts to leave the cluster. Retries are needed because an answer may be lost when a connection
+ * fails, or a manager may be down.
+ */
 const MAX_LEAVE_ATTEMPTS = 4
 
 interface DepartureDependencies {
@@ -24,8 +27,8 @@ const leaveUnsupportedError = (cause?: unknown): SwarmError =>
   )
 
 /**
- * Gives the host application the functions by which its node announces that it stops or leaves. Each call opens its own
- * connection.
+ * Gives the host application the functions that tell a manager that the node stops or leaves the cluster. Each call
+ * opens its own connection.
  */
 export function provideDepartureFunctions(
   { onDeparture, random }: RunAgentOptions,

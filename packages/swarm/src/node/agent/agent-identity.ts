@@ -23,7 +23,10 @@ export const isEvictionError = (error: unknown): boolean => errorCodeOf(error) =
 export interface AgentIdentity {
   readonly current: () => NodeCredentials
   readonly expired: () => boolean
-  /** Fires after a change that the manager learns of only through a new registration. */
+  /**
+   * Fires when the node's trust bundle or issuer has changed. The manager learns of such a change only through a new
+   * registration.
+   */
   readonly trustChanged: Trigger
   /** Adopts a trust bundle that a manager has sent. */
   readonly trust: (pem: Uint8Array) => Promise<NodeCredentials>
@@ -33,8 +36,8 @@ export interface AgentIdentity {
   /** Opens a connection to a manager without a client certificate. */
   readonly linkAnonymously: (address: string, held: NodeCredentials) => ManagerLink
   /**
-   * If `error` says that TLS has refused the manager, fetches cross-signed roots that link the manager's root to a
-   * trusted one.
+   * Fetches cross-signed roots that link the manager's root to a trusted root. Does so only if `error` says that TLS
+   * has refused the manager's certificate.
    */
   readonly learnBridges: (error: unknown, address: string, signal: AbortSignal) => Promise<void>
 }
@@ -45,8 +48,8 @@ export function createAgentIdentity(options: RunAgentOptions): AgentIdentity {
   const trustChanged = createTrigger()
   let credentials: NodeCredentials = options.credentials
 
-  // The cross-signed roots from the chain of a manager that TLS refused. They are valid only with the trust bundle that
-  // signed them.
+  // The cross-signed roots from the chain of a manager that TLS refused. These roots are valid only together with the
+  // trust bundle whose root signed them.
   let learned: { readonly trustBundle: Uint8Array; readonly bridges: readonly string[] } | null = null
   const bridgesOf = (held: NodeCredentials): readonly string[] => [
     ...findOwnCrossSignedRoots(held, clock.now()),
@@ -96,7 +99,7 @@ export function createAgentIdentity(options: RunAgentOptions): AgentIdentity {
   }
 }
 
-/** The parts of an agent that its renewals use. */
+/** The dependencies of an agent's certificate renewal. */
 interface RenewalDependencies {
   readonly identity: AgentIdentity
   /** Returns the address of the current manager. */
@@ -112,9 +115,12 @@ export interface AgentRenewal {
   readonly askForRenewal: () => void
   /** True if a manager may already have granted an earlier certificate request. */
   readonly wasAsked: () => boolean
-  /** Fires after each renewal. The session listens to it, because it must move to the new certificate. */
+  /**
+   * Fires after each renewal. The session listens to this trigger, because the session must switch to the new
+   * certificate.
+   */
   readonly certified: Trigger
-  /** Fires after each renewal. A node with an expired certificate waits for it before it reconnects. */
+  /** Fires after each renewal. A node with an expired certificate waits for this trigger before reconnecting. */
   readonly expiryEnded: Trigger
 }
 
@@ -136,7 +142,10 @@ async function waitForHandshake(
   })
 }
 
-/** Renews the certificate when it is due or when a manager asks for it, and recovers an expired one. */
+/**
+ * Renews the node's certificate when the renewal is due or a manager requests it. Also recovers the identity after the
+ * certificate has expired.
+ */
 export function createRenewal(
   options: RunAgentOptions,
   { identity, address, emit, onEvicted }: RenewalDependencies,
@@ -148,7 +157,8 @@ export function createRenewal(
   const certified = createTrigger()
   let renewing = false
   let asked = false
-  // Several sessions may ask before the renewal begins. They cause only one renewal.
+  // True if a renewal was requested. Several sessions may request a renewal before it begins, and cause only one
+  // renewal.
   let requested = false
   let clockSkew: ClockSkew | null = null
   const nextKey = createPendingKeyStore({
@@ -240,8 +250,9 @@ export function createRenewal(
   let isUnreachable = false
   let isFailing = false
   /**
-   * A node with an expired certificate can do no work. So it retries soon, however long its manager has been
-   * unreachable. So does a node that renews with a JWT, because it ends when its certificate expires.
+   * Two kinds of node retry after a short pause, no matter how long the failures have lasted. One is a node with an
+   * expired certificate and an unreachable manager, because that node can do no work. The other is a node that renews
+   * with a JWT, because that node stops when its certificate expires.
    */
   const wake: Trigger['wake'] = async ({ signal }) => {
     if (options.renewalJwt === undefined ? !isUnreachable || !expired() : !isFailing) {

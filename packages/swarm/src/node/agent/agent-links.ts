@@ -26,8 +26,8 @@ export interface SessionLinksOptions {
 }
 
 /**
- * A session moves to a new connection one to two times this long before the manager's certificate expires, in
- * milliseconds.
+ * How long before the expiry of the manager's certificate a session moves to a new connection, in milliseconds. The
+ * actual time is random, between this value and twice this value.
  */
 const RECONNECT_BEFORE_EXPIRY_MS = 300_000
 
@@ -36,9 +36,9 @@ const isCallerRefusedError = (error: unknown): boolean =>
   error instanceof ConnectError && (error.code === Code.PermissionDenied || error.code === Code.Unauthenticated)
 
 /**
- * Repeats refused calls on a newer connection, if their failure would end the session. A manager stops accepting a
- * certificate when the node connects with its next certificate. A call on the old connection may still be in progress
- * at that time.
+ * Repeats a refused call on a newer connection, if the call's failure would end the session. A manager stops accepting
+ * a node's old certificate when the node connects with its new certificate. A call on the old connection may still be
+ * in progress at that time.
  *
  * @param newer - Returns the newer connection, or null if the node has no newer certificate.
  */
@@ -108,7 +108,10 @@ export function openSessionLinks(options: SessionLinksOptions): SessionLinks {
   let changing = Promise.resolve()
   /** The certificate chain of the connection for unary calls, which may still be opening. */
   let { certificateChain } = began
-  /** Closes a connection after a delay. A call may be in flight on it, and its failure would end the session. */
+  /**
+   * Closes a connection after a delay. A call may still be in progress on the connection, and a failure of that call
+   * would end the session.
+   */
   const closeLater = (link: ManagerLink): void => {
     const close = (): void => {
       link[Symbol.dispose]()
@@ -117,8 +120,8 @@ export function openSessionLinks(options: SessionLinksOptions): SessionLinks {
   }
   const switchLink = async (next: ManagerLink, chain: string): Promise<void> => {
     opening = next
-    // The connection is opened before it gets calls, because the manager may delay the handshake for longer than the
-    // timeout of a call.
+    // The connection is opened before it is used for calls, because the manager may delay the handshake for longer than
+    // the timeout of a call.
     const isOpen = await Promise.resolve(next.open?.()).then(
       () => true,
       () => false,
@@ -130,7 +133,7 @@ export function openSessionLinks(options: SessionLinksOptions): SessionLinks {
       return
     }
     next[Symbol.dispose]()
-    // The next call tries again.
+    // The connection could not be opened. Clearing the chain makes the next call try again.
     if (chain === certificateChain) certificateChain = ''
   }
   const followRenewal = (): void => {

@@ -28,8 +28,8 @@ import { watchEvictionListExpiry } from './session/agent-evictions.ts'
 import { runSession } from './session/agent-session.ts'
 
 /**
- * Connects for the next session while the former one continues. A manager ends the former session when the next one
- * registers.
+ * Opens the connection for the next session while the former session continues. A manager ends the former session when
+ * the next session registers.
  *
  * @returns false when there is no former session, or when it has ended meanwhile.
  */
@@ -41,7 +41,7 @@ async function connectWhileOldSessionRuns(link: ManagerLink, formerEnd: Promise<
   )
 }
 
-/** The parts of an agent that its sessions use. */
+/** The dependencies of an agent's sessions. */
 interface SessionDependencies {
   readonly pool: ManagerPool
   readonly identity: AgentIdentity
@@ -125,7 +125,8 @@ function createSessionLoop(options: RunAgentOptions, { pool, identity, renewal, 
         const good = clock.now() - startedAt >= STABLE_SESSION_MS
         backoffMs = nextSessionBackoff(good ? 0 : backoffMs)
         const limitMs = errorCodeOf(error) === 'REGISTRATION_LIMIT' ? registrations.pauseMs(clock.now()) : 0
-        // An expired node cannot open a session. It retries rarely, and at once after its recovery.
+        // A node with an expired certificate cannot open a session. Such a node retries with long pauses, but retries
+        // at once when its identity is recovered.
         const retryInMs = expired()
           ? RECOVERY_POLL_MS * (1 - randomFraction(random) / 2)
           : Math.max(backoffMs * randomFraction(random), limitMs)
@@ -158,12 +159,12 @@ function createSessionLoop(options: RunAgentOptions, { pool, identity, renewal, 
  * Runs a node: keeps a session with a manager, applies and reports its tasks, and renews the certificate. It also
  * follows the list of managers and the trust bundle.
  *
- * Everything happens while the caller iterates, and ends when it stops. The last event is `evicted` if a verified
- * manager says that the node was removed. The application should then wipe the node's data. Every other failure is
- * reported as an event and retried, including failures of the application's callbacks.
+ * The agent runs only while the caller iterates, and stops when the iteration stops. The last event is `evicted` if a
+ * verified manager says that the node was removed. The application should then wipe the node's data. Every other
+ * failure is reported as an event and retried, including failures of the application's callbacks.
  *
- * Give it `saveRecoveryKey` and `recoveryKey`, so that the next key is durable before its request is sent. Without
- * them, a crash before the new certificate is saved can lose the identity.
+ * Pass `saveRecoveryKey` and `recoveryKey`, so that the next key is durable before its certificate request is sent.
+ * Without these options, a crash before the new certificate is saved can lose the identity.
  *
  * @throws the reason of `signal` when it aborts.
  *

@@ -23,8 +23,8 @@ export interface PendingKey {
 }
 
 /**
- * Creates a P-256 key and its certificate request. Store both: a second request for the same key has a different
- * signature.
+ * Creates a P-256 key and its certificate request. Store both the key and the request, because a second request for the
+ * same key has a different signature.
  */
 export async function createPendingKey(): Promise<PendingKey> {
   const signer = createNodeKey()
@@ -39,18 +39,18 @@ export interface ObtainCredentialsOptions {
   readonly issue?: CertificateIssuanceClient['issue']
   /**
    * Set this if an earlier attempt with the same request may have been granted. The function is called when a manager
-   * refuses the request because the certificate was already issued. It returns the node id, with which that certificate
-   * is then fetched.
+   * refuses the request because the certificate was already issued. The function returns the node id, which is then
+   * used to fetch that certificate.
    */
   readonly fetchInstead?: () => string
   /**
-   * Opens another connection to the same manager. It is used after a status request got no answer, because a NAT or a
-   * load balancer may have dropped the first connection silently.
+   * Opens another connection to the same manager. Called after a status request got no answer, because a NAT or a load
+   * balancer may have dropped the first connection silently.
    */
   readonly reopen?: () => ManagerLink
   /** The join token. It is omitted for a renewal, which is authenticated by the connection's certificate. */
   readonly token?: string
-  /** Replaces the token. A join also names its rule. */
+  /** A JWT that is sent instead of the join token. For a join, `rule` names the cluster's join rule. */
   readonly proof?: { readonly jwt: string; readonly rule?: string }
   /** Whether the node may get new tasks. The default is `active`. */
   readonly availability?: Availability
@@ -67,9 +67,9 @@ export interface ObtainCredentialsOptions {
 }
 
 /**
- * The error codes for a request whose certificate was already issued. If the old certificate is no longer accepted, the
- * manager sees an anonymous caller without a token. If it is still accepted, the manager sees a key that was used
- * before.
+ * The error codes that a manager returns if the certificate for a request was already issued. If the old certificate is
+ * no longer accepted, the manager sees an anonymous caller without a token. If the old certificate is still accepted,
+ * the manager sees a key that was used before.
  */
 const ALREADY_ISSUED_ERROR_CODES: ReadonlySet<string> = new Set([
   'CALLER_ANONYMOUS',

@@ -43,7 +43,7 @@ const toHeaderRecord = (headers: HeadersInit = {}): Record<string, string> =>
 /**
  * Opens the stream of a call. Resets the stream if the call fails, is aborted or times out.
  *
- * @returns A function that finishes the call. Pass it a reason to fail the call.
+ * @returns A function that finishes the call. If that function is given a reason, the call fails.
  */
 export function beginClientCall(session: ClientSession, exchange: ClientCall): (reason?: unknown) => void {
   const { method, signal, timeoutMs, headers, received, onOpen, onOver } = exchange

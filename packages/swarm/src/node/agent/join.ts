@@ -33,11 +33,14 @@ export const JOIN_PAUSE_MS = 2000
 export interface JoinOptions extends LinkOptions {
   /** The managers, as `host:port`. They are tried in turn. */
   readonly addresses: readonly [string, ...string[]]
-  /** The join token. It is sent only after the trust bundle has been verified with it, and is never stored. */
+  /**
+   * The join token. The token is sent only after the trust bundle has been verified against the token's digest. The
+   * token is never stored.
+   */
   readonly token: string
   /**
-   * Joins by a JWT and a rule of the cluster. Only the digest of `token` is used then. `jwt` is called for each attempt,
-   * after the manager was verified.
+   * Joins with a JWT and one of the cluster's join rules. Only the digest in `token` is used then. `jwt` is called for
+   * each attempt, after the manager was verified.
    */
   readonly byRule?: {
     readonly rule: string
@@ -81,8 +84,8 @@ async function askForClusterId(link: ManagerLink, signal: AbortSignal): Promise<
 }
 
 /**
- * Turns a join token into an identity. It verifies the trust bundle, creates a key, requests a certificate and
- * validates it.
+ * Joins a cluster with a join token. The function verifies the trust bundle, creates a key, requests a certificate and
+ * validates the certificate.
  *
  * A lost answer does no harm: all attempts of one call use the same key, so the manager recognizes the request.
  *

@@ -58,8 +58,8 @@ export const MAX_HANDSHAKE_MS = 60_000
  * An unverified connection is used only to fetch the bundle, whose digest is then checked.
  *
  * `bridges` are cross-signed roots in PEM that are already verified. TLS cannot build the chain without them. With
- * `evictions`, an evicted manager is refused, and an open connection closes when a new list names its manager.
- * `authorize` is called for each manager before anything is sent to it.
+ * `evictions`, an evicted manager is refused, and an open connection closes when a new eviction list names the
+ * connected manager. `authorize` is called for each manager before anything is sent to that manager.
  */
 export type LinkTrust =
   | {
@@ -109,7 +109,7 @@ export interface ManagerLink extends Disposable {
   readonly logBroker: Client<typeof LogBroker>
   readonly logs: Client<typeof Logs>
   readonly metadata: Client<typeof Metadata>
-  /** A link that was written for release 0.2 has no `ask`. */
+  /** The method `ask` is optional, because an implementation of this interface for release 0.2 does not have it. */
   readonly secretReports: Pick<Client<typeof SecretReports>, 'report'> & Partial<Client<typeof SecretReports>>
 }
 
@@ -246,8 +246,8 @@ export async function runUnaryCall<T>(
 }
 
 /**
- * Yields the messages of a stream, and converts errors as {@link runUnaryCall} does. It cancels the stream when the
- * consumer stops reading. Connect's iterables do not cancel it, so the manager would continue to send.
+ * Yields the messages of a stream, and converts errors as {@link runUnaryCall} does. The stream is cancelled when the
+ * consumer stops reading. Connect's iterables do not cancel the stream, so the manager would continue to send.
  */
 export async function* runStreamingCall<T>(
   signal: AbortSignal,

@@ -34,8 +34,8 @@ export interface PendingKeyStore {
 }
 
 /**
- * The error codes that are final for a request: its result is unusable, and the same request would give the same
- * result.
+ * The error codes after which a certificate request is not repeated. The request's result is unusable, and the same
+ * request would give the same result.
  */
 const FINAL_ERROR_CODES: ReadonlySet<string> = new Set([
   'CERTIFICATE_FAILED',

@@ -8,7 +8,7 @@ const FILE_TIMEOUT_MS = 60_000
 /** The file that {@link readMetadata} reads. */
 export interface MetadataFile {
   readonly name: string
-  /** A longer file is truncated after `maxBytes + 1` bytes. */
+  /** The size limit. A longer file is truncated after `maxBytes + 1` bytes. */
   readonly maxBytes: number
   readonly signal: AbortSignal
 }

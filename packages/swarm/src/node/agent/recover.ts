@@ -10,7 +10,7 @@ import { errorCodeOf } from '../../wire/status.ts'
 import { obtainCredentials, type PendingKey } from './certificate-request.ts'
 import { type ManagerLink, runUnaryCall } from './manager-link.ts'
 
-/** Pause before a node that waits for approval asks again, in milliseconds. */
+/** The pause between two recovery requests of a node that waits for approval, in milliseconds. */
 export const RECOVERY_POLL_MS = 60_000
 
 /** Options of {@link recoverIdentity}. */
@@ -22,7 +22,7 @@ export interface RecoverOptions {
    * granted.
    */
   readonly key: PendingKey
-  /** Opens another connection to the manager, in case the first one goes silent. */
+  /** Opens another connection to the manager, in case the first connection stops responding. */
   readonly reopen?: () => ManagerLink
   readonly clock: Clock
   readonly random: RandomSource

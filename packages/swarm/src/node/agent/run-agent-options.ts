@@ -7,8 +7,9 @@ import type { LinkOptions } from './manager-link.ts'
 /** Options of {@link runAgent}. */
 export interface RunAgentOptions extends AgentOptions, LinkOptions {
   /**
-   * The key that {@link RunAgentOptions.saveRecoveryKey} saved. It is needed if the last run crashed between requesting
-   * its next identity and saving it. If the previous identity no longer works, the manager accepts only this key.
+   * The key that {@link RunAgentOptions.saveRecoveryKey} saved. The key is needed if the last run crashed after it
+   * requested a new certificate and before it saved that certificate. If the previous certificate no longer works, the
+   * manager accepts only this key.
    */
   readonly recoveryKey?: PendingKey
   /**
@@ -18,8 +19,8 @@ export interface RunAgentOptions extends AgentOptions, LinkOptions {
    */
   readonly saveRecoveryKey?: (key: PendingKey) => Promise<void>
   /**
-   * Called for each message of a manager, before its trust bundle is used. `drain` says whether connections under
-   * former roots may finish their requests.
+   * Called for each session message, before the trust bundle in that message is used. `drain` says whether connections
+   * that were verified with former roots may finish their requests.
    */
   readonly onFormerRoots?: (drain: boolean) => void
   /**
@@ -28,16 +29,16 @@ export interface RunAgentOptions extends AgentOptions, LinkOptions {
    */
   readonly onManagerTime?: (skew: ClockSkew | null) => void
   /**
-   * Called once, at the start, with the functions by which the node announces that it leaves or stops. `leave` removes
-   * the node from the cluster, and also resolves if it was removed before. `stop` says that the node stops on purpose.
-   * Both reject with `MANAGER_UNREACHABLE`, or with `MANAGER_REFUSED` if the manager does not know the call.
+   * Called once, at the start, with two functions. `leave` removes the node from the cluster, and also resolves if the
+   * node was already removed. `stop` tells the manager that the node stops intentionally. Both functions reject with
+   * `MANAGER_UNREACHABLE`, or with `MANAGER_REFUSED` if the manager does not implement the call.
    */
   readonly onDeparture?: (
     calls: Readonly<Record<'leave' | 'stop', (options: { readonly signal: AbortSignal }) => Promise<void>>>,
   ) => void
   /**
-   * Returns the JWT for a renewal, for a node that has joined by a rule. Such a node cannot recover, so it ends as
-   * evicted if its certificate expires.
+   * Returns the JWT for a certificate renewal, for a node that has joined through a join rule. Such a node cannot
+   * recover an expired identity. If its certificate expires, the agent ends as if the node were evicted.
    */
   readonly renewalJwt?: (clusterId: string, options: { readonly signal: AbortSignal }) => Promise<string>
   readonly clock: Clock

@@ -42,7 +42,10 @@ const isPlainSuccessHeader = (header: ResponseHeadersAndTrailers['header']): boo
 const isPlainSuccessTrailer = (trailer: IncomingHttpHeaders): boolean =>
   trailer['grpc-status'] === '0' && trailer['grpc-status-details-bin'] === undefined
 
-/** Returns the message of a plain successful answer, or null for any other answer. */
+/**
+ * Returns the message of a successful answer that has one uncompressed message and ordinary headers. Returns null for
+ * any other answer.
+ */
 function decodePlainAnswer<O extends DescMessage>(
   output: O,
   { header, trailer }: ResponseHeadersAndTrailers,
@@ -84,7 +87,8 @@ const createReplayTransport = (
   })
 
 /**
- * Sends the messages in order while the call is open. After that it does not touch the stream, which may be closing.
+ * Sends the messages in order while the call is open. After the call has ended, the stream is not used, because the
+ * stream may be closing.
  */
 async function sendMessages<I extends DescMessage>(
   stream: ClientHttp2Stream,
@@ -104,8 +108,9 @@ async function sendMessages<I extends DescMessage>(
 }
 
 /**
- * Creates the transport for a node's gRPC calls to its manager, over one connection. For an idle node, Connect's own
- * transport would use more time and memory than all its other work. Unusual answers are still passed to Connect.
+ * Creates the transport for a node's gRPC calls to its manager, over one connection. For an idle node, the transport of
+ * the Connect library would use more time and memory than all other work of the node. Unusual answers are still passed
+ * to Connect.
  */
 export function createCallTransport(session: ClientSession, readMaxBytes: number): Transport {
   return {

@@ -30,14 +30,14 @@ export interface FastPathCall {
 }
 
 /**
- * A fast path for a method with one request message. It avoids the nested iterators and linked signals that Connect
- * needs for other protocols and for streamed requests. Those cause most of the cost of a call, and most of the memory
- * of a long stream.
+ * A fast path for a method with one request message. The fast path avoids the nested iterators and linked signals that
+ * the Connect library needs for other protocols and for streamed requests. Those iterators and signals cause most of
+ * the cost of a call, and most of the memory use of a long stream.
  *
  * The answers are the same as Connect's, byte for byte. Unusual requests are left to Connect.
  */
 export interface FastPathMethod {
-  /** Whether the fast path can handle the request, as far as its headers show. */
+  /** Whether the fast path can handle the request, judged only by the request headers. */
   readonly accepts: (call: FastPathCall) => boolean
   /**
    * True for a server stream. Such a call lasts as long as the caller stays connected, and no longer needs its request
@@ -50,7 +50,10 @@ export interface FastPathMethod {
 
 const GRPC_PREFIX_BYTES = 5
 
-/** The abort reason of all calls. It is shared, because a new stack trace would cost more than the call. */
+/**
+ * The abort reason of all calls. One error object is shared, because creating a stack trace would cost more than the
+ * call itself.
+ */
 const CALL_ABORTED_ERROR = new DOMException('This operation was aborted', 'AbortError')
 
 /** Converts Node's headers, without the pseudo-headers of HTTP/2. */
@@ -147,8 +150,8 @@ class FastPathContext implements HandlerContext {
 const timeoutError = (): ConnectError => new ConnectError('the operation timed out', Code.DeadlineExceeded)
 
 /**
- * Stops the iterator when the call ends, even while it waits for a message. This package's iterators stop at once. A
- * generator stops through the signal of its call.
+ * Stops the iterator when the call ends, even while the iterator waits for a message. This package's iterators stop at
+ * once. A generator function stops only through the abort signal of the call.
  */
 function stopIteratorWhenCallEnds(stream: CallStream, messages: AsyncIterator<unknown>): void {
   stream.whenOver(() => {
@@ -227,7 +230,10 @@ export function createFastPathMethod(
     else if (await writeChunk(stream, piece, cut)) stream.end(() => toResponseTrailers(metadata))
   }
 
-  /** Writes a streamed answer. It holds no reference to the request, so that the request can be freed. */
+  /**
+   * Writes a streamed answer. This function holds no reference to the request, so that the request can be
+   * garbage-collected.
+   */
   const writeStream = async (
     stream: CallStream,
     messages: AsyncIterator<MessageInitShape<DescMessage>>,
@@ -257,7 +263,8 @@ export function createFastPathMethod(
     const metadata: ResponseMetadata = { header: null, trailer: null }
     let messages: AsyncIterator<MessageInitShape<DescMessage>>
     try {
-      // Check access again: a caller that delays its request message may have lost its rights since the headers.
+      // Access is checked again. A caller that delays its request message may have lost its rights after it sent the
+      // headers.
       checkCaller(call)
       call.values.set(serverStopsIteratorKey, true)
       messages = spec.impl(request, new FastPathContext(method, call, metadata))[Symbol.asyncIterator]()

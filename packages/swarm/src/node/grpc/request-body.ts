@@ -53,8 +53,8 @@ export class MemoryReservation {
 const readMessageLength = (head: Uint8Array): number => new DataView(head.buffer, head.byteOffset).getUint32(1)
 
 /**
- * Assembles a message in one buffer of the message's size. If frames of one byte each were kept separately, they would
- * need hundreds of times more memory, and quadratic time.
+ * Assembles a message in one buffer of the message's size. Keeping each frame separately would need hundreds of times
+ * more memory, and quadratic time, if a peer sends frames of one byte.
  */
 class MessageAssembler {
   bytes: Uint8Array = new Uint8Array(GRPC_PREFIX_BYTES)
@@ -67,7 +67,10 @@ class MessageAssembler {
   }
   #hasLength = false
 
-  /** Copies the needed part of a chunk and returns its length. Returns null if the message exceeds the peer's quota. */
+  /**
+   * Copies the needed part of a chunk, and returns the number of copied bytes. Returns null if the message exceeds the
+   * peer's quota.
+   */
   take(chunk: Uint8Array, reservation: MemoryReservation): number | null {
     let taken = 0
     if (!this.#hasLength) {

@@ -39,8 +39,8 @@ export class UnreadAnswerCutoff {
 }
 
 /**
- * A large answer is written in pieces of this size, and waits outside the HTTP/2 session. A session that buffers more
- * than its memory limit refuses all new calls, including heartbeats.
+ * A large answer is written in pieces of this size. The unwritten rest stays outside the HTTP/2 session, because a
+ * session that buffers more than its memory limit refuses all new calls, including heartbeats.
  */
 export const PIECE_BYTES = 65_536
 

@@ -14,7 +14,7 @@ export interface CallStream {
   onChange: (() => void) | null
   /** Calls back once when the call is over. */
   whenOver(listener: () => void): void
-  /** Sets the response headers. They are sent with the first piece, or with the end. */
+  /** Sets the response headers. The headers are sent with the first piece of the body, or when the answer ends. */
   respond(headers: OutgoingHttpHeaders): void
   /** Writes a piece of the answer. Do not call it while {@link isFull} is true. */
   write(piece: Uint8Array): void

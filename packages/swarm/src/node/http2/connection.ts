@@ -34,8 +34,8 @@ export interface Http2ServerConnectionOptions {
 }
 
 /**
- * The limit on unsent replies to pings, settings and refused calls. It limits their number and not their size, because
- * each reply uses far more memory than its few bytes.
+ * The limit on unsent replies to pings, settings and refused calls. The replies are limited by number and not by size,
+ * because each reply uses far more memory than its few bytes.
  */
 // Limit (Connections to a manager): replies to pings, settings and refused calls that wait to be sent | $ | the connection is closed
 const MAX_UNSENT_REPLIES = 1024
@@ -49,7 +49,7 @@ const CLOSE_GRACE_MS = 1000
 
 /**
  * The server side of HTTP/2: the part of RFC 9113 that gRPC needs. `node:http2` uses several times the memory and
- * processor time for a mostly idle connection, and a manager has thousands of those.
+ * processor time for a mostly idle connection, and a manager has thousands of such connections.
  */
 export class Http2ServerConnection implements StreamConnection {
   readonly #socket: Duplex
@@ -62,7 +62,8 @@ export class Http2ServerConnection implements StreamConnection {
   #hasSettings = false
   #lastId = 0
   /**
-   * The flow-control windows: to receive on a new stream, to send on a new stream, and to receive on the connection.
+   * Three flow-control windows: the receive window of a new stream, the send window of a new stream, and the receive
+   * window of the connection.
    */
   #room = INITIAL_WINDOW_BYTES
   #streamWindow = INITIAL_WINDOW_BYTES
@@ -354,8 +355,8 @@ export class Http2ServerConnection implements StreamConnection {
   }
 
   /**
-   * Limits the rate of calls that are reset early. They cost the server more than the caller, and a caller could start
-   * any number of them without reaching the limit of open calls.
+   * Limits the rate of calls that are reset early. Such calls cost the server more than they cost the caller. Without
+   * this limit, a caller could start any number of such calls and never reach the limit of open calls.
    */
   #countBroken(): Http2ErrorCode | null {
     const now = this.#options.now()

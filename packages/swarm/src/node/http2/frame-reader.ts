@@ -10,7 +10,7 @@ import {
 /** Receives one frame. `content` is a view of the received data, so copy what must be kept. */
 export type OnFrame = (type: number, flags: number, id: number, content: Buffer) => void
 
-/** Splits a client's data into frames, however it is divided into chunks. */
+/** Splits a client's data into frames, regardless of how the data is divided into chunks. */
 export class FrameReader {
   readonly #onFrame: OnFrame
   #hasPreface = false

@@ -80,7 +80,7 @@ export interface Frame {
   readonly content: Uint8Array
 }
 
-/** Adds a header block, in as many frames as it needs. */
+/** Appends a header block to `frames`, split into as many frames as necessary. */
 export function addHeaderFrames(frames: Frame[], block: Uint8Array, endsStream: boolean): void {
   const ends = endsStream ? FLAG.endStream : 0
   let [type, flags, rest]: [number, number, Uint8Array] = [FRAME_TYPE.headers, ends, block]

@@ -9,12 +9,15 @@ import {
 import { readHuffman } from './huffman.ts'
 
 /**
- * The error for a header block that cannot be decoded. The compression tables of the two sides may now differ, so the
- * connection must end.
+ * The error for a header block that cannot be decoded. The compression tables of the client and the server may now
+ * differ, so the connection must end.
  */
 export class HpackError extends Error {}
 
-/** The largest number of bytes of an integer after its first byte. A header block never needs a larger integer. */
+/**
+ * The limit on the continuation bytes of an integer, which follow the integer's first byte. A header block never needs
+ * a larger integer.
+ */
 const MAX_INTEGER_CONTINUATION_BYTES = 4
 
 /** Reads the integers and strings of a header block (RFC 7541 section 5). */
@@ -79,7 +82,7 @@ export class HpackDecoder {
   }
 
   /**
-   * Returns the fields of a block, or null if they are larger than `maxBytes`.
+   * Returns the fields of a block, or null if their total size exceeds `maxBytes`.
    *
    * @throws HpackError
    */
@@ -128,7 +131,7 @@ export class HpackDecoder {
   #add(field: HeaderField): void {
     const size = headerFieldSize(field)
     this.#shrink(this.#limit - size)
-    // A field that is larger than the table only empties the table.
+    // A field that is larger than the table is not added. The table is left empty.
     if (size > this.#limit) return
     this.#table.push(field)
     this.#bytes += size

@@ -1,6 +1,6 @@
 /**
- * The kind of a field in a request (RFC 9113 sections 8.2 and 8.3). Each allowed pseudo-header has a bit. An ordinary
- * field is 0.
+ * The kind of a field in a request (RFC 9113 sections 8.2 and 8.3). Each allowed pseudo-header has its own bit. The
+ * kind of an ordinary field is 0.
  */
 export const HEADER_KIND = { wrong: -1, plain: 0, method: 1, scheme: 2, path: 4, authority: 8 } as const
 
@@ -63,7 +63,8 @@ export function getCachedField(named: FieldName, value: string): HeaderField {
   const key = `${name} ${value}`
   const known = fieldCache.get(key)
   if (known?.name === name) return known
-  // A full cache is cleared. A peer that fills it only makes other connections use a little more memory.
+  // A full cache is cleared. If a peer fills the cache, the only effect is that other connections use a little more
+  // memory.
   if (fieldCache.size === MAX_CACHED_FIELDS) fieldCache.clear()
   const field = createField(named, value)
   fieldCache.set(key, field)

@@ -7,9 +7,7 @@ export { HpackError } from './hpack-decoder.ts'
 /** A request has invalid fields (RFC 9113 section 8.1.1). The request fails, but the connection stays open. */
 export class MalformedHeaders extends Error {}
 
-/**
- * The error is created once, because creating a stack trace takes much longer than handling the frame that causes it.
- */
+/** The error is created only once, because creating a stack trace takes much longer than handling the invalid frame. */
 const MALFORMED_HEADERS_ERROR = new MalformedHeaders('a field of the request is invalid, misplaced or missing')
 
 /** Reads header blocks of one connection, in their order. */
@@ -59,8 +57,8 @@ class HpackHeaderReader implements HeaderReader {
     const fields = this.#decoder.read(block, this.#maxBytes)
     if (fields === null) return null
     checkHeaderKinds(fields, isTrailer)
-    // This object shares its V8 shape with others, so it takes less than half the memory of one from
-    // Object.create(null).
+    // An object that is created this way shares its V8 hidden class with similar objects. So it needs less than half
+    // the memory of an object from Object.create(null).
     const headers = Object.setPrototypeOf({}, null) as Record<string | symbol, string | string[]>
     for (const { name, value } of fields) {
       const before = headers[name]
@@ -109,7 +107,10 @@ function encodeField(name: string, value: string): string {
   return encodeInteger(first, 0x0f) + encodeString(value)
 }
 
-/** Sets the size of the peer's dynamic table to 0, whatever size its settings allow (RFC 7541 section 4.2). */
+/**
+ * The HPACK instruction that sets the size of the peer's dynamic table to 0, regardless of the size that the peer's
+ * settings allow (RFC 7541 section 4.2).
+ */
 const DISABLE_DYNAMIC_TABLE = '\x20'
 
 /** Encodes a header block that needs no dynamic table. Pseudo-headers come first, as HTTP/2 requires. */

@@ -16,8 +16,8 @@ const MIN_CODE_BITS = 5
 const remainingLeaves = HUFFMAN_CODE_LENGTHS.map((bits, byte) => ({ bits, byte })).sort((a, b) => a.bits - b.bits)
 
 /**
- * The decoding tree, as pairs of children for the bits 0 and 1. A child is the index of a pair, or the complement of a
- * byte.
+ * The decoding tree, as pairs of children for the bits 0 and 1. A child is either the index of another pair, or a leaf.
+ * A leaf is stored as the bitwise complement of the decoded byte.
  */
 const DECODING_TREE = new Int16Array(2 * END_OF_STRING_SYMBOL)
 let treeSize = 0

@@ -43,7 +43,10 @@ export class FrameSender {
     this.#waiting?.delete(stream)
   }
 
-  /** Sends as much as the windows allow, in one write. A stream that has more goes to the end of the queue. */
+  /**
+   * Sends as much as the flow-control windows allow, in one write. A stream that still has unsent data goes to the end
+   * of the queue.
+   */
   send(stream: ServerCallStream): void {
     this.#waiting?.delete(stream)
     if (this.#socket.writableNeedDrain) {

@@ -29,8 +29,8 @@ export class ServerCallStream implements CallStream {
   #arrived: Uint8Array | null = null
   #size = 0
   /**
-   * The size of the receive buffer, the bytes that the peer may still send, and the bytes read since the last
-   * WINDOW_UPDATE.
+   * Three byte counts: the size of the receive buffer, the bytes that the peer may still send, and the bytes read since
+   * the last WINDOW_UPDATE.
    */
   #room: number
   #admitted: number

@@ -45,8 +45,8 @@ interface MethodRoute {
 }
 
 /**
- * Closes the stream if the answer fails. Callers do not await the answer, because that would keep the request in memory
- * until the answer ends.
+ * Closes the stream if the answer fails. Code that calls this function does not await the answer, because awaiting
+ * would keep the request in memory until the answer ends.
  */
 function closeStreamOnFailure(stream: CallStream, answered: Promise<void>): void {
   answered.catch(() => {
@@ -55,10 +55,10 @@ function closeStreamOnFailure(stream: CallStream, answered: Promise<void>): void
 }
 
 /**
- * Creates the only entry from HTTP/2 to the handlers. It accepts only gRPC.
+ * Creates the single entry point from HTTP/2 to the handlers. Only gRPC requests are accepted.
  *
  * An unknown path gets 404, which gRPC clients read as "unimplemented". An explicit gRPC status would need a
- * trailers-only response, because a stock Docker engine ends its session on any other form.
+ * trailers-only response, because a stock Docker engine ends its session on any other form of response.
  */
 export function createCallHandler({ routes, maxCallMs }: CallHandlerOptions): CallHandler {
   const router = createConnectRouter({

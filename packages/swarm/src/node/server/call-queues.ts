@@ -5,12 +5,15 @@
 export type CallQueues = (queueName: string, begin: () => void) => () => void
 
 /**
- * Starts one call of each queue in each turn of the event loop. A peer that sends many calls thus delays only itself. A
- * call never starts in the turn in which its request arrived. That lets the call reset streams, which is unsafe while
- * the peer's input is being processed.
+ * Starts one call from each queue in each turn of the event loop. A peer that sends many calls thus delays only itself.
+ * A call never starts in the turn in which its request arrived. So a call can safely reset streams, which is unsafe
+ * while the peer's input is being processed.
  */
 export function createCallQueues(): CallQueues {
-  /** The call of each queue that starts in the next turn. `others` holds the calls behind it. */
+  /**
+   * For each queue, the call that starts in the next turn of the event loop. `others` holds the remaining calls of each
+   * queue.
+   */
   let first = new Map<string, () => void>()
   const others = new Map<string, Set<() => void>>()
 

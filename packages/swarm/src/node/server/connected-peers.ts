@@ -48,7 +48,7 @@ export interface ConnectedPeers extends Pick<ConnectionSlots, 'sockets' | 'take'
   readonly identify: (socket: TLSSocket) => ConnectedPeer | null
   readonly enter: (connection: Http2Connection, connected: ConnectedPeer) => void
   readonly leave: (connection: Http2Connection, connected: ConnectedPeer) => void
-  /** Queues a call, and answers it when it is next. */
+  /** Queues a call, and answers the call when it reaches the front of the queue. */
   readonly receive: (
     connection: Http2Connection,
     connected: ConnectedPeer,
@@ -136,8 +136,8 @@ export function createConnectedPeers(options: SwarmServerOptions, limits: Server
         // The peer may have been disconnected while the call waited.
         if (served.get(connection) === connected && !call.isOver) handle(call, headers, connected)
       })
-      // A call that was reset is removed from the queue. It frees its quota at once, so the queue could otherwise grow
-      // without limit.
+      // A call that was reset is removed from the queue. A reset call no longer counts against the quota, so the queue
+      // could otherwise grow without limit.
       call.onChange = () => {
         if (call.isOver) leaveQueue()
       }

@@ -11,7 +11,7 @@ export interface ConnectionCountLimits {
 
 /** Tracks which peer holds which connections. */
 export interface ConnectionSlots {
-  /** Admits a connection whose peer is not known yet. Returns false if the limits leave no room for it. */
+  /** Admits a connection whose peer is not authenticated yet. Returns false if a limit refuses the connection. */
   readonly take: (socket: Socket) => boolean
   /** Records that the peer of this connection is authenticated. The connection now counts against that peer's limit. */
   readonly assign: (end: ConnectionEndpoints, peer: string) => void
@@ -24,14 +24,20 @@ export interface ConnectionSlots {
  */
 export type OnLimitReached = (address: string, peer: string | null) => void
 
-/** Identifies a connection by both its ends. A TLS socket has the same values as its TCP socket. */
+/** Identifies a connection by its local and remote endpoints. A TLS socket has the same endpoints as its TCP socket. */
 export type ConnectionEndpoints = Pick<Socket, 'localPort' | 'remoteAddress' | 'remotePort'>
 
-/** The limit on connections of unknown peers, from all addresses. A higher limit for one address overrides it. */
+/**
+ * The limit on unauthenticated connections from all addresses together. If the limit for one address is higher, that
+ * higher limit applies instead.
+ */
 // Limit (Connections to a manager): callers that are not known yet, from all addresses | $, or the number for one address if that is more | `CONNECTIONS_TOO_MANY`: one of them is disconnected
 export const MAX_UNKNOWN_PEERS = 2048
 
-/** Returns the /64 network of an IPv6 address, because one host controls all of it. Other addresses are unchanged. */
+/**
+ * Returns the /64 network of an IPv6 address, because one host controls that whole network. Other addresses are
+ * returned unchanged.
+ */
 export function addressGroupOf(address: string): string {
   if (!isIPv6(address) || address.startsWith('::ffff:')) return address
   const [before = [], after = []] = address.split('::').map((part) => part.split(':').filter((group) => group !== ''))
@@ -68,13 +74,14 @@ function addSlotToGroup(shares: SlotGroups, name: string, slot: ConnectionSlot):
 /**
  * Divides the connections of a server among its peers, so that no peer can use up the connections of the others.
  *
- * Unknown peers are counted by address. At a limit, one of their connections is closed to admit a new one. The closed
- * connection belongs to the same address or, if the server is full, to the address with the most connections. Among
- * that address's connections, the one of median age is closed. Older connections can thus finish when thousands of
- * nodes reconnect at once. Newer connections have time for a handshake, so silent connections cannot block them.
+ * Unauthenticated connections are counted by address. At a limit, one unauthenticated connection is closed to admit the
+ * new connection. The closed connection belongs to the same address or, if the server is full, to the address with the
+ * most connections. Among that address's connections, the one of median age is closed. Older connections can thus
+ * finish their handshakes when thousands of nodes reconnect at once. Newer connections have time for a handshake, so
+ * silent connections cannot block them.
  *
- * Each known peer has its own limit, even if many peers share one address. At that limit its oldest connection is
- * closed.
+ * Each authenticated peer has its own limit, even if many peers share one address. At that limit the peer's oldest
+ * connection is closed.
  */
 export function createConnectionSlots(
   limits: ConnectionCountLimits,

@@ -8,12 +8,13 @@ import { connectionKey } from './connection-slots.ts'
  */
 const MAX_CLIENT_HELLO_BYTES = 16_384
 
-/** After this many new connections in a row, a handshake starts even though more are arriving. */
+/** After this many consecutive new connections, one handshake starts even though more connections are arriving. */
 const MAX_ARRIVALS_BEFORE_HANDSHAKE = 64
 
 /**
- * Closes each connection whose handshake is not complete `timeoutMs` after its arrival. The `handshakeTimeout` of Node
- * is not enough: it starts only when the handshake leaves the queue, and a server of `node:tls` only reports it.
+ * Closes each connection whose handshake is not complete `timeoutMs` after the connection arrived. The
+ * `handshakeTimeout` of Node.js is not enough. That timeout starts only when the handshake leaves the queue. Also, a
+ * `node:tls` server reports that timeout but does not close the connection.
  */
 export function limitHandshakeTime(server: Server, timeoutMs: number): void {
   const stops = new Map<string, () => void>()
@@ -49,12 +50,12 @@ export type HandshakeQueue = (socket: Socket, begin: () => void) => void
 
 /**
  * Starts one handshake in each turn of the event loop, after the input of all other connections. When thousands of
- * nodes reconnect at once, a manager thus finishes some handshakes before it starts others. If all ran at once, each
- * would take longer than its node waits. While a connection is queued, the server does no work on certificates or
- * signatures for it.
+ * nodes reconnect at once, a manager thus finishes some handshakes before it starts others. If all handshakes ran at
+ * once, each handshake would take longer than the node's timeout. While a connection is queued, the server does no work
+ * on certificates or signatures for it.
  *
- * The newest connection goes first, because it has the most time left. Under overload, the oldest would time out during
- * the handshake. A connection that has closed, or has sent nothing yet, uses no turn.
+ * The newest connection goes first, because it has the most time left. Under overload, the oldest connection would time
+ * out during the handshake. A connection that has closed, or has sent nothing yet, uses no turn.
  *
  * The operating system delivers one connection in each turn, the oldest first. No handshake starts while connections
  * are arriving. Otherwise the connections in the system's backlog would all time out before they are accepted.
@@ -63,7 +64,10 @@ export function createHandshakeQueue({ greetingMs, whenIdle = setImmediate }: Ha
   /** The functions that start the queued handshakes. The newest is last. */
   const waiting: (() => void)[] = []
   let isScheduled = false
-  /** The number of connections that arrived since the last handshake, and its value in the previous turn. */
+  /**
+   * `arrivals` counts the connections that arrived since the last handshake. `seen` is the value of `arrivals` in the
+   * previous turn of the event loop.
+   */
   let arrivals = 0
   let seen = 0
 

@@ -1,6 +1,6 @@
 import { MAX_REQUEST_BYTES } from '../../wire/limits.ts'
 
-/** The resources that one peer may use at one time. */
+/** The resources that one peer may use at the same time. */
 interface QuotaLimits {
   readonly calls: number
   /** The total size of all requests that are being read or processed. */
@@ -22,7 +22,10 @@ const UNKNOWN_PEER_QUOTA: QuotaLimits = {
   requestMs: 10_000,
 }
 
-/** Returns the quota of a node, over all its connections. It fits two requests of the largest size. */
+/**
+ * Returns the quota that all connections of one node share. The quota is large enough for two requests of the largest
+ * size.
+ */
 const nodeQuotaLimits = (calls: number): QuotaLimits => ({
   calls,
   // Limit (Connections to a manager): requests being read or worked on, of a node | $ | `REQUEST_TOO_LARGE`

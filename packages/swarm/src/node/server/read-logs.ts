@@ -4,8 +4,8 @@ import { decodeOutput, encodeRange } from '../../wire/task-output.ts'
 import { type ManagerLink, runStreamingCall } from '../agent/manager-link.ts'
 
 /**
- * Lets a manager read a task's output through the manager to which the task's node is connected. The connection is
- * closed when the reading ends.
+ * Lets one manager read a task's output from another manager, to which the task's node is connected. The connection
+ * between the managers is closed when the reading ends.
  *
  * @throws {@link SwarmError} as `read` of a {@link LogBroker} does, `MANAGER_UNREACHABLE` and other connection errors.
  */

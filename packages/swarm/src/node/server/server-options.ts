@@ -22,8 +22,9 @@ export interface SwarmServerOptions {
    */
   readonly onRefused?: (refusal: RefusedConnection) => void
   /**
-   * **Danger**: allows connections that arrive on a public address of this machine. By default they are closed before
-   * their first byte, wherever the server listens. See the symbol.
+   * **Danger**: allows connections that arrive on a public address of this machine. By default such connections are
+   * closed before any byte is read, regardless of the address on which the server listens. See the documentation of
+   * this symbol.
    */
   readonly [dangerouslyExposeManagerToTheInternet]?: true
 }

@@ -45,8 +45,8 @@ export interface SwarmServer {
 }
 
 /**
- * How many bytes of a request a peer may send before the server reads them. For an unauthenticated peer, this fits a
- * certificate request.
+ * How many bytes of a request a peer may send before the server reads them. The window of an unauthenticated peer is
+ * large enough for a certificate request.
  */
 const UNAUTHENTICATED_WINDOW_BYTES = 16_384
 const AUTHENTICATED_WINDOW_BYTES = 65_535
@@ -58,7 +58,8 @@ const isHttp2 = (server: Server): server is Http2SecureServer => 'updateSettings
  *
  * `attach` also takes a server of `node:http2`, which needs more memory and processor time for each node.
  *
- * Stock Docker engines need certificates of at least an hour. They renew shorter ones without pause.
+ * Stock Docker engines need certificates that are valid for at least an hour. An engine with a shorter certificate
+ * renews continuously.
  *
  * A manager implements `SwarmManager` with plain values, and mounts it:
  *
@@ -106,7 +107,8 @@ export function createSwarmServer(options: SwarmServerOptions): SwarmServer {
   }
 
   const serveSocket = (socket: TLSSocket, connected: ConnectedPeer): void => {
-    // Each renegotiation would cost a handshake. `node:http2` refuses them, too.
+    // TLS renegotiation is disabled, because each renegotiation would cost a handshake. `node:http2` also refuses
+    // renegotiation.
     socket.disableRenegotiation()
     const destroy = (): void => {
       connection.destroy()
@@ -169,7 +171,7 @@ export function createSwarmServer(options: SwarmServerOptions): SwarmServer {
       arriving = socket
     })
     server.on('session', (session: ServerHttp2Session) => {
-      // A broken connection emits an error, which would end the process without a listener.
+      // A broken connection emits an error. Without a listener, that error would end the process.
       session.on('error', () => undefined)
       const connected = arriving === null ? null : peers.identify(arriving)
       arriving = null
@@ -182,8 +184,8 @@ export function createSwarmServer(options: SwarmServerOptions): SwarmServer {
     serverOptions,
     attach: (server) => {
       if (servers.has(server)) throw new TypeError('this server is attached already, attach each server once')
-      // The first listener is the server's own, which starts the handshake. The application's listeners still see every
-      // connection.
+      // The first listener belongs to the TLS server itself, and starts the handshake. The application's listeners
+      // still see every connection.
       const [begin] = server.listeners('connection') as ((socket: Socket) => void)[]
       if (begin === undefined) throw new TypeError('expected a server that serves TLS')
       servers.add(server)

@@ -27,7 +27,7 @@ export class AcceptedTunnel extends Tunnel {
     return this
   }
 
-  /** Does nothing, because `ws` has set this on the TCP socket. */
+  /** Does nothing, because the `ws` library has already set this option on the TCP socket. */
   setNoDelay(): this {
     return this
   }
@@ -38,14 +38,17 @@ export class AcceptedTunnel extends Tunnel {
   }
 }
 
-/** Returns the tunnel that a server's TLS socket runs in, or null. Node has no public member for this. */
+/**
+ * Returns the tunnel that carries a server's TLS socket, or null. Node.js has no public API to get the underlying
+ * stream.
+ */
 export function findTunnelOfSocket(socket: TLSSocket): AcceptedTunnel | null {
   const handle = Reflect.get(socket, '_handle') as Readonly<Record<string, { readonly stream?: unknown }>> | null
   const stream = handle?.['_parentWrap']?.stream
   return stream instanceof AcceptedTunnel ? stream : null
 }
 
-/** Gives a TLS socket the addresses of its tunnel. Node reads them only from a TCP socket. */
+/** Copies the addresses of a tunnel to its TLS socket. Node.js itself reads addresses only from a TCP socket. */
 export function copyTunnelAddresses(socket: TLSSocket): void {
   const tunnel = findTunnelOfSocket(socket)
   if (tunnel === null) return

@@ -20,8 +20,8 @@ const claimsByServer = new WeakMap<Server, Map<string, PathClaim>>()
 const enableUpgrades = (): void => undefined
 
 /**
- * Lets the server parse an upgrade request again, as an ordinary request. A server without an `upgrade` listener treats
- * it that way, and some clients offer `Upgrade: h2c` with every request.
+ * Lets the server parse an upgrade request again, as an ordinary request. A server without an `upgrade` listener also
+ * treats such a request as ordinary. This matters because some clients offer `Upgrade: h2c` with every request.
  */
 function declineUpgrade(server: Server, request: IncomingMessage, socket: Duplex, head: Buffer): void {
   const { method = '', url = '', httpVersion, rawHeaders } = request
@@ -63,7 +63,8 @@ function interceptServerEvents(server: HttpServer): Map<string, PathClaim> {
   if (shouldUpgrade !== undefined)
     server.shouldUpgradeCallback = (request) => {
       if (claims.size === 0) return shouldUpgrade(request)
-      // The default callback counts the listeners, and must count only those of the application.
+      // The default callback counts the `upgrade` listeners. This module's listener is removed during the call, so that
+      // only the application's listeners are counted.
       server.off('upgrade', enableUpgrades)
       try {
         return claimOf(request) !== undefined || shouldUpgrade(request)
@@ -75,7 +76,7 @@ function interceptServerEvents(server: HttpServer): Map<string, PathClaim> {
   return claims
 }
 
-/** Adds a claim to a server. Returns the function that removes it, or null if another claim has the path. */
+/** Claims a path on a server. Returns a function that releases the path, or null if the path is already claimed. */
 export function claimPath(server: Server, claim: PathClaim): (() => void) | null {
   const claims = claimsByServer.get(server) ?? interceptServerEvents(server)
   if (claims.has(claim.path)) return null

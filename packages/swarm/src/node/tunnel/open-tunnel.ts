@@ -44,7 +44,8 @@ async function connectWebSocket(tunnel: Tunnel, url: string, subprotocol: string
   socket.once('unexpected-response', (_request, response) => tunnel.destroy(upgradeRefusedError(url, response)))
   socket.once('upgrade', ({ headers }) => {
     hasUpgraded = true
-    // Many WebSocket servers accept any subprotocol, so a manager also names it in a header of its own.
+    // Many WebSocket servers accept any subprotocol. So a manager also names the subprotocol in the header
+    // `leastwise-tunnel`, which identifies the server as a manager.
     if (headers['leastwise-tunnel'] !== subprotocol) tunnel.destroy(notAManagerError(url))
   })
   socket.once('open', () => {
@@ -56,8 +57,9 @@ async function connectWebSocket(tunnel: Tunnel, url: string, subprotocol: string
 }
 
 /**
- * Opens a byte stream to the URL of a manager, inside a WebSocket. Pass it as `socket` to `tls.connect`: the stream
- * itself authenticates neither side. It uses `HTTPS_PROXY`, `HTTP_PROXY` and `NO_PROXY`, and follows no redirect.
+ * Opens a byte stream to the URL of a manager, inside a WebSocket. The stream itself authenticates neither side, so
+ * pass it as `socket` to `tls.connect`. The connection uses `HTTPS_PROXY`, `HTTP_PROXY` and `NO_PROXY`, and follows no
+ * redirect.
  *
  * The stream fails with `UPGRADE_MISSING`, `UPGRADE_REFUSED` or `MANAGER_UNREACHABLE`. It has no timeout for opening.
  *

@@ -41,7 +41,10 @@ function proxyAuthorizationHeader({ username, password }: URL): Record<string, s
   }
 }
 
-/** Returns the URL's origin with each parent domain in place of its host. An IP address has no parent domain. */
+/**
+ * Returns one origin for each parent domain of the URL's host, with the URL's scheme and port. An IP address has no
+ * parent domain.
+ */
 function parentDomainOrigins(url: string): readonly string[] {
   const { protocol, hostname, port } = new URL(url)
   const labels = isIP(hostname) === 0 ? hostname.replace(/\.$/, '').split('.') : []
@@ -61,8 +64,8 @@ export async function forwardProxyFor(url: string, signal: AbortSignal): Promise
   const named = getProxyForUrl(url)
   // A name in NO_PROXY also covers its subdomains, as in curl and Go. The library matches only the name itself.
   if (named === '' || parentDomainOrigins(url).some((origin) => getProxyForUrl(origin) === '')) return null
-  // The library gives a proxy URL without a scheme the scheme of the target. Other tools assume `http:`, so this code
-  // does too.
+  // If a proxy URL has no scheme, the library adds the scheme of the target URL. Other tools assume `http:`, so this
+  // code does too.
   const text = Object.values(process.env).includes(named) ? named : named.replace(/^https:/, 'http:')
   const proxy = URL.canParse(text) ? new URL(text) : null
   // With an unescaped `/`, `?` or `#` in the password, the credentials would be parsed as host and port.

@@ -9,7 +9,10 @@ import { AcceptedTunnel, copyTunnelAddresses } from './accepted-tunnel.ts'
 import { claimPath, type PathClaim } from './claim-path.ts'
 import { subprotocolOf, WEBSOCKET_OPTIONS } from './tunnel.ts'
 
-/** Accepts the streams of {@link openTunnel} at one URL, and passes them to TLS servers that need not listen. */
+/**
+ * Accepts the streams of {@link openTunnel} at one URL, and passes the streams to TLS servers. Those servers do not
+ * have to listen on a port.
+ */
 export interface TunnelServer {
   /**
    * Passes the tunnels of a service to this server from now on. Before this call, clients of that service get HTTP 503.
@@ -19,7 +22,7 @@ export interface TunnelServer {
    * Handles the requests for the URL's path on an HTTP or HTTPS server. A second call with the same server does
    * nothing.
    *
-   * @returns False if another tunnel server has this path there.
+   * @returns False if another tunnel server already handles this path on that server.
    */
   readonly attach: (server: Server) => boolean
   /** Stops handling the path on each server. Closes the tunnels that are still open after `graceMs` milliseconds. */
@@ -37,8 +40,8 @@ function refuseUpgrade(socket: Duplex, status: number, headers = ''): void {
 const readSubprotocol = ({ headers }: IncomingMessage): string => headers['sec-websocket-protocol'] ?? ''
 
 /**
- * Creates the manager's side of {@link openTunnel}. It refuses a connection that arrives on a public address of this
- * machine, unless the options allow it.
+ * Creates the manager's side of {@link openTunnel}. A connection that arrives on a public address of this machine is
+ * refused, unless the options allow such connections.
  *
  * @throws {@link SwarmError} `ADDRESS_MALFORMED`
  */

@@ -12,7 +12,10 @@ const MAX_MESSAGE_BYTES = 65_536
 
 type WebSocketOptionName = 'autoPong' | 'maxBufferedChunks' | 'maxFragments' | 'maxPayload' | 'perMessageDeflate'
 
-/** The settings of `ws` on both sides. TLS records do not compress, and each buffered piece costs memory. */
+/**
+ * The options of the `ws` library for both ends of a tunnel. TLS records cannot be compressed, and each buffered piece
+ * costs memory.
+ */
 export const WEBSOCKET_OPTIONS: Pick<ClientOptions & ServerOptions, WebSocketOptionName> = {
   perMessageDeflate: false,
   maxPayload: MAX_MESSAGE_BYTES,
@@ -27,8 +30,8 @@ export const WEBSOCKET_OPTIONS: Pick<ClientOptions & ServerOptions, WebSocketOpt
 const PING_INTERVAL_MS = 20_000
 
 /**
- * A peer counts as disconnected after this many ping periods without a frame. TCP keep-alive cannot detect that,
- * because it reaches only the proxy.
+ * A peer counts as disconnected after this many ping periods without a frame. TCP keep-alive cannot detect a lost peer,
+ * because its probes reach only the proxy.
  */
 const MAX_SILENT_PERIODS = 3
 
@@ -40,7 +43,7 @@ const isSmallViewOfLargeBuffer = (data: unknown): data is Buffer =>
 /** The byte stream inside a WebSocket. Writes wait until {@link Tunnel.carry} is called with an open WebSocket. */
 export class Tunnel extends Duplex {
   #socket: WebSocket | null = null
-  /** The write or the end that waits for the WebSocket. */
+  /** The pending write or `end` call that waits until the WebSocket is open. */
   #waiting: ((socket: WebSocket) => void) | null = null
   #pings: NodeJS.Timeout | undefined
   #silentPeriods = 0
@@ -54,13 +57,14 @@ export class Tunnel extends Duplex {
     this.on('error', () => undefined)
   }
 
-  /** Starts to send and receive through an open WebSocket. The tunnel owns it from then on. */
+  /** Starts to send and receive through an open WebSocket. The tunnel owns the WebSocket from then on. */
   carry(socket: WebSocket): void {
     this.#socket = socket
     socket.on('message', (data, isBinary) => {
       this.#silentPeriods = 0
       if (!isBinary) this.destroy(connectionError('EPROTO', 'the peer sent text into the tunnel'))
-      // A small message is a view into a large read buffer, and would keep all of that in memory.
+      // A small message is copied. The message is a view into a large read buffer, and would keep that whole buffer in
+      // memory.
       else if (!this.push(isSmallViewOfLargeBuffer(data) ? Buffer.from(data) : data)) socket.pause()
     })
     socket.on('ping', (data) => {
@@ -81,7 +85,7 @@ export class Tunnel extends Duplex {
       this.push(null)
     })
     this.#pings = setInterval(() => {
-      // A paused socket receives no frames, so its silence does not count.
+      // A paused socket receives no frames, so the time while it is paused does not count as silence of the peer.
       this.#silentPeriods = socket.isPaused ? 0 : this.#silentPeriods + 1
       if (this.#silentPeriods > MAX_SILENT_PERIODS) this.destroy(connectionError('ETIMEDOUT', 'the peer is silent'))
       else if (socket.bufferedAmount === 0) socket.ping()
@@ -104,8 +108,8 @@ export class Tunnel extends Duplex {
       let at = 0
       for (; chunk.length - at > MAX_MESSAGE_BYTES; at += MAX_MESSAGE_BYTES)
         socket.send(chunk.subarray(at, at + MAX_MESSAGE_BYTES))
-      // A write error is ignored, because the input ends after it anyway. Reporting the error would discard input that
-      // was not read yet.
+      // A write error is ignored, because the input also ends after such an error. Reporting the error would discard
+      // input that was not read yet.
       socket.send(chunk.subarray(at), () => {
         done()
       })

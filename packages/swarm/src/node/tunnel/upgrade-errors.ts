@@ -31,7 +31,7 @@ function remedyForStatus(status: number): string {
   return "check that the path is that of the manager's url, that the application calls manager.http.attach, and that its proxy passes WebSockets on"
 }
 
-/** The error for an HTTP answer in place of a WebSocket. */
+/** The error for a server that sent an ordinary HTTP answer instead of opening a WebSocket. */
 export function upgradeRefusedError(url: string, { statusCode: status = 0, headers }: IncomingMessage): TunnelError {
   if (status === HTTP_UPGRADE_REQUIRED)
     return new TunnelError(
@@ -69,7 +69,7 @@ export function connectionFailedError(url: string, proxy: string | null, error: 
   return new TunnelError('MANAGER_UNREACHABLE', `there is no connection to ${route} (${code}); check that it runs`)
 }
 
-/** The error for a WebSocket that is not a manager's. */
+/** The error for a WebSocket server that is not a manager. */
 export const notAManagerError = (url: string): TunnelError =>
   new TunnelError(
     'UPGRADE_REFUSED',

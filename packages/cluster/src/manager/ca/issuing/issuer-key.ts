@@ -13,7 +13,10 @@ import { ClusterError } from '../../../errors.ts'
 import { decodePlainData, encodePlainData, readTypedFields } from '../../../storage/plain-data.ts'
 import { systemCrypto } from '../root/root-at-hand.ts'
 
-/** A key that is used only for issuing (PKCS #8 DER), with its pending certificate request. */
+/**
+ * A private key (PKCS #8 DER) that is used only to issue certificates, with the pending certificate request for that
+ * key.
+ */
 export interface KeyWithCsr {
   readonly privateKey: Uint8Array
   readonly csr: string
@@ -61,7 +64,8 @@ export function decodeIssuer(bytes: Uint8Array | null): StoredIssuer {
 /**
  * Opens the manager's intermediate CA from its key and certificate, below the cluster's current issuer.
  *
- * @throws IdentityError `AUTHORITY_KEY_MISMATCH` or `AUTHORITY_CHAIN_INVALID` if they do not belong together.
+ * @throws IdentityError `AUTHORITY_KEY_MISMATCH` or `AUTHORITY_CHAIN_INVALID` if the key, the certificate and the
+ * issuer do not match.
  */
 export async function openIntermediate(
   { privateKey, certificate: pem }: KeyWithCertificate,
@@ -74,8 +78,8 @@ export async function openIntermediate(
 }
 
 /**
- * Returns an authority that signs with the intermediate. It shortens lifetimes so that no certificate expires after the
- * intermediate.
+ * Returns an authority that signs with the intermediate. The authority shortens lifetimes, so that no certificate
+ * expires after the intermediate.
  */
 export function toSigningAuthority(authority: Authority): SigningAuthority {
   const local = localAuthority(authority, systemCrypto)

@@ -9,7 +9,7 @@ import type { IssuerRecord, SignedStatement } from '../../state/parts/issuer-lis
 /**
  * The label in a signed request for an intermediate. Without a signature, any writer of the log could request an
  * intermediate in the name of another manager. That intermediate would stay valid after the writer is evicted. So a
- * request is signed with the manager's node key. Only a root can certify that key.
+ * request is signed with the manager's node key. Only a root CA can issue the certificate for a manager's node key.
  */
 
 const ISSUER_REQUEST_LABEL = 'leastwise-orchestrator intermediate request v1'

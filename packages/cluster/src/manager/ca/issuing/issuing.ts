@@ -38,7 +38,8 @@ export interface CertificateIssuingOptions
   /** Signs with the root key if that key is not in the log; otherwise null. */
   readonly outside: RootSigner | null
   /**
-   * The intermediate that issues the certificates of workers. If null, the root signs them, as it does for managers.
+   * The intermediate that issues the certificates of workers. If null, the root signs the certificates of workers. The
+   * root always signs the certificates of managers.
    */
   readonly own?: OwnIssuer | null
   readonly signal: AbortSignal
@@ -50,7 +51,10 @@ export interface CertificateIssuingOptions
 // certificates.
 const LATENCY_DECAY = 0.9
 
-/** Opens the authority that signs now. It uses the key in the log, or else the external signer. */
+/**
+ * Opens the authority that currently signs certificates. The authority uses the key in the log. If the log has no key,
+ * the authority uses the external signer.
+ */
 const openIssuer = async (parts: IssuingParts, outside: RootSigner | null): Promise<SigningAuthority> =>
   parts.privateKey === null && outside?.ca
     ? // The external CA's certificates are verified against the root itself. The cross-signed root follows them in the
@@ -95,8 +99,8 @@ export function createCertificateIssuing(options: CertificateIssuingOptions): Ce
       ...(zone === undefined ? {} : { zone }),
     }
     const { spiffe } = state
-    // An intermediate that was issued before the cluster had a trust domain cannot issue SPIFFE IDs. The manager has
-    // already requested a new intermediate that can issue them.
+    // The SPIFFE ID is left out if the intermediate was issued before the cluster had a trust domain. Such an
+    // intermediate cannot issue SPIFFE IDs. The manager has already requested a new intermediate.
     const named = spiffe !== null && authority.intermediates.every((issuer) => allowsSpiffeIdsOf(spiffe, issuer))
     const certificate = await authority.issue(
       request?.pem === csr ? request : parseCsr(csr),
@@ -131,7 +135,10 @@ export function createCertificateIssuing(options: CertificateIssuingOptions): Ce
     await issueNow(nodeId)
   }
 
-  /** If this manager lacks the signing key, the request stays in the log. The manager with that key then signs it. */
+  /**
+   * If this manager lacks the signing key, the request stays in the log. Another manager, which has the signing key,
+   * then signs the request.
+   */
   const issueOrLeave = async (nodeId: string, request?: Csr): Promise<void> => {
     try {
       await issueNow(nodeId, request)

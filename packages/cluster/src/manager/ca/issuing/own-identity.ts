@@ -20,7 +20,7 @@ export interface OwnIdentityOptions extends Pick<ManagerParts, 'nodeId' | 'now' 
 
 /**
  * The limit on renewal attempts. Until the former certificate is revoked, an attacker with the former key can also
- * renew it. If the attacker is faster, this manager must try again.
+ * request a renewal. If the attacker's renewal comes first, this manager must try again.
  */
 const MAX_RENEWAL_ATTEMPTS = 3
 

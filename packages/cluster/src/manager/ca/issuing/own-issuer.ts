@@ -53,8 +53,8 @@ const intermediateMissingError = (): ClusterError =>
   )
 
 /**
- * Returns the renewal time, which is halfway through the lifetime. A manager with the root key then has the second half
- * in which to sign the next intermediate.
+ * Returns the time at which an intermediate is renewed, which is halfway through its lifetime. A manager with the root
+ * key can then sign the next intermediate during the second half of the lifetime.
  */
 const renewalTimeOf = ({ notBefore, notAfter }: Certificate): number => (notBefore + notAfter) / 2
 
@@ -74,8 +74,8 @@ export function createOwnIssuer(options: OwnIssuerOptions): OwnIssuer {
   }
   const isRevoked = listedIssuers({ readView: () => viewOf(store.state().evictions), now })
   /**
-   * Returns the current intermediate, if the certificates that it issues are accepted and it is valid for at least
-   * another hour.
+   * Returns the current intermediate if it is usable. A usable intermediate is valid for at least another hour, and the
+   * cluster accepts the certificates that it issues.
    */
   const usable = ({ certificate: root }: IssuingParts): KeyWithCertificate | null => {
     const { current } = kept
@@ -114,7 +114,8 @@ export function createOwnIssuer(options: OwnIssuerOptions): OwnIssuer {
   const ask = async (): Promise<void> => {
     const asked = store.state().issuers.get(nodeId)?.pending ?? null
     const isAsking = kept.pending !== null && asked?.csr === kept.pending.csr
-    // The signature of a request is no longer accepted after this manager's certificate has changed.
+    // A request must be sent again after this manager's certificate has changed, because the request's signature is
+    // then no longer accepted.
     const isProven = (asked?.proof.chain ?? '') === keys.identity().certificateChain
     if (isAsking && isProven && now() - asked.at < RESEND_REQUEST_AFTER_MS) return
     // The key is saved before the request is sent, since the answer is useless without the key.
@@ -125,7 +126,7 @@ export function createOwnIssuer(options: OwnIssuerOptions): OwnIssuer {
     const { csr } = kept.pending ?? { csr: '' }
     const at = now()
     await store.commit((state) => {
-      // This manager was demoted meanwhile. Its request would never be answered or removed.
+      // No request is written if this manager was demoted meanwhile. The request would never be answered or removed.
       if (nodeOf(state.membership, nodeId)?.role !== 'manager') return []
       const { clusterId } = requireFoundedAuthority(state)
       const proof = signIssuerRequest({ clusterId, nodeId, csr, at }, keys.identity())
@@ -139,8 +140,8 @@ export function createOwnIssuer(options: OwnIssuerOptions): OwnIssuer {
   }
   const inUse = (): string | null => (kept.current === null ? null : parseCertificate(kept.current.certificate).serial)
   /**
-   * Revokes an intermediate whose key was exposed, and all certificates that it has issued, as soon as another
-   * intermediate is in use.
+   * Revokes an intermediate whose key was exposed, and all certificates that this intermediate has issued. The
+   * revocation waits until another intermediate is in use.
    */
   const endExposed = async (): Promise<void> => {
     const serial = inUse()
@@ -171,7 +172,8 @@ export function createOwnIssuer(options: OwnIssuerOptions): OwnIssuer {
     },
     expose: async () => {
       await inTurn(async () => {
-        // The key of a pending request was stored in the same file, so it is also exposed and is discarded.
+        // The key of a pending request is discarded too. That key was stored in the same file as the exposed key, so it
+        // is also exposed.
         await keep({ current: kept.current, pending: null, exposed: kept.exposed ?? inUse() })
       })
     },

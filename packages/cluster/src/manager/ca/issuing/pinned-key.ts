@@ -6,7 +6,7 @@ import type { ManagerKeys } from '../../keys/manager-keys.ts'
 /** The name of the key file entry that marks the manager's key as pinned. */
 const PINNED_KEY_ENTRY_NAME = 'pinned-key'
 
-/** Returns the manager's key if it is pinned. Renewals keep a pinned key. A new key is not pinned. */
+/** Returns the manager's key if the key is pinned. Certificate renewals reuse a pinned key. A new key is not pinned. */
 export function findPinnedKey(keys: Pick<ManagerKeys, 'companion' | 'identity'>): LocalSigner | null {
   const pinned = keys.companion(PINNED_KEY_ENTRY_NAME)
   if (pinned === null) return null
@@ -21,7 +21,7 @@ export const unpinnedAnswerField = (keys: Pick<ManagerKeys, 'companion' | 'ident
 /**
  * Pins the manager's current key.
  *
- * @returns the key's fingerprint, for which operators sign.
+ * @returns the key's fingerprint, which operators list in a signed policy.
  */
 export async function pinKey(keys: Pick<ManagerKeys, 'identity' | 'saveCompanion'>): Promise<string> {
   const fingerprint = keyFingerprint(openSigner(keys.identity().privateKey).publicKey)

@@ -17,7 +17,10 @@ export interface OwnCertificateRenewalOptions extends Pick<ManagerParts, 'nodeId
   readonly signal: AbortSignal
 }
 
-/** How long a manager without the root key waits for a manager that has it, before it asks again. */
+/**
+ * How long a manager without the root key waits for another manager to sign its request. After this time, the request
+ * is sent again.
+ */
 export const OWN_RENEWAL_WAIT_MS = 20_000
 
 const supersededError = (): ClusterError =>
@@ -42,7 +45,10 @@ async function waitForOtherManagerToSign(
   }
 }
 
-/** Gets a new certificate for the manager itself. It is recorded in the log, but not yet saved in the key file. */
+/**
+ * Gets a new certificate for the manager itself. The certificate is recorded in the log, but is not yet saved in the
+ * key file.
+ */
 export async function renewOwnCertificate(options: OwnCertificateRenewalOptions): Promise<ManagerIdentity> {
   const { nodeId, store, issueNow, trustBundle, kept } = options
   const key = kept ?? createNodeKey()

@@ -32,13 +32,13 @@ export interface RetryQueueOptions extends Pick<ManagerParts, 'sleep'> {
   readonly onPutOff: (refusal: Refusal) => void
 }
 
-/** The first pause before a retry. It doubles, up to the longest pause, while no request is signed. */
+/** The first pause before a retry. While no request can be signed, the pause doubles until it reaches the maximum. */
 export const FIRST_PAUSE_MS = 500
 export const LONGEST_PAUSE_MS = 30_000
 
 function toSigningRefusal(error: unknown): Refusal | null {
   if (error instanceof IdentityError) return error
-  // The intermediate of this manager is being signed.
+  // This error is retryable, because this manager's intermediate is still waiting to be signed.
   if (error instanceof ClusterError && error.code === 'INTERMEDIATE_MISSING')
     return { code: error.code, retryable: true }
   return null

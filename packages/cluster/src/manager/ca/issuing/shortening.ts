@@ -8,7 +8,7 @@ import type { PresenceTracker } from '../../state/presence-board.ts'
 
 export interface LifetimeShorteningOptions extends Pick<ManagerParts, 'announce' | 'nodeId' | 'now' | 'store'> {
   readonly presence: Pick<PresenceTracker, 'get'>
-  /** Renews this manager's own certificate, in the same queue as its other renewals. */
+  /** Renews this manager's own certificate. The renewal runs in the same queue as the manager's other renewals. */
   readonly renewSelf: () => void
 }
 

@@ -21,7 +21,7 @@ export type SignForManagersOptions = Pick<ManagerParts, 'announce' | 'issuing' |
   Partial<Pick<ManagerParts, 'sleep'>>
 
 const POLL_INTERVAL_MS = 250
-/** Sleeps without keeping the process alive. The manager's listeners already keep it alive. */
+/** Sleeps without keeping the process alive. The manager's listening sockets already keep the process alive. */
 const sleepUnreferenced: NonNullable<SignForManagersOptions['sleep']> = async (ms, { signal }) => {
   await pause(ms, undefined, { signal, ref: false })
 }
@@ -44,8 +44,8 @@ async function signIntermediate(
 }
 
 /**
- * Signs the intermediates and certificates of managers that lack the root key, until the signal aborts. It runs on a
- * manager that has the root key.
+ * Signs the intermediates and certificates of managers that lack the root key, until the signal aborts. This function
+ * runs on a manager that has the root key.
  *
  * A request without a valid proof stays pending, and costs one check per attempt.
  */

@@ -1,6 +1,9 @@
 import { unsignedNodes } from '@leastwise/identity'
 import type { ClusterStore } from '../../state/store.ts'
 
-/** Returns the nodes with a pending request. A crash may have come between admitting a node and signing for it. */
+/**
+ * Returns the nodes whose certificate request is not signed yet. For example, a manager may have crashed after
+ * admitting a node and before signing the node's certificate.
+ */
 export const listUnsignedNodeIds = (store: ClusterStore): readonly string[] =>
   unsignedNodes(store.state().membership).map(({ nodeId }) => nodeId)

@@ -4,8 +4,8 @@ import type { ClusterCommand, ClusterState } from '../../state/cluster-state.ts'
 import { requireFoundedAuthority } from '../../state/founded-cluster.ts'
 
 /**
- * Whether the log holds the key of the root that will remain: the next root during a rotation, and otherwise the
- * current root.
+ * Whether the log holds the private key of the root that will stay in use. During a rotation this is the next root.
+ * Otherwise it is the current root.
  */
 const logHasRootKey = ({ roots: [inForce], rotation }: FoundedAuthority): boolean =>
   (rotation?.target?.root ?? inForce).privateKey !== null
@@ -23,12 +23,13 @@ export const shouldDrainOldRootConnections = (authority: FoundedAuthority): bool
   authority.bridges[0]?.drains === true && allowsConnectionDraining(authority)
 
 /**
- * Returns the commands that plan a root rotation when a manager that could read the root key in the log is removed or
- * demoted. The plan is only recorded in the log. The new key is created after that manager has lost its read access.
+ * Returns the commands that plan a root rotation. The rotation is needed when a manager is removed or demoted, and that
+ * manager could read the root key in the log. The commands only record the plan in the log. The new key is created
+ * after the removed manager has lost its read access.
  *
- * They also drop the keys for tasks, which are replaced in the same way.
+ * The commands also drop the keys that sign the identities of tasks. Those keys are replaced in the same way.
  *
- * Commit them together with the commands that remove or demote the manager.
+ * Commit these commands together with the commands that remove or demote the manager.
  */
 export function exposedRootRotationCommands(
   state: ClusterState,
@@ -37,7 +38,7 @@ export function exposedRootRotationCommands(
   now: number,
 ): readonly ClusterCommand[] {
   const authority = requireFoundedAuthority(state)
-  // A log in a data directory or in PostgreSQL was never readable by another manager.
+  // Only etcd needs a rotation. A log in a data directory or in PostgreSQL was never readable by another manager.
   if (kind !== 'etcd' || nodeOf(state.membership, nodeId)?.role !== 'manager') return []
   const withdrawal = { part: 'taskKeys', command: { type: 'withdraw' } } as const
   if (!logHasRootKey(authority)) return [withdrawal]

@@ -14,10 +14,11 @@ import { doNothing, parseSingleRoot } from './new-root.ts'
 import { systemCrypto } from './root-at-hand.ts'
 
 /**
- * Returns a function that creates a client of the external CA for the root under which the CA must sign. Nothing is
- * sent yet.
+ * Returns a factory for clients of the external CA. The factory takes the root under which the CA must sign. Creating a
+ * client sends no request.
  *
- * @param identity - Returns this manager's certificate, for servers that require one. It is called before each request.
+ * @param identity - Returns this manager's certificate, for servers that require one. The function is called before
+ * each request.
  */
 export const externalCaClientFactory =
   (settings: ExternalCaSettings, identity: () => ClientIdentity | null) =>
@@ -34,8 +35,8 @@ export const externalCaClientFactory =
     })
 
 /**
- * Tests the external CA. Each of its addresses signs a request for a made-up cluster and node, and the certificates are
- * validated.
+ * Tests the external CA. Sends a certificate request for a fictitious cluster and node to each address of the CA, and
+ * validates the returned certificates.
  */
 export async function testExternalCa(
   ca: ExternalAuthority,

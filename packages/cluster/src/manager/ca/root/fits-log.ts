@@ -4,7 +4,7 @@ import { ClusterError } from '../../../errors.ts'
 import type { ExternalRootKey } from '../../ports/root-signer.ts'
 
 /**
- * Refuses a start whose settings contradict what the log says about the root key.
+ * Refuses to start a manager whose settings for the root key do not match the log.
  *
  * @throws ClusterError `EXTERNAL_CA_NEEDED` or `EXTERNAL_CA_DIFFERS`.
  */
@@ -13,8 +13,8 @@ export function checkRootSettingsMatchLog(
   { externalCa: settings, rootSigner, issueFrom }: ExternalRootKey & { readonly issueFrom: IssueFrom },
 ): void {
   if (settings === null) {
-    // A hardware token may be configured for the next root only. A manager that issues from an intermediate leaves all
-    // other signing to a manager with the root key.
+    // These settings are accepted. A hardware token may be configured for the next root only. A manager that issues
+    // from an intermediate needs no root key, because another manager with the root key signs everything else.
     if (root.privateKey !== null || rootSigner !== null || issueFrom === 'intermediate') return
     throw new ClusterError(
       'EXTERNAL_CA_NEEDED',

@@ -16,8 +16,8 @@ export const doNothing = async (): Promise<void> => {
 }
 
 /**
- * Creates a root certificate. If the root signer can create keys, it keeps the key. Otherwise the key goes into the
- * log.
+ * Creates a root certificate. If the root signer can create keys, the signer stores the private key. Otherwise the key
+ * is stored in the log.
  */
 export async function makeRoot(
   rootSigner: RootSigner | null,
@@ -36,8 +36,8 @@ export async function makeRoot(
 }
 
 /**
- * Validates a CA that the operator supplied, before it is used. Its key, or the key of an intermediate below it, goes
- * into the log.
+ * Validates a CA that the operator supplied, before the CA is used. The log will store the key of the CA's root or of
+ * its intermediate.
  *
  * @throws IdentityError when the certificates or the key are unsuitable, with a code for each cause.
  */

@@ -12,7 +12,7 @@ import { openSigner, systemDigest, systemRandom, systemVerifier } from '@leastwi
 import { ClusterError } from '../../../errors.ts'
 import type { RootSigner } from '../../ports/root-signer.ts'
 
-/** This machine's randomness, verifier and digest, for creating certificates. */
+/** The system's random generator, signature verifier and digest function, for creating certificates. */
 export const systemCrypto: LocalAuthorityOptions = {
   random: systemRandom,
   verifier: systemVerifier,
@@ -20,8 +20,8 @@ export const systemCrypto: LocalAuthorityOptions = {
 }
 
 /**
- * Whether this manager can sign with the current issuing key. An external CA does not count: it signs certificates of
- * nodes, but no other data.
+ * Whether this manager can sign with the current issuing key. An external CA does not count, because an external CA
+ * signs only the certificates of nodes.
  */
 export const hasRootKey = ({ privateKey }: IssuingParts, rootSigner: RootSigner | null): boolean =>
   privateKey !== null || rootSigner?.signer !== undefined
@@ -49,7 +49,10 @@ export const rootKeyUnavailableError = (): ClusterError =>
     'this manager does not have the key of the root; start the one that has it, which then does this by itself',
   )
 
-/** Returns the issuer under a root: the root itself, or the intermediate that was imported with it. */
+/**
+ * Returns the CA that issues certificates for a root. This is the root itself, or the intermediate that was imported
+ * with the root.
+ */
 export function issuingPartsOfRoot({
   certificate,
   privateKey,

@@ -17,7 +17,10 @@ const MAX_FILE_BYTES = 16 * 1024
 const keyFileUsageError = (problem: string, options?: ErrorOptions): ClusterError =>
   new ClusterError('USAGE', `the file that --${ROOT_KEY_FILE_FLAG} names ${problem}`, options)
 
-/** The key of the first root is in the file `path`. The keys of later roots are in `path` plus a number. */
+/**
+ * The key of the first root is in the file `path`. The key of each later root is in a file whose name is `path` with a
+ * number appended.
+ */
 const numberedKeyPath = (path: string, number: number): string => (number === 1 ? path : `${path}.${number}`)
 
 const readKey = (path: string): Signer =>

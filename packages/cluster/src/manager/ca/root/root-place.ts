@@ -19,7 +19,7 @@ export type RootPlace =
 
 /**
  * Stores the keys of the cluster's roots in a PKCS #11 token. The first key is created in the token when the cluster is
- * founded. Each root rotation creates the next one, labelled `root 2`, `root 3` and so on if `key` is `root`. Former
+ * created. Each root rotation creates the next key, labelled `root 2`, `root 3` and so on if `key` is `root`. Former
  * keys stay in the token until you delete them.
  */
 export function hsmRoot(options: HsmSettings): RootPlace {
@@ -43,17 +43,17 @@ export function fileRoot(path: string): RootPlace {
  *
  * - An address without a path means `/api/v1/cfssl/sign`, or `/authsign` with a token key. That key has 16 to 64 bytes,
  *   in hexadecimal.
- * - Without a client certificate, the manager presents its own certificate. At the first start it does not have one
- *   yet.
+ * - Without a client certificate, the manager presents its own certificate. At the first start, the manager has no
+ *   certificate yet.
  *
  * The CA has these jobs:
  *
- * - **Sign nodes.** The profile has to give digital signature, key encipherment, TLS server and TLS client. Before a
- *   cluster is founded, every server signs a trial request.
+ * - **Sign nodes.** The cfssl profile must allow the usages digital signature, key encipherment, TLS server and TLS
+ *   client. Before a cluster is founded, every server signs a trial request.
  * - **Sign operators,** through a profile named `leastwise-operator`, which also sets the lifetime:
  *   `"profiles": { "leastwise-operator": { "usages": ["signing", "client auth"], "expiry": "8h" } }`
- * - **Revoke** at `…/revoke`, when a node is removed. If the CA cannot do it, the cluster still refuses the node by its
- *   own lists.
+ * - **Revoke** at `…/revoke`, when a node is removed. If the CA cannot revoke, the cluster still refuses the node,
+ *   based on the cluster's own lists.
  */
 export function externalRoot(options: ExternalRootOptions): RootPlace {
   const names = {

@@ -41,7 +41,9 @@ export interface RotationDriverOptions
   readonly load: () => IssuingLoad
   readonly identity: Pick<OwnIdentity, 'renew' | 'trust'>
   readonly engine: Pick<LogEngine, 'isPrivate' | 'kind'>
-  /** Waits between two steps, and never rejects. A testbed ends the wait early. */
+  /**
+   * Waits between two steps of a rotation, and never rejects. Tests can replace this function to end the wait early.
+   */
   readonly pauseRotation?: ((ms: number, signal: AbortSignal) => Promise<void>) | undefined
 }
 
@@ -55,7 +57,9 @@ export interface RotationDriver {
 const POLL_INTERVAL_MS = 500
 /** The delay before the next attempt when a new root could not be created. */
 const RETRY_PAUSE_MS = 60_000
-/** The number of nodes in one log entry. The events for more nodes might exceed the entry size of etcd. */
+/**
+ * The maximum number of nodes in one log entry. The events for more nodes might exceed etcd's size limit for an entry.
+ */
 const NODES_PER_LOG_ENTRY = 1000
 
 /** Lists the members, and whether each is reachable. */
@@ -75,13 +79,14 @@ export const pauseBetweenSteps = async (ms: number, signal: AbortSignal): Promis
 }
 
 /**
- * Returns the commands that finish a rotation. Each current join token names the old root, and stops working at the end
- * of the overlap. So it gets that time as its expiry.
+ * Returns the commands that finish a rotation. Each current join token contains the digest of the old root, and stops
+ * working after `tokenOverlapMs`. So the commands set the expiry of those tokens to that time.
  */
 function rotationFinishCommands(state: ClusterState, members: RotationMembers, now: number): readonly ClusterCommand[] {
   const { rotation, roots } = requireFoundedAuthority(state)
   const finish: ClusterCommand = { part: 'authority', command: { type: 'finish-rotation', members, now } }
-  // The root stays after an abort, and when only an imported intermediate is replaced.
+  // The tokens stay valid if the root does not change. This is the case after an abort, and when only an imported
+  // intermediate is replaced.
   const next = rotation?.target?.root ?? roots[0]
   if (rotation === null || next.certificate === roots[0].certificate) return [finish]
   return [finish, { part: 'tokens', command: { type: 'retire', now, endsAt: now + rotation.policy.tokenOverlapMs } }]
@@ -112,7 +117,8 @@ export function createRotationDriver(options: RotationDriverOptions): RotationDr
   const replaceExposed = async ({ isExposed, ...policy }: RotationPolicy, signal: AbortSignal): Promise<void> => {
     if (isExposed !== true || now() < retryAt || !engine.isPrivate(store.state().membership)) return
     retryAt = now() + RETRY_PAUSE_MS
-    // Every manager tries to start the rotation. After the first one succeeds, this check stops the others.
+    // Every manager tries to start the rotation. After one manager has started the rotation, this check stops the other
+    // managers.
     const isWanted = ({ rotation }: FoundedAuthority): boolean => rotation?.policy.isExposed === true
     await startRotation(null, policy, { store, rootSigner, now, signal, isWanted })
     retryAt = 0

@@ -19,7 +19,9 @@ export interface RotationTarget {
   readonly root: AuthorityRoot
   /** The new root, cross-signed by the current root. */
   readonly crossSigned: Certificate
-  /** Removes the data that was created for this root outside the log. Call it if the root will not be used. */
+  /**
+   * Removes the data that was created for this root outside the log. Call this function if the root will not be used.
+   */
   readonly discard: () => Promise<void>
 }
 
@@ -72,7 +74,9 @@ export async function prepareRotationTarget(
   }
 }
 
-/** Imports a root that the operator supplied. Its key goes into the log, unless the external CA has the key. */
+/**
+ * Imports a root that the operator supplied. The root's key is stored in the log, unless the external CA has the key.
+ */
 async function importTargetRoot(
   brought: OwnCa,
   { authority, rootSigner, now, signal }: RotationTargetOptions,

@@ -8,11 +8,15 @@ import { prepareRotationTarget } from './rotation-target.ts'
 
 export interface StartRotationOptions extends Pick<ManagerParts, 'rootSigner' | 'now' | 'store'> {
   readonly signal: AbortSignal
-  /** Decides on the newest state whether the rotation should still start. By default it always starts. */
+  /**
+   * Decides whether the rotation should still start, based on the newest state. By default the rotation always starts.
+   */
   readonly isWanted?: (authority: FoundedAuthority) => boolean
 }
 
-/** Creates or imports the next root and starts the rotation. Any manager that follows the log continues it. */
+/**
+ * Creates or imports the next root, and starts the rotation. Any manager that reads the log can continue the rotation.
+ */
 export async function startRotation(
   brought: OwnCa | null,
   policy: RotationPolicy,

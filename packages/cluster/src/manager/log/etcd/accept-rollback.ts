@@ -3,8 +3,8 @@ import { SKIP_EVICTION_NUMBERS_COMMAND } from '../skip-eviction-numbers.ts'
 import { openSharedStore, type SharedStoreOptions } from './shared-store.ts'
 
 /**
- * Prepares a shared log after the operator has accepted its rollback. Call this function before saving the acceptance.
- * After a crash, the next start then runs it again.
+ * Prepares a shared log after the operator has accepted a rollback of the log. Call this function before saving the
+ * operator's acceptance. If the manager crashes in between, the next start then calls this function again.
  */
 export async function prepareLogAfterRollback(
   log: SharedLog,
@@ -13,7 +13,8 @@ export async function prepareLogAfterRollback(
   const done = new AbortController()
   const signal = AbortSignal.any([options.signal, done.signal])
   try {
-    // `fail` can do nothing, because a failure of the log's reader also rejects `openSharedStore` or `commit`.
+    // `fail` can be an empty function, because an error while reading the log also rejects `openSharedStore` or
+    // `commit`.
     const store = await openSharedStore(log, { ...options, signal, fail: () => undefined })
     await store.commit(() => [SKIP_EVICTION_NUMBERS_COMMAND])
   } finally {

@@ -2,14 +2,14 @@ import { decodePlainData, encodePlainData, readTypedFields } from '../../../stor
 import type { SignedStatement } from '../../state/parts/issuer-list.ts'
 
 /**
- * The statements that managers exchange through etcd. Both sides can reach etcd, and neither has to trust it: the
- * sender signs each statement with its node key. The signature covers every field and a label for the kind of
- * statement.
+ * The signed messages (statements) that managers exchange through etcd. Both managers can reach etcd, and neither has
+ * to trust etcd: the sender signs each statement with its node key. The signature covers every field, and a label for
+ * the kind of statement.
  */
 
 /**
- * The request of a new manager for access to the shared log. The other managers then encrypt the cluster's data key for
- * it.
+ * The request of a new manager for access to the shared log. The existing managers then encrypt the cluster's data key
+ * for the new manager.
  */
 export interface AdmissionRequest {
   readonly clusterId: string
@@ -25,8 +25,8 @@ export interface AdmissionRequest {
 }
 
 /**
- * The answer to an admission request. It identifies the log's current data key by generation and fingerprint. Only a
- * manager can sign the answer.
+ * The answer to an admission request. The answer identifies the log's current data key by generation and fingerprint.
+ * Only a manager can sign the answer.
  */
 export interface AdmissionAnswer {
   readonly clusterId: string

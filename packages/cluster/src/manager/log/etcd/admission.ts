@@ -48,8 +48,8 @@ export interface AskForAdmissionOptions {
 }
 
 /**
- * Asks the cluster's managers to admit this one to the log, and waits until one of them answers. A manager that is
- * admitted already gets the same answer.
+ * Asks the existing managers to give this manager access to the log, and waits for one answer. A manager that already
+ * has access gets the same answer.
  *
  * @returns the generation and fingerprint of the current data key, which are needed to open the log.
  * @throws {@link ClusterError} `ADMISSION_REFUSED` when no manager answered in time.
@@ -140,8 +140,8 @@ export interface AdmitOptions {
 }
 
 /**
- * Answers admission requests until the signal aborts. It encrypts the data key for each requester that is a manager of
- * the cluster.
+ * Answers admission requests until the signal aborts. Encrypts the data key for each requester that is a manager of the
+ * cluster.
  */
 export async function admitManagers(options: AdmitOptions): Promise<void> {
   const { etcd, store, signal } = options
@@ -159,13 +159,13 @@ async function answerAdmissionRequest(
   const record = decodeSignedStatement(value)
   const request = record === null ? null : decodeAdmissionRequest(record.statement)
   if (record === null || request === null) return
-  // The requester may just have joined through another manager, or may have been removed.
+  // The state is refreshed first. The requester may just have joined through another manager, or may have been removed.
   await store.upToDate()
   if (!(await isAdmissionRequestValid(request, record, store, now()))) return
   const { clusterId, memberId, boxKey } = request
   await log.refresh({ signal })
-  // A manager that already has a box key (its public key in the log) gets no second one. Otherwise a replayed request
-  // could restore an old key.
+  // The request is ignored if the requester already has another box key (public encryption key) in the log. Otherwise a
+  // replayed request could restore an old key.
   const { members } = log.membership
   const isIn = members.some(({ id, publicKey }) => id === memberId && areBytesEqual(publicKey, boxKey))
   if (!isIn && members.some(({ id }) => id !== memberId && isLogMemberIdOfNode(id, request.nodeId))) return

@@ -19,7 +19,7 @@ async function applyIfEtcdHasNoCluster(
 /**
  * Registers the cluster in this etcd. One etcd holds only one Leastwise cluster.
  *
- * @throws {@link ClusterError} `CLUSTER_EXISTS` if it holds one already.
+ * @throws {@link ClusterError} `CLUSTER_EXISTS` if this etcd already holds a cluster.
  */
 export async function claimCluster(
   etcd: EtcdClient,

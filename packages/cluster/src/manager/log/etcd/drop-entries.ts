@@ -6,8 +6,8 @@ import { errorCodeOf } from '../../../errors.ts'
 const MAX_SNAPSHOT_ROUNDS = 16
 
 /**
- * Replaces all current entries of a shared log by a snapshot, and asks etcd to compact their history. The data key is
- * not rotated, since each new key permanently enlarges the log's membership record.
+ * Replaces all current entries of a shared log with a snapshot, and asks etcd to compact the old revisions of those
+ * entries. The data key is not rotated, because each new key permanently enlarges the log's membership record.
  */
 export async function replaceEntriesWithSnapshot(
   log: SharedLog,

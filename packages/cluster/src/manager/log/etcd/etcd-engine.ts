@@ -20,8 +20,8 @@ import { openSharedStore } from './shared-store.ts'
 const REMOVAL_RETRY_MS = 1000
 
 /**
- * Exchanges the lists of connected nodes with the other managers. It also detects another process that uses this
- * manager's identity.
+ * Exchanges the lists of connected nodes with the other managers. The exchange also detects another process that uses
+ * this manager's identity.
  */
 function createPresenceSharing({ nodeId, keys, etcd }: EtcdMember): LogEngine['sharePresence'] {
   return async (work, { signal }) => {
@@ -87,8 +87,8 @@ export function createEtcdEngine(member: EtcdMember, own: OwnLogMembership): Log
     }
   }
   /**
-   * Switches to this manager's newest box key, and removes its other keys from the log's members. It runs in the queue,
-   * so it cannot remove a key that is just being added.
+   * Switches to this manager's newest box key (its key pair for the log), and removes the manager's other keys from the
+   * log's members. This function runs in the serial queue, so it cannot remove a key that is just being added.
    */
   const settle = async (snapshot: SnapshotSource): Promise<void> => {
     const { signal } = closing
@@ -125,8 +125,8 @@ export function createEtcdEngine(member: EtcdMember, own: OwnLogMembership): Log
       return store
     },
     lock: async (wrapper, { identity, snapshot }) => {
-      // The old box key decrypts the log's data key, and was exposed on the disk. So a new box key is added. Removing
-      // the old box key later also changes the data key.
+      // A new box key (this manager's key pair for the log) is added. The old box key was exposed on the disk, and can
+      // decrypt the log's data key. Removing the old box key later also changes the data key.
       await inTurn(async () => {
         const key = createMemberKey(systemRandom)
         const number = membership.number + 1
@@ -136,8 +136,8 @@ export function createEtcdEngine(member: EtcdMember, own: OwnLogMembership): Log
           await keep({ number, secretKey: key.secretKey, pin, head: log.head }, wrapper)
         })
       })
-      // The key file is already encrypted with the new unlock key. If this call threw, the operator would never get
-      // that key.
+      // Errors are caught, because the key file is already encrypted with the new unlock key. If this call threw, the
+      // operator would never get that key.
       return await settle(snapshot).then(
         () => null,
         (error: unknown) => errorCodeOf(error) ?? 'INTERNAL',
@@ -152,7 +152,7 @@ export function createEtcdEngine(member: EtcdMember, own: OwnLogMembership): Log
       await inTurn(async () => {
         await log.refresh()
         const own = logMemberIdOf(nodeId, membership.number)
-        // The removed manager may have added other log members whose ids contain this manager's node id.
+        // The removed manager may have added other log members, with ids that contain the node id of the local manager.
         const isGone = (id: string): boolean =>
           isLogMemberIdOfNode(id, expelled) || (isLogMemberIdOfNode(id, nodeId) && id !== own)
         await removeMembers(log, isGone, { snapshot })

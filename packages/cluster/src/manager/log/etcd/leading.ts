@@ -24,7 +24,7 @@ const SNAPSHOT_BYTES_PER_ENTRY = 1024
 
 const TRANSIENT_ERROR_CODES: ReadonlySet<string> = new Set([
   'APPEND_UNKNOWN',
-  // An operator has to free space. Until then this manager keeps answering.
+  // An operator has to free space in etcd. Until then, this manager keeps answering requests.
   'ETCD_FULL',
   'ETCD_UNREACHABLE',
   'LEADERSHIP_LOST',
@@ -39,7 +39,10 @@ const isTransientError = (error: unknown): boolean =>
 /** A job that only the leader runs, until the signal aborts. */
 type LeaderJob = (member: EtcdMember, work: BackgroundDependencies, signal: AbortSignal) => Promise<void>
 
-/** Waits until this manager is the leader, and runs the leader's jobs. When the leadership is lost, it waits again. */
+/**
+ * Waits until this manager is the leader, and runs the leader's jobs. If the manager loses the leadership, the function
+ * waits again.
+ */
 export async function runLeaderJobs(
   member: EtcdMember,
   work: BackgroundDependencies,
@@ -74,8 +77,8 @@ async function acquireLeadership(log: SharedLog, signal: AbortSignal): Promise<L
 }
 
 /**
- * Runs the jobs, and restarts each one that fails, until the signal fires. A failed job never stops the manager. If the
- * log becomes unusable, the log's reader stops the manager.
+ * Runs the jobs until the signal aborts, and restarts each job that fails. A failed job never stops the manager. If the
+ * log becomes unusable, the loop that reads the log stops the manager.
  */
 export async function runJobsWithRestart<Args extends readonly unknown[]>(
   jobs: readonly ((...given: Args) => Promise<void>)[],

@@ -1,6 +1,6 @@
 /**
  * Returns the id of a manager as a member of the log. The id contains the node id. A manager has one member id, or two
- * while it changes its box key.
+ * while it changes its box key (its key pair for the log).
  */
 export const logMemberIdOf = (nodeId: string, number: number): string => `${nodeId}.${number}`
 export const isLogMemberIdOfNode = (memberId: string, nodeId: string): boolean =>

@@ -34,7 +34,7 @@ export async function moveIntoEtcd(
   const snapshot = await source.loadSnapshot()
   if (snapshot !== null) await log.installSnapshot(snapshot)
   for await (const entries of source.batches({ from: (snapshot?.index ?? 0n) + 1n, signal })) {
-    // The appends run concurrently, so that they share transactions. Each names its own index.
+    // The appends run concurrently, so that they share etcd transactions. Each append specifies the index of its entry.
     await Promise.all(entries.map(async ({ data, term, index }) => await log.append([data], { term, at: index })))
   }
   return { number: FIRST_BOX_KEY_NUMBER, secretKey: key.secretKey, pin: log.membership.pin, head: log.head }

@@ -72,8 +72,8 @@ export async function openLogAsMember(parts: OpenMemberOptions): Promise<LogEngi
     await open({ ...(pin === null ? {} : { pin }), ...remembered })
 
   /**
-   * Opens the log with a newer data key than the one that this manager has saved. This manager may have created that
-   * key just before a crash. Otherwise another manager must confirm the key.
+   * Opens the log when its data key is newer than the key that this manager has saved. This manager may have created
+   * the newer key just before a crash. Otherwise another manager must confirm the newer key.
    */
   const confirmed = async (): Promise<SharedLog> => {
     const coming = decodePin(keys.sealed(PENDING_KEY_PIN_NAME))

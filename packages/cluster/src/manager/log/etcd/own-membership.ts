@@ -4,8 +4,8 @@ import { ClusterError } from '../../../errors.ts'
 import { decodePlainData, encodePlainData, readTypedFields } from '../../../storage/plain-data.ts'
 
 /**
- * A manager's data as a member of the shared log. It is stored in the key file, where the secret key is encrypted with
- * the unlock key.
+ * A manager's data as a member of the shared log. The data is stored in the key file, where the secret key is encrypted
+ * with the unlock key.
  */
 export interface OwnLogMembership {
   /**
@@ -16,14 +16,15 @@ export interface OwnLogMembership {
   /** The private key with which the manager decrypts the log's data key, 32 bytes. */
   readonly secretKey: Uint8Array
   /**
-   * Identifies the newest data key that the manager has seen; null until another manager has given it access to the
-   * log.
+   * Identifies the newest data key that this manager has seen. Null until an existing manager has given this manager
+   * access to the log.
    */
   readonly pin: KeyPin | null
-  /** The newest entry that the manager had seen when it last saved this data; null before that. */
+  /** The newest log entry that the manager had seen when it last saved this data; null if no entry was saved yet. */
   readonly head: LogHead | null
   /**
-   * How many times the operator has made this manager accept a log that it had refused. Absent if that never happened.
+   * How many times the operator has made this manager accept a log that the manager had refused. Absent if that never
+   * happened.
    */
   readonly epoch?: number
 }

@@ -2,7 +2,7 @@ import { encodePlainData, readTypedFields } from '../../../storage/plain-data.ts
 import { type GroupedNodeAbilities, isGroupedNodeAbilities } from '../../state/shared-abilities.ts'
 import { decodeLabelledStatement } from './admission-statement.ts'
 
-/** A manager's list of the nodes that are connected to it. The manager signs it with its node key. */
+/** A manager's list of its connected nodes. The manager signs the list with its node key. */
 export interface PresenceStatement {
   readonly clusterId: string
   readonly managerId: string
@@ -12,7 +12,10 @@ export interface PresenceStatement {
    * the size limit.
    */
   readonly hosts?: readonly string[]
-  /** What the nodes can run. It is omitted in the same cases as `hosts`, but only if that is not enough. */
+  /**
+   * What the nodes can run. Earlier releases omit this field. A manager also omits it if the statement is too large
+   * even without `hosts`.
+   */
   readonly abilities?: GroupedNodeAbilities
   /** The time of the statement, in epoch milliseconds. A later statement replaces an earlier one. */
   readonly at: number
@@ -26,10 +29,10 @@ export interface PresenceStatement {
 }
 
 const PRESENCE_STATEMENT_LABEL = 'leastwise-orchestrator presence v1'
-/** The size limit of a statement, which is enough for about 35,000 nodes. Etcd accepts 1.5 MiB in a request. */
+/** The size limit of a statement, which is enough for about 35,000 nodes. A request to etcd may have 1.5 MiB. */
 export const MAX_PRESENCE_BYTES = 1024 * 1024
 
-/** The space for the signature and its certificates. */
+/** The bytes of a statement that are reserved for the signature and the signer's certificates. */
 const SIGNATURE_BYTES = 16 * 1024
 
 export function encodePresence(whole: PresenceStatement): Uint8Array {

@@ -1,7 +1,10 @@
 import type { SnapshotSource } from '@leastwise/raftlog'
 import { EtcdLogError, type SharedLog } from '@leastwise/raftlog-etcd'
 
-/** Removes members of the log, all at once. It also succeeds if another manager has removed them first. */
+/**
+ * Removes several members of the log in one step. The call also succeeds if another manager has already removed these
+ * members.
+ */
 export async function removeMembers(
   log: SharedLog,
   isGone: (memberId: string) => boolean,

@@ -6,11 +6,11 @@ import type { ClusterCommand, ClusterEvent, ClusterState } from '../../state/clu
 import { hasRevokingEvent } from '../../state/event-kinds.ts'
 import type { ClusterStore } from '../../state/store.ts'
 
-/** The reader that applies the entries of a shared log. */
+/** The object that reads a shared log and applies each entry to the state. */
 interface SharedLogReader extends Pick<ClusterStore, 'state' | 'upToDate'> {
   /** The index of the last applied entry. */
   readonly index: () => bigint
-  /** The error that has stopped the reader, or null. */
+  /** The error that has stopped the reading of the log, or null. */
   readonly broken: () => Error | null
   /** Resolves when the entry with this index is applied. */
   readonly reached: (index: bigint) => Promise<void>
@@ -35,7 +35,8 @@ interface DecidedCommit {
 const isConflict = (error: unknown): boolean => error instanceof EtcdLogError && error.code === 'LOG_CONFLICT'
 
 /**
- * Returns the `commit` function of a shared store. It decides commands in batches, and appends their events to the log.
+ * Returns the `commit` function of a shared store. That function turns batches of commands into events, and appends the
+ * events to the log.
  */
 export function createSharedCommit(log: SharedLog, reader: SharedLogReader): ClusterStore['commit'] {
   const { upToDate, reached, beRemembered } = reader
@@ -71,7 +72,7 @@ export function createSharedCommit(log: SharedLog, reader: SharedLogReader): Clu
     return { decided, refused }
   }
 
-  /** Resolves or rejects every command in the batch. It retries whenever another manager appends first. */
+  /** Resolves or rejects every command in the batch. The batch is retried whenever another manager appends first. */
   const settle = async (batch: Waiting[]): Promise<void> => {
     for (let isFresh = false; ; isFresh = true) {
       const decidedOn = reader.index()
@@ -91,8 +92,8 @@ export function createSharedCommit(log: SharedLog, reader: SharedLogReader): Clu
           await upToDate()
           continue
         }
-      // A command without events may be the retry of a command that revoked a right. So its caller also waits until the
-      // log position is saved.
+      // A command without events may be the retry of a command that revoked a right. So the caller of a command without
+      // events also waits until the log position is saved.
       const mustWait = ({ events }: DecidedCommit): boolean => events.length === 0 || hasRevokingEvent(events)
       for (const one of decided) if (!mustWait(one)) one.waiting.resolve(one.state)
       for (const { waiting, state } of decided.filter(mustWait))

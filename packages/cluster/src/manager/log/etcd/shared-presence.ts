@@ -14,7 +14,9 @@ export const PRESENCE_TTL_MS = 6000
 /** All changes within this time share one write, because many nodes often connect at once. */
 const WRITE_DEBOUNCE_MS = 500
 const LEASE_KEEP_ALIVE_MS = 2000
-/** An older statement is ignored. The clocks of managers must differ by less than this time. */
+/**
+ * A statement that is older than this time is ignored. So the clocks of managers must differ by less than this time.
+ */
 const MAX_STATEMENT_AGE_MS = 600_000
 
 const presenceKeyRange = (clusterId: string): KeyRange => {
@@ -27,15 +29,18 @@ export interface SharedPresenceOptions extends Pick<ManagerParts, 'nodeId' | 'pr
   readonly identity: () => ManagerIdentity
   readonly clock: Clock
   readonly signal: AbortSignal
-  /** The name of this process; see {@link PresenceStatement}. */
+  /**
+   * The name of this process, which distinguishes two processes with one manager's identity; see
+   * {@link PresenceStatement}.
+   */
   readonly holder: string
   /** Called when another running process has this manager's identity. `wasFirst` is true if that process is older. */
   readonly onRival: (wasFirst: boolean) => void
 }
 
 /**
- * Tells the other managers which nodes are connected here, until the signal fires or etcd fails. It can then be called
- * again.
+ * Tells the other managers which nodes are connected here, until the signal fires or etcd fails. The function can then
+ * be called again.
  */
 export async function publishPresence(options: SharedPresenceOptions): Promise<void> {
   const { etcd, nodeId, store, identity, presence, clock, signal, holder } = options
@@ -79,7 +84,7 @@ export async function publishPresence(options: SharedPresenceOptions): Promise<v
   }
 }
 
-/** Receives the statements of the other managers, until the signal fires or etcd fails. */
+/** Receives the other managers' lists of connected nodes, until the signal aborts or etcd fails. */
 export async function receivePresence(options: SharedPresenceOptions): Promise<void> {
   const { etcd, nodeId: self, store, presence, clock, signal, holder, onRival } = options
   const range = presenceKeyRange(requireFoundedAuthority(store.state()).clusterId)
@@ -96,7 +101,8 @@ export async function receivePresence(options: SharedPresenceOptions): Promise<v
       onRival(other < holder)
       return
     }
-    // Any writer of etcd can replay an old statement of a manager, but cannot sign a new one.
+    // Old statements are ignored. Any writer of etcd can replay an old statement of a manager, but cannot sign a new
+    // one.
     if (heard === null || heard.at < (newest.get(managerId) ?? 0)) return
     newest.set(managerId, heard.at)
     presence.elsewhere(managerId, heard)
@@ -115,7 +121,7 @@ export async function receivePresence(options: SharedPresenceOptions): Promise<v
       }
     }
   } finally {
-    // Without the watch, the presence of nodes at other managers is unknown.
+    // Without the etcd watch, this manager does not know which nodes are connected to other managers.
     presence.currentFrom(Number.POSITIVE_INFINITY)
     for (const managerId of newest.keys()) presence.elsewhere(managerId, null)
   }

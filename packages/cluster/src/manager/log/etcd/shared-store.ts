@@ -19,12 +19,15 @@ export interface SharedStoreOptions {
   /** Called when the log can no longer be followed: this manager was removed, or the data is not authentic. */
   readonly fail: (error: unknown) => void
   /**
-   * Saves the log's position outside etcd, where the operator of etcd cannot change it. It is called after each event
-   * that revokes a right, before the caller of that command gets its answer. A later rollback of etcd to an earlier
-   * position is then detected.
+   * Saves the log's position outside etcd, where the operator of etcd cannot change it. This function is called after
+   * each event that revokes a right, before the caller of that command gets its answer. A later rollback of etcd to an
+   * earlier position is then detected.
    */
   readonly remember?: () => Promise<void>
-  /** PEM of the roots that this manager trusted at its last read. A caller that has just created the log omits it. */
+  /**
+   * PEM of the root certificates that this manager trusted when it last read the log. A caller that has just created
+   * the log omits this option.
+   */
   readonly trustBundle?: string
 }
 
@@ -55,7 +58,7 @@ export async function openSharedStore(
   const sleepers = new Set<() => void>()
   const wakeAll = createWaker(sleepers)
   let isOpen = false
-  // The index of the last entry that revoked a right, and the index up to which `remember` has saved the position.
+  // The index of the last entry that revoked a right, and the index up to which `remember` has saved the log position.
   let takenAt = 0n
   let rememberedAt = 0n
   let remembering: Promise<void> | null = null
@@ -73,8 +76,8 @@ export async function openSharedStore(
   }
 
   /**
-   * Resolves when `remember` has saved the position of every entry that revoked a right. The next call retries a failed
-   * save.
+   * Resolves when `remember` has saved the log position of every entry that revoked a right. The next call retries a
+   * failed save.
    */
   const beRemembered = async (): Promise<void> => {
     while (rememberedAt < takenAt) {

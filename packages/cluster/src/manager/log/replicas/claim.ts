@@ -38,7 +38,7 @@ export interface ClaimedLog extends ClusterIds {
 
 const CLUSTER_CLAIM_KEY = replicaRowKey('claim/cluster')
 
-/** Returns the key of the database row with which this unlock key finds the log. */
+/** Returns the key of the database row that belongs to an unlock key. A replica reads that row to find the log. */
 const rowKeyForUnlockKey = (id: string): string => replicaRowKey(`claim/keys/${id}`)
 
 export const readClaim = async (client: EtcdClient, signal: AbortSignal): Promise<RowsByKey> =>
@@ -48,7 +48,10 @@ export const isClaimed = (claim: RowsByKey): boolean => claim.has(CLUSTER_CLAIM_
 
 /** The content of the row of an unlock key. */
 interface UnlockKeyRow extends ClusterIds, KeyPin {
-  /** The ids of the retired unlock keys. A replica that still has such a key must not give it access again. */
+  /**
+   * The ids of the retired unlock keys. A replica that still has a retired key must not restore that key's access to
+   * the log.
+   */
   readonly retired: readonly string[]
 }
 
@@ -88,7 +91,10 @@ export interface ClusterToStore extends ClusterIds {
   readonly identity: ManagerIdentity
 }
 
-/** Adds the manager's identity to the state. The former addresses and versions of managers no longer apply. */
+/**
+ * Adds the manager's identity to the state. Also removes the stored addresses and versions of managers, which no longer
+ * apply.
+ */
 function withReplicaIdentity({ state, identity: { privateKey, certificateChain } }: ClusterToStore): ClusterState {
   const commands: ClusterCommand[] = [
     ...[...state.managers.keys()].map(
@@ -101,10 +107,10 @@ function withReplicaIdentity({ state, identity: { privateKey, certificateChain }
 
 /**
  * Builds the log in memory, and copies it into the database unless the database already has a cluster. The last
- * transaction writes the log's head and registers the cluster. It also deletes the data of interrupted attempts, so a
- * crash does not block the next attempt.
+ * transaction writes the log's head and registers the cluster. That transaction also deletes the data of interrupted
+ * attempts, so a crash does not block the next attempt.
  *
- * @returns false if the database has a cluster or a stop mark.
+ * @returns false if the database has a cluster or a stop mark (the record of a rollback).
  */
 export async function claimDatabase(
   client: EtcdClient,
@@ -171,7 +177,7 @@ export async function openClaimedLog(
   throw wrongUnlockKeyError()
 }
 
-/** Gives another unlock key access to the log, and continues with that key. The call can be repeated. */
+/** Gives another unlock key access to the log. This replica then uses the new key. The call can be repeated. */
 export async function switchToUnlockKey(claimed: ClaimedLog, key: ReplicaKey, signal: AbortSignal): Promise<void> {
   const { client, log } = claimed
   const retired =

@@ -6,7 +6,10 @@ import { PRESENCE_TTL_MS } from '../etcd/shared-presence.ts'
 const LEASE_KEEP_ALIVE_MS = 2000
 const LEASE_REVOKE_TIMEOUT_MS = 1000
 
-/** A lease that is renewed until it is disposed. Its rows are deleted then, or soon after this process has died. */
+/**
+ * A lease that is renewed until it is disposed. The lease's rows are deleted at disposal, or soon after this process
+ * has died.
+ */
 export interface AutoRenewedLease extends AsyncDisposable {
   readonly id: bigint
   /** Aborts when the lease is lost or disposed, or when the caller's signal aborts. */

@@ -11,15 +11,15 @@ import { holdLease } from './hold-lease.ts'
 import type { Replica } from './replica-presence.ts'
 import { decryptRow, encryptRow, followRows, replicaKeyRange } from './rows.ts'
 
-// Replicas have no addresses of their own, so task output is relayed through the database. The reader writes a request
-// row with a lease. The replica that is connected to the node answers in numbered rows, which the reader deletes.
-// Deleted rows remain in archives of the write-ahead log, so each read is encrypted with its own key, from an exchange
-// of ephemeral keys.
+// Replicas have no addresses of their own, so task output is relayed through the database. The requesting replica
+// writes a request row with a lease. The replica that is connected to the node answers in numbered rows, which the
+// requesting replica deletes. Deleted rows remain in archives of the write-ahead log. So each read is encrypted with
+// its own key, which comes from an exchange of ephemeral keys.
 
 type Task = Parameters<LogBroker['read']>[0]
 type ReadOptions = Parameters<LogBroker['read']>[1]
 
-/** The most rows that wait for one reader. */
+/** The maximum number of unread answer rows for one request. */
 const MAX_UNREAD_ROWS = 8
 const MAX_ROW_BYTES = 128 * 1024
 /** The overhead of one piece of output in a row, in addition to its data. */
@@ -55,7 +55,7 @@ const outputRowKey = (id: string, number: number): string => replicaKeyRange(`ou
 const outputUnreachableError = (cause?: unknown): SwarmError =>
   new SwarmError('OUTPUT_UNREACHABLE', 'the node of the task, or its replica, does not answer; try again', { cause })
 
-/** Answers one request, at the pace of its reader. */
+/** Answers one request for task output, no faster than the requesting replica reads. */
 async function answerOutputRequest(
   { client, keys }: Replica,
   work: PresenceDependencies,
@@ -135,7 +135,7 @@ export async function answerOutputRequests(
         if (running.has(key)) continue
         const reading = new AbortController()
         running.set(key, reading)
-        // A failure is ignored, because a reader whose request has disappeared asks again.
+        // A failure is ignored, because the requesting replica asks again when its request row has disappeared.
         answerOutputRequest(replica, work, key, row, reading.signal)
           .catch(async () => await replica.client.txn({ compare: [], success: [{ kind: 'delete', key }] }, { signal }))
           .catch(() => undefined)
@@ -147,7 +147,7 @@ export async function answerOutputRequests(
 }
 
 /**
- * Reads a task's output through another replica. It throws when that replica has stopped or ends the read with an
+ * Reads a task's output through another replica. Throws if the other replica has stopped, or ends the read with an
  * error.
  */
 async function* readThroughOtherReplica(

@@ -32,8 +32,8 @@ export const toAnchorRequirements = ({
 /**
  * Reads the newest head of the log, and refuses a log that does not continue from the anchored position.
  *
- * @param anchored - Read it from the anchor before this call. A log that was not rolled back is then never older than
- * this position.
+ * @param anchored - Read this position from the anchor before the call. A log that was not rolled back is then never
+ * older than this position.
  */
 async function readHeadAndCheckAnchor(
   log: SharedLog,
@@ -49,7 +49,8 @@ async function readHeadAndCheckAnchor(
 /**
  * Advances the anchor to the position of the log, unless another replica has done so.
  *
- * @param epoch - If it is later than the anchor's, the operator has accepted this log, and the anchor may go back.
+ * @param epoch - An epoch later than the anchor's epoch means that the operator has accepted this log. The anchor may
+ * then move to an earlier position.
  * @throws EtcdLogError `LOG_ROLLED_BACK` if the log does not hold the anchor's position. The anchor is then unchanged.
  */
 export async function advanceAnchor(
@@ -60,8 +61,8 @@ export async function advanceAnchor(
 ): Promise<void> {
   for (let tries = 1; ; tries += 1) {
     const stored = await anchor.read({ signal })
-    // This replica belongs to an earlier epoch. The operator has abandoned its history, so it must not change the
-    // anchor.
+    // This replica belongs to an earlier epoch, whose log the operator has abandoned. So this replica must not change
+    // the anchor.
     if (stored !== null && stored.epoch > epoch) return
     try {
       const { frames, index, term, tag } =

@@ -30,7 +30,7 @@ import { rolledBackError, STOP_MARK_KEY, writeStopMark } from './stop-mark.ts'
  * rows without adding log entries.
  */
 const COMPACTION_INTERVAL_MS = 10_000
-/** How long a replica that stops waits for a database that does not answer. */
+/** How long a stopping replica waits for a database that does not answer. */
 const SHUTDOWN_TIMEOUT_MS = 3000
 
 /** Drops old versions of rows, and finishes a change of the data key that a crash has interrupted. */
@@ -60,7 +60,7 @@ function openLastSeenRow(client: EtcdClient, closing: AbortSignal): LastSeenFile
   }
 }
 
-/** Returns a store that passes the errors of its writes and reads through `judge`. */
+/** Wraps a store, so that `judge` converts each error of a write or a read. */
 function withErrorMapping(store: ClusterStore, judge: (error: unknown) => unknown): ClusterStore {
   const refuse = (error: unknown): never => {
     throw judge(error)
@@ -83,14 +83,14 @@ function createLatch(): { readonly reached: Promise<void>; readonly reach: () =>
   return { reached, reach }
 }
 
-/** The parts of a manager that has no disk. */
+/** The components of a manager that has no disk. */
 export interface ReplicaParts extends Pick<ManagerParts, 'engine' | 'keys'> {
   readonly sightingsFile: LastSeenFile
 }
 
 /** The dependencies of a replica, in addition to its log. */
 export interface ReplicaDependencies {
-  /** Opens another client, which creates the tables again if they are gone. */
+  /** Opens another database client. That client creates the tables again if they are missing. */
   readonly connect: () => EtcdClient
   /** Saves the log's position in the rollback anchor, if there is one. */
   readonly remember: (signal: AbortSignal) => Promise<void>
@@ -128,7 +128,10 @@ export function createReplicaParts(claimed: ClaimedLog, { connect, remember }: R
     }
     return rolledBackError(null)
   }
-  /** Advances the anchor. An anchor that proves a rollback stops the replica, even if no caller waits for the result. */
+  /**
+   * Advances the rollback anchor. If the anchor proves a rollback, the replica stops, even if no caller waits for the
+   * result.
+   */
   const rememberOrStop = async (): Promise<void> => {
     await remember(closed).catch((error: unknown) => {
       throw errorCodeOf(error) === 'LOG_ROLLED_BACK' ? judge(error) : error
@@ -160,7 +163,7 @@ export function createReplicaParts(claimed: ClaimedLog, { connect, remember }: R
     lock: () => Promise.reject(new ClusterError('INTERNAL', 'replicas change their unlock key by keepOnlyKey')),
     unlock: () =>
       Promise.reject(replicasUnsupportedError('autolock off', 'the database must never hold their keys unprotected')),
-    // No other manager has a key of this log.
+    // There is no access to revoke, because no other manager has a key of this log.
     expel: () => Promise.resolve(),
     erase: async ({ snapshot }) => {
       await replaceEntriesWithSnapshot(log, snapshot, closed)

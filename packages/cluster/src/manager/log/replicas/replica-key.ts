@@ -4,9 +4,9 @@ import { type MemberKey, openMemberKey } from '@leastwise/raftlog-etcd'
 import { parseUnlockKey } from '@leastwise/tokens'
 import { createLockWrapper } from '../../../storage/lock-wrapper.ts'
 
-/** The keys that a replica derives from one unlock key. Each unlock key is one member of the log. */
+/** The keys that a replica derives from one unlock key. The log treats each unlock key as one member. */
 export interface ReplicaKey {
-  /** The id as a member of the log. It reveals nothing about the unlock key. */
+  /** The member id under which the log knows this unlock key. The id reveals nothing about the unlock key. */
   readonly id: string
   /** The key pair with which this member receives the log's data key. */
   readonly key: MemberKey

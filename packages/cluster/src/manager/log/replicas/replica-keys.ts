@@ -27,7 +27,7 @@ function readReplicaIdentity(state: ClusterState): ManagerIdentity {
 /** The keys of a replica. They can be used once `follow` was called. */
 export interface ReplicaKeys extends ManagerKeys {
   readonly shared: NonNullable<ManagerKeys['shared']>
-  /** Takes the identity from the store, now and after each change. */
+  /** Loads the manager's identity from the store, now and after each change. */
   readonly follow: (store: ClusterStore, signal: AbortSignal) => void
 }
 
@@ -80,7 +80,8 @@ export function createReplicaKeys(log: SharedLog, nodeId: string, wrapper: () =>
       },
       exclusively: async (task) => {
         const { store, signal } = open()
-        // This call fails at once if the database is down. Acquiring the lock would wait instead.
+        // The log is read first, because this call fails at once if the database is down. Acquiring the lock would wait
+        // instead.
         await store.upToDate()
         await using _lock = await log.campaign({ name: 'identity', ttlMs: LEADERSHIP_TTL_MS, signal })
         await store.upToDate()

@@ -16,7 +16,7 @@ import { decryptRow, encryptRow, followRows, readRows, replicaKeyRange } from '.
 const WRITE_DEBOUNCE_MS = 250
 const PRESENCE_KEY_RANGE = replicaKeyRange('present')
 
-/** This process among the replicas. */
+/** The replica that runs in this process. */
 export interface Replica {
   readonly client: EtcdClient
   /** A random id of this process. */
@@ -69,8 +69,8 @@ export async function publishPresence(
       return heardAt === null ? [] : [{ nodeId, heardAt }]
     })
     before = nodes
-    // `reads` is the event format version that this replica can read. A later release uses it to detect that an older
-    // replica still runs.
+    // `reads` is the event format version that this replica can read. A later release uses this field to detect that an
+    // older replica still runs.
     const statement = { nodes, keyId: keyId(), version: VERSION, reads: EVENT_GENERATION }
     const seal = (details: object) => encryptRow(keys.identity().privateKey, key, { ...statement, ...details })
     const abilities = groupNodesByAbilities(nodes.map(presence.abilitiesOf))
@@ -83,7 +83,7 @@ export async function publishPresence(
   }
 }
 
-/** Receives the statements of the other replicas, until the signal fires or the database fails. */
+/** Receives the other replicas' lists of connected nodes, until the signal aborts or the database fails. */
 export async function receivePresence(
   replica: Replica,
   { presence, store }: PresenceDependencies,
@@ -119,7 +119,7 @@ export async function receivePresence(
   }
 }
 
-/** Counts the other running replicas that do not report the unlock key with this id as their key. */
+/** Counts the other running replicas that do not report using the unlock key with this id. */
 export async function countReplicasLackingKey(replica: Replica, keyId: string, signal: AbortSignal): Promise<number> {
   const rows = [...(await readRows(replica.client, PRESENCE_KEY_RANGE, signal))]
   const others = rows.filter(([key]) => key !== PRESENCE_KEY_RANGE.key + replica.replicaId)

@@ -3,16 +3,16 @@ import type { EtcdClient, KeyRange } from '@leastwise/raftlog-etcd'
 import { errorCodeOf } from '../../../errors.ts'
 import { decodePlainData, encodePlainData } from '../../../storage/plain-data.ts'
 
-// The keys beside the log, all below `/leastwise-replicas/`:
+// The keys of the database rows that are not part of the log, all below `/leastwise-replicas/`:
 // - `claim/cluster`: the id of the cluster.
-// - `claim/keys/ID`: the ids of cluster and manager and the pin of the data key, sealed under one unlock key.
+// - `claim/keys/ID`: the cluster id, the manager id and the data key's fingerprint, encrypted under one unlock key.
 // - `claim/stopped`: a decimal number, written by a replica that saw a rollback.
-// - `present/REPLICA`: the nodes that are connected to one replica, sealed under the manager's key.
+// - `present/REPLICA`: the nodes that are connected to one replica, encrypted under the manager's key.
 // - `asks/REPLICA/ID` and `output/ID/NUMBER`: one read of a task's output.
-// - `sightings`: the content of a manager's sightings file.
+// - `sightings`: the host name and time of last contact of each node.
 //
-// A sealed row is salt(32) ‖ tag(16) ‖ plain data under AES-256-GCM. Its key is HKDF-SHA256 of a secret and the salt,
-// with LABEL and the row's key as the info. Each row has a new salt, so the nonce is zero.
+// An encrypted row is salt(32) ‖ tag(16) ‖ plain data under AES-256-GCM. The AES key is HKDF-SHA256 of a secret and the
+// salt, with LABEL and the row's key as the info. Each row has a new salt, so the nonce is zero.
 
 const ROW_ENCRYPTION_LABEL = 'leastwise replica row v1 '
 const ZERO_NONCE = new Uint8Array(12)
@@ -21,7 +21,7 @@ const CIPHERTEXT_OFFSET = SALT_BYTES + 16
 
 export const replicaRowKey = (path: string): string => `/leastwise-replicas/${path}`
 
-/** All keys below a path. '0' is the character after '/'. */
+/** The range of all keys below a path. The range ends at '0', which is the character after '/'. */
 export const replicaKeyRange = (path: string): Required<KeyRange> => ({
   key: replicaRowKey(`${path}/`),
   end: replicaRowKey(`${path}0`),
@@ -56,7 +56,7 @@ export async function readRows(client: EtcdClient, range: KeyRange, signal: Abor
   return new Map((await client.range(range, { signal })).kvs.map(({ key, value }) => [key, value]))
 }
 
-/** Yields the rows of a range at once and after each change. It continues after a compaction. */
+/** Yields the rows of a key range immediately, and again after each change. The watch continues after a compaction. */
 export async function* followRows(
   client: EtcdClient,
   range: KeyRange,

@@ -2,12 +2,12 @@ import { type EtcdClient, EtcdLogError } from '@leastwise/raftlog-etcd'
 import { type RowsByKey, replicaRowKey } from './rows.ts'
 
 // The key of the stop mark, which records that the database was rolled back. Only a running replica can notice a
-// rollback. It writes this mark, so that a new replica does not accept the older log. The mark protects only against
-// accidents, because a hostile database can delete it.
+// rollback. That replica writes the mark, so that a new replica does not accept the older log. The mark protects only
+// against accidents, because a hostile database can delete it.
 
 export const STOP_MARK_KEY: string = replicaRowKey('claim/stopped')
 
-/** Returns the number of the mark, or null if there is no mark. */
+/** Returns the number in the stop mark, or null if there is no stop mark. */
 export function readStopMark(rows: RowsByKey): number | null {
   const value = rows.get(STOP_MARK_KEY)
   if (value === undefined) return null
@@ -17,7 +17,7 @@ export function readStopMark(rows: RowsByKey): number | null {
 
 /**
  * Writes the stop mark. The operator must pass the mark's number to accept the rollback. The number is derived from the
- * current time, so the number of one rollback does not accept the next.
+ * current time, so it cannot be reused to accept a later rollback.
  */
 export async function writeStopMark(client: EtcdClient, now: number, signal: AbortSignal): Promise<void> {
   const put = {

@@ -4,21 +4,18 @@ import { type SteadyClock, sleepAndMeasure } from '../../../system/steady-clock.
 import type { ManagerParts } from '../../ports/parts.ts'
 import type { ClusterState } from '../../state/cluster-state.ts'
 
-/** The interval between two cleanups. Entries expire at full hours. */
+/** The interval between two cleanups. Entries expire only at the start of an hour. */
 export const CLEANUP_INTERVAL_MS = 3_600_000
 
 /**
- * The system clock is trusted if it is less than this far ahead of the latest time in the log. This is half the safety
- * margin of a temporary node's eviction.
+ * The system clock is trusted if it is ahead of the latest time in the log by less than this duration. This is half the
+ * safety margin of a temporary node's eviction.
  */
 const MAX_TRUSTED_CLOCK_LEAD_MS = 43_200_000
 
 export type ExpiryCleanupOptions = Pick<ManagerParts, 'announce' | 'store'> & SteadyClock
 
-/**
- * Returns a time that has certainly passed, according to the log. Returns null if the log has nothing that could
- * expire.
- */
+/** Returns a time that the log proves to be in the past. Returns null if the log has nothing that could expire. */
 function latestTimeProvenByLog({ absences, evictions, issuers }: ClusterState): number | null {
   let latest = absences.past
   // Temporary nodes are removed automatically, even while the clock is wrong. So the times of their evictions are not
@@ -38,7 +35,8 @@ function latestTimeProvenByLog({ absences, evictions, issuers }: ClusterState): 
  * A clock that is ahead must not make an eviction expire. The time used is the latest time in the log at the start,
  * plus this manager's uptime. So an expired entry may stay longer, by the time during which no manager ran.
  *
- * A cluster with temporary nodes writes this trusted time into the log every hour, so that a restart does not reset it.
+ * A cluster with temporary nodes writes this trusted time into the log every hour, so that a restart does not reset the
+ * trusted time.
  *
  * @throws the reason of `signal`.
  */
@@ -55,8 +53,8 @@ export async function removeExpiredEntries(options: ExpiryCleanupOptions, signal
         const noted = state.absences.past
         if (noted !== null) {
           log.past = Math.max(log.past, noted)
-          // The trusted time falls behind at each restart, by the time since the last timestamp in the log. Adopting a
-          // plausible system time keeps those delays from adding up.
+          // Each restart makes the trusted time late, by the time since the last timestamp in the log. A plausible
+          // system time is adopted here, so that those delays do not accumulate.
           if (now() - log.past < MAX_TRUSTED_CLOCK_LEAD_MS) log.past = now()
         }
         const at = Math.min(now(), log.past)

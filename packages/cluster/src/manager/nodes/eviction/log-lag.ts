@@ -5,7 +5,10 @@ import type { ClusterStore } from '../../state/store.ts'
 
 /** The interval at which a manager reads a shared log to its end. */
 export const LOG_READ_INTERVAL_MS = 15_000
-/** A manager trusts its evictions for as long as a node trusts a list of them. */
+/**
+ * A manager that cannot read its log relies on the known evictions for this time. A node trusts an eviction list
+ * equally long.
+ */
 // Limit (Members): time for which a manager that cannot read etcd or PostgreSQL accepts nodes | 1 day | `EVICTIONS_STALE`
 const MAX_LAG_MS = EVICTION_LIST_LIFETIME_MS
 
@@ -27,7 +30,7 @@ interface LogLagMonitorOptions {
   readonly recheck: () => unknown
 }
 
-/** The lag is a sum of timer pauses, so changing the clock does not affect it. */
+/** The lag is measured by adding the durations of timers, so a change of the system clock does not affect it. */
 export function createLogLagMonitor({ engine, store, clock, recheck }: LogLagMonitorOptions): LogLagMonitor {
   let lagMs = 0
   return {
@@ -44,7 +47,7 @@ export function createLogLagMonitor({ engine, store, clock, recheck }: LogLagMon
       if (engine.kind === 'file') return
       for (;;) {
         const read = { hasSucceeded: false }
-        // The read is not awaited, because a database that never answers must count, too.
+        // The read is not awaited, because the lag must also grow while the database never answers.
         store.upToDate().then(
           () => {
             read.hasSucceeded = true

@@ -19,9 +19,9 @@ export interface EvictionPusher extends EvictionsPort {
 }
 
 /**
- * Creates the publisher of eviction lists. The manager signs the lists with its own key and chain, not with the root
- * key, so this also works with an external CA. During a root rotation, the chain is valid for nodes that trust the old
- * root or the new one.
+ * Creates the publisher of eviction lists. The manager signs the lists with its own key and certificate chain, not with
+ * the root key, so this also works with an external CA. During a root rotation, the chain is valid for nodes that trust
+ * the old root or the new one.
  */
 export function createEvictionPusher({
   clusterId,
@@ -53,7 +53,7 @@ export function createEvictionPusher({
     },
   })
   return {
-    // No abort signal is passed, because a signal takes more memory than the rest of a stream.
+    // No abort signal is passed, because a signal would use more memory than all other data of one stream.
     lists: (known) => publisher.lists(known, {}),
     adopted: publisher.changed,
     run: async (signal) => {

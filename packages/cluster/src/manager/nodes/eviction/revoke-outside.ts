@@ -6,9 +6,9 @@ import { currentRootCertificate, requireFoundedAuthority } from '../../state/fou
 export type ExternalRevocationOptions = Pick<ManagerParts, 'announce' | 'rootSigner' | 'sleep' | 'store'>
 
 /**
- * Reports each evicted certificate to the external CA, so that the CA's own lists refuse it, too. The cluster does not
- * wait for these reports. After a start all evictions are reported again, because nothing records which reports a crash
- * prevented.
+ * Reports each evicted certificate to the external CA, so that the CA also lists the certificate as revoked. The
+ * cluster does not wait for these reports. After a start all evictions are reported again, because nothing records
+ * which reports a crash prevented.
  *
  * @throws the reason of `signal`.
  */

@@ -9,7 +9,7 @@ import type { VerifiedJwt } from './verify-jwt.ts'
 
 type Admission = Pick<MembershipCommand & { type: 'admit' }, 'csr' | 'nodeId' | 'now' | 'publicKeyHash'>
 
-/** Checks that a JWT has the subject and the pod of a node. Returns the command that uses the JWT up. */
+/** Checks that a JWT has the same subject and pod as the node. Returns the command that marks the JWT as used. */
 export function useJwtForNode(node: RuleNode, rule: JoinRule, jwt: VerifiedJwt): ClusterCommand {
   const isSamePod = node.isPod ? jwt.instance === node.instance : !jwt.isPod
   if (node.rule !== rule.name || node.subject !== jwt.subject || !isSamePod)
@@ -18,7 +18,10 @@ export function useJwtForNode(node: RuleNode, rule: JoinRule, jwt: VerifiedJwt):
   return { part: 'joinRules', command: { type: 'use-instance', instance } }
 }
 
-/** Refuses an instance that may not join. Returns the commands that remove its expired node, if it has one. */
+/**
+ * Throws if the instance (the pod or `jti` of the JWT) may not join. If the instance has a node with an expired
+ * certificate, returns the commands that remove that node.
+ */
 function freeInstance(state: ClusterState, jwt: VerifiedJwt, now: number): readonly ClusterCommand[] {
   const known = lookUpEntry(state.joinRules.instances, jwt.instance)
   if (known === null) return []
@@ -26,7 +29,7 @@ function freeInstance(state: ClusterState, jwt: VerifiedJwt, now: number): reado
   if (known.bannedBy !== undefined)
     throw new JoinRefusal('banned', `an operator has removed the node ${known.nodeId} of this pod`)
   const holder = ruleNodeOf(state.joinRules, known.nodeId) === null ? null : nodeOf(state.membership, known.nodeId)
-  // A node with an expired certificate can never return.
+  // Only a node with a valid certificate blocks the join. A node with an expired certificate can never reconnect.
   if (holder !== null && (holder.latestNotAfter ?? Infinity) >= now)
     throw new JoinRefusal('instance-has-node', `the pod already has the node ${known.nodeId}`)
   if (jwt.issuedAt <= known.issuedAt)
@@ -35,8 +38,9 @@ function freeInstance(state: ClusterState, jwt: VerifiedJwt, now: number): reado
 }
 
 /**
- * Plans the join of a verified instance. The node and its instance are in one commit, so that several managers admit
- * only one node. A key that has joined before gets its node again.
+ * Plans the join of an instance (the pod or `jti` of a verified JWT). One commit records both the node and the
+ * instance, so concurrent managers admit only one node. If the public key has joined before, the existing node is
+ * returned.
  */
 export function planRuleJoin(
   state: ClusterState,

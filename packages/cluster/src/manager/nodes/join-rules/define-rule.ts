@@ -15,7 +15,10 @@ const MAX_STORED_KEYS_BYTES = 32_768
 const PRINTABLE_PATTERN = /^\P{C}{1,512}$/u
 const LOOPBACK_HOST_PATTERN = /^(?:localhost|127(?:\.\d+){3}|\[::1\])$/
 
-/** The claims that name an account, a repository or a project. Every customer of a platform can match the others. */
+/**
+ * The claims that identify an account, a repository or a project. All other claims can be matched by any customer of a
+ * platform.
+ */
 const NAMING_CLAIMS = [
   'sub',
   'client_id',
@@ -37,7 +40,10 @@ function checkIssuer(issuer: string): void {
   throw usageError('the issuer is an https URL without a user, a query or a fragment; copy the claim iss of a JWT')
 }
 
-/** Returns the claim that the option of a platform stands for, or null without such an option. */
+/**
+ * Returns the claim that a platform option (`kubernetes`, `githubRepositoryId` or `gitlabProjectId`) requires. Returns
+ * null if the rule has no platform option.
+ */
 function platformClaimOf({ kubernetes, githubRepositoryId, gitlabProjectId, claims = {} }: NewJoinRule) {
   if ([kubernetes, githubRepositoryId, gitlabProjectId].filter((one) => one !== undefined).length > 1)
     throw usageError('a rule is for one platform; name a service account, a repository or a project')
@@ -72,7 +78,7 @@ function defineClaims(rule: NewJoinRule): JoinRule['claims'] {
   return Object.fromEntries(claims)
 }
 
-/** Returns a JWK Set in compact form. A private key is refused, so that it does not get into the log. */
+/** Returns a JWK Set in compact form. A private key is refused, so that no private key is written to the log. */
 function normalizeKeys(text: string): string {
   if (Buffer.byteLength(text) > MAX_STORED_KEYS_BYTES)
     throw usageError(`the keys have more than ${MAX_STORED_KEYS_BYTES} bytes; leave out those that are not in use`)
@@ -82,7 +88,7 @@ function normalizeKeys(text: string): string {
     if (keys.every(({ d }) => d === undefined) && types.some((type) => type === 'rsa' || type === 'ec'))
       return JSON.stringify({ keys })
   } catch {
-    // The parser's error would quote the text.
+    // The parser's error is discarded, because its message would quote the input.
   }
   throw usageError("the keys are not a JWK Set of public RSA or EC keys; give the document at the issuer's jwks_uri")
 }

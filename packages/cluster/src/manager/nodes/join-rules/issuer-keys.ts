@@ -7,14 +7,17 @@ import { readLimitedFile } from '../../../system/read-file.ts'
 import type { JoinRule } from '../../state/parts/identity/join-rules.ts'
 import { JoinRefusal } from './refusal.ts'
 
-/** The limit for both requests together. The joining node waits 5 s for its answer. */
+/**
+ * The timeout for the discovery request and the key request together. The joining node waits 5 s for the manager's
+ * answer.
+ */
 // Limit (Join rules): time to fetch the keys of an issuer | $ | `JOIN_JWT_REJECTED`
 const FETCH_TIMEOUT_MS = 3000
 // Limit (Join rules): a discovery document or a JWK Set of an issuer | $ | `JOIN_JWT_REJECTED`
 const MAX_DOCUMENT_BYTES = 262_144
 // Limit (Join rules): shortest time between two fetches for a rule | $ | a JWT of an unknown key is refused
 const MIN_FETCH_INTERVAL_MS = 30_000
-/** Older keys are fetched again before they are used, so that a withdrawn key stops working. */
+/** Cached keys that are older than this time are fetched again before use, so that a withdrawn key stops working. */
 const REFRESH_AFTER_MS = 600_000
 // Limit (Join rules): use of fetched keys while the issuer does not answer | $ | `JOIN_JWT_REJECTED`
 const MAX_KEYS_AGE_MS = 3_600_000
@@ -23,14 +26,20 @@ const UNTRUSTED_CERTIFICATE_CODE_PATTERN = /CERT|^UNABLE_TO_|^INVALID_(?:CA|PURP
 
 const unavailable = (message: string): JoinRefusal => new JoinRefusal('keys-unavailable', message)
 
-/** A remote operator chooses the path. This check keeps every other file of the manager from being sent. */
+/**
+ * Reads the bearer token for an issuer. A remote operator chooses the path. So the file must hold a JWT of this issuer,
+ * which prevents the manager from sending any other file.
+ */
 async function readBearerToken(path: string, issuer: string): Promise<string> {
   const token = (await readCredentialFile(path, "the issuer's token file")).trim()
   if (readUnverifiedClaims(token)?.['iss'] === issuer) return token
   throw unavailable("the issuer's token file does not hold a JWT of this issuer")
 }
 
-/** Fetches the keys by OIDC discovery. Only the rule and the issuer's own document name the addresses. */
+/**
+ * Fetches the issuer's keys by OIDC discovery. The URLs come only from the join rule and from the issuer's discovery
+ * document.
+ */
 async function fetchKeys({ issuer, caFile, tokenFile }: JoinRule): Promise<JWTVerifyGetKey> {
   const signal = AbortSignal.timeout(FETCH_TIMEOUT_MS)
   const send = createSizeLimitedRequester(
@@ -39,7 +48,8 @@ async function fetchKeys({ issuer, caFile, tokenFile }: JoinRule): Promise<JWTVe
   const token = tokenFile === undefined ? null : await readBearerToken(tokenFile, issuer)
   const discovery = new URL(`${issuer.replace(/\/$/, '')}/.well-known/openid-configuration`)
   const get = async (url: URL, what: string): Promise<Readonly<Record<string, unknown>>> => {
-    // Kubernetes names its keys by the IP address of its API server, which the same CA certifies.
+    // With `caFile`, another origin also gets the token. The key URL of Kubernetes has the IP address of the API
+    // server, whose certificate comes from the same CA.
     const isTrusted = token !== null && (url.origin === discovery.origin || caFile !== undefined)
     const headers = { connection: 'close', ...(isTrusted ? { authorization: `Bearer ${token}` } : {}) }
     const { status, body } = await send(url, { method: 'GET', headers, maxBytes: MAX_DOCUMENT_BYTES, signal })
@@ -67,12 +77,12 @@ function describeFetchFailure(error: unknown): JoinRefusal {
   return unavailable(`the issuer does not answer (${code})`)
 }
 
-/** Returns the function that finds the key of a JWT. Concurrent joins share one fetch. */
+/** Returns a function that finds the public key for verifying a JWT. Concurrent joins share one fetch. */
 export function createKeyFinder(rule: JoinRule, now: () => number): JWTVerifyGetKey {
   if (rule.keys !== undefined) return createLocalJWKSet(JSON.parse(rule.keys) as JSONWebKeySet)
   let held: { readonly find: JWTVerifyGetKey; readonly at: number } | null = null
   let last: { readonly failure: Promise<JoinRefusal | null>; readonly at: number } | null = null
-  // The clock may have been set back.
+  // The absolute value is used, because the clock may have been set back.
   const ageOf = (dated: { readonly at: number } | null): number => Math.abs(now() - (dated?.at ?? -Infinity))
   const refresh = async (): Promise<JoinRefusal | null> => {
     if (last === null || ageOf(last) >= MIN_FETCH_INTERVAL_MS) {

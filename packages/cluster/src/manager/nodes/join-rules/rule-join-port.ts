@@ -60,7 +60,7 @@ export function createRuleJoinPort({
       if (!(error instanceof JoinRefusal)) throw error
       if (Math.abs(now() - announced.since) >= ANNOUNCE_INTERVAL_MS)
         Object.assign(announced, { since: now(), kinds: new Map() })
-      // A name that is not a rule's comes from a stranger, and is not repeated.
+      // An unknown rule name is untrusted input, so the event does not include it.
       const rule = lookUpEntry(store.state().joinRules.rules, name)?.name ?? null
       const { reason, message } = error
       const kind = `${reason} ${rule}`
@@ -81,7 +81,7 @@ export function createRuleJoinPort({
       const freshId = parseNodeId(createId(systemRandom))
       let nodeId: string = freshId
       await announcingRefusal(name, async () => {
-        // Another manager may have created the rule, or removed the node of this pod.
+        // The log is read first, because another manager may have created the rule, or removed the node of this pod.
         await store.upToDate()
         const rule = requireRule(store.state(), name)
         const verified = await verify(jwt, rule)

@@ -8,7 +8,10 @@ import { JoinRefusal } from './refusal.ts'
 /** The facts of a verified JWT. */
 export interface VerifiedJwt {
   readonly subject: string
-  /** Identifies the pod, or else the `jti`. A hash of the JWT would not do: a signature has several encodings. */
+  /**
+   * Identifies the pod, or the `jti` if the JWT names no pod. A hash of the JWT would not be unique, because a
+   * signature has several encodings.
+   */
   readonly instance: string
   readonly isPod: boolean
   readonly issuedAt: number
@@ -38,7 +41,7 @@ function toRefusal(error: unknown): JoinRefusal {
   return new JoinRefusal('malformed', `the JWT has no valid claim ${error.claim}`)
 }
 
-/** A JWT without a `kid` can match several keys. */
+/** Verifies a JWT with each matching key in turn. A JWT without a `kid` can match several keys. */
 async function verifyWithAnyKey(jwt: string, find: JWTVerifyGetKey, options: JWTVerifyOptions): Promise<JWTPayload> {
   try {
     return (await jwtVerify(jwt, find, options)).payload
@@ -70,7 +73,10 @@ function identifyInstance(payload: JWTPayload, subject: string): Pick<VerifiedJw
   return { isPod, instance: createHash('sha256').update(named).digest('base64url') }
 }
 
-/** Returns a verifier, which keeps the keys of each rule until the rule changes. It rejects with a {@link JoinRefusal}. */
+/**
+ * Returns a JWT verifier, which caches the keys of each rule until the rule changes. The verifier rejects with a
+ * {@link JoinRefusal}.
+ */
 export function createJwtVerifier(now: () => number) {
   const finders = new WeakMap<JoinRule, JWTVerifyGetKey>()
   return async (jwt: string, rule: JoinRule, audience: string): Promise<VerifiedJwt> => {

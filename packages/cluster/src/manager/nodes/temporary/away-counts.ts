@@ -39,10 +39,13 @@ interface AbsenceCounter {
    * session between two checks.
    */
   heardAt: number | null
-  /** The other manager that last reported the node as connected, and how long that manager has sent no report. */
+  /** The other manager that last reported the node as connected, and the time since that manager's last report. */
   manager: string | null
   silentMs: number
-  /** False until the first check. That check cannot tell when the node disconnected, so it adds no time. */
+  /**
+   * False until the first check. The first check adds no absence time, because the time of the disconnection is
+   * unknown.
+   */
   isCounting: boolean
 }
 
@@ -59,7 +62,10 @@ export interface AbsenceChanges {
 export interface AbsenceCounters {
   /** Applies the changes of the membership. Returns the number of temporary nodes. */
   readonly follow: (state: ClusterState, now: number) => number
-  /** Adds time during which this manager was running and knew which nodes were connected to the other managers. */
+  /**
+   * Adds elapsed time to the absences. Pass only time during which this manager was running and knew which nodes were
+   * connected to the other managers.
+   */
   readonly count: (state: ClusterState, passedMs: number, now: number) => AbsenceChanges
   /** Records that this manager was not working normally. The nodes then get time to reconnect. */
   readonly interrupt: () => void
@@ -68,8 +74,8 @@ export interface AbsenceCounters {
 }
 
 /**
- * Returns the longest grace period of a node's tasks. A stopping worker appears as disconnected while its tasks use
- * that time.
+ * Returns the longest grace period of a node's tasks. A stopping worker appears as disconnected during the grace period
+ * of its tasks.
  */
 function longestStopGraceOnNode({ tasks }: ClusterState, nodeId: string): number {
   let graceMs = 0
@@ -142,7 +148,7 @@ export function createAbsenceCounters(
       for (const [nodeId, count] of counts) {
         const saved = absenceOf(absences, nodeId)?.awayMs ?? null
         if (presence.get(nodeId) === 'ready') {
-          // A recorded absence of 0 is kept. It belongs to a node that has announced its stop, and such a node stays
+          // A recorded absence of 0 is kept. The value 0 means that the node has announced its stop. Such a node stays
           // connected for a moment.
           if (saved !== null && saved > 0) findings.returned.push(nodeId)
           Object.assign(count, { awayMs: 0, manager: presence.managerOf(nodeId), isCounting: false })

@@ -20,8 +20,8 @@ export function checkEvictionListHasRoom({ evictions }: Pick<ClusterState, 'evic
 }
 
 /**
- * Returns the commands that evict a node. They also trim the task history, because the node's orphaned tasks end
- * without a report from the node.
+ * Returns the commands that evict a node. The commands also remove the oldest ended tasks, because the node's orphaned
+ * tasks end without a report from the node.
  */
 export const nodeRemovalCommands = (
   state: ClusterState,
@@ -34,7 +34,8 @@ export const nodeRemovalCommands = (
 ]
 
 /**
- * Ends the recorded absence of a node that has opened a session. If the write fails, `removeAbsentNodes` repeats it.
+ * Ends the recorded absence of a node that has opened a session. If the write fails, `removeAbsentNodes` repeats the
+ * write.
  */
 export function recordNodeReturn(store: ClusterStore, nodeId: string): void {
   if (absenceOf(store.state().absences, nodeId) === null) return

@@ -8,11 +8,11 @@ import { nodeRemovalCommands, recordNodeReturn } from './departure.ts'
 
 /** The pause between two checks of the temporary nodes. */
 export const CHECK_INTERVAL_MS = 5000
-/** If a check is delayed by more than this time, the process was paused, the log was slow, or the clock was changed. */
+/** A longer delay of a check means that the process was paused, the log was slow, or the clock was changed. */
 const MAX_CHECK_DELAY_MS = 10_000
 /**
- * The number of removals in one log entry, which must fit the entry size of etcd. These removals also share one update
- * of the eviction list.
+ * The maximum number of node removals in one log entry, which must stay below the size limit of etcd. These removals
+ * also share one update of the eviction list.
  */
 export const REMOVALS_PER_LOG_ENTRY = 100
 const ABSENCES_PER_LOG_ENTRY = 2000
@@ -52,7 +52,7 @@ async function commitAbsenceChanges(
  * manager runs this job, and the first manager that reaches the limit removes the node.
  *
  * Time counts only while this manager runs, reads its log, and receives the reports of the other managers. The measured
- * time is a sum of timer pauses, so changing the clock does not affect it.
+ * time is a sum of timer durations, so a change of the system clock has no effect.
  */
 export async function removeAbsentNodes(options: RemoveAbsentOptions, signal: AbortSignal): Promise<void> {
   const { store, presence, clock, announce, hasUrl = false } = options

@@ -2,7 +2,7 @@ import type { NodeRecord } from '@leastwise/identity'
 import { type Absences, absenceOf } from '../../state/parts/absences.ts'
 import type { PresenceTracker } from '../../state/presence-board.ts'
 
-/** Nodes whose last contacts are within this time of each other count as disconnected by one event. */
+/** Nodes count as disconnected by the same cause if their last contacts are within this time of each other. */
 const SAME_OUTAGE_WINDOW_MS = 30_000
 
 /** The connection data that a manager has about its workers. */
@@ -12,17 +12,17 @@ export interface WorkerConnectivity {
   readonly presence: Pick<PresenceTracker, 'get' | 'seen'>
   /** When this manager started, and the workers that were members then. */
   readonly start: { readonly at: number; readonly has: (nodeId: string) => boolean }
-  /** When a node last joined, which shows that a manager could be reached. */
+  /** The time of the most recent join of any node. A join shows that a manager was reachable. */
   readonly joinedAt: number
   /** Whether the nodes reach the manager at a URL, which usually belongs to a proxy. */
   readonly hasUrl: boolean
 }
 
 /**
- * Whether the managers seem to be cut off from their nodes, for example because a proxy is down. That is the case if no
- * worker is connected, the last workers disconnected together, and no node has joined since. Nodes that announced their
- * stop, or that were absent before, do not count. A single disconnected node is a sign of an outage only behind a URL,
- * where a stopped proxy and a killed node look the same.
+ * Whether the managers seem to be unreachable for their nodes, for example because a proxy is down. That is the case if
+ * no worker is connected, the last workers disconnected together, and no node has joined since. Nodes that announced
+ * their stop, or that were absent before, do not count. A single disconnected node is a sign of an outage only if nodes
+ * connect through a URL. In that case, a stopped proxy and a killed node look the same.
  */
 export function isOutageSuspected(connectivity: WorkerConnectivity): boolean {
   const { workers, absences, presence, start, joinedAt, hasUrl } = connectivity

@@ -35,9 +35,12 @@ export interface ConditionBoardOptions
  */
 const OPERATOR_LOG_TIMEOUT_MS = 2_000
 const BACKGROUND_LOG_TIMEOUT_MS = 5_000
-/** The pause between a change and the next check. */
+/** The pause between a change and the next check of the health conditions. */
 const MIN_CHECK_PAUSE_MS = 1_000
-/** A check scans all nodes and secrets. In a large cluster the pause is this many times as long as a check takes. */
+/**
+ * A health check scans all nodes and secrets. In a large cluster, the pause is the duration of a check multiplied by
+ * this factor.
+ */
 const PAUSE_TO_CHECK_DURATION_RATIO = 50
 const LONGEST_PAUSE_MS = 15_000
 /** The longest single sleep. A longer wait is split into steps, because timers have a maximum delay. */
@@ -46,8 +49,8 @@ const LONGEST_SLEEP_MS = 86_400_000
 const conditionKey = (condition: Condition): string => JSON.stringify(conditionSubject(condition))
 
 /**
- * Whether a condition has begun. Only `zone-not-ready` and `secret-expired` can begin in the future. For any other
- * kind, a future timestamp comes from a manager whose clock is ahead.
+ * Whether a health condition has begun. Only `zone-not-ready` and `secret-expired` can begin in the future. For any
+ * other kind, a future timestamp comes from a manager whose clock is ahead.
  */
 const hasConditionBegun = ({ kind, since }: Condition, now: number): boolean =>
   since <= now || (kind !== 'zone-not-ready' && kind !== 'secret-expired')
@@ -61,7 +64,7 @@ export function createConditionBoard(parts: ConditionBoardOptions): ConditionBoa
   const startedAt = now()
   let standing: ReadonlyMap<string, Condition> = new Map()
   let unreachable: Condition | null = null
-  /** The time at which the next condition begins if nothing changes. */
+  /** The time at which the next health condition begins if nothing changes. */
   let nextAt = Number.POSITIVE_INFINITY
 
   const list = (): readonly Condition[] => {
@@ -83,9 +86,9 @@ export function createConditionBoard(parts: ConditionBoardOptions): ConditionBoa
     nextAt = Number.POSITIVE_INFINITY
     for (const condition of found) {
       const key = conditionKey(condition)
-      // An existing condition keeps its start time. A new worker in the zone ends the condition only when the worker is
-      // ready.
-      // A node does not report when its refreshes began to fail.
+      // These kinds of health condition keep their original start time. For a zone, a new worker ends the condition
+      // only when the worker is ready. For failing metadata refreshes, the node does not report when the failures
+      // began.
       const keepsStart = condition.kind === 'zone-not-ready' || condition.kind === 'trust-stale'
       const since = keepsStart ? (before.get(key)?.since ?? condition.since) : condition.since
       if (hasConditionBegun({ ...condition, since }, at)) after.push([key, { ...condition, since }])
@@ -151,8 +154,8 @@ export function createConditionBoard(parts: ConditionBoardOptions): ConditionBoa
       }
     }
     /**
-     * With a shared log, the conditions are checked periodically. An outage of the log, or a change of another
-     * manager's workers, causes no event here.
+     * With a shared log, the health conditions are checked periodically. This manager gets no event when the log has an
+     * outage, or when the workers of another manager change.
      */
     async function* checks(): AsyncGenerator<boolean, void, void> {
       for (;;) yield await checkLog(BACKGROUND_LOG_TIMEOUT_MS)

@@ -17,8 +17,8 @@ const secretIdAndName = ({ secrets }: ClusterState, secretId: string): Pick<Cond
 })
 
 /**
- * Returns a condition for each zone without a ready worker. Its start time is in the future while a worker still has
- * time to connect.
+ * Returns a health condition for each zone without a ready worker. The condition's start time is in the future while a
+ * worker still has time to connect.
  */
 export function findZonesNotReady(
   parts: Pick<ManagerParts, 'nodeId' | 'now' | 'presence' | 'store'>,
@@ -47,7 +47,8 @@ export function findZonesNotReady(
 }
 
 /**
- * Returns conditions for the secrets that could not be updated from their source, and for the expiry of their leases.
+ * Returns health conditions for the secrets that could not be updated from their source, and for the expiry of those
+ * secrets' leases.
  */
 export const staleSecretConditions = (state: ClusterState, stale: readonly StaleSecret[]): readonly Condition[] =>
   stale.flatMap(({ secretId, code, cause, since }): readonly Condition[] => {
@@ -62,8 +63,8 @@ export const staleSecretConditions = (state: ClusterState, stale: readonly Stale
   })
 
 /**
- * Returns conditions for the secrets whose current value has an expiry time, in the past or the future. Only an update
- * sets an expiry time.
+ * Returns health conditions for the secrets whose current value has an expiry time, in the past or the future. Only an
+ * update sets an expiry time.
  */
 export const expiringSecretConditions = (
   state: ClusterState,
@@ -76,7 +77,10 @@ export const expiringSecretConditions = (
     return [{ kind: 'secret-expired', ...secretIdAndName(state, secretId), version, since }]
   })
 
-/** Returns conditions for the active tasks whose node has refused a secret version that the task should have now. */
+/**
+ * Returns a health condition for each active task whose node has refused a secret version that the task should have
+ * now.
+ */
 export const refusedSecretConditions = (state: ClusterState): readonly Condition[] =>
   [...valuesOfMap(state.receipts.refusing)].flatMap(({ taskId, nodeId, secrets }) => {
     const granted = grantOf(state.secrets, taskId)?.secretIds ?? []
@@ -93,7 +97,7 @@ export const refusedSecretConditions = (state: ClusterState): readonly Condition
     })
   })
 
-/** Returns a condition for each connected node whose last refresh of the signed metadata has failed. */
+/** Returns a health condition for each connected node whose last refresh of the signed metadata has failed. */
 export const findTrustRefreshFailures = ({
   now,
   presence,

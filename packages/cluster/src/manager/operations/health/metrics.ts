@@ -70,7 +70,7 @@ function formatConditionMetrics(conditions: readonly Condition[]): string {
   ].join('')
 }
 
-/** Returns the metrics of the cluster, as this manager knows it, and of the manager itself. */
+/** Returns the metrics of this manager, and the cluster's metrics according to this manager's state. */
 export function formatMetrics(context: OperationContext): string {
   const { store, keys, engine, events, isReadOnly } = context
   const [state, now] = [store.state(), context.now()]

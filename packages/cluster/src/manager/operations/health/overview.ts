@@ -17,8 +17,8 @@ import { rootStatus } from '../root-operations.ts'
  */
 const LIFETIME_FRACTION_LEFT_AT_RENEWAL = 0.2
 /**
- * A warning is given when the root expires within this many node certificate lifetimes. No certificate can outlast its
- * root, so new certificates will soon get shorter lifetimes.
+ * A warning is given when the root's remaining validity is less than this many lifetimes of a node certificate. A
+ * certificate cannot be valid longer than its root, so new certificates will soon get shorter lifetimes.
  */
 const ROOT_EXPIRY_WARNING_LIFETIMES = 2
 const MAX_LISTED_ITEMS = 3
@@ -30,8 +30,8 @@ function createWarningIfAny(kind: Warning['kind'], all: readonly string[], at?: 
 }
 
 /**
- * Returns the secrets that are not in use. Ended tasks in the history count as users, so the secret of a nightly job is
- * in use.
+ * Returns the secrets that are not in use. An ended task that is still in the task history counts as a user. So the
+ * secret of a nightly job is in use.
  */
 function findUnusedSecrets({ secrets, tasks, grants, services }: ClusterState): readonly string[] {
   const used = new Set<string>()
@@ -82,8 +82,8 @@ function collectWarnings(state: ClusterState, nodes: readonly NodeRecord[], now:
 }
 
 /**
- * Returns a warning if the log is unreachable. Commands of release 0.2 can show this problem only as a warning, and
- * cannot show other conditions.
+ * Returns a warning if the log is unreachable. The command line of release 0.2 can show this problem only as a warning,
+ * and cannot show other health conditions.
  */
 async function unreachableLogWarning({
   conditions,
@@ -121,7 +121,7 @@ function describeManager(context: OperationContext, node: NodeRecord): OverviewA
   }
 }
 
-/** An overview of the whole cluster, as this manager knows it. */
+/** An overview of the whole cluster, according to this manager's state. */
 export function buildOverview(context: OperationContext): OverviewAnswer {
   const state = context.store.state()
   const now = context.now()

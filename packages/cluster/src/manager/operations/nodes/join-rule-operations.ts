@@ -42,7 +42,8 @@ function setRuleCommands({ joinRules }: ClusterState, rule: JoinRule): readonly 
       throw new ClusterError('USAGE', `the cluster has ${MAX_JOIN_RULES} join rules; remove one`)
     return [
       { part: 'joinRules', command: { type: 'set', rule } },
-      // The evictions of temporary nodes expire by a trusted time in the log.
+      // The current time is recorded, because the evictions of temporary nodes expire according to a trusted time in
+      // the log.
       { part: 'absences', command: { type: 'note-time', past: rule.createdAt } },
     ]
   }
@@ -75,7 +76,8 @@ export function joinRuleOperations({ store, now, recheck }: OperationContext): r
       const nodes = countRuleNodes(joinRules, name)
       if (lookUpEntry(joinRules.rules, name) === null && nodes === 0)
         throw new ClusterError('JOIN_RULE_UNKNOWN', 'no join rule has this name; list the rules')
-      // The first entry removes the rule, so that no node joins or renews while the others are written.
+      // The first log entry removes the rule, so that no node joins or renews while later entries remove the remaining
+      // nodes.
       for (let left = 1; left > 0; ) {
         const after = await store.commit((state) => [
           { part: 'joinRules', command: { type: 'remove', name } },

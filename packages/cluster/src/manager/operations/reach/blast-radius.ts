@@ -22,7 +22,7 @@ import { readersOnNode, validVersionsSent } from '../../state/reader-commands.ts
 
 interface ValidSecretVersions {
   readonly has: (version: number) => boolean
-  /** When the oldest of the valid values was created. */
+  /** The creation time of the oldest valid value. */
   readonly since: number
 }
 
@@ -44,7 +44,10 @@ function findValidVersions({ secrets }: ClusterState, id: string): ValidSecretVe
   }
 }
 
-/** Returns the ids of the secrets whose current value reached a node, each with the reason. */
+/**
+ * Returns the ids of the secrets whose current value has reached a node, each with the reason why the node got the
+ * value.
+ */
 function secretsExposedToNode(state: ClusterState, nodeId: string): ReadonlyMap<string, string> {
   const reached = new Map<string, string>()
   const noted = new Set<string>()
@@ -56,10 +59,10 @@ function secretsExposedToNode(state: ClusterState, nodeId: string): ReadonlyMap<
   }
   for (const { taskId, secretId, version, ...receipt } of listStoredReceipts(state.receipts)) {
     if (receipt.nodeId !== nodeId) continue
-    // A `refused` receipt shows that the node received this value. It does not show which value the task has, so the
-    // task is not added to `noted`.
+    // A `refused` receipt shows that the node received this value. The receipt does not show which value the task has,
+    // so the task is not added to `noted`.
     if (receipt.state !== 'refused') noted.add(`${taskId ?? '-'} ${secretId}`)
-    // A value that has been replaced is useless to a thief.
+    // Only valid values count. A value that has been replaced is useless to an attacker.
     if (validOf(secretId).has(version))
       reached.set(secretId, taskId === undefined ? 'it was granted to the node' : `task ${taskId} had it`)
   }
@@ -70,13 +73,13 @@ function secretsExposedToNode(state: ClusterState, nodeId: string): ReadonlyMap<
       // The manager sent each new value to the task until the task ended, regardless of the node's reports.
       const wasSentIt = version === undefined && (task.endedAt ?? Infinity) >= validOf(secretId).since
       if (!hasTaskEnded(task)) reached.set(secretId, `task ${task.id} has it`)
-      // If a task is older than the stored receipts, the manager does not know which value it had.
+      // If a task is older than the stored receipts, the manager does not know which value the task had.
       else if (wasSentIt || !noted.has(`${task.id} ${secretId}`)) reached.set(secretId, `task ${task.id} had it`)
     }
   return reached
 }
 
-/** Returns a step for each service whose JWTs or certificates a node has, or had less than their lifetime ago. */
+/** Returns a recovery step for each service for which the node may have a JWT or a certificate that is still valid. */
 function listExposedIdentities({ tasks, taskKeys: { ring } }: ClusterState, nodeId: string, now: number): RadiusStep[] {
   const untilByService = new Map<string, number>()
   for (const { nodeId: holder, service, endedAt, lifetimeMs } of listIdentityUses(tasks, now)) {
@@ -94,9 +97,9 @@ function listExposedIdentities({ tasks, taskKeys: { ring } }: ClusterState, node
 }
 
 /**
- * Lists what must be changed if a thief has all data that was ever on a node, the most urgent step first.
+ * Lists what must be changed if an attacker has all data that was ever on a node. The most urgent step comes first.
  *
- * @param node - The node's membership record; null if it was evicted before.
+ * @param node - The node's membership record; null if the node is already evicted.
  */
 export function listCompromiseRecoverySteps(
   state: ClusterState,

@@ -25,7 +25,7 @@ function listTaskReaders({ secrets, tasks }: ClusterState, id: string, what: str
   })
 }
 
-/** Lists the zones and nodes to which a secret is granted, and the nodes that read it. */
+/** Lists the zones and nodes to which a secret is granted, and the nodes that read the secret. */
 function listNodeReaders({ grants, membership }: ClusterState, id: string, what: string): readonly SecretReader[] {
   const grantees = granteesOf(grants, id)
   if (grantees.length === 0) return []
@@ -61,8 +61,8 @@ function listWorkerReaders(
 }
 
 /**
- * Lists the readers of a secret, each with the reason: managers, tasks and services that have it, nodes with a
- * grant, and workers and operators that could get it through a task.
+ * Lists everyone who can read a secret, each with the reason. The list has managers, the tasks and services that have
+ * the secret, and nodes with a grant. It also has the workers and operators that could get the secret through a task.
  *
  * @param copies - The other secrets that get their value from the same source path.
  */

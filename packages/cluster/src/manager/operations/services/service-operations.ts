@@ -40,7 +40,10 @@ const SERVICE_STATES: readonly ServiceAnswer['state'][] = [
   'waiting',
 ]
 
-/** A command that opens the database of replicas for one call keeps no services, so nothing wakes its wait. */
+/**
+ * The interval at which a waiting call checks the service again. Polling is needed for a CLI command that opens the
+ * replicas' database directly. That process does not manage services, so it gets no change notifications.
+ */
 const POLL_INTERVAL_MS = 1000
 
 async function waitUntilServiceSettled(
@@ -64,12 +67,15 @@ async function waitUntilServiceSettled(
   }
 }
 
-/** An update changes only the given fields of an identity. */
+/** An update changes only the given fields of a task identity. */
 function mergeIdentity({ request: { identity } }: ServiceRecord, changes: ServiceRequest): ServiceRequest {
   return changes.identity === undefined ? changes : { ...changes, identity: { ...identity, ...changes.identity } }
 }
 
-/** The identity of a task stays valid after its removal, so the removal needs its time. */
+/**
+ * Adds the current time to a command that removes a task. The time is needed because the task's identity stays valid
+ * after the removal.
+ */
 const withRemovalTime = (one: ClusterCommand, now: number): ClusterCommand =>
   one.part === 'tasks' && one.command.type === 'remove' ? { ...one, command: { ...one.command, now } } : one
 
@@ -82,7 +88,8 @@ export function serviceOperations(context: OperationContext): readonly Operation
   const parse = async ({ nodeId: given, ...request }: ServiceRequest): Promise<ParsedService> => {
     await prepareTaskKeys(context, request)
     if (given === undefined) return await parseServiceRequest(request)
-    // The present node may have been removed. The service can still be changed, or be applied again.
+    // The service's current node is not looked up, because that node may have been removed. The service can then still
+    // be changed or applied again.
     const isPresent = findService(store.state().services, request.name)?.current.work.nodeId === given
     const { nodeId } = isPresent ? { nodeId: given } : findNode(store.state(), given, { role: 'worker', presence })
     return await parseServiceRequest({ ...request, nodeId })
@@ -106,7 +113,8 @@ export function serviceOperations(context: OperationContext): readonly Operation
     }),
     defineHandler(updateService, async (changes) => {
       const { name } = changes
-      // The request is parsed outside of the commit. It is merged again if another change came in between.
+      // The request is parsed outside the commit. If the service has changed meanwhile, the request is merged with the
+      // service again.
       for (;;) {
         const before = requireService(store.state(), name)
         const wanted = await parse(mergeServiceRequest(before, mergeIdentity(before, changes)))

@@ -6,7 +6,7 @@ import { defineHandler, type OperationHandler } from '../handler.ts'
 import type { OperationContext } from '../operation-context.ts'
 import { toServiceDetails } from './service-answer.ts'
 
-/** These errors concern one task. The output of the other tasks still follows. */
+/** The error codes that affect only one task. The output of the other tasks is still sent. */
 const TASK_ERROR_CODES: ReadonlySet<string | null> = new Set(['NOT_FOUND', 'OUTPUT_FORGOTTEN', 'OUTPUT_UNREACHABLE'])
 
 export const serviceOutputOperations = (context: OperationContext): readonly OperationHandler[] => [

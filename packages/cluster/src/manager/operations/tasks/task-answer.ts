@@ -4,7 +4,7 @@ import { countActiveTasksOnNode, hasTaskEnded, type TaskRecord } from '../../sta
 import { nodeStateOf } from '../node-answer.ts'
 import type { OperationContext } from '../operation-context.ts'
 
-/** Describes work without the texts of its templates and variables. */
+/** Describes what a task runs. The contents of templates and environment variables are left out. */
 export const toWorkAnswer = (work: TaskWork): Pick<TaskAnswer, keyof TaskWork> => ({
   command: work.command,
   ...(work.handler === undefined ? {} : { handler: work.handler }),
@@ -31,7 +31,7 @@ export const toTaskAnswer = (task: TaskRecord): TaskAnswer => ({
   ...(task.service === undefined ? {} : { service: task.service }),
 })
 
-/** Returns the message of a task that waits for a place on its node; null for any other task. */
+/** Returns the status message of a task that waits for free capacity on its node; null for any other task. */
 function describeWaitForRoom({ presence, store }: OperationContext, task: TaskRecord): string | null {
   if (hasTaskEnded(task) || task.state === 'starting' || task.state === 'running' || task.message !== '') return null
   const limit = presence.abilitiesOf(task.nodeId)?.maxTasks ?? Infinity
@@ -41,7 +41,7 @@ function describeWaitForRoom({ presence, store }: OperationContext, task: TaskRe
 
 export function toTaskWithNodeState(context: OperationContext, task: TaskRecord): TaskWithNodeState {
   const nodeState = nodeStateOf(context, task.nodeId)
-  // Without the reports of the other managers, the node may be connected to one of them.
+  // While the reports of the other managers are missing, the node may be connected to another manager.
   const isAway = nodeState !== 'ready' && (nodeState === 'duplicated' || context.presence.isCurrent())
   const message = (isAway ? null : describeWaitForRoom(context, task)) ?? task.message
   return { ...toTaskAnswer(task), message, ...(isAway && !hasTaskEnded(task) ? { nodeState } : {}) }

@@ -29,8 +29,8 @@ interface SecretValueChange {
 }
 
 /**
- * After another manager has replaced a value, this manager does not write the old value back for this long. Its own
- * copy of the source may be out of date: Kubernetes updates a volume up to 90 seconds late.
+ * After another manager has replaced a value, this manager waits this long before it may write the old value back. This
+ * manager's copy of the source may be out of date: Kubernetes updates a volume up to 90 seconds late.
  */
 const MAX_SOURCE_LAG_MS = 120_000
 
@@ -72,9 +72,9 @@ function findSecretsAddedDuringRead(
 }
 
 /**
- * Returns the groups whose values must not be committed. There are two cases. In the first, another read has changed
- * one of the group's secrets meanwhile, and that read may be newer. In the second, a task has received another secret
- * of the group, which this commit would not update.
+ * Returns the groups whose values must not be committed. There are two cases. In the first case, another read has
+ * changed one of the group's secrets meanwhile, and that read may be newer. In the second case, a task has received
+ * another secret of the group, which this commit would not update.
  */
 function findOutdatedReadResults(
   state: ClusterState,
@@ -94,7 +94,10 @@ function findOutdatedReadResults(
   return new Set(changes.filter(isOvertaken).map(({ group }) => group))
 }
 
-/** Commits the changed values in one step, and returns the groups that must be read again. It never rejects. */
+/**
+ * Commits the changed values in one step, and returns the groups of source paths that must be read again. Never
+ * rejects.
+ */
 export type CommitReadResults = (groups: readonly GroupReadResult[]) => Promise<ReadonlySet<GroupReadResult>>
 
 export function createReadResultCommitter(options: CommitReadResultsOptions): CommitReadResults {
@@ -111,7 +114,7 @@ export function createReadResultCommitter(options: CommitReadResultsOptions): Co
   }
 
   const agree = ({ secret: { id }, value }: SecretValueChange): SyncOutcome => {
-    // Deleting first keeps the map ordered by age.
+    // The entry is deleted before it is set again, so that the map stays ordered by age.
     agreed.delete(id)
     agreed.set(id, { digest: digestOf(value), at: now() })
     return { id, error: null }
@@ -136,7 +139,7 @@ export function createReadResultCommitter(options: CommitReadResultsOptions): Co
       if (results.get(change) !== null || hasCurrentValue(state, secret.id, value)) return []
       const command = value.expose((bytes) => ({ type: 'update', id: secret.id, value: bytes, now: now() }) as const)
       try {
-        // One refused value must not fail the whole commit.
+        // Each command is tested separately, so that one refused value does not fail the whole commit.
         secretCatalogue.decide(state.secrets, command)
         return [{ part: 'secrets', command }]
       } catch (error) {

@@ -10,7 +10,7 @@ import { createStaleSecretTracker, type StaleSecret } from './staleness.ts'
 import { createStoredValueReader } from './stored-values.ts'
 import { createValueFetcher, type ValueFetcher } from './take-values.ts'
 
-/** The secret sources of a manager, by the names that the application gave them. */
+/** The secret sources of a manager, by the names that the application has chosen. */
 export type SourcesByName = Readonly<Record<string, SecretSource>>
 
 /** The sources of secret values that are stored outside the cluster. A location is named `SOURCE:PATH`. */

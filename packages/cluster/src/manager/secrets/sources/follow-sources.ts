@@ -43,7 +43,7 @@ async function reportMissingSources({ store, index, clientOf, staleness }: Follo
 /**
  * Keeps secrets in sync with their sources. A changed value becomes the next version, credentials and leases are
  * renewed, and a secret made for one task is removed when that task ends. Each of these jobs has its own schedule, so
- * none waits for another. Several managers may do this at once.
+ * no job waits for another. Several managers may run these jobs at the same time.
  *
  * @throws the reason of `signal`.
  */
@@ -51,14 +51,14 @@ export async function followSources(options: FollowSourcesOptions, signal: Abort
   const { clients, stored, limits, staleness, sleep } = options
   const eachRound = async (job: () => Promise<void>): Promise<void> => {
     for (;;) {
-      // The next round tries again.
+      // A failure is ignored, because the next polling round tries again.
       const done = job().catch(() => undefined)
       await Promise.all([sleep(SOURCE_POLL_INTERVAL_MS, { signal }), done])
     }
   }
   const startReads = async (): Promise<void> => {
     staleness.forgetRemoved()
-    // A group that is still being read is skipped, so it does not delay other groups.
+    // A group of source paths that is still being read is skipped, so that a slow group does not delay other groups.
     for (const client of clients) if (client.kind === 'reading') stored.follow(client).catch(() => undefined)
     await limits.locateAll()
   }

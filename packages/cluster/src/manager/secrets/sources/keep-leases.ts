@@ -21,7 +21,7 @@ export interface LeaseOptions extends Pick<ManagerParts, 'now' | 'sleep' | 'stor
 }
 
 const SHORTEST_PAUSE_MS = 100
-/** The longest sleep. The clock is read again after it, since the clock may have been adjusted. */
+/** The longest single sleep. The clock is read again after each sleep, because the clock may have been adjusted. */
 const LONGEST_PAUSE_MS = 30_000
 /** The tolerance for comparing lifetimes. Sources round lifetimes to seconds. */
 const LIFETIME_ROUNDING_MS = 1_000
@@ -41,7 +41,8 @@ const wasLeaseExtended = (before: HeldLease, after: HeldLease): boolean =>
   after.endsAt - before.endsAt > Math.min(LIFETIME_ROUNDING_MS, (before.endsAt - before.renewAt) / 2)
 
 /**
- * Gives a secret a new value with a new lease. The former lease is left to expire, since tasks may still use its value.
+ * Gives a secret a new value with a new lease. The former lease is not revoked, because tasks may still use the former
+ * value.
  */
 async function replaceLease({ store, now, limits }: LeaseOptions, client: LeasingSourceClient, secret: SourcedSecret) {
   const { id, from } = secret
@@ -62,8 +63,8 @@ async function replaceLease({ store, now, limits }: LeaseOptions, client: Leasin
     })
   } finally {
     value[Symbol.dispose]()
-    // Revokes the new lease if it was not stored. The log is read first, because a commit that reported a failure may
-    // still have been written. If the revocation fails, the unused lease expires.
+    // Revokes the new lease if the lease was not stored in the log. The log is read first, because a commit that
+    // reported a failure may still have been written. If the revocation fails, the unused lease expires.
     void store
       .upToDate()
       .then(async () => {
@@ -76,7 +77,7 @@ async function replaceLease({ store, now, limits }: LeaseOptions, client: Leasin
 /**
  * Renews the lease of one secret, and revokes the lease when the secret is removed.
  *
- * @param rest - Waits, at most until the secret changes.
+ * @param rest - A sleep function that returns early if the secret changes.
  */
 async function keepLeaseAlive(
   options: LeaseOptions,
@@ -86,7 +87,8 @@ async function keepLeaseAlive(
 ): Promise<void> {
   const { store, now, staleness } = options
   /**
-   * The current lease. It is newer than the lease in the secret's label while a renewal cannot be written to the log.
+   * The current lease. While a renewal cannot be written to the log, this lease is newer than the lease in the secret's
+   * label.
    */
   let held = first
   let isWriting = false
@@ -160,7 +162,8 @@ async function keepLeaseAlive(
 }
 
 /**
- * Renews each lease on its own schedule, so that no lease waits for another. Several managers may do this at once.
+ * Renews each lease on its own schedule, so that no lease waits for another. Several managers may renew leases at the
+ * same time.
  *
  * @throws the reason of `signal`.
  */

@@ -16,8 +16,8 @@ export interface RequestScheduler {
   /**
    * Queues a request, and retries it if the source is busy for a short time.
    *
-   * @param key - Identifies the requested item. The key with the oldest answer goes first, so a failing key goes last.
-   * Null marks a request that a caller waits for, which goes before all others.
+   * @param key - Identifies the requested item. The request for the key with the oldest answer is sent first, so a
+   * failing key is sent last. Null means that a caller is waiting, and such a request is sent before all others.
    */
   readonly inTurn: <Answer>(key: string | null, request: SourceRequest<Answer>) => Promise<Answer>
   /** Sends a request once, bypassing the queue. */
@@ -33,7 +33,8 @@ const BUSY_SOURCE_TIMEOUT_MS = 10_000
 // Limit (Secrets and tasks): pause that a source asks for by `Retry-After` | $ | the source is asked again
 const LONGEST_PAUSE_MS = 3_600_000
 /**
- * The pauses for a busy source that does not say how long to wait. The last is shorter than `BUSY_SOURCE_TIMEOUT_MS`.
+ * The pauses for a busy source that does not say how long to wait. The last pause is shorter than
+ * `BUSY_SOURCE_TIMEOUT_MS`.
  */
 const DEFAULT_BUSY_PAUSES_MS = [1_000, 2_000, 4_000] as const
 /**
@@ -47,7 +48,7 @@ const MAX_TRACKED_KEYS = 100_000
 
 interface QueuedRequest {
   readonly key: string | null
-  /** Sends the request, and then resolves it, rejects it, or puts it back into the queue. */
+  /** Sends the request to the source. The request is then resolved, rejected, or put back into the queue. */
   readonly attempt: () => Promise<void>
   readonly reject: (error: Error) => void
   giveUpAt?: number
@@ -106,7 +107,7 @@ export function createRequestScheduler(width: number, clock: Clock, signal: Abor
     )
   }
 
-  /** Fails the request if the pause lasts longer than the request may wait. */
+  /** Fails the request if the source's pause is longer than the time that the request may wait. */
   const canWait = (turn: QueuedRequest): boolean => {
     if (pause === null || pauseMs() <= 0) return true
     turn.giveUpAt ??= clock.now() + BUSY_SOURCE_TIMEOUT_MS

@@ -8,7 +8,7 @@ import { readRetryAfterMs, sourceFailedError } from '../../../sources/source-fai
 import { createRequestScheduler, type RequestScheduler } from './request-scheduler.ts'
 import { createHeldLease, type HeldLease } from './sourced-secrets.ts'
 
-/** The value or the error of each `SOURCE:PATH` that was read. The receiver wipes the values. */
+/** The value or the error of each `SOURCE:PATH` that was read. The caller must wipe the values. */
 export type SourceReadResults = ReadonlyMap<string, Error | Secret>
 
 /** A value from a source. */
@@ -33,7 +33,7 @@ export interface ReadingSourceClient extends SourceClientBase {
    * Returns the name of the path's group. Paths in one group change together. Different sources never share a group.
    */
   readonly groupOf: (from: string) => string
-  /** Reads paths of one group, each once. An urgent read goes first. */
+  /** Reads the given paths of one group, each path once. An urgent read is sent before other reads. */
   readonly read: (froms: readonly string[], options: { readonly isUrgent: boolean }) => Promise<SourceReadResults>
 }
 
@@ -45,12 +45,12 @@ export interface LeasingSourceClient extends SourceClientBase {
   readonly revoke: (id: string) => Promise<void>
 }
 
-/** The manager's client for one source. Each call has a timeout, and fails with a coded error. */
+/** The manager's client for one source. Each call has a timeout, and each error has an error code. */
 export type SourceClient = LeasingSourceClient | ReadingSourceClient
 
 const MAX_CONCURRENT_READS = 32
 /**
- * The limit on concurrent lease requests. It is high because leases that were created together must be renewed
+ * The limit on concurrent lease requests. The limit is high because leases that were created together must be renewed
  * together.
  */
 const MAX_CONCURRENT_LEASE_REQUESTS = 256
@@ -68,8 +68,8 @@ const FORWARDED_ERROR_CODES: ReadonlySet<string> = new Set([
 ])
 
 /**
- * Converts an error of a source to a coded error. Only known errors keep their message, because other messages may
- * contain a secret value.
+ * Converts an error of a source to an error with a code. Only known errors keep their message, because other messages
+ * may contain a secret value.
  */
 function toCodedError(error: unknown): Error {
   if (FORWARDED_ERROR_CODES.has(errorCodeOf(error) ?? '')) return asError(error)
@@ -106,7 +106,7 @@ function createReadingMethods(
       if (source.readGroup !== undefined && source.groupOf !== undefined)
         return `${name} ${source.groupOf(pathWithoutSourceName(from))}`
     } catch {
-      // The path is then read separately, and that read reports the error.
+      // The error is ignored. The path is then read separately, and that read reports the error.
     }
     return `${name}:${pathWithoutSourceName(from)}`
   }

@@ -15,8 +15,8 @@ export interface ReceivingTask {
 }
 
 /**
- * Restricts tasks that name a `SOURCE:PATH` directly. Such a task must match the zones and services of the secrets that
- * read the same location.
+ * Checks the tasks that name a `SOURCE:PATH` directly. Such a task must satisfy the zone and service restrictions of
+ * the secrets that read the same location.
  */
 export interface SourceRestrictions {
   /** Resolves paths to their locations in the source. `reachFor` also needs the locations of the restricted secrets. */
@@ -24,8 +24,8 @@ export interface SourceRestrictions {
   /** Resolves the paths of all secrets again. Never rejects. */
   readonly locateAll: () => Promise<void>
   /**
-   * Returns the zones and services of the first secret at this location that allows the task. The result is empty if no
-   * secret at this location is restricted.
+   * Returns the zone and service restrictions of the first secret at this location that allows the task. The result is
+   * empty if no secret at this location is restricted.
    *
    * @throws SecretsError `SECRET_WRONG_ZONE` or `SECRET_WRONG_SERVICE` if no restricted secret at this location allows
    * the task.
@@ -48,8 +48,8 @@ export interface SourceRestrictionsOptions extends Pick<ManagerParts, 'now' | 's
 /** A location is cached for this time, since many tasks may start at once. */
 const LOCATION_CACHE_MS = 1_000
 /**
- * An unused location stays in the cache for this time. This is longer than the creation of a secret can wait for its
- * source.
+ * An unused location stays in the cache for this time. The time is longer than the longest wait for a source while a
+ * secret is created.
  */
 const UNUSED_LOCATION_TTL_MS = 60_000
 
@@ -112,7 +112,8 @@ export function createSourceRestrictions({
     },
     locateAll: async () => {
       const froms = new Set([...index(store.state()).all.values()].map(({ from }) => from))
-      // An unused location is kept for a while, because it may belong to a secret that is about to be committed.
+      // An unused location stays in the cache for a while, because the location may belong to a secret that is about to
+      // be committed.
       for (const [from, { at }] of locations)
         if (!froms.has(from) && now() - at > UNUSED_LOCATION_TTL_MS) locations.delete(from)
       await Promise.allSettled([...froms].map(locateOne))

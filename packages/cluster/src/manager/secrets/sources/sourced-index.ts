@@ -2,7 +2,9 @@ import { secretCatalogue, touchedSecrets } from '@leastwise/secrets'
 import type { ClusterState } from '../../state/cluster-state.ts'
 import { findSourcedSecret, type SourcedSecret } from './sourced-secrets.ts'
 
-/** The secrets whose values come from a source, by id. The next call of the index modifies these maps. */
+/**
+ * The secrets whose values come from a source, by id. The next call of the index function modifies these maps in place.
+ */
 export interface SourcedSecrets {
   readonly all: ReadonlyMap<string, SourcedSecret>
   /** The secrets that were not created for a single task. */

@@ -12,7 +12,7 @@ const SOURCE_PATH_PATTERN = /(?<=^|,)(?:source|src)=([^,:]*:[^,]*)/
 /** A placeholder for `SOURCE:PATH` while the rest of the reference is parsed. */
 const PLACEHOLDER_SECRET_NAME = parseSecretName('from-a-source')
 
-/** @throws SecretsError `REFERENCE_INVALID` and the like, ClusterError `USAGE`. */
+/** @throws SecretsError `REFERENCE_INVALID` and similar codes, ClusterError `USAGE`. */
 export function parseSourcedReference(text: string): SourcedSecretReference {
   const from = SOURCE_PATH_PATTERN.exec(text)?.[1] ?? null
   const reference = parseReference(

@@ -12,8 +12,8 @@ const LEASE_LABEL = 'leastwise.lease'
  */
 const TASK_LABEL = 'leastwise.task'
 /**
- * The label that holds a {@link SourceFailure} as JSON. A secret has it only while the secret cannot be updated from
- * its source.
+ * The label that holds a {@link SourceFailure} as JSON. The label is present only while the secret cannot be updated
+ * from its source.
  */
 const STALE_LABEL = 'leastwise.stale'
 
@@ -44,8 +44,8 @@ export interface SourcedSecret extends SecretSummary {
 }
 
 /**
- * Creates the record of a lease. The renewal is due at half the lifetime. The other half covers an outage of the
- * source.
+ * Creates the record of a lease. The renewal is due at half the lifetime. The other half leaves time for retries during
+ * an outage of the source.
  */
 export const createHeldLease = (id: string, lifetimeMs: number, now: number): HeldLease => ({
   id,

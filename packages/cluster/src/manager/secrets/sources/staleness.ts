@@ -24,14 +24,14 @@ export interface SyncOutcome {
 
 /**
  * Tracks the secrets that cannot be updated from their source. A failure is stored as a label of the secret, so every
- * manager knows it, even after a restart. A manager writes the label only when its own result changes. So the log does
- * not fill up if one manager keeps failing while another succeeds.
+ * manager knows about the failure, even after a restart. A manager writes the label only when the result of that
+ * manager's own attempts changes. So the log does not fill up if one manager keeps failing while another succeeds.
  */
 export interface StaleSecretTracker {
   /** Records the results, and never rejects. A failure that cannot be written to the log stays in memory. */
   readonly record: (outcomes: readonly SyncOutcome[]) => Promise<void>
   readonly list: () => readonly StaleSecret[]
-  /** Frees the records of secrets that were removed. */
+  /** Deletes the failure records of secrets that were removed. */
   readonly forgetRemoved: () => void
 }
 
@@ -61,7 +61,7 @@ export function createStaleSecretTracker(
   const { store, now, announce, index } = options
   const own = new Map<string, LocalSourceFailure>()
 
-  /** Keeps the outcome in memory, and says whether the label has to change. */
+  /** Stores the outcome in memory. Returns whether the secret's failure label must change. */
   const remember = ({ id, error }: SyncOutcome): boolean => {
     const [seen, before] = [findSourcedSecret(store.state(), id), own.get(id)]
     if (seen === null || error === null) {

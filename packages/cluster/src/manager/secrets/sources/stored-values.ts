@@ -15,7 +15,7 @@ import type { ReadingSourceClient, SourceClient, SourceReadResults, SourceValue 
 import type { SourcedSecretIndex } from './sourced-index.ts'
 import { belongsToEndedTask, findSourcedSecret, type SourcedSecret } from './sourced-secrets.ts'
 
-/** Values that were read at one instant. */
+/** Values that were read from a source at the same instant. */
 export interface FetchedGroup {
   /** The values, in the order of the requested paths. */
   readonly values: readonly SourceValue[]
@@ -25,11 +25,11 @@ export interface FetchedGroup {
 
 /** Reads values that a source stores. Leased values are handled elsewhere. */
 export interface StoredValueReader {
-  /** Reads each path that a secret uses once, and commits the changed values. Never rejects. */
+  /** Reads all source paths that secrets use, each path once, and commits the changed values. Never rejects. */
   readonly follow: (client: ReadingSourceClient) => Promise<void>
   /**
-   * Reads paths of one group at one instant. The secrets in `beside` are read with them. If one of these is out of
-   * date, its group is updated first, so that a task never gets a mix of old and new values.
+   * Reads paths of one group at the same instant, together with the paths of the secrets in `beside`. If a secret in
+   * `beside` is out of date, that secret's group is updated first. So a task never gets a mix of old and new values.
    *
    * @param mayReuse - Whether a read from the last second may be reused.
    */
@@ -47,7 +47,7 @@ export interface StoredValueReaderOptions extends CommitReadResultsOptions, Pick
 
 /** How long a polling round collects answers for one commit. A slower answer goes into a later commit. */
 const COMMIT_BATCH_WINDOW_MS = 1_000
-/** A read is reused for this time, since many tasks may start at once. */
+/** The result of a read is reused for this time, because many tasks may start at once. */
 const READ_CACHE_MS = 1_000
 /**
  * The maximum number of reads of a group in one polling round. A group is read again if a concurrent change has made

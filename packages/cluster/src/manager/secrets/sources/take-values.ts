@@ -25,7 +25,7 @@ export interface FetchedValue {
 /** Values that were read from their sources and are not committed yet. */
 export interface FetchedValues {
   readonly values: readonly FetchedValue[]
-  /** Waits for the commit of the values. If it fails, their leases are revoked. */
+  /** Waits for the commit of the values. If the commit fails, the leases of the values are revoked. */
   readonly settle: (committed: Promise<unknown>) => Promise<void>
 }
 
@@ -36,14 +36,14 @@ export interface FetchedTaskSecrets {
    * refuses the task.
    */
   readonly creations: (state: ClusterState, nodeId: string) => readonly ClusterCommand[]
-  /** Throws if a zone or service restriction refuses the values to a task on this node. */
+  /** Throws if a zone or service restriction does not allow a task on this node to get the values. */
   readonly checkNode: (state: ClusterState, nodeId: string) => void
   /** Returns the new secret for a reference; null if the reference names an existing secret of the cluster. */
   readonly secretOf: (reference: SourcedSecretReference) => { readonly id: string; readonly name: string } | null
 }
 
 /**
- * Fetches values from their sources: all of them, or none.
+ * Fetches values from their sources. Either all values are fetched, or none.
  *
  * Both functions throw `SECRET_UNKNOWN`, `SECRET_NOT_GRANTED`, `SECRET_VALUE_SIZE`, `SOURCE_FAILED` or `USAGE`.
  */
@@ -51,11 +51,11 @@ export interface ValueFetcher {
   /** Fetches the value for a new secret. Fetches nothing if `from` is null. */
   readonly takeForSecret: (from: string | null, labels: SecretLabels) => Promise<FetchedValues>
   /**
-   * Fetches the values for a new task. No source is contacted if no node can take the task, or if a restriction refuses
-   * it.
+   * Fetches the values for a new task. No source is contacted if no node can take the task, or if a zone or service
+   * restriction refuses the task.
    *
-   * @param commit - Commits the task. It is called again if a secret of the task has changed since the values were
-   * read.
+   * @param commit - Commits the task. This callback is called again if a secret of the task has changed since the
+   * values were read.
    */
   readonly takeForTask: (
     references: readonly SourcedSecretReference[],
@@ -77,11 +77,14 @@ export interface ValueFetcherOptions extends Pick<ManagerParts, 'now' | 'store'>
   readonly stored: StoredValueReader
 }
 
-/** A new secret is read together with this many of the newest secrets of its group. Reading all would cost too much. */
+/**
+ * A new secret is read together with this many of the newest secrets of its group. Reading all secrets of the group
+ * would be too slow.
+ */
 const MAX_SECRETS_READ_TOGETHER = 8
 /**
- * The maximum number of attempts to read a task's values. They are read again if another secret of the task has changed
- * meanwhile.
+ * The maximum number of attempts to read a task's values. The values are read again if another secret of the task has
+ * changed meanwhile.
  */
 const MAX_ATTEMPTS = 8
 

@@ -25,7 +25,9 @@ import type { ReplicaSettings } from './replica-settings.ts'
 
 type FoundingSettings = Pick<ManagerSettings, 'directory' | 'ownCa' | 'signal'>
 
-/** Founds a cluster in memory, and stores it unless another replica was faster. */
+/**
+ * Founds a cluster in memory. Stores the cluster in the database, unless another replica has already stored a cluster.
+ */
 async function createClusterInDatabase(
   client: EtcdClient,
   key: ReplicaKey,
@@ -45,7 +47,10 @@ async function createClusterInDatabase(
 /** The error codes which show that the log does not continue from the position in the rollback anchor. */
 const ROLLBACK_ERROR_CODES = ['LOG_ROLLED_BACK', 'LOG_UNCONFIRMED', 'ROSTER_NOT_AUTHENTIC']
 
-/** Opens the log under the first key, unless a stop mark or the anchor shows a rollback that is not accepted. */
+/**
+ * Opens the log with the first unlock key. Throws if a stop mark or the rollback anchor shows a rollback that the
+ * operator has not accepted.
+ */
 async function openReplicaLog(
   client: EtcdClient,
   { log: { clusterId: wanted, rollbackAnchor: anchor, acceptRollback }, isVisitor }: ReplicaSettings,
@@ -58,8 +63,9 @@ async function openReplicaLog(
   const head = (await anchor?.read({ signal })) ?? null
   let claim = await readClaim(client, signal)
   const mark = readStopMark(claim)
-  // `number` is what the operator must pass to accept a rollback. With an anchor, it is the anchor's next epoch, which
-  // works only once. The stop mark's number is not used then, because the database could present an old mark again.
+  // `number` is what the operator must pass to accept a rollback. With a rollback anchor, the number is the anchor's
+  // next epoch, which works only once. The stop mark's number is not used then, because the database could present an
+  // old mark again.
   const number = head === null ? mark : head.epoch + 1
   const isAccepted = number !== null && number === acceptRollback
   if (mark !== null && !isAccepted) throw rolledBackError(number)
@@ -95,7 +101,7 @@ async function openReplicaLog(
   return { ...claimed, key: first, remember }
 }
 
-/** Opens the manager in a database. The first replica founds the cluster. */
+/** Opens a manager whose state is in a database. The first replica founds the cluster. */
 export async function openReplica(settings: ReplicaSettings, founding: FoundingSettings): Promise<UnlockedManager> {
   const { directory } = founding
   // The directory must not hold a manager. Otherwise a new cluster in an empty database would silently replace that

@@ -9,33 +9,37 @@ export interface PostgresLogOptions {
   /** `postgres://USER:PASSWORD@HOST/DATABASE`, as the package `pg` reads it. A replica opens up to four connections. */
   readonly connectionString?: string
   /**
-   * A `Pool` of the package `pg`. It stays open when the manager closes. Keep one of its connections free, or the
-   * replica's leases expire.
+   * A `Pool` of the package `pg`. The pool stays open when the manager closes. Keep one connection of the pool free, or
+   * the replica's leases expire.
    */
   readonly pool?: PostgresPool
-  /** The id of the cluster that the database must hold. An emptied database is then refused, and gets no new cluster. */
+  /**
+   * The id of the cluster that the database must hold. With this option, an empty database is refused, and no new
+   * cluster is created in it.
+   */
   readonly clusterId?: string
   /**
-   * One rollback anchor for all replicas, such as `remoteAnchor(…)` from `leastwise/raftlog`. It must be stored outside
-   * the database. It records the log's position at each start, and before a change that revokes a right is
-   * acknowledged. An older database is then refused.
+   * One rollback anchor for all replicas, such as `remoteAnchor(…)` from `leastwise/raftlog`. The anchor must be stored
+   * outside the database. The anchor records the log's position at each start, and before a change that revokes a right
+   * is acknowledged. An older database is then refused.
    */
   readonly anchor?: RollbackAnchor
   /**
-   * Accepts a database that was rolled back, and the loss of the later changes. The error message gives the number to
+   * Accepts a database that was rolled back, although the later changes are lost. The error message gives the number to
    * pass.
    */
   readonly acceptRollback?: number
 }
 
 /**
- * Keeps all state of a manager in PostgreSQL, encrypted under `unlockKey`. All processes that open it are replicas of
- * one manager: they have the same id, key and certificate. The first one creates the tables and founds the cluster.
- * Only the first schema of the search path is used, so each schema can hold a cluster. It also works through PgBouncer
- * in transaction mode, and at every isolation level. Failures of the database have the codes `ETCD_UNREACHABLE`,
- * `ETCD_UNTRUSTED`, `ETCD_REFUSED`, `ETCD_FULL` and `APPEND_UNKNOWN`, as for etcd.
+ * Keeps all state of a manager in PostgreSQL, encrypted under `unlockKey`. All processes that open this database are
+ * replicas of one manager: they have the same id, key and certificate. The first process creates the tables and founds
+ * the cluster. Only the first schema of the search path is used, so each schema can hold a cluster. The log also works
+ * through PgBouncer in transaction mode, and at every isolation level. Failures of the database have the codes
+ * `ETCD_UNREACHABLE`, `ETCD_UNTRUSTED`, `ETCD_REFUSED`, `ETCD_FULL` and `APPEND_UNKNOWN`, as for etcd.
  *
- * `openManager` needs no `directory` then. If it has one, that holds only the socket for `leastwise --data`.
+ * With this log, `openManager` needs no `directory`. If you pass a directory, it holds only the socket for
+ * `leastwise --data`.
  *
  * @throws TypeError for an option that does not exist, or is `undefined`.
  *

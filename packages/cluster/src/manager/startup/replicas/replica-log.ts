@@ -4,11 +4,13 @@ import type { EtcdClient } from '@leastwise/raftlog-etcd'
 /** A database that holds all state of a manager, so that identical replicas need no disk. `postgresLog` returns it. */
 export interface ReplicaLog {
   readonly kind: 'replicas'
-  /** Opens a connection, which the caller closes. With `mustExist`, an empty database is refused and unchanged. */
+  /**
+   * Opens a connection, which the caller closes. With `mustExist`, an empty database is refused and is not modified.
+   */
   readonly connect: (options?: { readonly mustExist?: boolean }) => EtcdClient
   /** The cluster that the database must hold. With null, an empty database gets a new cluster. */
   readonly clusterId: string | null
-  /** Remembers the position of the log outside the database; null for none. */
+  /** The rollback anchor, which records the position of the log outside the database; null for none. */
   readonly rollbackAnchor: RollbackAnchor | null
   /** The number of the rollback that the operator has accepted, or null. */
   readonly acceptRollback: number | null

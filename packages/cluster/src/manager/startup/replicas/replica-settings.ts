@@ -12,7 +12,10 @@ export interface ReplicaSettings {
    * first key yet.
    */
   readonly unlockKeys: readonly [string, ...string[]]
-  /** True for the short-lived replica of a command. It founds no cluster, serves no node and does no background work. */
+  /**
+   * True for the short-lived replica that a CLI command opens. Such a replica founds no cluster, serves no node and
+   * does no background work.
+   */
   readonly isVisitor: boolean
 }
 

@@ -28,7 +28,7 @@ async function refuseDatabaseWithCluster(client: EtcdClient, signal: AbortSignal
   if (isClaimed(await readClaim(client, signal))) throw clusterExistsError()
 }
 
-/** Reads the state and the identity of a manager that does not run. */
+/** Reads the state and the identity of a stopped manager. */
 async function readStoppedManager(
   directory: string,
   { log, unlockKey, signal }: RestoreDestination,
@@ -55,8 +55,8 @@ async function storeClusterInDatabase(
   cluster: ClusterToStore,
   { unlockKey, signal }: RestoreDestination,
 ): Promise<boolean> {
-  // Replicas have written a stop mark if the database was emptied while they ran. The restore resolves that, so the
-  // mark is removed.
+  // Replicas have written a stop mark if the database was emptied while they ran. The restore replaces the lost data,
+  // so the mark is removed.
   if (!isClaimed(await readClaim(client, signal))) await removeStopMark(client, signal)
   return await claimDatabase(client, cluster, deriveReplicaKey(unlockKey), signal)
 }
@@ -84,8 +84,8 @@ export async function restoreIntoDatabase(
 }
 
 /**
- * Moves a stopped manager into an empty database. Its log is renamed first, so that no manager of any release can start
- * in the directory while the replicas run. An interrupted move can be repeated.
+ * Moves a stopped manager into an empty database. The manager's log is renamed first, so that no manager of any release
+ * can start in the directory while the replicas run. An interrupted move can be repeated.
  */
 export async function moveIntoDatabase(directory: string, destination: RestoreDestination): Promise<ClusterToStore> {
   if (!hasClusterState(directory))

@@ -15,7 +15,7 @@ export interface Absence {
   readonly awayMs: number
 }
 
-/** The durable data that managers need to remove temporary nodes, and to let their evictions expire. */
+/** The durable data that managers need to remove temporary nodes, and to let the evictions of those nodes expire. */
 export interface Absences {
   /** The absences by node id. Only temporary members have an entry, so the limit on nodes also limits this map. */
   readonly nodes: ImmutableMap<Absence>

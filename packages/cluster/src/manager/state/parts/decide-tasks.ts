@@ -15,7 +15,7 @@ import {
   tasksOnNode,
 } from './task-records.ts'
 
-/** The fields of a task that say what it runs, apart from its secrets. */
+/** The fields of a task that define what the task runs. The task's secrets are not included. */
 export type TaskWork = Pick<
   TaskRecord,
   | 'command'
@@ -34,9 +34,15 @@ export type TaskCommand =
   | ({ readonly type: 'run'; readonly now: number } & TaskWork &
       Pick<TaskRecord, 'id' | 'key' | 'nodeId' | 'secrets' | 'service' | 'slot'>)
   | ({ readonly type: 'report'; readonly nodeId: string; readonly now: number } & TaskReport)
-  /** `now` is needed for an active task with an identity, whose files stay valid for a while. */
+  /**
+   * `now` is needed for an active task with an identity, because the task's JWTs and certificates stay valid for a
+   * while.
+   */
   | { readonly type: 'remove'; readonly id: string; readonly now?: number }
-  /** Asks the node to stop an active task. Unlike a removal, this keeps the task, so its end becomes known. */
+  /**
+   * Asks the node to stop an active task. Unlike `remove`, this command keeps the task's record, so the end of the task
+   * can be reported.
+   */
   | { readonly type: 'stop'; readonly id: string }
   | { readonly type: 'forget-node'; readonly nodeId: string; readonly now: number }
   /** Removes the oldest ended tasks if their number exceeds the history limit. */
@@ -46,20 +52,20 @@ export type TaskCommand =
 // Limit (Secrets and tasks): command or `spec` of a task, with its templates and variables | $ | `TASK_INVALID`
 const MAX_COMMAND_BYTES = 64 * 1024
 /**
- * The task limit of one node. It is half of the changes that a node accepts in one assignment set. The other half is
- * for secrets.
+ * The maximum number of tasks on one node. The limit is half of the changes that a node accepts in one assignment set.
+ * The other half is reserved for secrets.
  */
 // Limit (Secrets and tasks): tasks of a node, ended ones included | $ | `NODE_FULL`
 const MAX_TASKS_OF_NODE = 50_000
 // Limit (Secrets and tasks): ended tasks that are remembered | 10,000, or `cluster update --task-history` up to $ | the first to have ended is forgotten
 const MAX_TASK_HISTORY = 100_000
 /**
- * After the history limit was lowered, each task that ends removes at most this many ended tasks. So the size of a log
- * entry does not grow with the history.
+ * After the task history limit was lowered, the end of a task removes at most this many older ended tasks. So the size
+ * of a log entry does not depend on the size of the task history.
  */
 const MAX_TASKS_PRUNED_PER_LOG_ENTRY = 100
 
-/** Returns the ended tasks that exceed the history limit when `more` tasks end. */
+/** Returns the ended tasks that will exceed the task history limit after `more` additional tasks have ended. */
 function taskIdsOverHistoryLimit({ ended, history }: TaskList, more: number): readonly string[] {
   const ids: string[] = []
   const surplus = Math.min(ended.places.size + more - history, MAX_TASKS_PRUNED_PER_LOG_ENTRY)
@@ -72,7 +78,7 @@ export const keyInUseError = ({ id }: TaskRecord): ClusterError =>
   new ClusterError('TASK_KEY_IN_USE', `the task ${id} has this key, and differs; use another key, or remove that task`)
 
 /**
- * Validates the work of a task.
+ * Validates the fields that define what a task runs.
  *
  * @param targets - The file names of the task's secrets.
  * @throws ClusterError `TASK_INVALID`
@@ -134,8 +140,8 @@ function decideReport(
   const task = findTask(tasks, id)
   // A node may report only on its own tasks, and an ended task never changes its state again.
   if (task?.nodeId !== nodeId || hasTaskEnded(task)) return []
-  // An active task never returns to an earlier state. This limits how many reports a node can add to the log. As an
-  // exception, a node can report once that its worker is stopping.
+  // An active task never returns to an earlier state. This rule limits how many reports a node can add to the log. As
+  // an exception, a node can report once that its worker is stopping.
   const isFirstStopReport = state === task.state && message === WORKER_STOPPING_MESSAGE && !isBeingStopped(task)
   if (
     ACTIVE_TASK_STATES.includes(state) &&

@@ -6,7 +6,7 @@ import {
   withoutEntry,
 } from '../../../storage/shared-map.ts'
 
-/** The ended tasks, in the order in which they ended. The oldest can be found without a scan of the others. */
+/** The ended tasks, in the order in which they ended. The oldest task can be found without scanning the list. */
 export interface EndedTasks {
   readonly places: ImmutableMap<number>
   readonly ids: ImmutableMap<string>

@@ -25,7 +25,7 @@ export interface NodeReaderRecord {
   readonly readerId: string
   /** The newest valid version when the node asked. */
   readonly first: number
-  /** How many times the node has started to read the secret while `first` was its newest version. */
+  /** How many times the node has started to read the secret while `first` was the secret's newest version. */
   readonly starts: number
   /** The newest version at the time when the node stopped reading. Null while the node gets each new value. */
   readonly last: number | null
@@ -36,16 +36,16 @@ export interface NodeReaderRecord {
 /** A map whose entries are found by two keys. */
 type TwoLevelIndex<Entry> = ImmutableMap<ImmutableMap<Entry>>
 
-/** The grants to zones and nodes, and the nodes that use them. */
+/** The grants of secrets to zones and nodes, and the nodes that use these grants. */
 export interface GrantsState {
   readonly grants: TwoLevelIndex<SecretGrant>
-  /** Only the grants to single nodes. */
+  /** The grants to individual nodes, without the grants to zones. */
   readonly grantsByNode: TwoLevelIndex<SecretGrant>
   readonly readers: TwoLevelIndex<NodeReaderRecord>
   readonly readersByNode: TwoLevelIndex<NodeReaderRecord>
 }
 
-/** An event of this part. Each command is stored unchanged as an event, unless it changes nothing. */
+/** An event about grants. Each command is stored unchanged as an event, unless the command changes nothing. */
 export type GrantEvent =
   | ({ readonly type: 'secret-granted' } & SecretGrant)
   /** Without `to`, all grants of the secret end. `newest` is the newest version at that time. */
@@ -90,7 +90,7 @@ export const findGrantForNode = (
 ): SecretGrant | null =>
   (zone === undefined ? null : findGrant(book, secretId, { zone })) ?? findGrant(book, secretId, { nodeId })
 
-/** The grantees of a secret: the zones first, and then the nodes, each sorted. */
+/** The zones and nodes to which a secret is granted. The sorted zones come first, and then the sorted nodes. */
 export const granteesOf = (book: GrantsState, secretId: string): readonly Grantee[] =>
   [...valuesOfMap(indexEntriesOf(book.grants, secretId))]
     .map(({ to }) => ({ to, order: to.zone ?? `~${to.nodeId}` }))
@@ -120,7 +120,7 @@ const setReader = (
   readersByNode: setIndexEntry(book.readersByNode, nodeId, secretId, reader),
 })
 
-/** The grants and readers that an event removes. */
+/** The grants and the records of reading nodes that an event removes. */
 function findEntriesRemovedBy(
   book: GrantsState,
   event: GrantEvent,
@@ -137,8 +137,8 @@ function findEntriesRemovedBy(
 }
 
 /**
- * Stops sending the secret to the nodes that have no grant left. A single event covers all nodes of a zone, however
- * many there are.
+ * Stops sending the secret to the nodes that have no grant left. A single event covers all nodes of a zone, regardless
+ * of their number.
  */
 function applyRevocation(
   book: GrantsState,
@@ -157,8 +157,8 @@ function doesEventChangeGrants(book: GrantsState, event: GrantEvent): boolean {
 }
 
 /**
- * The maximum sizes of a grant record and of a reader record in a snapshot. A reader record has a bounded size, because
- * the reasons in its reports are not stored.
+ * The maximum sizes in a snapshot of a grant record, and of the record of a node that reads a secret. The second record
+ * has a bounded size, because the reasons in the node's reports are not stored.
  */
 const GRANT_SIZE_BYTES = 256
 const READER_SIZE_BYTES = 768
@@ -188,8 +188,8 @@ export const grantsPart: StatePart<GrantsState, GrantEvent, GrantEvent> = {
   kinds: {
     'secret-granted': { effect: 'gives', generation: 3 },
     'reader-noted': { effect: 'gives', generation: 3 },
-    // These events have generation 1, so that an older manager that joins later cannot block them. They can only follow
-    // a grant, which already requires generation 3.
+    // These events have generation (format version) 1, so that an older manager that joins later cannot block them. The
+    // events occur only after a grant, which already requires generation 3.
     'secret-revoked': { effect: 'takes', generation: 1 },
     'readers-forgotten': { effect: 'gives', generation: 1 },
     'grantee-forgotten': { effect: 'takes', generation: 1 },

@@ -6,7 +6,7 @@ export interface HeldVersion {
   readonly version: number
   /** When the manager received the report. */
   readonly heldAt: number
-  /** When the program was notified of the version. Absent until then. */
+  /** When the task's program was notified of the version. Absent before that notification. */
   readonly takenAt?: number
 }
 
@@ -19,8 +19,8 @@ export interface Refusal {
 }
 
 /**
- * The versions of one secret that a task holds or has refused. Reported version numbers must increase. This limits how
- * many reports a node can add to the log.
+ * The versions of one secret that a task holds or has refused. Reported version numbers must increase. This rule limits
+ * how many reports a node can add to the log.
  */
 export interface HeldSecretState {
   /** The highest version reported so far. An earlier version cannot be added any more. */
@@ -40,8 +40,8 @@ export interface TaskSecretVersions {
 }
 
 /**
- * A task holds at most three versions: the former one, the current one, and one that arrives while the former one is
- * being wiped.
+ * A task holds at most three versions of a secret: the former version, the current version, and a version that arrives
+ * while the former version is being wiped.
  */
 const MAX_HELD_VERSIONS = 3
 

@@ -4,7 +4,7 @@ import type { StatePart } from '../state-part.ts'
 
 export type AppStateEvent = AppStateRecord & { readonly name: string }
 
-/** A command that holds events which the application's decider has already produced. */
+/** A command that holds events which the application's decider (state machine) has already produced. */
 export interface AppStateCommand {
   readonly name: string
   readonly records: readonly AppStateRecord[]
@@ -35,9 +35,9 @@ export const appStatesPart: StatePart<AppStates, AppStateCommand, AppStateEvent>
   },
 
   kinds: {
-    // The effect of an application's event is unknown here, so it is treated as if it revoked a right. An event with a
-    // version needs a newer manager: release 0.2 would apply it to a decider of any version, and would drop the version
-    // in its next snapshot.
+    // The effect of an application's event is unknown here, so the event is treated as if it revoked a right. An event
+    // with a version needs a newer manager. Release 0.2 would apply the event to a decider (state machine) of any
+    // version, and would drop the version in the next snapshot.
     'host-recorded': { effect: 'takes', generation: ({ version }) => (version === undefined ? 2 : 3) },
     'host-kept': { effect: 'snapshot-only' },
   },

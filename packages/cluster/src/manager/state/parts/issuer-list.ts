@@ -11,7 +11,7 @@ export interface IssuedIntermediate {
   readonly notAfter: number
 }
 
-/** A manager's request for an intermediate, with a signature that proves which manager sent it. */
+/** A manager's request for an intermediate certificate, with a signature that proves which manager sent the request. */
 export interface PendingIntermediate {
   readonly csr: string
   readonly proof: SignedStatement
@@ -26,8 +26,8 @@ export interface IssuerRecord {
   /** The manager's intermediates, the newest last. */
   readonly issued: readonly IssuedIntermediate[]
   /**
-   * True if the manager no longer issues certificates. Its intermediates are kept until they expire, because the
-   * manager may have set this flag itself and may still have their keys.
+   * True if the manager no longer issues certificates. The manager's intermediates stay in the list until they expire.
+   * The manager may have set this flag itself, and may still have the private keys.
    */
   readonly isGone: boolean
 }
@@ -50,7 +50,7 @@ export type IssuerEvent =
 
 /**
  * The limit on unexpired intermediates of one manager. A manager normally gets one every three days, and one more at
- * each change of its unlock key. Their serial numbers are needed until they expire.
+ * each change of its unlock key. The serial number of each intermediate is needed until the intermediate expires.
  */
 // Limit (Certificates): intermediates of a manager that have not ended | $ | `TOO_MANY_INTERMEDIATES`
 export const MAX_LIVE_INTERMEDIATES = 64
@@ -67,7 +67,10 @@ const updateIssuerRecord = (
   change: (record: IssuerRecord) => IssuerRecord,
 ): IssuerList => new Map(list).set(managerId, change(list.get(managerId) ?? { managerId, ...EMPTY_ISSUER_RECORD }))
 
-/** The managers that issue from an intermediate of their own, and the intermediates issued to them. */
+/**
+ * The managers that issue certificates from their own intermediate CA, and the intermediate certificates of these
+ * managers.
+ */
 export const issuersPart: StatePart<IssuerList, IssuerCommand, IssuerEvent> = {
   initial: new Map<string, IssuerRecord>(),
 
@@ -86,8 +89,8 @@ export const issuersPart: StatePart<IssuerList, IssuerCommand, IssuerEvent> = {
       }
       case 'record': {
         const { managerId, csr, certificate, serial, notAfter } = command
-        // The certificate is discarded if its request is no longer pending: a newer request has replaced it, it is
-        // signed already, or the manager was removed.
+        // The certificate is discarded if its request is no longer pending: a newer request exists, the request is
+        // already signed, or the manager was removed.
         if (list.get(managerId)?.pending?.csr !== csr) return []
         return [{ type: 'intermediate-recorded', managerId, csr, certificate, serial, notAfter }]
       }

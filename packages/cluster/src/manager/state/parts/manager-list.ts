@@ -23,8 +23,8 @@ export type ManagerListCommand =
       readonly nodeId: string
       readonly address: string
       /**
-       * If true, the entry is written even if the list already has it. Another manager may have read the entry from a
-       * snapshot of release 0.1, in which `reads` is missing.
+       * If true, the entry is written even if the list already has the same entry. Another manager may have read the
+       * entry from a snapshot of release 0.1, in which `reads` is missing.
        */
       readonly again?: boolean
     }
@@ -35,15 +35,15 @@ export type ManagerListEvent =
   | { readonly type: 'manager-withdrawn'; readonly nodeId: string }
 
 /**
- * The maximum number of managers. More managers would make a majority slower, not safer. A session message to a node
- * has the same limit.
+ * The maximum number of managers. With more managers, a majority decision would be slower, but not safer. A session
+ * message to a node can list the same number of managers.
  */
 // Limit (Members): managers | $ | `TOO_MANY_MANAGERS`
 export const MAX_MANAGERS = 64
 
 /**
  * The first event generation (format version) that supports manager URLs. Managers of this generation do not send a URL
- * to a node that cannot parse it.
+ * to a node that cannot parse URLs.
  */
 const MANAGER_URL_GENERATION = 3
 

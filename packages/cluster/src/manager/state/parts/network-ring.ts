@@ -8,7 +8,7 @@ const KEY_ROTATION_INTERVAL_MS = 12 * 60 * 60 * 1000
 const ROTATION_AFTER_EVICTION_MS = 60_000
 
 /**
- * The size of a network key. Its first half is the key for Docker's control plane, and its second half is the key for
+ * The size of a network key. The first half is the key for Docker's control plane, and the second half is the key for
  * the data plane.
  */
 export const NETWORK_KEY_BYTES = 32
@@ -96,8 +96,8 @@ export const networkKeysPart: StatePart<NetworkKeyRing | null, NetworkKeysComman
 }
 
 /**
- * Converts the keys to the form that nodes receive. Docker engines identify a key by its Lamport time alone, regardless
- * of its subsystem.
+ * Converts the keys to the form that nodes receive. Docker engines identify a key only by the key's Lamport time, and
+ * ignore the subsystem.
  */
 export const toWireKeys = ({ keys }: NetworkKeyRing): readonly NetworkKey[] =>
   keys.flatMap(({ number, value }) => {

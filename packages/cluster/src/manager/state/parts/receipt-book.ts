@@ -27,10 +27,10 @@ export interface ReceiptsState {
   /** The numbers of the oldest stored receipt and of the next receipt. */
   readonly first: number
   readonly next: number
-  /** The value of the hash chain before the oldest stored receipt. */
+  /** The hash of the receipt chain at the point just before the oldest stored receipt. */
   readonly before: string
   readonly tasks: ImmutableMap<TaskSecretVersions>
-  /** The entries of `tasks` that have a refusal. */
+  /** The entries of `tasks` in which a node has refused a secret version. */
   readonly refusing: ImmutableMap<TaskSecretVersions>
   /** Tasks that are no longer in the task list but still hold a version of a secret. */
   readonly gone: EndedTasks
@@ -49,7 +49,7 @@ interface GrantReceiptCommand {
   readonly now: number
 }
 
-/** A node's report about a secret that its task references. */
+/** A node's report about a secret that one of the node's tasks references. */
 export interface ReportReceiptCommand
   extends Required<Pick<Receipt, 'nodeId' | 'secret' | 'secretId' | 'taskId' | 'version'>> {
   readonly type: 'report'
@@ -62,7 +62,10 @@ export interface ReportReceiptCommand
   readonly now: number
 }
 
-/** A receipt about a node that reads a secret without a task. The caller has checked that it is new. */
+/**
+ * A receipt about a node that reads a secret without a task. The caller has checked that the receipt is not a
+ * duplicate.
+ */
 interface NodeReceiptCommand {
   readonly type: 'note'
   readonly receipt: Omit<Receipt, 'number' | 'taskId'>
@@ -84,10 +87,10 @@ export type ReceiptEvent =
 /** The first generation (format version) of events that supports receipts. */
 export const RECEIPTS_GENERATION = 2
 
-/** How many receipts are kept. An operator who needs more must export them. */
+/** How many receipts are kept. An operator who needs more must export the receipts. */
 // Limit (Secrets and tasks): receipts of secrets | $ | the oldest is forgotten
 export const MAX_RECEIPTS = 50_000
-/** How many removed tasks are tracked while they have not wiped all their secrets. */
+/** The maximum number of removed tasks that are tracked until all their secrets are wiped. */
 const MAX_REMOVED_TASKS = 10_000
 const MAX_REASON_CHARS = 200
 /** The number of receipts in one event of a snapshot. */
@@ -142,8 +145,8 @@ function updateHeldVersions(book: ReceiptsState, receipt: Omit<Receipt, 'number'
 }
 
 /**
- * Handles a task that was removed from the task list. The record of its secret versions is kept until its node reports
- * that they were wiped.
+ * Handles a task that was removed from the task list. The record of the task's secret versions is kept until the node
+ * reports that these versions were wiped.
  */
 function applyTaskRemovalToReceipts(book: ReceiptsState, taskId: string): ReceiptsState {
   const holdings = lookUpEntry(book.tasks, taskId)
@@ -198,7 +201,7 @@ export const receiptsPart: StatePart<ReceiptsState, ReceiptCommand, ReceiptEvent
     const { state, nodeAt, reason } = command
     const holdings = lookUpEntry(book.tasks, command.taskId)
     const holding = heldSecretStateOf(holdings?.nodeId === nodeId ? holdings : null, heldSecretKey(secretId, pinned))
-    // For a removed task, only the wiping of a version that it holds is recorded.
+    // For a removed task, only one kind of report is recorded: that a version which the task holds was wiped.
     if (command.isRemoved && !(state === 'wiped' && holding.held.some((one) => one.version === version))) return []
     if (!isNewReport(holding, state, version)) return []
     const why = reason === '' ? {} : { reason: reason.slice(0, MAX_REASON_CHARS) }

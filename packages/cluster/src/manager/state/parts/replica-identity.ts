@@ -1,6 +1,6 @@
 import type { StatePart } from '../state-part.ts'
 
-/** The key and certificate that all replicas of a manager without a disk share. */
+/** The key and certificate that all replicas share. Replicas are the processes of one manager that has no disk. */
 export interface ReplicaIdentity {
   readonly privateKey: Uint8Array
   readonly certificateChain: string

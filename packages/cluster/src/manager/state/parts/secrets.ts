@@ -54,7 +54,7 @@ function storedSizeDelta(secrets: SecretCatalogueState, event: SecretCatalogueEv
     case 'secret-removed':
       return -sizeOfVersions(versions, secret)
     case 'value-updated': {
-      // A full list of versions does not grow, because the oldest version without a value is dropped.
+      // A full list of versions does not grow, because the oldest version that no longer has a value is dropped.
       const row = versions.length < MAX_VERSIONS ? VERSION_OVERHEAD_BYTES : 0
       return row + (event.value === undefined ? sizeOf(event.from) : sizeOfValue(event.value.length))
     }
@@ -67,7 +67,7 @@ function storedSizeDelta(secrets: SecretCatalogueState, event: SecretCatalogueEv
   }
 }
 
-/** The secrets with their versions, and the grants to tasks. The size of a grant is counted with its task. */
+/** The secrets with their versions, and the grants to tasks. The size of a grant is counted in the size of the task. */
 export const secretsPart: StatePart<SecretCatalogueState, SecretCatalogueCommand, SecretCatalogueEvent> = {
   ...secretCatalogue,
   history: catalogueHistory,

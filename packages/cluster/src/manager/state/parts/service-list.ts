@@ -17,7 +17,10 @@ import {
 
 export * from './service-records.ts'
 
-/** Each command is stored as it is. Its caller has decided it on the whole state of the cluster. */
+/**
+ * A command that changes a service. Each command is stored unchanged, because the caller has already validated it
+ * against the whole state of the cluster.
+ */
 export type ServiceCommand =
   | { readonly type: 'service-set'; readonly service: ServiceDefinition; readonly at: number }
   | { readonly type: 'service-removed'; readonly name: string }
@@ -34,7 +37,10 @@ export type ServiceEvent =
     }
 
 const SERVICES_GENERATION = 3
-/** The space that is reserved in a snapshot for the numbers and the update of a service, and for each copy. */
+/**
+ * The bytes that are reserved in a snapshot for a service's numeric fields and update state, and for each copy of the
+ * service.
+ */
 const SERVICE_OVERHEAD_BYTES = 4096
 const SERVICE_COPY_SIZE_BYTES = 1024
 
@@ -46,7 +52,10 @@ const withCopy = (service: ServiceRecord, copy: ServiceCopyRecord): ServiceRecor
   copies: withEntry(service.copies, String(copy.slot), copy),
 })
 
-/** Returns the service with the former revisions among `revisions` that a copy still has. */
+/**
+ * Returns the service with an updated list of former revisions. The list keeps only the `revisions` that a copy still
+ * runs.
+ */
 function withFormerRevisions(service: ServiceRecord, revisions: ServiceRecord['former']): ServiceRecord {
   const used = new Set([...valuesOfMap(service.copies)].map(({ revision }) => revision))
   return { ...service, former: revisions.filter(({ number }) => number !== service.current.number && used.has(number)) }
@@ -69,7 +78,7 @@ function applyServiceDefinition(
 
 const nameOf = (event: ServiceEvent): string => ('service' in event ? event.service.name : event.name)
 
-/** Returns a service after an event; null if it does not exist then. */
+/** Returns a service's record after an event; null if the service does not exist after the event. */
 function evolveService(before: ServiceRecord | null, event: ServiceEvent): ServiceRecord | null {
   if (event.type === 'service-set') return applyServiceDefinition(before, event.service, event.at)
   if (event.type === 'service-kept')
@@ -109,7 +118,7 @@ function reindexSecrets(list: ServiceList, name: string, after: ServiceRecord | 
 const sizeOfServiceWithoutCopies = (service: ServiceRecord | null): number =>
   service === null ? 0 : SERVICE_OVERHEAD_BYTES + jsonByteLength([service.request, revisionsOf(service)])
 
-/** The services, with the task that each copy has. */
+/** The services, with the current task of each service copy. */
 export const servicesPart: StatePart<ServiceList, ServiceCommand, ServiceEvent> = {
   initial: { byName: emptyImmutableMap(), bySecret: emptyImmutableMap() },
 

@@ -4,9 +4,9 @@ import type { ActualService, ServiceCopy } from '../../../services/plan-types.ts
 import { type ImmutableMap, lookUpEntry, valuesOfMap } from '../../../storage/shared-map.ts'
 import type { TaskWork } from './decide-tasks.ts'
 
-/** What the copies of a service run, and where. A change of any field replaces them. */
+/** What the copies of a service run, and where. If any field changes, all copies are replaced. */
 export interface ServiceWork extends TaskWork {
-  /** `from` is `SOURCE:PATH` if each task gets a value of its own from there. */
+  /** `from` is `SOURCE:PATH` if each task gets a separate value from that source path. */
   readonly references: readonly (Reference & { readonly from: string | null })[]
   readonly zone?: string
   readonly nodeId?: string
@@ -16,9 +16,12 @@ export interface ServiceWork extends TaskWork {
 export interface ServiceRevision {
   readonly number: number
   readonly work: ServiceWork
-  /** The secrets of the cluster that the work names. */
+  /** The ids of the cluster's secrets that this revision references. */
   readonly secretIds: readonly string[]
-  /** The sum of the versions that its unpinned secrets had at first. It grows with each new value. */
+  /**
+   * The sum of the version numbers of the unpinned secrets when this revision was created. Each new secret value makes
+   * the current sum larger than this number.
+   */
   readonly secretVersions: number
 }
 
@@ -33,30 +36,33 @@ export interface ServiceSettings {
 /** The fields of a service that an operator sets. */
 export interface ServiceDefinition extends ServiceSettings {
   readonly name: string
-  /** The present work as it was given. A later change of single fields starts from it. */
+  /**
+   * The current definition of what the service runs, as the operator gave it. A later change of individual fields is
+   * merged into this request.
+   */
   readonly request: TaskWorkRequest
   readonly current: ServiceRevision
 }
 
-/** The progress of an update. `reason` says how the copy ended that has stopped it. */
+/** The progress of a service update. If a failed copy has stopped the update, `reason` says how that copy ended. */
 export interface ServiceUpdate {
   readonly state: ActualService['update']
   readonly reason?: string
 }
 
-/** A copy as it is stored. Its state and the times of its task come from the task list. */
+/** The stored record of a service copy. The copy's state and the timestamps of its task come from the task list. */
 export interface ServiceCopyRecord extends Omit<ServiceCopy, 'startedAt' | 'state'> {
-  /** Null while the copy waits. */
+  /** Null while the service copy waits for a new task. */
   readonly taskId: string | null
-  /** Its last ended tasks, the newest last. */
+  /** The most recent ended tasks of this copy, the newest last. */
   readonly endedTaskIds: readonly string[]
 }
 
 /** A service without its copies. */
 export interface ServiceWithoutCopies extends ServiceDefinition {
-  /** The other revisions that copies still had when the service or its update last changed. */
+  /** The former revisions that copies were still running at the last change of the service or of its update state. */
   readonly former: readonly ServiceRevision[]
-  /** The highest number that a revision has had. */
+  /** The highest revision number that the service has used. */
   readonly lastRevision: number
   readonly update: ServiceUpdate
   readonly createdAt: number

@@ -42,14 +42,14 @@ function generationOfTask(task: TaskRecord): number {
 }
 
 /**
- * The space that is reserved for each task in a snapshot. It covers the reported fields with the longest message, and
- * the overhead of the task's events.
+ * The space that is reserved for each task in a snapshot. The space covers the fields that the node reports, with the
+ * longest possible message, and the overhead of the task's events.
  */
 const TASK_OVERHEAD_BYTES = 4096
 
 /**
- * The fields that change after a task is created. `TASK_OVERHEAD_BYTES` reserves space for them, so a full cluster
- * refuses no report.
+ * The fields that change after a task is created. `TASK_OVERHEAD_BYTES` reserves space for these fields, so a full
+ * cluster still accepts every task report.
  */
 const CLEARED_REPORT_FIELDS = {
   state: undefined,
@@ -61,8 +61,8 @@ const CLEARED_REPORT_FIELDS = {
 } satisfies Partial<Record<keyof TaskRecord, undefined>>
 
 /**
- * Returns the size of a task in a snapshot. It counts all fields except the reported ones, including fields that later
- * releases add. Secrets and service count twice, because the task's grant also stores them.
+ * Returns the size of a task in a snapshot. The size covers all fields except those that the node reports, including
+ * fields that later releases add. Secrets and service count twice, because the task's grant also stores them.
  */
 const sizeOfTask = (task: TaskRecord): number =>
   TASK_OVERHEAD_BYTES + jsonByteLength([{ ...task, ...CLEARED_REPORT_FIELDS }, task.secrets, task.service])
@@ -73,7 +73,10 @@ const sizeOfTasks = (tasks: Iterable<TaskRecord | null>): number => {
   return size
 }
 
-/** Returns the past identities after an event. The files of a task stay valid when the task leaves the list. */
+/**
+ * Returns the identities of removed tasks after an event. A task's JWTs and certificates stay valid when the task is
+ * removed from the task list.
+ */
 function pastIdentitiesAfter(tasks: TaskList, event: TaskEvent): PastIdentities {
   const withRemoved = (past: PastIdentities, id: string, at?: number): PastIdentities => {
     const task = findTask(tasks, id)
@@ -110,7 +113,7 @@ function sizeChangeOfTasks(tasks: TaskList, event: TaskEvent): number {
   }
 }
 
-/** Marks the active tasks of a removed node as orphaned. Every manager ends them in the same order. */
+/** Marks the active tasks of a removed node as orphaned. Every manager ends these tasks in the same order. */
 function orphanTasksOfNode(tasks: TaskList, nodeId: string, endedAt: number): TaskList {
   const living = [...valuesOfMap(tasksOnNode(tasks, nodeId))].filter((task) => !hasTaskEnded(task)).sort(compareByAge)
   return living.reduce((list, task) => {

@@ -18,7 +18,10 @@ export interface TaskSecret extends GrantReference {
   readonly name: string
 }
 
-/** The key that a caller gave to a task, and the digest of the request. The digest identifies a repeated request. */
+/**
+ * The idempotency key that a caller gave to a task, and the digest of the request. The digest identifies a repeated
+ * request.
+ */
 export interface TaskKey {
   readonly name: string
   readonly digest: string
@@ -39,7 +42,7 @@ export interface TaskRecord {
   readonly key?: TaskKey
   /** The service that the task belongs to. */
   readonly service?: string
-  /** Present if the task is a copy of its service, which the manager has created. */
+  /** Present if the manager has created the task as a copy of a service. */
   readonly slot?: number
   /** True once the node was asked to stop the task. The task keeps its secrets until its end is reported. */
   readonly isUnwanted?: true
@@ -47,7 +50,8 @@ export interface TaskRecord {
   /** The signal that tells the task's program about new secrets. */
   readonly secretSignal?: string
   /**
-   * The time between SIGTERM and SIGKILL; absent for the default. Managers of release 0.2 store it but do not use it.
+   * The time between SIGTERM and SIGKILL; absent for the default. Managers of release 0.2 store this field but do not
+   * use it.
    */
   readonly stopGraceMs?: number
   /** Templates by file name. */
@@ -59,7 +63,10 @@ export interface TaskRecord {
   readonly state: TaskState
   readonly exitCode: number | null
   readonly message: string
-  /** When the node's reports of the start and of the end arrived. Tasks of release 0.1 have neither field. */
+  /**
+   * The times at which the manager received the node's reports of the task's start and end. Tasks of release 0.1 have
+   * neither field.
+   */
   readonly startedAt?: number
   readonly endedAt?: number
 }
@@ -75,8 +82,8 @@ export type TaskEvent =
   | { readonly type: 'task-unwanted'; readonly id: string }
   /**
    * A node was removed, together with its grants. If `orphanedAt` is set, the node's ended tasks are kept, and its
-   * active tasks become `orphaned`. Releases before 0.3 neither write nor read that field: they remove all tasks of the
-   * node.
+   * active tasks become `orphaned`. Releases before 0.3 neither write nor read that field: those releases remove all
+   * tasks of the node.
    */
   | { readonly type: 'node-forgotten'; readonly nodeId: string; readonly orphanedAt?: number }
   | { readonly type: 'ended-forgotten'; readonly ids: readonly string[] }
@@ -88,7 +95,7 @@ export type TaskEvent =
 export interface TaskList {
   readonly byId: ImmutableMap<TaskRecord>
   readonly byNode: ImmutableMap<ImmutableMap<TaskRecord>>
-  /** The ids of the tasks that have a key. */
+  /** The ids of the tasks that have an idempotency key. */
   readonly byKey: ImmutableMap<string>
   /** How many tasks of each node have not ended. */
   readonly living: ImmutableMap<number>
@@ -111,7 +118,7 @@ const NO_TASKS: ImmutableMap<TaskRecord> = emptyImmutableMap()
 export const tasksOnNode = (tasks: TaskList, nodeId: string): ImmutableMap<TaskRecord> =>
   lookUpEntry(tasks.byNode, nodeId) ?? NO_TASKS
 
-/** Lists the identities of all tasks, also of removed ones. Some may have expired. */
+/** Lists the identities of all tasks, including removed tasks. Some of the identities may have expired. */
 export const listIdentityUses = (tasks: TaskList, now: number): readonly IdentityUse[] => [
   ...[...valuesOfMap(tasks.byId)].flatMap((task) => identityUseOf(task, now) ?? []),
   ...listPastIdentities(tasks.pastIdentities),
@@ -127,7 +134,7 @@ export const compareByAge = (a: TaskRecord, b: TaskRecord): number =>
 
 export const listTasks = (tasks: TaskList): readonly TaskRecord[] => [...valuesOfMap(tasks.byId)].sort(compareByAge)
 
-/** Returns the numbers of active tasks after a task of the node is changed, added or removed. */
+/** Returns the updated count of active tasks for each node, after a task of one node is changed, added or removed. */
 function updateActiveTaskCounts(tasks: TaskList, nodeId: string, before: TaskRecord | null, after: TaskRecord | null) {
   const isLiving = (task: TaskRecord | null): number => (task === null || hasTaskEnded(task) ? 0 : 1)
   const change = isLiving(after) - isLiving(before)
@@ -197,6 +204,6 @@ export const hasTaskEnded = (task: TaskRecord): boolean => !ACTIVE_TASK_STATES.i
 export const hasTaskStarted = ({ state }: TaskRecord): boolean =>
   ACTIVE_TASK_STATES.indexOf(state) >= ACTIVE_TASK_STATES.indexOf('starting') || !ACTIVE_TASK_STATES.includes(state)
 
-/** Whether the task is in its grace period because its worker stops. */
+/** Whether the task is in its grace period because its worker is stopping. */
 export const isBeingStopped = (task: Pick<TaskRecord, 'message' | 'state'>): boolean =>
   ACTIVE_TASK_STATES.includes(task.state) && task.message === WORKER_STOPPING_MESSAGE

@@ -2,7 +2,7 @@ import { type TokenCommand, type TokenEvent, type TokenRegistry, tokenRegistry }
 import type { StatePart } from '../state-part.ts'
 import { generationOfJoin } from './absences.ts'
 
-/** Makes all current tokens expire at `endsAt`, unless they expire earlier. */
+/** Makes all current join tokens expire at `endsAt`. A token that expires earlier is unchanged. */
 export interface RetireTokensCommand {
   readonly type: 'retire'
   readonly now: number

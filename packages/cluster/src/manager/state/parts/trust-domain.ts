@@ -44,7 +44,7 @@ export const trustDomainPart: StatePart<ClusterTrustDomain, TrustDomainCommand, 
   },
 }
 
-/** The SPIFFE ID of a node. It identifies the node and carries no other information. */
+/** The SPIFFE ID of a node. The ID identifies the node and carries no other information. */
 export const spiffeIdOfNode = (trustDomain: TrustDomain, nodeId: NodeId): SpiffeId =>
   parseSpiffeId(`${spiffeIdOf(trustDomain)}/node/${nodeId}`)
 

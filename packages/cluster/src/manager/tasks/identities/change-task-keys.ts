@@ -15,7 +15,7 @@ type TaskKeyDependencies = Pick<ManagerParts, 'engine' | 'now' | 'store'>
 
 const RETRY_PAUSE_MS = 1_000
 
-// Node's types do not know that the two halves can have these formats.
+// The cast is needed because the Node.js types do not allow these formats for the private and the public key.
 const generateRsaPair = promisify(generateKeyPair) as unknown as (
   type: 'rsa',
   options: object,
@@ -48,7 +48,10 @@ const keysWithdrawnError = (): ClusterError =>
     'no new keys for tasks are stored while a removed manager can still read the log; try again in a moment',
   )
 
-/** Stores new keys, unless `decide` returns null. No key is written while a removed manager could read it. */
+/**
+ * Stores new signing keys, unless `decide` returns null. No key is written while a removed manager could still read the
+ * log.
+ */
 async function commitKeys(
   { store, engine }: TaskKeyDependencies,
   decide: (state: ClusterState) => TaskKeysCommand | null,
@@ -74,11 +77,13 @@ async function replaceKeys(
   return await commitKeys(parts, (state) => (isWanted(state) ? { type: 'replace', current, next, now: now() } : null))
 }
 
-/** The creations that are in progress, by log. A thousand tasks that start at once share one. */
+/**
+ * The key creation that is in progress, for each log. Many tasks that start at the same time share one key creation.
+ */
 const pendingKeyCreations = new WeakMap<TaskKeyDependencies['engine'], Promise<TaskKeyRing>>()
 
 /**
- * Returns the keys for tasks, and creates them if there are none.
+ * Returns the keys that sign task identities, and creates the keys if they do not exist.
  *
  * @throws ClusterError `IDENTITY_NOT_CONFIGURED`, `TASK_KEYS_WITHDRAWN`, `MANAGER_TOO_OLD`
  */
@@ -93,18 +98,21 @@ export async function ensureTaskKeys(parts: TaskKeyDependencies): Promise<TaskKe
   return await creation
 }
 
-/** Creates the first keys if the work has an identity. Withdrawn keys are replaced in the background. */
+/**
+ * Creates the first signing keys if the task or service requests an identity. Withdrawn keys are replaced by a
+ * background job.
+ */
 export async function prepareTaskKeys(
   parts: TaskKeyDependencies,
   work: { readonly identity?: unknown },
 ): Promise<void> {
   if (work.identity === undefined || parts.store.state().taskKeys.sequence > 0) return
-  // An identity that will be refused creates no keys.
+  // The identity is validated first, so that no keys are created for an identity that will be refused.
   if (parseTaskIdentity(work.identity).jwt !== undefined) requireIssuer(parts.store.state())
   await ensureTaskKeys(parts)
 }
 
-/** Refuses to drop the former keys while a file that they have signed may be valid. */
+/** Refuses to drop the former keys while a JWT or certificate that was signed with those keys may still be valid. */
 function checkFormerKeysUnused({ taskKeys: { ring }, tasks }: ClusterState, now: number): void {
   if (!ring?.former) return
   let until = 0
@@ -121,7 +129,7 @@ function checkFormerKeysUnused({ taskKeys: { ring }, tasks }: ClusterState, now:
 export async function rotateKeys(parts: TaskKeyDependencies, { all = false, force = false }): Promise<TaskKeyRing> {
   const { store, now } = parts
   if (all) return await replaceKeys(parts, () => true)
-  // New keys were never published, so they need no rotation.
+  // If there are no keys, they are only created. New keys were never published, so they need no rotation.
   if (store.state().taskKeys.ring === null) return await ensureTaskKeys(parts)
   const next = await createKeySet(requireTrustDomain(store.state()), now())
   return await commitKeys(parts, (state) => {
@@ -130,18 +138,18 @@ export async function rotateKeys(parts: TaskKeyDependencies, { all = false, forc
   })
 }
 
-/** Stores the issuer, and creates the keys, so that discovery works before the first task. */
+/** Stores the issuer URL and creates the signing keys, so that OIDC discovery works before the first task starts. */
 export async function configureIssuer(parts: TaskKeyDependencies, issuer: string): Promise<void> {
   requireTrustDomain(parts.store.state())
   await parts.store.commit(() => [{ part: 'taskKeys', command: { type: 'set-issuer', issuer } }])
-  // Withdrawn keys are replaced in the background.
+  // Only the first keys are created here. Withdrawn keys are replaced by a background job.
   if (parts.store.state().taskKeys.sequence === 0 && parts.engine.isPrivate(parts.store.state().membership))
     await ensureTaskKeys(parts)
 }
 
 /**
- * Creates the keys whenever the cluster needs them and has none, as after the removal of a manager. It announces each
- * change of the keys.
+ * Creates the signing keys whenever the cluster needs keys and has none, for example after the removal of a manager.
+ * Emits an event for each change of the keys.
  *
  * @throws the reason of `signal`.
  */

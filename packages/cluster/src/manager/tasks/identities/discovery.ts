@@ -8,7 +8,7 @@ const LOOPBACK_HOST_PATTERN = /^(?:localhost|127(?:\.\d+){3}|\[::1\])$/
 const MAX_ISSUER_CHARS = 255
 
 /**
- * Validates the URL of an issuer. Verifiers compare it as a string, so it is returned unchanged.
+ * Validates the URL of an issuer. The URL is returned unchanged, because verifiers compare it as a string.
  *
  * @throws ClusterError `ADDRESS_INVALID`
  */
@@ -23,7 +23,7 @@ export function parseIssuer(text: string): string {
   )
 }
 
-/** Returns the public keys for JWTs. OIDC wants the use `sig`, and a SPIFFE bundle wants `jwt-svid`. */
+/** Returns the public keys for JWTs. The JWK field `use` must be `sig` for OIDC, and `jwt-svid` for a SPIFFE bundle. */
 export const listJwks = ({ taskKeys }: Pick<ClusterState, 'taskKeys'>, use: 'jwt-svid' | 'sig'): readonly object[] =>
   listTaskKeySets(taskKeys.ring).map(({ id, jwk }) => ({ use, kty: 'RSA', alg: 'RS256', kid: id, ...jwk }))
 

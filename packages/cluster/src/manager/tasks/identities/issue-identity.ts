@@ -14,10 +14,13 @@ import { requireIssuer, resolveTaskIdentityNames } from './task-names.ts'
 const MAX_REQUEST_BURST = 10
 const REQUEST_INTERVAL_MS = 10_000
 
-/** A worker can act on these errors. Others reach it as `INTERNAL`. */
+/**
+ * The error codes that are sent to the worker, because the worker can react to them. All other errors are sent as
+ * `INTERNAL`.
+ */
 const REFUSAL_CODE_PATTERN = /^(?:CSR_|TASK_|IDENTITY_NOT_CONFIGURED$)/
 
-/** Opening a key costs more than a signature. */
+/** Parsed keys are cached, because parsing a key takes longer than signing. */
 const jwtKeyCache = new WeakMap<TaskKeySet, KeyObject>()
 const authorityCache = new WeakMap<TaskKeySet, Promise<Authority>>()
 
@@ -46,9 +49,13 @@ async function authorityOf(keys: TaskKeySet): Promise<Authority> {
   return await authority
 }
 
-/** Returns a function that counts a request for a file, and says whether it is within the limit. */
+/**
+ * Returns a rate limiter for identity files. Each call counts one request, and returns whether the request is within
+ * the limit.
+ */
 function createRateLimit(now: () => number): (task: TaskRecord, file: IdentityFile) => boolean {
-  // A task has the same `secrets` array for its whole life. So its entry goes when the task does.
+  // The key is the task's `secrets` array, which stays the same object for the task's lifetime. So the entry is
+  // garbage-collected with the task.
   const paidUntil = new WeakMap<TaskRecord['secrets'], Map<string, number>>()
   return ({ id, secrets }, { name }) => {
     const ofTask = paidUntil.get(secrets) ?? new Map<string, number>()
@@ -63,8 +70,8 @@ function createRateLimit(now: () => number): (task: TaskRecord, file: IdentityFi
 }
 
 /**
- * Returns the function that answers a worker's request for a JWT or a certificate. A worker gets only the files of its
- * own active tasks. Its request supplies a public key, and no claim. Nothing of it is written to the log.
+ * Returns the function that answers a worker's request for a JWT or a certificate. A worker gets these files only for
+ * its own active tasks. The request supplies a public key, but no claims. The request is not written to the log.
  */
 export function createIdentityIssuer({
   store,
@@ -83,7 +90,7 @@ export function createIdentityIssuer({
   }
 
   const issue = async (nodeId: string, request: TaskIdentityRequest): Promise<TaskIdentityAnswer> => {
-    // Another manager may have evicted the node, removed the task, or replaced the keys.
+    // The log is read first, because another manager may have evicted the node, removed the task, or replaced the keys.
     await store.upToDate()
     const grant = findGrant(nodeId, request)
     // The answer does not show whether another node has such a task.

@@ -35,7 +35,7 @@ export function requireIssuer({ taskKeys: { issuer } }: Pick<ClusterState, 'task
 /**
  * Returns the names of a task, or null if it has no identity. The zone of a task comes from the record of its node.
  *
- * @param task - A task, or the work of a service, which may have a zone in place of a node.
+ * @param task - A task, or a service's task definition. The definition may name a zone instead of a node.
  * @throws ClusterError `IDENTITY_NOT_CONFIGURED` or `TASK_INVALID` if the cluster cannot issue the identity.
  */
 export function resolveTaskIdentityNames(
@@ -49,7 +49,7 @@ export function resolveTaskIdentityNames(
   const domain = requireTrustDomain(state)
   if (identity.jwt !== undefined) requireIssuer(state)
   const zone = nodeId === undefined ? task.zone : nodeOf(state.membership, nodeId)?.zone
-  // Neither name has a dot, so each pair of names has a common name of its own.
+  // Service names and zone names contain no dot, so each pair gives a unique common name.
   const commonName = zone === undefined ? service : `${service}.${zone}`
   if (identity.certificate !== undefined && commonName.length > MAX_COMMON_NAME_CHARS)
     throw new ClusterError(

@@ -40,8 +40,8 @@ function captureOutput(stream: ChildProcess['stdout']): () => string {
 }
 
 /**
- * Converts an exit code to the signal that it stands for. The first process in a namespace is a shell, which reports
- * signal N as 128 + N.
+ * Converts an exit code to the signal that caused the exit. The first process in a namespace is a shell, which reports
+ * signal N as exit code 128 + N.
  */
 function decodeSignalExit({ code, signal }: TaskExit): TaskExit {
   const name = Object.entries(constants.signals).find(([, number]) => number + SIGNAL_EXIT_BASE === code)?.[0]

@@ -2,13 +2,14 @@ import type { TaskRunOptions, Waiting } from '../task-runs.ts'
 import { handlerNameOf } from './handler-registry.ts'
 
 /**
- * The delay before the event `handler-missing`. Tasks can arrive before a program that has just reopened its node has
- * set the handler.
+ * The delay before the event `handler-missing` is emitted. When an application reopens its node, tasks can arrive
+ * before the application has registered the handler.
  */
 const HANDLER_MISSING_EVENT_DELAY_MS = 1000
 
 /**
- * The tasks that wait for a call of `node.run`. They have not started, so they still run after a restart of the worker.
+ * The tasks that wait until `node.run` registers their handler. These tasks have not started, so they can still run
+ * after a restart of the worker.
  */
 export interface HandlerQueue {
   /** Queues a task that must wait for the handler. Returns false for a task that can start now. */
@@ -17,7 +18,10 @@ export interface HandlerQueue {
   readonly clear: () => void
 }
 
-/** @param release - Called when a function is registered, with its waiting tasks in the order of their arrival. */
+/**
+ * @param release - Called when a function is registered. Receives the tasks that wait for that function, in order of
+ * arrival.
+ */
 export function createHandlerQueue(
   { handlers, announce, clock }: Pick<TaskRunOptions, 'announce' | 'clock' | 'handlers'>,
   release: (turns: readonly Waiting[]) => void,

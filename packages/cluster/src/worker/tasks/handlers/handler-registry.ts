@@ -9,7 +9,7 @@ import { HANDLER_LABEL, SPEC_LABEL } from '../../../contract/labels.ts'
 import { checkArgument } from '../../../system/options.ts'
 import type { TaskHandler } from './task-handler.ts'
 
-/** The functions that a program has registered with `node.run`. None is ever removed. */
+/** The functions that an application has registered with `node.run`. A function is never unregistered. */
 export interface HandlerRegistry {
   /** Validates the arguments of `node.run`, and registers the function. */
   readonly add: (...given: readonly unknown[]) => void

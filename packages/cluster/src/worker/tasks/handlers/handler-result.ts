@@ -57,13 +57,13 @@ function findFirstFailedOrFirstExit(list: readonly unknown[]): UnknownFields | u
 }
 
 /**
- * Parses the return value of a task's function, which can be any value. The exit of a program counts as a result, even
- * inside a list.
+ * Parses the return value of a task's function, which can be any value. An object that describes a program's exit is
+ * accepted as a result, even inside a list.
  *
  * @param programCodes - The exit codes of the programs that the function has spawned. Any other `code` may be an
  * unrelated field of the application.
- * @throws TypeError if the exit code or the message has the wrong type. An error that the function returned is thrown,
- * too.
+ * @throws TypeError if the exit code or the message has the wrong type. If the function has returned an error, that
+ * error is thrown.
  */
 export function parseHandlerResult(
   handler: TaskHandler,
@@ -109,7 +109,8 @@ export function isAbortError(thrown: unknown): boolean {
 export function describeThrown(thrown: unknown): string {
   try {
     const { code, message } = (typeof thrown === 'string' ? { message: thrown } : Object(thrown)) as UnknownFields
-    // Only the type is named, because the value may be a secret in a form that the mask does not recognize.
+    // The text names only the type of the thrown value. The value may be a secret in a form that masking does not
+    // recognize.
     const kind = thrown === null || thrown === undefined ? String(thrown) : `a value of type ${typeof thrown}`
     const text = typeof message === 'string' ? message : `it threw ${kind} instead of an Error`
     return `${typeof code === 'string' ? code : 'the handler failed'}: ${text}`

@@ -33,7 +33,7 @@ const ABANDONED_EXIT: TaskWorkExit = {
   isAbandoned: true,
 }
 
-/** Makes copies of a task's secrets for its handler. They are wiped when the task ends. */
+/** Makes copies of a task's secrets for the task's handler. The copies are wiped when the task ends. */
 function createSecretCopies({ valueOf }: HandlerRunOptions['secrets']): {
   readonly copyOf: HandledTask['secret']
   readonly wipe: () => void
@@ -56,8 +56,8 @@ function createSecretCopies({ valueOf }: HandlerRunOptions['secrets']): {
 /**
  * Runs a task with the application's function. Programs that the function has not awaited end with the task.
  *
- * SIGTERM aborts the function's signal and is sent to its programs. SIGKILL kills the programs and abandons the
- * function.
+ * SIGTERM aborts the function's signal and is sent to its programs. After SIGKILL the programs are killed, and the
+ * worker no longer waits for the function.
  */
 export function runHandler(
   handler: Promise<TaskHandler>,
@@ -72,7 +72,10 @@ export function runHandler(
   const over = createSharedAbortController()
   const { copyOf, wipe } = createSecretCopies(secrets)
   const watchers = new Set<() => void>()
-  /** Whether the function could have noticed a stop signal. If not, its work counts as complete when it returns. */
+  /**
+   * Whether the function could have noticed the stop signal. If the function could not, its work counts as complete
+   * when it returns.
+   */
   let mayKnowOfStop = false
   const isStopping = (): boolean => stop.signal.aborted
   const wakeWatchers = (): void => {

@@ -8,8 +8,8 @@ export interface ProgramOutput extends ProgramEnd {
 export interface HandledTask<Spec = unknown> {
   readonly id: string
   /**
-   * The `spec` that the task was created with; undefined if a task with a `handler` has none. No signature covers it,
-   * so validate it.
+   * The `spec` that the task was created with. Undefined if the task was created with a `handler` and no `spec`. No
+   * signature covers the `spec`, so validate it.
    */
   readonly spec: Spec
   /**
@@ -22,22 +22,22 @@ export interface HandledTask<Spec = unknown> {
   readonly secret: (name: string) => Buffer
   readonly secrets: {
     /**
-     * Yields the current value and each new one, until the task is stopped or ends:
-     * `for await (const value of task.secrets.watch('db')) …`. The manager is told that the task uses a value when the
-     * loop asks for the next one.
+     * Yields the current value of a secret and then each new value, until the task is stopped or ends:
+     * `for await (const value of task.secrets.watch('db')) …`. When the loop asks for the next value, the manager is
+     * told that the task uses the value that was yielded last.
      */
     readonly watch: (name: string) => AsyncIterableIterator<Buffer>
   }
   /**
-   * Runs a program. It finds the task's secrets as files in `$LEASTWISE_SECRETS_DIR`, and no other task can read them.
-   * The first MiB of its output is kept.
+   * Runs a program. The program finds the task's secrets as files in `$LEASTWISE_SECRETS_DIR`. No other task can read
+   * these files. The first MiB of the program's output is kept.
    *
    * The program starts in `/`, and inherits no environment variable. If this process runs as root, the program runs as
-   * a separate user. Otherwise, on Linux, it sees only the system's directories, `cwd` and the directories in the
-   * node's option `share`.
+   * a separate user. Otherwise, on Linux, the program sees only the system's directories, `cwd` and the directories in
+   * the node's option `share`.
    *
-   * When the task is stopped, the program gets SIGTERM, and SIGKILL after the grace period. At other times `signal`
-   * kills it at once.
+   * When the task is stopped, the program gets SIGTERM, and SIGKILL after the grace period. While the task is not being
+   * stopped, aborting `signal` kills the program at once.
    */
   readonly spawn: (
     program: string,
@@ -70,12 +70,12 @@ export interface TaskResult {
  * Runs one task. The function may return the result of a program unchanged, or a list of such results. The first failed
  * program in the list fails the task. If the function throws, the task has failed.
  *
- * The signal fires when the task is stopped. The function keeps its secrets for the grace period. It returns a result
- * if its work is done, and otherwise throws or returns nothing.
+ * The signal fires when the task is stopped. The function can use the task's secrets during the grace period. The
+ * function should then return a result if its work is done, and otherwise throw or return nothing.
  *
  * If a function never reads its signal, its result is accepted even after a stop. If one of the function's programs was
- * stopped, the task has failed. The `secrets.watch` loops end with the signal. The function can still spawn programs to
- * clean up, and is abandoned after the grace period.
+ * stopped, the task has failed. The `secrets.watch` loops end when the signal fires. The function can still spawn
+ * programs to clean up. After the grace period, the worker no longer waits for the function.
  */
 export type TaskHandler<Spec = unknown> = (
   task: HandledTask<Spec>,

@@ -38,8 +38,9 @@ async function readEvictionStream({
 /**
  * Receives the eviction lists that a manager pushes, until the session ends.
  *
- * An invalid list is reported, and requested again after a pause. It does not end the session, because the node's work
- * does not depend on it. A manager without this service is a Docker manager. That is reported once.
+ * An invalid list is reported, and requested again after a pause. An invalid list does not end the session, because the
+ * node's tasks do not depend on the list. A Docker manager does not have this service. The missing service is reported
+ * once.
  */
 export async function followEvictions(options: FollowEvictionsOptions): Promise<void> {
   const { address, clock, random, emit, signal } = options
@@ -67,12 +68,15 @@ export async function followEvictions(options: FollowEvictionsOptions): Promise<
 /** After a stream that lasted this long, the backoff is reset. In milliseconds. */
 const STABLE_STREAM_MS = 60_000
 
-/** The longest sleep, in milliseconds. It ensures that a suspended machine or a corrected clock is noticed. */
+/**
+ * The longest sleep, in milliseconds. The limit ensures that the node notices when the machine was suspended or the
+ * clock was corrected.
+ */
 const LONGEST_SLEEP_MS = 60_000
 
 /**
- * Emits `evictions-stale` when the node's eviction list expires without a newer one, and has all peers checked again.
- * It works with or without a session.
+ * Emits `evictions-stale` when the node's eviction list expires before a newer list has arrived. All peers are then
+ * checked again. This function works with or without a session.
  */
 export async function watchEvictionListExpiry({
   evictions,
@@ -82,7 +86,8 @@ export async function watchEvictionListExpiry({
 }: Pick<FollowEvictionsOptions, 'clock' | 'emit' | 'evictions' | 'signal'>): Promise<void> {
   const listChanged = createTrigger()
   const leave = evictions.follow({ recheck: listChanged.request })
-  // The initial value matches the empty view, so nothing is reported before the first list.
+  // The initial value equals `validUntil` of a node that has no list yet. So no expiry is reported before the first
+  // list arrives.
   let reportedExpiry = 0
   try {
     for (;;) {

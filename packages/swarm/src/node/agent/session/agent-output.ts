@@ -17,8 +17,8 @@ export type PublishOutputOptions = Pick<
 const subscriptionEndedError = (): DOMException => new DOMException('the log subscription has ended', 'AbortError')
 
 /**
- * Returns the message which says that the node no longer knows the task. That differs from a task that has printed
- * nothing.
+ * Returns the message which says that the node no longer knows the task. The message distinguishes an unknown task from
+ * a task that has printed nothing.
  */
 const unknownTaskOutput = (taskId: string): TaskOutput => ({
   taskId,
@@ -66,7 +66,8 @@ async function answerSubscriptions(options: PublishOutputOptions): Promise<void>
     for await (const message of runStreamingCall(signal, (call) => streams.logBroker.listenSubscriptions({}, call))) {
       const subscription = decodeSubscription(message)
       if (subscription.close) open.get(subscription.id)?.abort(subscriptionEndedError())
-      // After a failure the manager informs the reader, which asks again.
+      // A failure is ignored here. The manager reports the failure to the client that reads the output, and that client
+      // asks again.
       else publish(subscription).catch(() => undefined)
     }
   } finally {
@@ -76,7 +77,7 @@ async function answerSubscriptions(options: PublishOutputOptions): Promise<void>
 
 /**
  * Sends task output to a manager on request, until the session ends. A failure here does not end the session, because
- * the node's work does not depend on it.
+ * the node's tasks do not depend on sending output.
  */
 export async function publishOutput(options: PublishOutputOptions): Promise<void> {
   const { clock, random, signal } = options

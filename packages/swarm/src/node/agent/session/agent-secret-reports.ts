@@ -16,8 +16,8 @@ export type SendSecretReportsOptions = Pick<
 
 /**
  * Sends the worker's secret reports until the session ends. Reports that did not arrive are sent again. A failure does
- * not end the session, because the node's work does not depend on it. If the manager does not implement the call, the
- * reports wait for the next session.
+ * not end the session, because the node's tasks do not depend on the reports. If the manager does not implement the
+ * call, the reports wait for the next session.
  */
 export async function sendSecretReports(options: SendSecretReportsOptions): Promise<void> {
   const { calls, clock, random, emit, signal } = options

@@ -35,8 +35,8 @@ type RunningSession = AgentSessionOptions & { readonly sessionId: string }
 const STALL_THRESHOLD_MS = 1000
 
 /**
- * Returns a function that checks whether much more than `expectedMs` has passed since this call. In that case the
- * process was stalled and has not read its input yet, so a timeout is not the manager's fault.
+ * Returns a function that checks whether much more than `expectedMs` has passed since this call. If so, this process
+ * was stalled and has not read its input yet. A timeout then does not mean that the manager has failed.
  */
 function createProcessStallDetector(clock: Clock, expectedMs: number): () => boolean {
   const startedAt = clock.now()
@@ -74,7 +74,7 @@ async function sendHeartbeats({
 
 /**
  * Sends the node's description with an extra heartbeat whenever the worker's labels change, until the session ends. A
- * manager that does not know the field takes the call as a plain heartbeat.
+ * manager that does not know the description field treats the call as an ordinary heartbeat.
  */
 async function sendChangedLabels({ calls, description, sessionId, signal, worker }: RunningSession): Promise<void> {
   const source = worker.labels
@@ -106,8 +106,8 @@ async function sendStatuses(running: RunningSession, statuses: readonly TaskStat
       )
     } catch (error) {
       if (!isPermanentReportRefusal(error)) throw error
-      // A refused batch is sent again one status at a time. A single refused status is not retried: it would be refused
-      // again, and each refusal would end the session for all tasks.
+      // A refused batch is sent again, one status at a time. A single refused status is not retried. The manager would
+      // refuse that status again, and each refusal would end the session for all tasks.
       if (batch.length > 1) for (const status of batch) await sendStatuses(running, [status])
       else for (const { taskId } of batch) emit({ type: 'report-refused', taskId, code: eventCodeOf(error) })
     }
@@ -264,7 +264,7 @@ export async function runSession(options: AgentSessionOptions): Promise<void> {
     emit({ type: 'session', sessionId: notice.sessionId, address })
     await onNotice(notice)
     const listen = async (signal: AbortSignal): Promise<void> => {
-      // The stream was opened before this job started, so the job's abort must be forwarded to it.
+      // The stream was opened before this job started, so the job's abort signal must be forwarded to the stream.
       signal.addEventListener(
         'abort',
         () => {

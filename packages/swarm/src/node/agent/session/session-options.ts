@@ -15,7 +15,7 @@ export interface AgentSessionOptions {
   readonly calls: () => ManagerLink
   readonly description: NodeDescription
   /**
-   * The id of this process's previous session, or ''. The manager uses it to detect a second process with the same
+   * The id of this process's previous session, or ''. The manager uses this id to detect a second process with the same
    * identity.
    */
   readonly lastSessionId: string
@@ -31,7 +31,7 @@ export interface AgentSessionOptions {
   readonly clock: Clock
   readonly random: RandomSource
   readonly emit: (event: AgentEvent) => void
-  /** Handles a message of the manager. The next message waits until it resolves. */
+  /** Handles a message from the manager. The next message waits until the returned promise resolves. */
   readonly onNotice: (notice: SessionNotice) => Promise<void>
   readonly onManagerTime?: ((skew: ClockSkew | null) => void) | undefined
   readonly signal: AbortSignal

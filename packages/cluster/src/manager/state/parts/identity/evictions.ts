@@ -7,7 +7,10 @@ import {
 } from '@leastwise/identity'
 import type { StatePart } from '../../state-part.ts'
 
-/** The revocation list for peers that do not have the membership. It is derived from membership and operators. */
+/**
+ * The revocation list for peers that do not have the membership. The list is derived from the state of the membership
+ * and of the operators.
+ */
 export const evictionsPart: StatePart<EvictionBook, EvictionCommand, EvictionEvent> = {
   ...evictionBook,
   history: evictionBookEvents,

@@ -21,7 +21,7 @@ export interface JoinRule {
   readonly createdAt: number
 }
 
-/** A member that has joined by a rule. */
+/** A node that has joined through a join rule. */
 export interface RuleNode {
   readonly nodeId: string
   readonly rule: string
@@ -33,15 +33,21 @@ export interface RuleNode {
   readonly keyHash: string
 }
 
-/** A pod or a `jti` whose JWT was accepted. The record outlives the node and the rule, so that no JWT is used twice. */
+/**
+ * A pod or a `jti` whose JWT was accepted. The record is kept after the node and the rule are removed, so that no JWT
+ * is used twice.
+ */
 export interface JoinInstance {
-  /** A hash of the issuer with the pod's uid or the `jti`. */
+  /** A hash of the issuer together with the pod's uid or the `jti`. */
   readonly id: string
-  /** The last node that has used the instance. It may have been removed since. */
+  /** The last node that has used this pod or `jti`. The node may have been removed since then. */
   readonly nodeId: string
   /** The `iat` of the newest accepted JWT, in epoch milliseconds. */
   readonly issuedAt: number
-  /** The rule of the pod's node, if an operator has removed that node. The ban ends with that rule. */
+  /**
+   * Present if an operator has removed the pod's node, which bans the pod. The value is the name of that node's join
+   * rule. The ban ends when that rule is removed.
+   */
   readonly bannedBy?: string
 }
 
@@ -62,13 +68,13 @@ export type JoinRuleEvent =
   | { readonly type: 'join-instance-recorded'; readonly instance: JoinInstance }
   | { readonly type: 'join-instances-forgotten'; readonly issuedBefore: number }
 
-/** The caller of the first three commands checks the rule in the same commit. */
+/** For `set`, `add-node` and `use-instance`, the caller must check the join rule in the same commit. */
 export type JoinRuleCommand =
   | { readonly type: 'set'; readonly rule: JoinRule }
   | { readonly type: 'add-node'; readonly node: RuleNode }
   | { readonly type: 'use-instance'; readonly instance: JoinInstance }
   | { readonly type: 'remove'; readonly name: string }
-  /** Bans the pod of a node. It does nothing for any other node. */
+  /** Bans the pod of a node. The command does nothing if the node did not join as a pod. */
   | { readonly type: 'ban'; readonly nodeId: string }
   | { readonly type: 'forget-ended'; readonly now: number }
 
@@ -77,7 +83,10 @@ export const JOIN_RULES_GENERATION = 3
 // Limit (Join rules): time from `iat` to `exp` of a JWT | $ | `JOIN_JWT_REJECTED`
 export const MAX_JWT_LIFETIME_MS = 86_400_000
 
-/** An instance is remembered this long after its JWTs have expired, because the clock of a manager may be behind. */
+/**
+ * The record of a pod or `jti` is kept this long after its JWTs have expired, because the clock of a manager may be
+ * behind.
+ */
 const INSTANCE_MARGIN_MS = 3_600_000
 
 export const ruleNodeOf = ({ nodes }: JoinRules, nodeId: string): RuleNode | null => lookUpEntry(nodes, nodeId)
@@ -115,7 +124,7 @@ function decide(state: JoinRules, command: JoinRuleCommand): readonly JoinRuleEv
       const { instance } = command
       const known = lookUpEntry(state.instances, instance.id)
       if (known === null) return [{ type: 'join-instance-recorded', instance }]
-      // A `jti` that has made a node stays with that node.
+      // If a node has joined with this `jti`, the record keeps that node's id.
       const nodeId = ruleNodeOf(state, known.nodeId)?.instance === known.id ? known.nodeId : instance.nodeId
       return known.issuedAt >= instance.issuedAt
         ? []
@@ -163,7 +172,9 @@ function evolve(state: JoinRules, event: JoinRuleEvent): JoinRules {
   }
 }
 
-/** The limits on rules, nodes, renewals and evictions also limit the size of this part. */
+/**
+ * The state of the join rules. The limits on rules, nodes, renewals and evictions also limit the size of this state.
+ */
 export const joinRulesPart: StatePart<JoinRules, JoinRuleCommand, JoinRuleEvent> = {
   initial: {
     rules: emptyImmutableMap(),

@@ -13,13 +13,14 @@ export interface IdentityUse {
   readonly service: string
   readonly createdAt: number
   readonly endedAt: number
-  /** A file that was issued at `endedAt` is valid for at most this time. */
+  /** The longest validity of a JWT or certificate that was issued at `endedAt`. */
   readonly lifetimeMs: number
 }
 
 /**
- * The identities of tasks that have left the task list, grouped by the hour in which they expire. In a group, the tasks
- * of one node and service share an entry. So many short tasks need little space, and expired groups are dropped whole.
+ * The identities of tasks that were removed from the task list, grouped by the hour in which the identities expire. In
+ * a group, the tasks of one node and service share an entry. So many short tasks need little space, and an expired
+ * group is dropped in one step.
  */
 export type PastIdentities = ReadonlyMap<number, ImmutableMap<IdentityUse>>
 

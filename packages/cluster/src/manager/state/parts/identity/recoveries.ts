@@ -7,7 +7,7 @@ import {
 } from '@leastwise/identity'
 import type { StatePart } from '../../state-part.ts'
 
-/** The requests of nodes that want to return with an expired certificate. */
+/** The requests of nodes that want to rejoin with an expired certificate. */
 export const recoveriesPart: StatePart<Recoveries, RecoveryCommand, RecoveryEvent> = {
   ...recoveries,
   history: recoveryEvents,

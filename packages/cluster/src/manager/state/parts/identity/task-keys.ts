@@ -3,17 +3,20 @@ import type { StatePart } from '../../state-part.ts'
 
 /** A key for JWTs and a CA for certificates, which are rotated together. Private keys are PKCS #8 in DER. */
 export interface TaskKeySet<PrivateKey = Secret> {
-  /** The `kid` of JWTs. It is also a part of the CA's name. */
+  /** The `kid` of JWTs. This id is also included in the CA's name. */
   readonly id: string
   readonly jwtKey: PrivateKey
-  /** The public half of `jwtKey`, as the members of an RSA JWK. */
+  /** The public key of `jwtKey`, as the fields of an RSA JWK. */
   readonly jwk: { readonly n: string; readonly e: string }
   readonly caKey: PrivateKey
-  /** In PEM. */
+  /** The CA's certificate, in PEM. */
   readonly caCertificate: string
 }
 
-/** Only the current keys sign. Verifiers get all three, so a copy of the public keys stays valid across one rotation. */
+/**
+ * Only the current key set signs. Verifiers get the former, current and next public keys, so a verifier's copy stays
+ * valid across one rotation.
+ */
 export interface TaskKeyRing<PrivateKey = Secret> {
   readonly former: TaskKeySet<PrivateKey> | null
   readonly current: TaskKeySet<PrivateKey>
@@ -23,11 +26,11 @@ export interface TaskKeyRing<PrivateKey = Secret> {
 
 /** The state from which the identities of tasks are issued. */
 export interface TaskKeys {
-  /** The `iss` of JWTs; null if the cluster issues none. */
+  /** The `iss` of JWTs; null if the cluster issues no JWTs. */
   readonly issuer: string | null
-  /** Null before the first use, and after a withdrawal. */
+  /** Null before the keys are first needed, and after the keys were withdrawn. */
   readonly ring: TaskKeyRing | null
-  /** The number of changes of the ring. */
+  /** How many times the key ring has changed. */
   readonly sequence: number
 }
 
@@ -63,7 +66,7 @@ function convertKeyRing<From, To>(ring: TaskKeyRing<From> | null, convert: (key:
 
 const copyBytes = (key: Secret): Uint8Array => key.expose((bytes) => Uint8Array.from(bytes))
 
-/** Returns the key sets that verifiers should trust, the signing one first. */
+/** Returns the key sets that verifiers should trust. The key set that currently signs comes first. */
 export const listTaskKeySets = (ring: TaskKeyRing | null): readonly TaskKeySet[] =>
   ring === null ? [] : [ring.current, ring.next, ...(ring.former === null ? [] : [ring.former])]
 
