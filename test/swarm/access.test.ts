@@ -117,7 +117,7 @@ describe("access control for a manager's RPC methods", () => {
       }).toThrowCode('CALLER_ROLE')
   })
 
-  it('only the renewal methods use authorizeRenewal instead of authorize', () => {
+  it('only the RPC methods for certificate renewal call authorizeRenewal instead of authorize', () => {
     const peer = { role: 'worker' } as Parameters<typeof checkAccess>[1]
     const stale = new IdentityError('PEER_ROLE_STALE', 'it must renew')
     const rules = {
@@ -206,7 +206,7 @@ describe('connections to a manager', () => {
     expect(liveStream.stream.closed).toBe(false)
   })
 
-  it('at the connection limit for an address, a new connection replaces an existing anonymous one', async () => {
+  it('when an IP address has reached its connection limit, a new connection replaces an existing anonymous connection', async () => {
     const running = await startManager({ limits: { maxConnectionsPerAddress: 2 } })
     const open = async () => await rawHttp2(running.port, { ALPNProtocols: ['h2'] })
     const [first, second] = [await open(), await open()]
@@ -218,14 +218,14 @@ describe('connections to a manager', () => {
     expect(running.server.sessions()).toHaveLength(2)
   })
 
-  it('closes a connection that sends no request before the first-call timeout', async () => {
+  it('closes a connection that sends no request before the timeout for the first request', async () => {
     const running = await startManager({ limits: { firstCallTimeoutMs: 50 } })
     const session = await rawHttp2(running.port, { ALPNProtocols: ['h2'] })
     await new Promise((resolve) => session.once('close', resolve))
     expect(running.server.sessions()).toEqual([])
   })
 
-  it('closes a connection that sends only pings before the first-call timeout', async () => {
+  it('closes a connection that sends only pings until the timeout for the first request', async () => {
     const running = await startManager({ limits: { firstCallTimeoutMs: 300 } })
     const session = await rawHttp2(running.port, { ALPNProtocols: ['h2'] })
     const pings = setInterval(() => session.ping(() => undefined), 50)

@@ -92,8 +92,8 @@ describe('session handover', () => {
   })
 })
 
-describe('the manager pool', () => {
-  it('avoids a failing manager, and uses it again when the other managers fail more often', () => {
+describe('the pool of manager addresses', () => {
+  it('avoids a failing manager, and selects that manager again when the other managers fail more often', () => {
     const pool = createManagerPool(['a:1', 'b:1'])
     pool.observe('a:1', 'bad')
     expect([0, 0.99].map(pool.pick)).toEqual(['b:1', 'b:1'])

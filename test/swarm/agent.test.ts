@@ -177,7 +177,7 @@ describe('an agent', () => {
     expect(agent.events.filter(({ type }) => type === 'disconnected')).toEqual([])
   })
 
-  it('moves its streams to a connection with the new certificate soon after a renewal', async () => {
+  it('moves its streams to a new connection that uses the new certificate, soon after a renewal', async () => {
     const { address, member, manager, server } = await startManager()
     const credentials = await member()
     let ahead = 0
@@ -258,7 +258,7 @@ describe('an agent', () => {
     expect(deadlines).toHaveLength(1)
   })
 
-  it('registers again after its connection was cut', async () => {
+  it('registers again after the connection is lost', async () => {
     const { address, member, server, manager } = await startManager()
     const credentials = await member()
     const agent = probeAgent({ credentials, managers: [address] })
@@ -282,7 +282,7 @@ describe('an agent', () => {
 })
 
 describe('certificate renewal', () => {
-  it('a renewal that the manager requests gets a new key and certificate, and the streams stay open', async () => {
+  it('when the manager requests a renewal, the agent gets a new key and certificate, and the streams stay open', async () => {
     const { address, member, manager, server } = await startManager()
     const credentials = await member()
     manager.work.set([COMPLETE])
@@ -509,7 +509,7 @@ describe('the trust bundle of an agent', () => {
     expect(agent.events.some(({ type }) => type === 'disconnected')).toBe(false)
   })
 
-  it('stops trying to save a bundle after the manager has gone back to the previous bundle', async () => {
+  it('stops retrying the save of a new bundle after the manager has reverted to the previous bundle', async () => {
     const { address, member, manager } = await startManager()
     const credentials = await member()
     let tries = 0
@@ -573,7 +573,7 @@ describe('eviction', () => {
     expect(agent.events.at(-1)).toEqual({ type: 'evicted' })
   })
 
-  it('an agent reports its eviction only after a manager refuses it, not when no manager is reachable', async () => {
+  it('an agent reports its own eviction only after a manager refuses the agent, and not when no manager is reachable', async () => {
     const { address, member, manager } = await startManager()
     const credentials = await member({ now: Date.now() - 2000, lifetimeMs: 1_000_000, backdateMs: 3_600_000 })
     manager.evicted.add(credentials.nodeId)
@@ -586,7 +586,7 @@ describe('eviction', () => {
   })
 })
 
-it('an agent applies a secret before the task that uses it, even if the task is sent first', async () => {
+it('an agent applies a secret before the task that uses the secret, even if the manager sends the task first', async () => {
   const { address, member, manager } = await startManager()
   manager.work.set([{ ...COMPLETE, changes: [...COMPLETE.changes].reverse() }])
   const agent = probeAgent({ credentials: await member(), managers: [address] })

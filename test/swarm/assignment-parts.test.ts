@@ -79,13 +79,13 @@ describe('large assignment sets', () => {
     expect(join(next)).toBe(next)
   })
 
-  it('a complete set is not split for a Docker engine, because the engine would stop the unlisted tasks', () => {
+  it('a set of type "complete" is not split for a Docker engine, because the engine would stop the tasks that are missing from a part', () => {
     const changes = Array.from({ length: 9 }, (_, at) => secret(`s${at}`, 400_000))
     expect([...splitAssignmentSet(setOf('complete', changes), false)]).toEqual([setOf('complete', changes)])
     expect([...splitAssignmentSet(setOf('incremental', changes), false)].length).toBeGreaterThan(1)
   })
 
-  it('the manager ignores a failure header that is not a valid error code', () => {
+  it("the manager ignores a node's failure header if the header's value is not a valid error code", () => {
     expect(readFailureCode('MOUNT_FULL')).toBe('MOUNT_FULL')
     for (const header of [null, '', 'none', 'mount full', 'MOUNT_FULL\u001b[2J', 'X'.repeat(65)])
       expect(readFailureCode(header)).toBe(null)

@@ -36,7 +36,7 @@ describe("readings of the manager's clock", () => {
     expect(skews.at(-1)).toEqual({ leastMs: -11, mostMs: 11 })
   })
 
-  it('the reading is null if the manager does not send its time', () => {
+  it('the clock reading is null if the manager does not send its time', () => {
     const { skews, beat } = createNode({ tellsTime: false })
     expect([beat(), beat()]).toEqual([true, false])
     expect(skews).toEqual([null])

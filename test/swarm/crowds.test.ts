@@ -23,7 +23,7 @@ async function register(port: number, credentials: NodeCredentials) {
 }
 
 describe('many nodes behind one IP address', () => {
-  it('all nodes get sessions, even if they exceed the per-address limit for unauthenticated connections', async () => {
+  it('all nodes get sessions, even if the number of nodes exceeds the per-address limit for unauthenticated connections', async () => {
     const { port, member, refused } = await startManager({ limits: { maxConnectionsPerAddress: 2 } })
     const nodes = []
     for (let count = 0; count < 12; count += 1) nodes.push(await register(port, await member()))

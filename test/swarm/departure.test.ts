@@ -23,7 +23,7 @@ async function leave(credentials: NodeCredentials, managers: readonly [string, .
 }
 
 describe('a request to leave the cluster', () => {
-  it('a leave request removes the worker that sends it, and fails if the sender is a manager or the server is too old', async () => {
+  it("removes the worker that sends the request, and fails if the sender is a manager or the server's release is too old", async () => {
     const left: string[] = []
     const note = async (nodeId: string): Promise<void> => {
       left.push(await Promise.resolve(nodeId))

@@ -14,13 +14,13 @@ describe('manager addresses', () => {
   )
 
   it.each(['127.0.0.1:2377', '[::1]:2377', '[fe80::1%eth0]:2377', 'manager_1:1'])(
-    'leaves the usable address %s unchanged',
+    'does not change the usable address %s',
     (address) => {
       expect(withDialableAddresses([peer(address)], '192.0.2.9:4242')).toEqual([peer(address)])
     },
   )
 
-  it('replaces unusable addresses with the address that the node connected to, without duplicates', () => {
+  it('replaces unusable addresses with the address that the node connected to, and removes duplicates', () => {
     expect(withDialableAddresses([peer('0.0.0.0:1'), peer('[::]:1'), peer('a:1')], '192.0.2.9:4242')).toEqual([
       peer('192.0.2.9:4242'),
       peer('a:1'),
@@ -35,7 +35,7 @@ describe('manager addresses', () => {
 })
 
 it.each([['0.0.0.0:2377'], ['[::]:0']])(
-  'if a manager advertises %s, a node receives the address that it connected to instead',
+  'if a manager advertises %s, a node receives the address of its current connection instead',
   async (advertised) => {
     const running = await startManager({ advertised })
     const agent = probeAgent({ credentials: await running.member(), managers: [`localhost:${running.port}`] })

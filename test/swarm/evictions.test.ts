@@ -143,7 +143,7 @@ describe('an agent', () => {
     expect(other.server.sessions()).toEqual([])
   })
 
-  it('requests only the missing evictions when it reconnects', async () => {
+  it('after a reconnect, requests only the evictions that the agent does not have yet', async () => {
     const manager = await pushing()
     manager.evict(VICTIM)
     manager.evict(OTHER)
@@ -176,7 +176,7 @@ describe('an agent', () => {
     expect(agent.events.some(({ type }) => type === 'disconnected' || type === 'evictions-refused')).toBe(false)
   })
 
-  it('requests no eviction lists unless the evictions option is set', async () => {
+  it('requests eviction lists only if the "evictions" option is set', async () => {
     const manager = await pushing()
     const agent = probeAgent({ credentials: await manager.member(), managers: [manager.address] })
     await agent.next('assignments')

@@ -79,7 +79,7 @@ describe('joining a cluster', () => {
     expect(refusal).toContain(`valid from ${new Date(cluster.root.notBefore).toISOString()}`)
   })
 
-  it("fails without a retry if the node's authorizer refuses the manager", async () => {
+  it("fails without a retry if the node's authorization callback refuses the manager", async () => {
     const { address, workerToken } = await startManager()
     let asked = 0
     const authorize = (): void => {
@@ -218,7 +218,7 @@ describe('a man in the middle', () => {
     expect(relay.heard()).not.toContain('CERTIFICATE REQUEST')
   })
 
-  it("an attacker who relays the correct trust bundle is detected by the attacker's TLS certificate", async () => {
+  it("an attacker who relays the correct trust bundle is detected, because the attacker's TLS certificate fails verification", async () => {
     const { workerToken, port, manager } = await startManager()
     const relay = await startRelay(await testCluster(), port)
     await expect(joinCluster({ addresses: [relay.address], token: workerToken, ...world })).rejects.toThrowCode(

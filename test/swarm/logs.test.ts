@@ -82,7 +82,7 @@ describe('the output of a task', () => {
     ])
   })
 
-  it('the node sends output no faster than the reader consumes it, and stops when the reader stops', async () => {
+  it('the node sends output no faster than the consumer reads, and stops sending when the consumer stops', async () => {
     let produced = 0
     let isOver = false
     const { logs, task } = await scene(async function* () {
@@ -106,7 +106,7 @@ describe('the output of a task', () => {
     await until('the node stops', () => isOver)
   })
 
-  it('a reader that follows the output gets each line once, even if the connection breaks', async () => {
+  it('a consumer that follows the output gets each line once, even if the connection breaks', async () => {
     const { logs, task, cut, agent } = await scene(async function* (_taskId, { since }) {
       for (let at = 0; at < 40; at += 1) {
         if (line(at).at < since) continue
@@ -124,7 +124,7 @@ describe('the output of a task', () => {
     expect(agent.events.filter(({ type }) => type === 'session')).toHaveLength(2)
   })
 
-  it("another manager can read the output through the node's manager, but a worker cannot", async () => {
+  it('a second manager can read the output through the manager that the node is connected to, but a worker cannot', async () => {
     const { logs, task, address, member } = await scene((taskId) => (taskId === 'task' ? all() : null))
     async function* all(): AsyncGenerator<readonly TaskOutput[]> {
       yield await Promise.resolve([line(0), line(1)])
@@ -147,7 +147,7 @@ describe('the output of a task', () => {
     expect(await take(logs, { ...task, taskId: 'quiet' })).toEqual([])
   })
 
-  it('reading fails if the node is not connected or has too many readers', async () => {
+  it("reading fails if the node is not connected, or if too many consumers are reading the node's output", async () => {
     const { logs, task } = await scene(async function* (_taskId, { signal }) {
       yield [line(0)]
       await systemClock.sleep(60_000, { signal })

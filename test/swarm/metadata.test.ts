@@ -25,7 +25,7 @@ describe('signed metadata from an untrusted manager', () => {
     expect(await reading(partsOf())).toBeNull()
   })
 
-  it('a node stops reading one byte after maxBytes, even if the stream is endless', async () => {
+  it('a node reads at most maxBytes + 1 bytes, even if the stream is endless', async () => {
     let isOver = false
     const endless: MetadataPort = {
       read: async function* () {

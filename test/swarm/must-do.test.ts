@@ -72,7 +72,7 @@ describe('compatibility with the Docker engine', () => {
     }
   })
 
-  it('the log subscription stream stays open and sends nothing', async () => {
+  it('the manager keeps the ListenSubscriptions stream for task logs open, and sends nothing on that stream', async () => {
     const { port, member } = await startManager()
     const session = await rawHttp2(port, tlsOf(await member()))
     const { stream, answer } = openCall(session, 'LogBroker/ListenSubscriptions', new Uint8Array())

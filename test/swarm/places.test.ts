@@ -37,7 +37,7 @@ const several = (count: number, address?: string): Connection[] =>
 const openOf = (connections: readonly Connection[]): number => connections.filter(({ isOpen }) => isOpen).length
 
 describe('unauthenticated connections', () => {
-  it('when an IP address exceeds its connection limit, the server closes a connection of median age, not the oldest or the newest', () => {
+  it('when an IP address exceeds its connection limit, the server closes a connection of median age, not the oldest or newest connection', () => {
     const places = createConnectionSlots(LIMITS)
     const others = several(4, '10.0.0.2')
     const own = several(6)
@@ -94,7 +94,7 @@ describe('connections of authenticated nodes', () => {
     expect(other.isOpen).toBe(true)
   })
 
-  it('nodes keep their connections when unauthenticated clients fill the server', () => {
+  it("nodes keep their connections when unauthenticated clients reach the server's total connection limit", () => {
     const places = createConnectionSlots({ ...LIMITS, maxConnections: 3 })
     const nodes = several(3)
     for (const connection of nodes.slice(0, 2)) {

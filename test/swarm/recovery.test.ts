@@ -71,7 +71,7 @@ describe('an agent whose certificate has expired', () => {
     expect(await agent.next('clock-skew')).toMatchObject({ skewed: false })
   })
 
-  it('the agent retries with the same new key until it gets an answer', async () => {
+  it('the agent retries with the same new key until a manager answers', async () => {
     const manager = await recoveringManager()
     const credentials = await manager.member(expiredSince(DAY_MS))
     manager.loseAnswers = 2
@@ -115,7 +115,7 @@ describe('an agent whose certificate has expired', () => {
     expect(manager.fake.calls.renew).toBe(1)
   })
 
-  it("after the grace period, the agent waits for an operator's approval and then recovers", async () => {
+  it('after the recovery grace period has ended, the agent recovers only when an operator approves', async () => {
     const manager = await recoveringManager()
     const credentials = await manager.member(expiredSince(8 * DAY_MS))
     const agent = probeAgent({ credentials, managers: [manager.address], clock: hurried })
@@ -129,7 +129,7 @@ describe('an agent whose certificate has expired', () => {
     expect(listRecoveryClaims(manager.recoveries())).toEqual([])
   })
 
-  it('the agent ends with the event "evicted" if the node was removed in the meantime', async () => {
+  it('the agent ends with the event "evicted" if the node was removed before the recovery', async () => {
     const manager = await recoveringManager()
     const credentials = await manager.member(expiredSince(DAY_MS))
     manager.order({ type: 'evict', nodeId: testNodeId(77), reason: 'gone', now: Date.now() })

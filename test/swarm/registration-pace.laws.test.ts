@@ -7,7 +7,7 @@ import { createRegistrationRateLimit } from '../../packages/swarm/src/agent/regi
 const START = Date.UTC(2026, 10, 22)
 
 describe("the node's own rate limit for registrations", () => {
-  it("a node never hits the manager's rate limit, however often it wants to register", () => {
+  it("a node never exceeds the manager's rate limit, however often the node tries to register", () => {
     const wishes = fc.array(fc.oneof(fc.constant(0), fc.integer({ min: 0, max: 2 * REGISTRATION_WINDOW_MS })), {
       maxLength: 60,
     })

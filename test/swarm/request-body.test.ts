@@ -62,13 +62,13 @@ it("a request that exceeds the sender's memory quota is refused as soon as its l
   expect(error).toMatchObject({ code: Code.InvalidArgument, rawMessage: 'request is too large' })
 })
 
-it('the reader of a unary request refuses a second message, and returns an incomplete first message as it is', async () => {
+it('reading a unary request fails on a second message, and returns an incomplete first message unchanged', async () => {
   expect((await read([message(3), message(3)])).error).toMatchObject({ code: Code.InvalidArgument })
   expect(await read([message(9).subarray(0, 8)])).toMatchObject({ pieces: [{ length: 8 }], error: null })
   expect(await read([])).toEqual({ pieces: [], held: [], error: null })
 })
 
-it('reading a request that has already ended returns at once', async () => {
+it('reading a request whose body has already ended returns immediately', async () => {
   const stream = new PassThrough({ autoDestroy: false })
   await once(stream.resume().end(), 'end')
   const { call, held } = callBy(stream, { hold: () => true, requestMs: 60_000 })
@@ -142,7 +142,7 @@ describe('a streaming request', () => {
   })
 })
 
-it('requests of different peers start in round-robin order, so a peer with many requests delays only itself', async () => {
+it('requests of different peers start in round-robin order, so a peer with many requests delays only its own requests', async () => {
   const inTurn = createCallQueues()
   const begun: string[] = []
   const all = ['a', 'a', 'a', 'b', 'c', 'b'].map(async (line, at) => {

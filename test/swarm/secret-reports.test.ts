@@ -43,7 +43,7 @@ describe("a node's reports about secret delivery", () => {
     expect(agent.events.map(({ type }) => type)).not.toContain('disconnected')
   })
 
-  it('the node keeps its reports for another manager if the current manager does not support them', async () => {
+  it('if the current manager does not support the reports, the node keeps the reports for another manager', async () => {
     const { taken, secretReports } = noting()
     const old = await startManager()
     const queue = createSecretReportQueue()

@@ -45,7 +45,7 @@ describe('a manager with anonymous clients', () => {
   })
 })
 
-describe('a node that joins', () => {
+describe('a node that is joining a cluster', () => {
   it("refuses an oversized trust bundle from an unverified manager, even if the bundle matches the token's digest", async () => {
     const { address, manager } = await startManager()
     const { signal } = new AbortController()

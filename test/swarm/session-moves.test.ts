@@ -15,7 +15,7 @@ const HOUR_MS = 3_600_000
 const periodMs = 22_000
 const count = ({ events }: AgentProbe, kind: string): number => events.filter(({ type }) => type === kind).length
 
-it('the timeout for a replacement session starts only after the TLS handshake', async () => {
+it("the timeout for a replacement session starts only after the new connection's TLS handshake", async () => {
   let passOn = (pass: () => void): void => {
     pass()
   }
@@ -56,7 +56,7 @@ it('the timeout for a replacement session starts only after the TLS handshake', 
   expect(count(agent, 'disconnected')).toBe(0)
 })
 
-it('a request that is refused because of the old certificate is repeated with the new certificate', async () => {
+it("a request that is refused because it used the node's old certificate is retried with the new certificate", async () => {
   let former = ''
   let refused = 0
   const { address, member, manager } = await startManager({

@@ -53,7 +53,7 @@ describe('the session registry', () => {
     expect(() => sessions.beat('c', sessionId, 1)).toThrowCode('SESSION_UNKNOWN')
   })
 
-  it('asks for heartbeats every 4.5 to 5.5 s, and expires a session after three periods', () => {
+  it('requests heartbeats every 4.5 to 5.5 s, and expires a session after three heartbeat periods', () => {
     fc.assert(
       fc.property(fc.integer(), fc.nat(1e9), (seed, now) => {
         const sessions = createSessionRegistry({ random: seededRandom(seed) })
@@ -65,7 +65,7 @@ describe('the session registry', () => {
     )
   })
 
-  it('doubles the heartbeat period for 20,000 nodes, so that the total rate stays the same as for 10,000', () => {
+  it('doubles the heartbeat period for 20,000 nodes, so that the total heartbeat rate is the same as for 10,000 nodes', () => {
     const sessions = registry()
     const [first] = Array.from({ length: 20_000 }, (_, node) => sessions.register(`${node}`, 0))
     const period = sessions.beat('0', first!.sessionId, 0)

@@ -48,13 +48,13 @@ describe('ten thousand nodes that reconnect at the same moment', () => {
     expect(Math.min(...spread)).toBeGreaterThan(0.6 * even)
   })
 
-  it("without the random first delay, the heartbeats would stay synchronized despite the manager's jitter", () => {
+  it("without a random delay at the start, the heartbeats stay synchronized despite the manager's jitter", () => {
     expect(Math.max(...load(() => (periodMs) => periodMs))).toBeGreaterThan(4 * even)
   })
 })
 
 describe('an agent', () => {
-  it('sends the first heartbeat at once, the second after a part of the period, and then one per period', async () => {
+  it('sends the first heartbeat immediately, the second after a fraction of the heartbeat period, and then one per period', async () => {
     const sleeps: number[] = []
     const { now, sleep } = hurriedClock(5)
     const clock: Clock = {
@@ -82,7 +82,7 @@ describe('an agent', () => {
     }
   })
 
-  it('registers again after a random delay when the trust bundle changes, and keeps its session until then', async () => {
+  it('when the trust bundle changes, registers again after a random delay and keeps the current session during that delay', async () => {
     let goOn = (): void => undefined
     const gate = new Promise<void>((resolve) => {
       goOn = resolve

@@ -44,7 +44,7 @@ describe('an error that a manager sends', () => {
     expect(inspect(wireStatusOf(error))).not.toContain(MARK)
   })
 
-  it('sends an error from the gRPC layer unchanged', () => {
+  it('does not change an error from the gRPC layer before sending the error', () => {
     const own = new ConnectError('too big', Code.ResourceExhausted)
     expect(toConnectError(own)).toBe(own)
   })
@@ -112,7 +112,7 @@ describe('an error that a node receives', () => {
     })
   })
 
-  it('leaves an error with a Leastwise code unchanged, and wraps any other error', () => {
+  it('does not change an error that has a Leastwise error code, and wraps any other error', () => {
     const own = new SwarmError('MESSAGE_MALFORMED', 'x')
     expect(toManagerCallError(own)).toBe(own)
     expect(toManagerCallError(Object.assign(new Error('x'), { code: 'ECONNRESET' }))).toMatchObject({

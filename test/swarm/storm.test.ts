@@ -61,7 +61,7 @@ function turns() {
 }
 
 describe('a manager with many new connections at once', () => {
-  it('starts one TLS handshake per event loop iteration, newest connection first, and loses no received bytes', () => {
+  it('starts one TLS handshake per event loop iteration, begins with the newest connection, and loses no received bytes', () => {
     const { come, turn, begun } = turns()
     come('a')
     const newest = come('b')
@@ -87,7 +87,7 @@ describe('a manager with many new connections at once', () => {
     expect(begun).toEqual(['63', '69'])
   })
 
-  it('skips closed and silent connections without using an event loop iteration', () => {
+  it('skips connections that are closed or have sent nothing, without spending an event loop iteration on them', () => {
     const { come, turn, begun } = turns()
     come('silent', false)
     come('gone').destroy()

@@ -10,7 +10,7 @@ const HOUR_MS = 3_600_000
 const YEAR_MS = 365 * 24 * HOUR_MS
 
 describe('a trust bundle from a manager', () => {
-  it("a node refuses a bundle with one invalid root, even if another root verifies the node's certificate", async () => {
+  it("a node refuses a bundle that contains an invalid root, even if another root in the bundle verifies the node's certificate", async () => {
     const cluster = await testCluster()
     const [fit, expired] = [await testCluster(), await testCluster({ now: Date.now() - 40 * YEAR_MS })]
     const credentials = credentialsOf(await cluster.issue(), cluster)

@@ -152,13 +152,13 @@ describe('an application that shares its HTTP server with the tunnel', () => {
     expect((await pair())[1].destroyed).toBe(false)
   })
 
-  it('an h2c upgrade request reaches an application without an upgrade listener as an ordinary request', async () => {
+  it('if the application has no upgrade listener, an h2c upgrade request reaches the application as an ordinary request', async () => {
     const { origin } = await startApplication()
     expect(await ask(`${origin}/a`, { connection: 'Upgrade', upgrade: 'h2c' }, 'body')).toBe('200 application /a body')
   })
 
   it.each([{}, { path: '/live' }])(
-    "the application's own WebSocket server with the options %j keeps working",
+    "the application's own WebSocket server keeps working when that server has the options %j",
     async (options) => {
       const { server, origin, pair } = await startApplication()
       const own = new WebSocketServer({ server, ...options }).on('connection', (socket) => {
@@ -205,7 +205,7 @@ describe('errors when opening a tunnel', () => {
     expect(error.message).not.toContain('forged')
   })
 
-  it('the error explains that a WebSocket server is not a manager', async () => {
+  it('if the URL belongs to an unrelated WebSocket server, the error explains that the server is not a manager', async () => {
     const server = createServer()
     const own = new WebSocketServer({ server })
     onTestFinished(() => {
@@ -251,7 +251,7 @@ describe('a tunnel through a forward proxy', () => {
     ['corp.example', 'https://notcorp.example/a', false],
     ['app.corp.example', 'https://corp.example/a', false],
     ['0.0.0.1', 'https://127.0.0.1/a', false],
-  ])('NO_PROXY=%s decides whether a tunnel to %s bypasses the proxy (expected: %s)', async (names, url, isDirect) => {
+  ])('with NO_PROXY=%s, a tunnel to %s bypasses the proxy: %s', async (names, url, isDirect) => {
     setProxyVariables({ ALL_PROXY: 'http://127.0.0.1:9', NO_PROXY: names })
     expect((await forwardProxyFor(url, new AbortController().signal)) === null).toBe(isDirect)
   })

@@ -29,7 +29,7 @@ describe('one machine that registers several times', () => {
     }
   })
 
-  it('repeated registrations after lost answers are not reported as a duplicate identity', () => {
+  it('registrations that are repeated because the responses were lost are not reported as a duplicate identity', () => {
     const { open, beat, rival } = registry()
     const last = open(null)
     beat(last)
@@ -61,7 +61,7 @@ describe('one machine that registers several times', () => {
 })
 
 describe('two machines with the same identity', () => {
-  it('the duplicate is detected when the first machine reconnects after the second has replaced its session', () => {
+  it("the duplicate identity is detected when the first machine reconnects after the second machine has replaced the first machine's session", () => {
     const { open, beat, rival } = registry()
     const first = open(null)
     beat(first)
@@ -73,7 +73,7 @@ describe('two machines with the same identity', () => {
     expect(rival(back)).toBe('certain')
   })
 
-  it('the duplicate is reported with the node id before the second machine receives any assignment', async () => {
+  it('the duplicate identity is reported with the node id before the second machine receives any assignment', async () => {
     const { manager, address, member } = await startManager()
     const told = new Promise<string>((resolve) => {
       const rival = async (nodeId: string): Promise<void> => {

@@ -80,7 +80,7 @@ const change: fc.Arbitrary<AssignmentChange> = fc.oneof(
 )
 
 describe('wire format round trips', () => {
-  it('an assignment set decodes to the same changes, sorted in the order in which they must be applied', () => {
+  it('decoding an assignment set returns the encoded changes, sorted in the order in which the node must apply them', () => {
     const key = (one: AssignmentChange): string =>
       one.action === 'remove' ? one.item.id : one.item.kind === 'task' ? one.item.task.id : one.item.secret.id
     const is =

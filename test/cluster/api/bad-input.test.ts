@@ -152,7 +152,7 @@ it('rejects an invalid argument with an error that names the argument, and chang
   expect([manager.secrets.list(), manager.tasks.list(), existsSync(path), journal.state]).toEqual([[], [], false, 0])
 })
 
-it('accepts keys, tokens and addresses as bytes or with whitespace around them', async () => {
+it('the API accepts keys, tokens and addresses as bytes, or as text with surrounding whitespace', async () => {
   const unlockKey = createUnlockKey()
   const asRead = Buffer.from(` ${unlockKey}\r\n`) as never
   await journal.lock({ unlockKey: asRead })

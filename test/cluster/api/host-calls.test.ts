@@ -116,7 +116,7 @@ describe('the manager API', () => {
     await manager.close()
   })
 
-  it('a task gets the requested version of a secret, even after the secret is updated', async () => {
+  it('a task gets the secret version that the task requested, even after the secret is updated', async () => {
     const { manager, openNode: join_ } = await cluster()
     const { token } = await manager.tokens.create({ role: 'worker' })
     const node = await join_({ directory: 'a', managers: [manager.address], token })

@@ -29,7 +29,7 @@ it('a journal keeps its state when it is closed and reopened', async () => {
   expect(again.state).toBe(6)
 })
 
-it('a journal keeps bytes, dates, big integers, maps and sets, also in a snapshot', async () => {
+it('a journal preserves bytes, dates, big integers, maps and sets, both in events and in snapshots', async () => {
   const event = {
     bytes: new Uint8Array([0, 255]),
     at: new Date(5),
@@ -79,14 +79,14 @@ it('a journal stores no event in clear text', async () => {
     expect(readFileSync(join(parentPath, name)).includes('kingfisher')).toBe(false)
 })
 
-it('openJournal rejects a journal that is already open, and an unknown option', async () => {
+it('openJournal rejects if the journal is already open, or if an option is unknown', async () => {
   await using _journal = await sum()
   await expect(sum()).rejects.toMatchObject({ code: 'LOG_BUSY' })
   await expect(sum({ unlockkey: 'x' } as object)).rejects.toThrow(/no option "unlockkey"/)
   await expect(sum({ unlockKey: 'x' })).rejects.toMatchObject({ code: 'UNLOCK_KEY_MALFORMED' })
 })
 
-it('a journal rejects an event that is not plain data, and keeps its state', async () => {
+it("a journal's state is unchanged after the journal rejects an event that is not plain data", async () => {
   const open = () => openJournal({ directory, initial: 0, evolve: (count: number, _event: unknown) => count + 1 })
   await using journal = await open()
   await expect(journal.append(() => undefined)).rejects.toThrow(TypeError)
@@ -95,7 +95,7 @@ it('a journal rejects an event that is not plain data, and keeps its state', asy
   expect(journal.state).toBe(1)
 })
 
-it('openJournal rejects a missing option by name, and creates no files', async () => {
+it('if a required option is missing, openJournal names the option in the error and creates no files', async () => {
   const place = join(directory, 'new')
   await expect(sum({ directory: undefined as never })).rejects.toThrow(/^openJournal: directory is/)
   await expect(sum({ directory: place, evolve: undefined as never })).rejects.toThrow(/^openJournal: evolve is/)
@@ -107,7 +107,7 @@ it.each([
   ['its folder log', () => ['log']],
   ['the files in its folder log', () => readdirSync(join(directory, 'log')).map((name) => join('log', name))],
   ['its keys', () => ['keys']],
-])('a journal that has lost %s does not open', async (_lost, paths) => {
+])('a journal cannot be opened after the loss of %s', async (_lost, paths) => {
   const journal = await sum()
   await journal.append({ amount: 5 })
   await journal.close()

@@ -28,7 +28,7 @@ afterAll(() => {
 const found = (name: string, more: object = {}) =>
   openManager({ directory: join(directory, name), listen: '127.0.0.1:0', ...more })
 
-describe("application state in the manager's log", () => {
+describe("application state in the manager's state log", () => {
   const queue = {
     initial: [] as readonly string[],
     decide: (jobs: readonly string[], { name }: { readonly name: string }) => {
@@ -39,7 +39,7 @@ describe("application state in the manager's log", () => {
   }
   const open = (state: object) => found('own-state', { state }) as unknown as Promise<Manager<{ queue: typeof queue }>>
 
-  it('application state is kept even if the manager runs once without the decider for that state', async () => {
+  it('application state is not lost if the manager is started once without the state machine (decider) for that state', async () => {
     const first = await open({ queue })
     expect(await first.commit('queue', { name: 'a' })).toEqual(['a'])
     await Promise.all([first.commit('queue', { name: 'b' }), first.commit('queue', { name: 'c' })])
@@ -60,7 +60,7 @@ describe("application state in the manager's log", () => {
     await last.close()
   })
 
-  it('each application state starts from the initial value of its own decider', async () => {
+  it('each application state starts from the initial value of its own state machine (decider)', async () => {
     const counter = (initial: number) => ({
       initial,
       decide: (_total: number, amount: number) => [amount],
@@ -76,7 +76,7 @@ describe("application state in the manager's log", () => {
 })
 
 describe('an embedded manager', () => {
-  it('a running manager answers operator requests, and its directory cannot be opened a second time', async () => {
+  it('a running manager answers operator requests, and holds an exclusive lock on its data directory', async () => {
     await using manager = await found('operated')
     await expect(found('operated')).rejects.toMatchObject({ code: 'ALREADY_RUNNING' })
     await manager.secrets.create({ name: 'db', value: 'kingfisher', labels: { team: 'shop' } })
@@ -201,7 +201,7 @@ describe.skipIf(!existsSync('/dev/shm'))('an embedded node', () => {
     expect(await node.closed).toBe('closed')
   })
 
-  it('a node restarts with the same identity and without a token, until the node is evicted', async () => {
+  it('a node restarts without a token and keeps its identity, unless the node was evicted', async () => {
     const node = await joined('kept')
     await expect(joined('kept')).rejects.toMatchObject({ code: 'ALREADY_RUNNING' })
     await node.close()

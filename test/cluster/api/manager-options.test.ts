@@ -25,7 +25,7 @@ const open = async (name: string, more: object = {}) =>
   await openManager({ directory: at(name), listen: '127.0.0.1:0', ...more })
 
 describe('openManager', () => {
-  it('stores the root key in a separate file, and fails if that file is not given', async () => {
+  it('stores the root key in a separate file, and fails to reopen the manager without that file', async () => {
     const root = fileRoot(at('root.key'))
     await (await open('apart', { root })).close()
     expect(statSync(at('root.key')).mode & 0o777).toBe(0o600)
@@ -83,7 +83,7 @@ describe('openManager', () => {
       await expect(open('none', { maxConnections })).rejects.toThrow('maxConnections is')
   })
 
-  it('refuses to join other managers without a shared log', async () => {
+  it('refuses to join other managers if no shared state log is configured', async () => {
     const managers = ['127.0.0.1:1']
     await expect(open('joining', { managers, token: 'SWMTKN' })).rejects.toMatchObject({ code: 'USAGE' })
   })

@@ -39,7 +39,7 @@ it.each(['127.0.0.1:0', 'manager.example:0', '0.0.0.0:4242', '[::]:4242', '[::ff
   },
 )
 
-it('if a cluster was created with a clock two days ahead, nodes can join only after a root rotation', async () => {
+it('if a cluster was created while the clock was two days ahead, nodes can join only after a root rotation', async () => {
   const { now } = Date
   const ahead = vi.spyOn(Date, 'now').mockImplementation(() => now() + 2 * 86_400_000)
   await (await open('manager')).close()
@@ -56,7 +56,7 @@ it('if a cluster was created with a clock two days ahead, nodes can join only af
   expect(node.clusterId).toBe(manager.clusterId)
 })
 
-describe('an unusable key file of the only manager', () => {
+describe('an unusable key file in a cluster with one manager', () => {
   const refusal = async (): Promise<string> => await open('manager').then(() => 'it opened', String)
 
   it.runIf(process.getuid?.() === 0)('the error advises chown if another user owns the key file', async () => {
@@ -97,7 +97,7 @@ describe('a join token for a data directory that already has an identity', () =>
     expect(joined.clusterId).toBe(other.clusterId)
   })
 
-  it('a node with an identity starts even if its token is used, invalid or older than a root rotation', async () => {
+  it('a node that has an identity starts even if its token is already used, is invalid, or predates a root rotation', async () => {
     await using manager = await open('manager')
     const used = await workerToken(manager)
     const reported = async (token: string, meanwhile?: (events: string[]) => Promise<void>): Promise<boolean> => {
@@ -121,7 +121,7 @@ describe('a join token for a data directory that already has an identity', () =>
     expect(await reported(used)).toBe(true)
   })
 
-  it('a node emits token-unused if the manager belongs to another cluster with the same CA', async () => {
+  it('a node emits the token-unused event if the manager belongs to another cluster with the same CA', async () => {
     const { certificate, privateKey } = await createRoot({ now: Date.now(), serial: new Uint8Array(20).fill(7) })
     const ownCa = { certificates: certificate.pem, privateKey }
     const former = await open('former', { ownCa })
@@ -133,7 +133,7 @@ describe('a join token for a data directory that already has an identity', () =>
     await expect.poll(() => events, { timeout: 60_000 }).toContain('token-unused')
   })
 
-  it('an optional token is not read from a named pipe, because the read could block', () => {
+  it('a node that needs no token does not read the token from a named pipe, because the read could block', () => {
     execFileSync('mkfifo', [at('pipe')])
     const given = { options: { 'token-file': at('pipe') }, positionals: [], rest: [] }
     expect(() => readJoinToken(given, 'optional')).toThrowCode('TOKEN_NEEDED')

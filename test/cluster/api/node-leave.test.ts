@@ -52,7 +52,7 @@ describe('node.leave', () => {
     expect(workers()).toEqual([])
   })
 
-  it('rejects if the node is closed, and resolves if the node was already evicted', async () => {
+  it('rejects on a closed node, but resolves on a node that was already evicted', async () => {
     await using bed = createTestbed()
     const { manager, open, workers } = await cluster(bed)
     const node = await open('a')

@@ -74,7 +74,7 @@ describe('a manager behind an HTTP URL', () => {
     expect(await own.joinAt(own.url)).toMatchObject({ clusterId: own.manager.clusterId })
   })
 
-  it("a node that connects by URL is told the manager's URL, and a direct node is told the TCP address", async () => {
+  it("a node receives the manager's URL if the node connects by URL, and the TCP address if the node connects directly", async () => {
     const trustPublic = join(tempDir(), 'public')
     mkdirSync(trustPublic)
     writeFileSync(join(trustPublic, 'root.json'), '{}')
@@ -145,7 +145,7 @@ describe('a manager behind an HTTP URL', () => {
     expect(pickConnectionLimits({ url, maxConnectionsPerAddress: 9 })).toEqual({ maxConnectionsPerAddress: 9 })
   })
 
-  it('openManager and openNode reject invalid addresses, and http.attach rejects an invalid server', async () => {
+  it('openManager and openNode reject invalid addresses, and http.attach rejects an invalid server argument', async () => {
     const { at, server, url, manager } = await startApplication()
     const directory = at('second')
     await expect(openManager({ directory })).rejects.toThrow(/listen is undefined.*or give url/)

@@ -28,7 +28,7 @@ const push = (list: unknown[], event: unknown): unknown[] => {
 }
 
 describe('the encoding of application state', () => {
-  it('a value is unchanged after encoding and decoding, and isPlain tells whether the plain encoding preserves it too', () => {
+  it('a value is unchanged after encodeState and decodeState, and isPlain tells whether encodePlainData also preserves the value', () => {
     const options = { withBigInt: true, withDate: true, withMap: true, withSet: true, withNullPrototype: true }
     fc.assert(
       fc.property(fc.anything(options), (value) => {
@@ -40,7 +40,7 @@ describe('the encoding of application state', () => {
     )
   })
 
-  it("refuses a value that is nested too deeply for the log's parser", () => {
+  it('refuses a value that is nested too deeply for the parser of the state log', () => {
     const nested = (levels: number): unknown =>
       Array.from({ length: levels }).reduce((inner) => new Map([[1, inner]]), 0)
     expect(encodeState(decodePlainData(encodePlainData(nested(MAX_NESTING_DEPTH)))).flaw).toBeNull()
@@ -120,7 +120,7 @@ describe('a large application state', () => {
 })
 
 describe('the storage format of application state', () => {
-  it('a snapshot of release 0.2 that lacks the state can be read only with a recover function', () => {
+  it('if a snapshot from release 0.2 lacks the application state, reading the state requires a recover function', () => {
     const stored = [
       { part: 'host', event: { type: 'host-kept', name: 'jobs' } },
       { part: 'host', event: { type: 'host-recorded', name: 'jobs', event: 'later' } },
@@ -157,7 +157,7 @@ it.each([
   [{ migrate: 'later' }, /migrate is a string/],
   [{ previous: { initial: [], evolve: push } }, /previous has to have a lower version/],
   [{ initial: new URL('https://example.org') }, /initial: URL cannot be kept/],
-])('openManager rejects a decider that has %o', async (wrong, message) => {
+])('openManager rejects a state machine (decider) with the fields %o', async (wrong, message) => {
   await using bed = createTestbed()
   const jobs = { initial: [], decide: () => [], evolve: push, ...wrong }
   await expect(bed.openManager({ ...PLACE, state: { jobs } as never })).rejects.toThrow(message)

@@ -34,13 +34,13 @@ it.skipIf(!hasMemoryDirectory)('runWithSecrets returns the exit code or the sign
 })
 
 it.skipIf(!hasMemoryDirectory)(
-  'a secret whose name is not a valid file name is refused before anything starts',
+  'runWithSecrets refuses a secret whose name is not a valid file name, before the program starts',
   async () => {
     await expect(runWithSecrets({ '../x': 'a' }, ['/bin/true'])).rejects.toMatchObject({ code: 'REFERENCE_INVALID' })
   },
 )
 
-it('rejects a directory or an environment variable that contains a zero byte, without quoting the value', async () => {
+it('runWithSecrets rejects a directory path or an environment variable with a zero byte, and the error omits the value', async () => {
   const key = 'first\0half'
   for (const options of [{ cwd: key }, { env: { KEY: key } }, { env: { [key]: '' } }])
     await expect(runWithSecrets({}, ['true'], options)).rejects.toThrow(/^runWithSecrets: (?!.*first)/)
@@ -52,7 +52,7 @@ it('rejects a command that is a shell string instead of an array', async () => {
 })
 
 it.skipIf(!hasMemoryDirectory)(
-  'a program that is told to stop keeps its secrets during the grace period, and is then killed',
+  'a program that is asked to stop keeps its secrets during the grace period, and is killed when that period ends',
   async () => {
     const cwd = tempDir()
     const stopped = async (onTerm: string, stopGraceMs: number): Promise<void> => {

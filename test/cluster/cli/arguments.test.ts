@@ -59,7 +59,7 @@ describe('the command line', () => {
     expect(refusalCode(outcome)).toBe('MANAGER_NOT_RUNNING')
   })
 
-  it.each(COMMANDS)('accepts the options of "%s" before the command name, too', async (name, words) => {
+  it.each(COMMANDS)('also accepts the options of "%s" if they come before the command name', async (name, words) => {
     expect(refusalCode(await ask(...name.split(' '), '--json', '--data', tempDir(), ...words))).toBe(
       'MANAGER_NOT_RUNNING',
     )

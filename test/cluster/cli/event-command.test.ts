@@ -16,7 +16,7 @@ describe('the events command', () => {
     await sandbox[Symbol.asyncDispose]()
   })
 
-  it('prints the same events as the manager process, except for join tokens', async () => {
+  it('prints the same events that the manager process prints, but omits join tokens', async () => {
     const printed = manager.process.events.filter(({ event }) => event !== 'join-token')
     expect(printed.map(({ event }) => event)).toContain('ready')
     const lines = answerOf(await operate(['events', '--data', manager.data, '--json']), (text) => text)
@@ -28,7 +28,7 @@ describe('the events command', () => {
     expect(words.trimEnd().split('\n')).toHaveLength(told.length)
   })
 
-  it('exits without an error when the reader closes the output pipe', async () => {
+  it('exits without an error when the process that reads the output closes the pipe', async () => {
     const errors: string[] = []
     const stdout = new Writable({
       write: (_chunk, _encoding, done) => {

@@ -76,7 +76,7 @@ it('a worker joins with a JWT file that its tasks cannot read, and stays one nod
   expect(twice.stderr).toContain('--claim has the same name twice')
 })
 
-it('a JWT file is refused in a directory that tasks need, or if only its mode can keep them out', () => {
+it("a JWT file is refused if tasks need its directory, or if the file's mode is the only protection and lets tasks read the file", () => {
   const file = projectJwt('a.b.c')
   expect(listJwtDirectories(file, [])).toEqual([dirname(file)])
   expect(listJwtDirectories(file, [], dirname(file))).toEqual([])

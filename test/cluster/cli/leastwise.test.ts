@@ -56,7 +56,7 @@ describe('the help of leastwise', () => {
     expect((await shown('help', 'token')).trimEnd().split('\n')).toHaveLength(4)
   })
 
-  it('the help for manager, worker and restore lists exactly the options that each one accepts', async () => {
+  it('the help for the manager, worker and restore subcommands lists exactly the options that each subcommand accepts', async () => {
     const [{ managerOptions }, { workerOptions }, { restoreOptions }] = await Promise.all([
       import('../../../packages/cluster/src/cli/processes/run-manager.ts'),
       import('../../../packages/cluster/src/cli/processes/run-worker.ts'),
@@ -72,7 +72,7 @@ describe('the help of leastwise', () => {
     }
   })
 
-  it('leastwise-orchestrator help prints the same text whatever arguments follow', async () => {
+  it('"leastwise-orchestrator help" prints the same text regardless of further arguments', async () => {
     const former = answerOf(await operate(['help']), (text) => text)
     expect(former).toMatch(/^leastwise-orchestrator: a small orchestrator made of the Leastwise packages\n/)
     for (const words of [['--json'], ['token', 'create']])
@@ -108,7 +108,7 @@ describe('the help of leastwise', () => {
     expect(await usage('task', 'run', '--node', 'x', 'echo', 'hi')).toContain('put the command after --')
   })
 
-  it('the help of an operator subcommand describes either all of its options or none', async () => {
+  it('if the help of an operator subcommand describes any option, the help describes all options of that subcommand', async () => {
     const [{ formatHelp }, { operatorCommands }] = await Promise.all([
       import('../../../packages/cluster/src/cli/help/help-on.ts'),
       import('../../../packages/cluster/src/cli/commands/commands.ts'),
@@ -144,7 +144,7 @@ describe('event output of the leastwise CLI', () => {
     )
   })
 
-  it('leastwise-orchestrator prints times as raw numbers, unlike leastwise', () => {
+  it('the leastwise-orchestrator CLI prints times as raw numbers, unlike the leastwise CLI', () => {
     expect(formatEventLine(event, COMMAND_PROFILES['leastwise-orchestrator'])).toBe(
       '1970-01-01T00:00:00.000Z disconnected         nextRenewalAt=1803490791563.868 retryInMs=131045.744 count=2',
     )
@@ -249,7 +249,7 @@ describe('the leastwise CLI with a running manager', () => {
     expect(Object.keys(fields)).toEqual(['state', 'clusterId', 'nodeId', 'address', 'pid'])
   })
 
-  it('prints a message for an empty list, while leastwise-orchestrator prints the column headings', async () => {
+  it('for an empty list, the leastwise CLI prints a message and the leastwise-orchestrator CLI prints the column headings', async () => {
     const directory = join(tempDir(), 'manager')
     await using _manager = await openManager({ directory, listen: '127.0.0.1:0' })
     for (const [what, words] of [
@@ -272,7 +272,7 @@ describe('the leastwise CLI with a running manager', () => {
     expect(await shown('task', 'ls', '--filter', 'id=x', '--data', directory)).toBe('Nothing matches the filter.\n')
   })
 
-  it("prints a secret's details with readable times, while leastwise-orchestrator prints JSON", async () => {
+  it("the leastwise CLI prints a secret's details with readable times, and the leastwise-orchestrator CLI prints them as JSON", async () => {
     const directory = join(tempDir(), 'manager')
     await using manager = await openManager({ directory, listen: '127.0.0.1:0' })
     const { id } = await manager.secrets.create({ name: 'db', value: 'x', labels: { team: 'a' } })

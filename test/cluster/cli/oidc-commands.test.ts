@@ -8,7 +8,7 @@ import { tempDir } from '../../support/temp-dir.ts'
 import { until } from '../../support/until.ts'
 import { operate, withOptions } from '../support/operator-command.ts'
 
-it('the CLI gives a task a JWT and a certificate, and rotates and exports signing keys that a backup can restore', async () => {
+it('the CLI can request a JWT and a certificate for a task, and can rotate, export and restore the signing keys', async () => {
   const directory = tempDir()
   const [data, site] = [join(directory, 'manager'), join(directory, 'site')]
   const options = { listen: '127.0.0.1:0', trustDomain: 'prod.example', issuer: 'https://id.example' }

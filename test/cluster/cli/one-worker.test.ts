@@ -42,7 +42,7 @@ const bytesOf = (directory: string): number =>
     0,
   )
 
-it("a worker that keeps repeating a task status cannot fill the manager's log or disk", async () => {
+it("a worker cannot fill the manager's state log or disk by repeating a task status report", async () => {
   const task = await manager.call<TaskAnswer>('task/run', { node: worker.nodeId, command: ['sleep', '9'], secrets: [] })
   using link = openManagerLink(manager.address, { kind: 'identity', credentials: await credentialsOf(worker) })
   const session = link.dispatcher.session({ sessionId: '' })[Symbol.asyncIterator]()

@@ -53,7 +53,7 @@ const create = async (name: string, value: Uint8Array | string, ...more: readonl
   answerOf<SecretAnswer>(await manager.operate(['secret', 'create', name, ...more], value))
 
 describe('secret create', () => {
-  it('accepts values of 1 and 511,999 bytes, and refuses sizes outside that range', async () => {
+  it('accepts values of 1 to 511,999 bytes, and refuses other sizes', async () => {
     expect((await create('one-byte', 'x')).sizeBytes).toBe(1)
     expect((await create('largest', randomBytes(511_999))).sizeBytes).toBe(511_999)
     expect(await refused(['secret', 'create', 'empty'], '')).toBe('SECRET_VALUE_SIZE')
@@ -68,7 +68,7 @@ describe('secret create', () => {
     },
   )
 
-  it('refuses a name that already exists, ignoring case, and keeps the existing value', async () => {
+  it("refuses a name that matches an existing name case-insensitively, and keeps the existing secret's value", async () => {
     const first = await create('twice', 'first')
     expect(await refused(['secret', 'create', 'twice'], MARK)).toBe('SECRET_EXISTS')
     expect(await refused(['secret', 'create', 'TWICE'], MARK)).toBe('SECRET_EXISTS')
@@ -201,7 +201,7 @@ describe('join tokens', () => {
 })
 
 describe('the node subcommands', () => {
-  it('node renew gives a worker or the manager a new certificate', async () => {
+  it('"node renew" gives a worker or the manager a new certificate', async () => {
     const serials = async (): Promise<ReadonlyMap<string, string>> =>
       new Map((await manager.call<readonly NodeAnswer[]>('node/ls')).map(({ id, serial }) => [id, serial]))
     const before = await serials()
@@ -213,7 +213,7 @@ describe('the node subcommands', () => {
     expect(worker.process.events.some(({ event }) => event === 'session-lost')).toBe(false)
   })
 
-  it('node rm refuses to remove the manager that handles the request', async () => {
+  it('"node rm" refuses to remove the manager that handles the request', async () => {
     expect(await refused(['node', 'rm', manager.nodeId])).toBe('NODE_IS_THIS_MANAGER')
     expect(await refused(['node', 'rm', manager.nodeId.slice(0, 7)])).toBe('NODE_IS_THIS_MANAGER')
   })

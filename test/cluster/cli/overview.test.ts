@@ -36,7 +36,7 @@ const page = (cluster: OverviewAnswer): readonly string[] => {
   ).split('\n')
 }
 
-it('the overview of a cluster shows warnings first, and counts workers by zone and state', async () => {
+it('the cluster overview shows warnings first, and counts workers by zone and state', async () => {
   const start = Date.now()
   let now = start
   const store = await openStore(memoryLog())
@@ -121,7 +121,7 @@ it('the overview of a cluster shows warnings first, and counts workers by zone a
   expect(page(overview())[1]).toContain('the first certificate has ended')
 })
 
-it('the overview warns when the log is unreachable or certificate signing is delayed', async () => {
+it('the cluster overview warns if the state log is unreachable or certificate signing is delayed', async () => {
   const store = await openStore(memoryLog())
   const { orders, nodeId } = await createNewCluster(Date.now())
   await store.commit(() => orders)

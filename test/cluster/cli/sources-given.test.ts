@@ -11,7 +11,7 @@ const given = (...sources: readonly string[]): ReturnType<typeof readSourceFlags
   readSourceFlags({ options: { 'secret-source': sources }, positionals: [], rest: [] })
 
 describe('--secret-source', () => {
-  it('secret create --from reads the value from a directory source or a Vault source', async () => {
+  it('"secret create --from" reads the value from a directory source or a Vault source', async () => {
     const [directory, files] = [tempDir(), tempDir()]
     const vault = await mockVault(null)
     vault.secrets.set('db/prod', { password: 'crane' })

@@ -88,7 +88,7 @@ describe.concurrent('an unusable data directory', () => {
   it.each([
     ['manager', managerAt],
     ['worker', workerAt],
-  ] as const)('a %s refuses a data directory that other users can enter', async (_name, at) => {
+  ] as const)('a %s refuses a data directory that other users can access', async (_name, at) => {
     await using sandbox = new Sandbox()
     const data = sandbox.path('data')
     mkdirSync(data)
@@ -167,7 +167,7 @@ describe.concurrent('an unusable listen address', () => {
     expect(readdirSync(sandbox.directory)).toEqual([])
   })
 
-  it('a manager creates no cluster if nodes and operators are given the same address', async () => {
+  it('a manager creates no cluster if the listen addresses for nodes and for operators are the same', async () => {
     await using sandbox = new Sandbox()
     const port = await freePort()
     const words = managerAt(sandbox.path('data'), `127.0.0.1:${port}`)
@@ -265,7 +265,7 @@ describe.concurrent('a full disk', () => {
 })
 
 describe.concurrent('a worker that cannot start', () => {
-  it('a worker that fails on an unreadable key file leaves no files on tmpfs', async () => {
+  it('a worker leaves no files on tmpfs if the start fails because the key file is unreadable', async () => {
     await using sandbox = new Sandbox()
     const manager = await sandbox.manager()
     const { data, nodeId, process } = await sandbox.worker(manager, 'worker')

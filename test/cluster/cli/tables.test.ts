@@ -63,7 +63,7 @@ describe('node ls', () => {
     )
   })
 
-  it('leastwise-orchestrator node ls prints all nine columns', () => {
+  it('"leastwise-orchestrator node ls" prints all nine columns', () => {
     expect(cellsOf(formatNodes([node], forScripts))).toEqual([
       ['ID', 'ROLE', 'STATE', 'CERTIFICATE', 'VALID UNTIL', 'SERIAL', 'ZONE', 'HOST', 'LAST HEARD'],
       [node.id, 'worker', 'ready', 'issued', NOON_UTC, 'ab12', 'db', 'db-1', 'now'],
@@ -87,11 +87,11 @@ describe('task ls', () => {
     [{ nodeState: 'down' }, 'its node is down'],
     [{ message: 'the worker stops' }, 'the worker stops'],
     [{ state: 'rejected', message: 'x'.repeat(512) }, `${'x'.repeat(77)}...`],
-  ])('shows the reason for the state of a task with %j', (fields, reason) => {
+  ])('shows why a task is in its current state, for a task with the fields %j', (fields, reason) => {
     expect(cellsOf(formatTasks([{ ...task, ...fields }], forPeople))[1]?.at(-1)).toBe(reason)
   })
 
-  it('leastwise-orchestrator task ls keeps its own set of columns', () => {
+  it('"leastwise-orchestrator task ls" prints the columns ID, NODE, STATE, EXIT, SECRETS, CREATED and COMMAND', () => {
     expect(cellsOf(formatTasks([task], forScripts))).toEqual([
       ['ID', 'NODE', 'STATE', 'EXIT', 'SECRETS', 'CREATED', 'COMMAND'],
       [task.id, task.nodeId, 'running', '-', 'db', NOON_UTC, 'sleep 60'],

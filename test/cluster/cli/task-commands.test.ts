@@ -36,7 +36,7 @@ describe.skipIf(missing !== null)(`an operator${missing === null ? '' : ` (skipp
     return answerOf<TaskAnswer>(await askForData(task)).id
   }
 
-  it("task logs prints a task's stdout to stdout and its stderr to stderr, with control codes escaped", async () => {
+  it('"task logs" prints a task\'s stdout to stdout and the task\'s stderr to stderr, with control codes escaped', async () => {
     const id = await run('printf "a\\tb\\n\\033[31mred\\n"; echo wrong >&2; printf end')
     await manager.tasks.ended(id)
     const { code, stdout, stderr } = await ask(['task', 'logs', id])
@@ -52,7 +52,7 @@ describe.skipIf(missing !== null)(`an operator${missing === null ? '' : ` (skipp
     ])
   })
 
-  it('task run --secret-signal accepts only a signal that a program can handle', async () => {
+  it('"task run --secret-signal" accepts only a signal that a program can handle', async () => {
     const id = await run('true', '--secret-signal', 'HUP')
     expect(answerOf<TaskDetails>(await askForData(['task', 'inspect', id])).secretSignal).toBe('SIGHUP')
     const refused = await askForData(['task', 'run', '--zone', 'jobs', '--secret-signal', 'KILL', '--', 'true'])
@@ -61,7 +61,7 @@ describe.skipIf(missing !== null)(`an operator${missing === null ? '' : ` (skipp
     await expect(manager.tasks.create(handled)).rejects.toMatchObject({ code: 'TASK_INVALID' })
   })
 
-  it('task run --timeout stops a program at its time limit, and a repeated --key returns the existing task', async () => {
+  it('"task run" stops the program after --timeout, and returns the existing task if the same --key is used again', async () => {
     const options = ['--timeout', '1s', '--key', 'nightly']
     const id = await run('sleep 600', ...options)
     const again = await ask(['task', 'run', '--zone', 'jobs', '--wait', ...options, '--', '/bin/sh', '-c', 'sleep 600'])
@@ -71,7 +71,7 @@ describe.skipIf(missing !== null)(`an operator${missing === null ? '' : ` (skipp
     expect(refusalCode(await askForData(['task', 'run', ...options, '--', 'true']))).toBe('TASK_KEY_IN_USE')
   })
 
-  it('task run --handler runs a named handler, and node drain blocks new tasks until node undrain', async () => {
+  it('"task run --handler" runs a named handler, except between "node drain" and "node undrain"', async () => {
     const human = async (...args: readonly string[]) =>
       (await operate([...args, '--data', join(directory, 'manager')], '', 'leastwise')).stdout
     node.run<{ readonly code: number }>('exit', ({ spec }) => ({ exitCode: spec.code }))
@@ -90,13 +90,13 @@ describe.skipIf(missing !== null)(`an operator${missing === null ? '' : ` (skipp
     expect(await human('node', 'ls')).not.toContain('drained')
   })
 
-  it('task logs --follow prints output until the task ends, and fails for an unknown task', async () => {
+  it('"task logs --follow" prints output until the task ends, and fails for an unknown task', async () => {
     const id = await run('for n in 1 2 3; do echo $n; sleep 0.1; done')
     expect(answerOf(await ask(['task', 'logs', id, '--follow']), (text) => text)).toBe('1\n2\n3\n')
     expect(refusalCode(await askForData(['task', 'logs', 'unknown']))).toBe('NOT_FOUND')
   })
 
-  it('task inspect shows the details of a task, including why the task failed or was refused', async () => {
+  it('"task inspect" shows the details of a task, including why the task failed or was refused', async () => {
     const failed = await run('exit 7')
     await manager.tasks.ended(failed)
     const details = answerOf<TaskDetails>(await askForData(['task', 'inspect', failed.slice(0, 8)]))
@@ -126,7 +126,7 @@ describe.skipIf(missing !== null)(`an operator${missing === null ? '' : ` (skipp
       expect(refusalCode(await askForData(['task', 'inspect', id]))).toBe('NOT_FOUND')
   })
 
-  it("task ls and task inspect show a task's host, its service and the reason for its state", async () => {
+  it('"task ls" and "task inspect" show a task\'s host, the task\'s service, and why the task is in its current state', async () => {
     const id = await run('exit 3', '--service', 'shop')
     await manager.tasks.ended(id)
     const shown = async (...args: readonly string[]): Promise<string> =>
@@ -150,7 +150,7 @@ describe.skipIf(missing !== null)(`an operator${missing === null ? '' : ` (skipp
     }
   })
 
-  it('--zone limits a secret to a zone, and runs a task in a zone', async () => {
+  it('the --zone flag sets the zone in which a secret may be used or a task runs', async () => {
     answerOf(await askForData(['secret', 'create', 'inner', '--zone', 'other'], 'value'))
     answerOf(await askForData(['secret', 'create', 'own', '--zone', 'jobs'], 'value'))
     const id = await run('wc -c <"$LEASTWISE_SECRETS_DIR/own"', '--secret', 'source=own')

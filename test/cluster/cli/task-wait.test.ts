@@ -80,7 +80,7 @@ describe.skipIf(missing !== null)(`task run --wait${missing === null ? '' : ` (s
   const taskOf = async (script: string): Promise<string> =>
     await until('the task', () => manager.tasks.list().find(({ command }) => command[2] === script)?.id ?? null)
 
-  it("task run --wait forwards the task's stdout and stderr, and exits with the task's exit code", async () => {
+  it('"task run --wait" forwards the task\'s stdout and stderr, and exits with the task\'s exit code', async () => {
     await manager.secrets.create({ name: 'db-password', value: 'correct horse' })
     const script = 'echo one; echo two >&2; wc -c <"$LEASTWISE_SECRETS_DIR/db-password"; printf end; exit 7'
     const { code, stdout, stderr } = await wait(node.id, script, '--secret', 'db-password')
@@ -88,13 +88,13 @@ describe.skipIf(missing !== null)(`task run --wait${missing === null ? '' : ` (s
     expect(await wait(node.id, 'true')).toMatchObject({ code: 0, stdout: '', stderr: '' })
   })
 
-  it('task run --wait prints an output line of any length unchanged', async () => {
+  it('"task run --wait" does not alter an output line, however long the line is', async () => {
     const { code, stdout } = await wait(node.id, "head -c 40000 /dev/zero | tr '\\0' x")
     expect(code).toBe(0)
     expect(stdout).toBe('x'.repeat(40_000))
   })
 
-  it('task run --wait prints the reason and exits with code 1 if the task is removed', async () => {
+  it('if the task is removed, "task run --wait" prints the reason and exits with code 1', async () => {
     const removed = wait(node.id, 'exec sleep 61')
     const id = await taskOf('exec sleep 61')
     await until('it runs', () => manager.tasks.list().some((task) => task.id === id && task.state === 'running'))
@@ -105,7 +105,7 @@ describe.skipIf(missing !== null)(`task run --wait${missing === null ? '' : ` (s
     })
   })
 
-  it('task run --wait reports a disconnected node, and prints the result after the node reconnects', async () => {
+  it('"task run --wait" reports a disconnected node, and prints the task\'s result after the node reconnects', async () => {
     const other = await joined('away')
     await other.close()
     await until('the node is away', () => !isNode(other.id, 'ready'))
@@ -128,7 +128,7 @@ describe.skipIf(missing !== null)(`task run --wait${missing === null ? '' : ` (s
     })
   })
 
-  it('task run --wait reports a node that is lost while the task runs, and keeps waiting for the result', async () => {
+  it('if the node is marked as lost while the task runs, "task run --wait" reports the loss and keeps waiting for the result', async () => {
     const { other, cut } = await joinedUntilCut('lost')
     const printed = { stdout: '', stderr: '' }
     const recorder = (name: keyof typeof printed): PassThrough =>
@@ -153,7 +153,7 @@ describe.skipIf(missing !== null)(`task run --wait${missing === null ? '' : ` (s
     expect(printed.stderr).toContain(`leastwise: the task ${id} ended as failed: ${message}`)
   })
 
-  it("task run --wait prints the reason and exits with code 1 if the task's lost node is removed", async () => {
+  it('if the task\'s node is marked as lost and then removed, "task run --wait" prints the reason and exits with code 1', async () => {
     const { other, cut } = await joinedUntilCut('gone')
     const script = 'sleep 63'
     const waiting = wait(other.id, script)
@@ -168,7 +168,7 @@ describe.skipIf(missing !== null)(`task run --wait${missing === null ? '' : ` (s
   })
 })
 
-it('task run --wait reports a node that disconnects before accepting the task', async () => {
+it('"task run --wait" reports a node that disconnects before accepting the task', async () => {
   const run = { type: 'run', id: 't1', nodeId: 'n1', command: ['true'], secrets: [], now: 1 } as const
   const tasks = tasksPart.decide(tasksPart.initial, run).reduce(tasksPart.evolve, tasksPart.initial)
   const state = { ...emptyCluster, tasks }
@@ -196,7 +196,7 @@ it('task run --wait reports a node that disconnects before accepting the task', 
   await expect(parts.next()).rejects.toThrow()
 })
 
-it('reasonFor describes each way in which a task can wait or end', () => {
+it('reasonFor returns a description for each reason why a task waits or ends', () => {
   const reasonOf = (task: Partial<TaskWithNodeState>): string =>
     describeTaskState({
       ...{ id: 't1', nodeId: 'n1', command: ['x'], secrets: [], state: 'assigned', exitCode: null, message: '' },
@@ -223,40 +223,43 @@ it('reasonFor describes each way in which a task can wait or end', () => {
 it.each([
   ['an engine that never closes the stream', 1],
   ['a node that sends nothing for some seconds', 0],
-])("following a task's output returns all lines and then ends, even with %s", async (_node, followedLines) => {
-  const task = { id: 't1', nodeId: 'n1' }
-  const tasks = [
-    { type: 'run', ...task, command: ['true'], secrets: [], now: 1 } as const,
-    { type: 'report', ...task, state: 'complete', exitCode: 0, message: '', now: 2 } as const,
-  ].reduce((list, command) => tasksPart.decide(list, command).reduce(tasksPart.evolve, list), tasksPart.initial)
-  const state = { ...emptyCluster, tasks }
-  const store = {
-    state: () => state,
-    follow: createFollowFunction(() => state, new Set()),
-  }
-  const read: LogBroker['read'] = async function* (_task, { follow = false, since = 0, signal }) {
-    if (since <= 1 && (!follow || followedLines > 0))
-      yield { taskId: 't1', stream: 'stdout', at: 1, data: Buffer.from('hello\n') }
-    if (!follow) return
-    await once(signal, 'abort')
-    signal.throwIfAborted()
-  }
-  const { signal } = new AbortController()
-  const lines: string[] = []
-  for await (const { text } of readTaskLines({ store, logs: { read } }, 't1', { follow: true, signal }))
-    lines.push(text)
-  expect(lines).toEqual(['hello\n'])
-  const parts: unknown[] = []
-  for await (const part of followTaskUntilEnd(
-    { store, logs: { read }, now: () => 3, answerOf: toTaskAnswer },
-    't1',
-    signal,
-  ))
-    parts.push(part)
-  expect(parts).toMatchObject([{ text: 'hello\n' }, { hasEnded: true }])
-})
+])(
+  "a stream that follows a task's output yields all lines and then ends, even with %s",
+  async (_node, followedLines) => {
+    const task = { id: 't1', nodeId: 'n1' }
+    const tasks = [
+      { type: 'run', ...task, command: ['true'], secrets: [], now: 1 } as const,
+      { type: 'report', ...task, state: 'complete', exitCode: 0, message: '', now: 2 } as const,
+    ].reduce((list, command) => tasksPart.decide(list, command).reduce(tasksPart.evolve, list), tasksPart.initial)
+    const state = { ...emptyCluster, tasks }
+    const store = {
+      state: () => state,
+      follow: createFollowFunction(() => state, new Set()),
+    }
+    const read: LogBroker['read'] = async function* (_task, { follow = false, since = 0, signal }) {
+      if (since <= 1 && (!follow || followedLines > 0))
+        yield { taskId: 't1', stream: 'stdout', at: 1, data: Buffer.from('hello\n') }
+      if (!follow) return
+      await once(signal, 'abort')
+      signal.throwIfAborted()
+    }
+    const { signal } = new AbortController()
+    const lines: string[] = []
+    for await (const { text } of readTaskLines({ store, logs: { read } }, 't1', { follow: true, signal }))
+      lines.push(text)
+    expect(lines).toEqual(['hello\n'])
+    const parts: unknown[] = []
+    for await (const part of followTaskUntilEnd(
+      { store, logs: { read }, now: () => 3, answerOf: toTaskAnswer },
+      't1',
+      signal,
+    ))
+      parts.push(part)
+    expect(parts).toMatchObject([{ text: 'hello\n' }, { hasEnded: true }])
+  },
+)
 
-it('task run --wait prints the reason and exits with code 1 if the worker refuses the task', async () => {
+it('if the worker refuses the task, "task run --wait" prints the reason and exits with code 1', async () => {
   const task = { id: 't1', nodeId: 'n1' }
   let tasks = tasksPart.initial
   for (const command of [

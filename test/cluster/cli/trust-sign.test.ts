@@ -25,7 +25,7 @@ async function initTrust(): Promise<string> {
 }
 
 describe('trust sign and trust ls', () => {
-  it('trust sign accepts the flags of task run, and trust ls lists the signed work with those flags', async () => {
+  it('"trust sign" accepts the flags of "task run", and "trust ls" shows those flags for each signed task definition', async () => {
     const [directory, { host }] = [await initTrust(), await startRegistry({ 10: manifestOf(10) })]
     expect(await trust('ls', directory)).toBe('Nothing is signed.\n')
     const template = join(tempDir(), 'shop.env')
@@ -73,7 +73,7 @@ describe('trust sign and trust ls', () => {
     expect(await listed(directory)).toHaveLength(2)
   })
 
-  it('trust sign refuses an invalid task definition, and publishes nothing', async () => {
+  it('"trust sign" refuses an invalid task definition, and publishes nothing', async () => {
     const directory = await initTrust()
     for (const [code, line] of [
       ['USAGE', '--secret db'],
@@ -94,7 +94,7 @@ describe('trust sign and trust ls', () => {
 })
 
 it.skipIf(tmpfsMissing() !== null)(
-  'a refused task runs after the suggested "trust sign" command, and gets no new secret values after "trust revoke"',
+  'a refused task can run after an operator runs the suggested "trust sign" command, and gets no new secret values after "trust revoke"',
   async () => {
     const [directory, home] = [await initTrust(), tempDir()]
     const manager = await openManager({ directory: join(home, 'manager'), listen: '127.0.0.1:0' })

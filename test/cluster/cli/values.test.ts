@@ -101,7 +101,7 @@ describe('addresses', () => {
     expect(() => parseAddress(words)).toThrowCode('ADDRESS_INVALID')
   })
 
-  it('any string either parses or fails with ADDRESS_INVALID, and the error never quotes the string', () => {
+  it('every string is either parsed or refused with ADDRESS_INVALID, and the error never quotes the string', () => {
     fc.assert(
       fc.property(fc.string({ unit: 'binary', minLength: 6 }), (words) => {
         try {
@@ -184,7 +184,7 @@ describe('toPublicError', () => {
       code: 'ERR_INVALID_ARG_VALUE',
     }),
     null,
-  ])('reports any other thrown value as INTERNAL, without its message: %s', (thrown) => {
+  ])('reports a thrown value that is not a Leastwise error as INTERNAL, and omits the message: %s', (thrown) => {
     expect(toPublicError(thrown)).toMatchObject({ code: 'INTERNAL' })
     expect(JSON.stringify(toPublicError(thrown))).not.toContain('MARKED')
   })

@@ -83,7 +83,7 @@ it('every operation has a unique path', () => {
 describe.each(operations)('the operation $path', (operation) => {
   const { path, method } = operation
 
-  it('the operation is documented, and has a manager method and a client method unless it is exempt', () => {
+  it('the operation is documented and, unless it is listed as an exception, has a manager method and a client method', () => {
     if (typeof method !== 'string') expect(method.reason).not.toBe('')
     else {
       expect(methodOf(client, method)).toBeTypeOf('function')

@@ -33,7 +33,7 @@ describe('a stream of events', () => {
     expect(seen).toEqual([told(1), told(2), told(3)])
   })
 
-  it('tells a slow reader how many events it missed, instead of buffering more events', async () => {
+  it('tells a slow consumer how many events were dropped, instead of buffering more events', async () => {
     const stream = createEventStream<Told>('node')
     stream.announce(told(0))
     const slow = stream.read()
@@ -72,7 +72,7 @@ describe('a stream of events', () => {
     expect((await reader.next()).value).toMatchObject(told(11))
   })
 
-  it('a read rejects with the reason of its abort signal, and an unknown option is refused', async () => {
+  it('a read rejects with the abort reason when its signal fires, and the stream refuses an unknown option', async () => {
     const stream = createEventStream<Told>('node')
     const stop = new AbortController()
     const next = stream.read({ signal: stop.signal }).next()
@@ -81,7 +81,7 @@ describe('a stream of events', () => {
     expect(() => stream.read({ follow: true } as never)).toThrow(/no option "follow"/)
   })
 
-  it("publishes on a diagnostics channel, and reports a listener's error as an uncaught exception", async () => {
+  it("publishes events on a diagnostics channel, and reports a listener's error as an uncaught exception", async () => {
     const heard: unknown[] = []
     const listen = (event: unknown): void => {
       heard.push(event)

@@ -33,7 +33,7 @@ function ringsOf(node: Node) {
 const numbersOf = (ring: NetworkKeys | undefined) => [ring?.current.number, [...(ring?.keys.keys() ?? [])]]
 
 describe('network keys', () => {
-  it('all nodes get the same network keys, and old and new keys overlap at a rotation', async () => {
+  it('all nodes get the same network keys, and hold both old and new keys during a rotation', async () => {
     const { bed, manager, options, join } = await cluster()
     await using _ = bed
     const [one, other] = [ringsOf(await join('one')), ringsOf(await join('other'))]

@@ -71,7 +71,7 @@ async function openOnDisk() {
 
 const keyIn = (der: Uint8Array): KeyObject => createPrivateKey({ key: Buffer.from(der), format: 'der', type: 'pkcs8' })
 
-describe('the validity period of a request proof', () => {
+describe('the validity period of a DPoP request proof', () => {
   it('a proof expires after one minute', async () => {
     const { testbed, agent, verdicts } = await openCluster()
     const [early, late] = [await proveRequest(agent), await proveRequest(agent)]
@@ -94,7 +94,7 @@ describe('the validity period of a request proof', () => {
     for (const verifier of restarted) expect(await verdictOf(verifier, (await proveRequest(agent))())).toBe(agent.id)
   })
 
-  it('a node rejects proofs with PROOF_TIME_UNKNOWN if it has not reached a manager since its start', async () => {
+  it('a node rejects proofs with PROOF_TIME_UNKNOWN until the node has reached a manager for the first time after startup', async () => {
     const { testbed, openAt, manager, service, agent } = await openCluster()
     await service.close()
     await manager.close()
@@ -103,7 +103,7 @@ describe('the validity period of a request proof', () => {
     expect(await verdict).toBe('PROOF_TIME_UNKNOWN')
   })
 
-  it('a verifier waits until the timestamp of a proof that is dated slightly in the future', async () => {
+  it("if a proof's timestamp is slightly in the future, the verifier waits until that time and then accepts the proof", async () => {
     const { manager, agent, forge } = await openOnDisk()
     const at = Date.now() + 300
     expect(await verdictOf(manager, requestWith(await forge({}, { iat: at / 1000 })))).toBe(agent.id)
@@ -111,7 +111,7 @@ describe('the validity period of a request proof', () => {
     expect(await verdictOf(manager, requestWith(await forge({}, { iat: at / 1000 + 59 })))).toBe('PROOF_EXPIRED')
   })
 
-  it("nodes use the manager's time, so proofs work even if their clocks are five minutes off", async () => {
+  it("nodes use the manager's time, so proofs are accepted even if the nodes' clocks are wrong by five minutes", async () => {
     const { manager, joinWith } = await openOnDisk()
     const openOff = (ms: number): typeof openNode => {
       const clock = { now: () => Date.now() + ms, sleep: systemClock.sleep }
@@ -125,7 +125,7 @@ describe('the validity period of a request proof', () => {
   })
 })
 
-describe('request proofs after changes in the cluster', () => {
+describe('DPoP request proofs after changes in the cluster', () => {
   it("evicting a node immediately invalidates that node's proofs and aborts peer.signal", async () => {
     const { manager, agent, verdicts, signals } = await openCluster()
     const [late, accepted] = [await proveRequest(agent), (await proveRequest(agent))()]
@@ -141,7 +141,7 @@ describe('request proofs after changes in the cluster', () => {
     await expect(proveRequest(agent)).rejects.toMatchObject({ code: 'NODE_EVICTED' })
   })
 
-  it('a manager reads the newest log entries before it rejects a proof from an unknown node', async () => {
+  it('a manager reads the newest entries of the state log before rejecting a proof from an unknown node', async () => {
     const { manager, agent } = await openCluster()
     const { roots } = parseTrustBundle(Buffer.from(manager.trustBundle))
     const trust = { roots, clusterId: parseClusterId(manager.clusterId), verifier: systemVerifier }
@@ -195,7 +195,7 @@ describe('request proofs after changes in the cluster', () => {
     expect(open.map(({ aborted }) => aborted)).toEqual([true, true])
   })
 
-  it('after a renewal and its grace period, a proof that is signed with the old key is rejected', async () => {
+  it('after a certificate renewal and the following grace period, a proof that is signed with the old key is rejected', async () => {
     const { manager, agent, forge } = await openOnDisk()
     expect(await verdictOf(manager, requestWith(await forge({})))).toBe(agent.id)
     const [former] = await chainOf(agent)
@@ -262,7 +262,7 @@ describe('request proofs after changes in the cluster', () => {
   })
 })
 
-describe('the format of a request proof', () => {
+describe('the format of a DPoP request proof', () => {
   it('a proof is a standard DPoP JWT that another JOSE library can verify', async () => {
     const { agent } = await openCluster()
     const proof = await proofOf(agent)

@@ -5,7 +5,7 @@ import { createReplayGuard } from '../../../packages/cluster/src/node-to-node/pr
 
 const SMALL = { share: 4, leastShare: 2, total: 12 }
 
-describe('the replay cache for request proofs', () => {
+describe('the replay cache for DPoP request proofs', () => {
   it('never accepts a proof twice, even after entries are dropped or the clock jumps', () => {
     const step = fc.record({ node: fc.nat(3), proof: fc.nat(25), moveMs: fc.integer({ min: -40_000, max: 70_000 }) })
     fc.assert(

@@ -129,7 +129,7 @@ describe.skipIf(!existsSync('/dev/shm'))('connections between services', () => {
     for (const { ask } of lines) expect(await ask()).toBe('ok')
   })
 
-  it('revoking a key by autolock or by a role change closes the open connections and emits an event', async () => {
+  it('when autolock or a role change revokes a key, the open connections are closed and an event is emitted', async () => {
     const { api, web, hub, manager, order, refusals } = await openCluster()
     const ofManager = await holdAll(await openLines(hub, api, { onlyNodes: true }))
     await manager.autolock.on({ unlockKey: createUnlockKey() })
@@ -145,7 +145,7 @@ describe.skipIf(!existsSync('/dev/shm'))('connections between services', () => {
     expect(await bystander.answers()).toEqual(['ok', 'ok', 'ok', 'ok'])
   })
 
-  it('an eviction closes all connections to and from the evicted node, and its peers emit an event', async () => {
+  it("an eviction closes all connections to and from the evicted node, and the node's peers emit an event", async () => {
     const { api, web, manager, refusals } = await openCluster()
     const lines = [...(await openLines(web, api)), ...(await openLines(api, web, { onlyNodes: true }))]
     const held = await holdAll(lines)

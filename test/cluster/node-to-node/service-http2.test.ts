@@ -110,7 +110,7 @@ describe('services between nodes over HTTP/2', () => {
     expect(callers).toEqual([])
   })
 
-  it('in a gRPC service, the peer of an admitted client without a certificate is null', async () => {
+  it('a gRPC service sees null as the peer identity of an admitted client that has no certificate', async () => {
     const { target, callers } = await serveGrpc(() => true)
     const trust = grpc.credentials.createSsl(Buffer.from(manager.trustBundle))
     const stranger = new grpc.Client(target, trust, { 'grpc.ssl_target_name_override': 'swarm-worker' })

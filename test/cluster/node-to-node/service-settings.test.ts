@@ -98,7 +98,7 @@ describe('tls.agent compared with https.Agent', () => {
       host,
     ],
     ['timeout', { path: '/never', timeout: 300 }, 'ECONNRESET'],
-  ])("applies the request's option for the %s like https.Agent", async (_, options, seen) => {
+  ])('applies the per-request option for the %s in the same way as https.Agent', async (_, options, seen) => {
     const { port } = await serve()
     expect(await sideBySide(async (agent) => await ask({ ...options, port, agent }))).toContain(seen)
   })
@@ -216,7 +216,7 @@ describe('the TLS options of a server passed to tls.serve', () => {
     },
   )
 
-  it('the server keeps its TLS options when it is closed and passed to tls.serve again', async () => {
+  it('a server keeps its TLS options after the server is closed and passed to tls.serve again', async () => {
     const { server } = await serve({ minVersion: 'TLSv1.3' })
     await once(server.close(), 'close')
     api.tls.serve(server, { admit: () => true })
@@ -242,7 +242,7 @@ describe.each<[string, () => unknown]>([
     expect(refusals).toMatchObject([{ code: 'PEER_NOT_ADMITTED', peer: { nodeId: web.id } }])
   })
 
-  it('a hotTls server or client refuses the peer, even if the peer is a manager', async () => {
+  it('a server or client that uses hotTls refuses the peer, even if the peer is a manager', async () => {
     const identity = identityOf(await (await testCluster()).issue({ role: 'manager' }))
     const [open, strict] = [hotTls(identity), hotTls(identity, { admit })]
     const portOf = async (hot: typeof open): Promise<number> => {

@@ -135,7 +135,7 @@ describe.skipIf(!existsSync('/dev/shm'))('services between the nodes of a cluste
     expect([...forgotten.heard, ...promising.heard, ...truthy.heard]).toEqual([])
   })
 
-  it('tls.serve throws if the server is already being served, and must be called again after the server is closed', async () => {
+  it('tls.serve throws if it is called twice for the same open server, and must be called again after the server is closed', async () => {
     const { port, server, heard } = await serve(() => true)
     expect(() => {
       api.tls.serve(server, { admit: () => true })
@@ -194,7 +194,7 @@ describe.skipIf(!existsSync('/dev/shm'))('services between the nodes of a cluste
     }
   })
 
-  it('a service closes the connection of an evicted node, reports the eviction, and refuses new connections from that node', async () => {
+  it('a service closes the connection of an evicted node, reports the eviction, and refuses new connections from the evicted node', async () => {
     const { port, refusals } = await serve(() => true)
     const leaving = await joinAs(manager, 'leaving', 'web')
     expect(JSON.parse(await ask(leaving, port))).toMatchObject({ nodeId: leaving.id })
@@ -285,7 +285,7 @@ describe.skipIf(!existsSync('/dev/shm'))('services between the nodes of a cluste
     expect(told).toEqual(expected.map(({ peer, code }) => ({ event: 'peer-refused', code, from: address, ...peer })))
   })
 
-  it('a token with an invalid zone name, or with a zone for a manager, is refused', async () => {
+  it('creating a join token is refused if the zone name is invalid, or if a manager token names a zone', async () => {
     await expect(manager.tokens.create({ role: 'worker', zone: 'Not A Zone' })).rejects.toMatchObject({
       code: 'ZONE_MALFORMED',
     })

@@ -40,7 +40,7 @@ describe.skipIf(missing !== null)(`zones${missing === null ? '' : ` (skipped: ${
     return node
   }
 
-  it("a task for a zone goes to the zone's ready node with the fewest tasks, and is refused if no node is ready", async () => {
+  it('a task for a zone is assigned to the ready node with the fewest tasks in that zone, and is refused if no node is ready', async () => {
     const sleep = { zone: 'busy', command: ['/bin/sleep', '60'] }
     await expect(manager.tasks.create(sleep)).rejects.toMatchObject({ code: 'NO_NODE_READY' })
     await using _elsewhere = await joined('elsewhere', 'other')
@@ -61,7 +61,7 @@ describe.skipIf(missing !== null)(`zones${missing === null ? '' : ` (skipped: ${
     await expect(manager.tasks.create(sleep)).rejects.toMatchObject({ code: 'NO_NODE_READY' })
   })
 
-  it('a secret for a zone is readable by a task inside the zone, and refused to a task outside', async () => {
+  it('a secret that is restricted to a zone is given to tasks in that zone, and refused to tasks in other zones', async () => {
     await using inside = await joined('inside', 'inner')
     await using outside = await joined('outside', 'outer')
     await using without = await joined('without')
@@ -94,7 +94,7 @@ describe.skipIf(missing !== null)(`zones${missing === null ? '' : ` (skipped: ${
     expect(await manager.tasks.create(task)).toMatchObject({ nodeId: own.id })
   })
 
-  it('a secret that is limited to a zone and a service is refused to other tasks', async () => {
+  it('a secret that is restricted to a zone and a service is refused to tasks of other zones or services', async () => {
     await using node = await joined('billing', 'inner')
     await manager.secrets.create({ name: 'card-key', value: 'card', zone: ['inner', 'core'], service: 'billing' })
     const task = { nodeId: node.id, command: ['/bin/true'], secrets: { key: 'card-key' } }
@@ -163,7 +163,7 @@ describe.skipIf(missing !== null)(`zones${missing === null ? '' : ` (skipped: ${
     await running
   })
 
-  it('an invalid zone name is refused, and so is a task that names both a zone and a node', async () => {
+  it('the manager refuses an invalid zone name, and refuses a task that names both a zone and a node', async () => {
     const command = ['/bin/true']
     await expect(manager.tasks.create({ command, nodeId: 'x', zone: 'y' })).rejects.toMatchObject({ code: 'USAGE' })
     await expect(manager.tasks.create({ command, zone: 'Not A Zone' })).rejects.toMatchObject({

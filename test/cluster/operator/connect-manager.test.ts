@@ -100,7 +100,7 @@ describe.each(['directory', 'identity'] as const)('a client that connects by %s'
   })
 })
 
-it('a remote operator cannot write a backup, and is refused after being removed', async () => {
+it('a remote operator cannot write a backup, and a removed operator is refused', async () => {
   const { root, manager, connect } = await openCluster()
   const client = await connect('identity')
   await client.autolock.on({ unlockKey: createUnlockKey() })
@@ -128,7 +128,7 @@ it('a list method throws for an undefined or empty filter value, instead of retu
     expect(() => manager.nodes.list(filter as never)).toThrow(/^nodes.list: |the filter state takes/)
 })
 
-it('an application can back up a manager, restore it, and unlock it through a client', async () => {
+it('an application can back up and restore a manager, and can unlock the restored manager through a client', async () => {
   const { root, manager } = await openCluster()
   const [unlockKey, file, directory] = [createUnlockKey(), join(root, 'backup'), join(root, 'restored')]
   await expect(manager.backup(file)).rejects.toThrowCode('NOT_LOCKED')
@@ -215,7 +215,7 @@ it("root.rotated resolves for a remote operator, although the rotation invalidat
   await expect(client.secrets.list()).rejects.toThrow()
 })
 
-it('a remote client can have at most 48 waiting requests, and they fail when the operator is removed', async () => {
+it('a remote client can have at most 48 waiting requests, and those requests fail when the operator is removed', async () => {
   const { manager, connect, joinWorker } = await openCluster()
   const [client] = [await connect('identity'), await joinWorker()]
   const { id } = await client.tasks.create({ spec: 1, service: 'shop' }, { readyWithinMs: 20_000 })

@@ -44,12 +44,12 @@ describe('planService', () => {
     expect(plan(3, { nodes })).toMatchObject({ said: 'start 1c', lacksNode: true })
   })
 
-  it('a second copy waits for a node that is expected soon, instead of starting on the node of the first copy', () => {
+  it('a second copy waits for a node that is expected to connect soon, instead of starting on the same node as the first copy', () => {
     const nodes = [node('a', { revisions: [], isExpected: true }), node('b')]
     expect(plan(2, { nodes })).toMatchObject({ said: 'start 1b', lacksNode: false })
   })
 
-  it('a failed copy restarts at once, and further failures double the restart delay up to five minutes', () => {
+  it('a failed copy restarts immediately, and further failures double the restart delay up to five minutes', () => {
     const pauses = [1, 2, 3, 4, 11, 12].map((failures) => {
       const failed = copy(1, 'a', { state: 'waiting', endedAt: NOW, failedOn: Array<string>(failures).fill('a') })
       return (plan(1, { copies: [failed] }).wakeAt ?? NOW) - NOW
@@ -57,7 +57,7 @@ describe('planService', () => {
     expect(pauses).toEqual([0, 1000, 2000, 4000, 300_000, 300_000])
   })
 
-  it("a copy's failure count resets after five minutes of running, and an end time in the future does not delay a restart", () => {
+  it("a copy's failure count resets after the copy has run for five minutes, and a recorded end time in the future does not delay a restart", () => {
     const failed = copy(1, 'a', { state: 'failed', startedAt: NOW - 300_000, endedAt: NOW, failedOn: ['a', 'a'] })
     expect(plan(1, { copies: [failed] }).steps).toMatchObject([{ type: 'wait', copy: { failedOn: ['a'] } }])
     expect(plan(1, { copies: [{ ...failed, state: 'waiting', endedAt: NOW + 3_600_000 }] }).said).toBe('start 1a')
@@ -70,7 +70,7 @@ describe('planService', () => {
     expect([after(['b', 'b']), after(['b', 'b', 'b'])]).toEqual(['start 1b', 'start 1a'])
   })
 
-  it('a copy on a lost node is given up only if another node can run a replacement', () => {
+  it('a copy on a node that is marked as lost is replaced only if another node can run the replacement', () => {
     const copies = [copy(1, 'a')]
     expect(plan(1, { copies, nodes: [node('a', { state: 'away' }), node('b')] }).said).toBe('')
     expect(plan(1, { copies, nodes: [node('a', { state: 'lost' })] }).said).toBe('')
@@ -83,7 +83,7 @@ describe('planService', () => {
     expect(plan(2, { nodes, copies: [copy(1, 'b', { state: 'starting' }), copy(2, 'a')] }).said).toBe('')
   })
 
-  it('a drain stops no copy on an absent node, and none while a moved copy is unproven or no node has room', () => {
+  it('a drain stops no copy while the drained node is offline, a moved copy is still being monitored, or no other node has free capacity', () => {
     const drained = node('a', { isDrained: true })
     const copies = [copy(1, 'a'), copy(2, 'a')]
     expect(plan(2, { copies, nodes: [{ ...drained, state: 'away' }, node('b')] }).said).toBe('')
@@ -95,7 +95,7 @@ describe('planService', () => {
     expect([after({ startedAt: NOW }), after(failing), after({})]).toEqual(['', '', 'stop 2a'])
   })
 
-  it('a new copy counts as monitored only while its node is connected', () => {
+  it("only the time in which a new copy's node is connected counts toward monitorMs", () => {
     const copies = [copy(1, 'a', { revision: 2 }), copy(2, 'b')]
     const beside = (more: Partial<ServiceNode>) =>
       plan(2, { update: 'running', copies, nodes: [node('a', more), node('b')] }, 2)
@@ -105,13 +105,13 @@ describe('planService', () => {
     expect(plan(1, { copies: [copy(1, 'a')], nodes: [node('a', { readySince: NOW })] }).isSettled).toBe(true)
   })
 
-  it('an update on nodes with waiting tasks leaves at most one copy without a place', () => {
+  it('if all nodes are at their task limit, an update stops an old copy only while no other copy is waiting for a node', () => {
     const actual = { update: 'running', nodes: [node('a', { room: 0 }), node('b', { room: -1 })] } as const
     expect(plan(1, { ...actual, copies: [copy(2, 'b')] }, 2).said).toBe('stop 2b')
     expect(plan(2, { ...actual, copies: [copy(1, 'a', { state: 'waiting' }), copy(2, 'b')] }, 2).said).toBe('')
   })
 
-  it('after a stopped update, added copies get the old revision, and a drain still moves the old copies', () => {
+  it('after an update has stopped, additional copies use the old revision, and draining a node still moves copies of the old revision', () => {
     const copies = [copy(1, 'b', { revision: 2, startedAt: NOW }), copy(2, 'a')]
     expect(plan(3, { update: 'stopped', copies }, 2).steps).toMatchObject([{ copy: { slot: 3, revision: 1 } }])
     const nodes = [node('a', { isDrained: true }), node('b')]
@@ -133,7 +133,7 @@ describe('planService', () => {
     expect(plan(2, { ...later, nodes: unable }, 2)).toMatchObject({ said: '', lacksNode: true })
   })
 
-  it('an update stops when a new copy fails, and each copy then keeps its current revision when it restarts', () => {
+  it('an update stops when a new copy fails, and afterwards each copy restarts with the revision that the copy already has', () => {
     const copies = [copy(1, 'a', { revision: 2, state: 'failed' }), copy(2, 'b')]
     expect(plan(2, { update: 'running', copies }, 2).said).toBe('stop-update 1a')
     const waiting = copies.map((one) => ({ ...one, state: 'waiting' as const }))
@@ -144,7 +144,7 @@ describe('planService', () => {
     expect(plan(2, { update: 'stopped', copies: [copy(1, 'a', { revision: 2 }), copy(2, 'b')] }, 2).said).toBe('')
   })
 
-  it('repeated planning reaches exactly the desired copies from any state, and never mutates the arguments', () => {
+  it('from any state, repeated calls reach exactly the desired set of copies, and no call mutates its arguments', () => {
     const states = fc.constantFrom('failed', 'running', 'starting', 'stopped', 'stopping', 'waiting' as const)
     const anyCopy = fc.record({
       state: states,

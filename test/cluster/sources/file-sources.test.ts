@@ -44,7 +44,7 @@ describe('the directory secret source', () => {
   })
 })
 
-describe('the age secret source', () => {
+describe('the secret source for age-encrypted files', () => {
   async function encrypted(value: string) {
     const directory = tempDir()
     const [identity, identityFile, encrypter] = [await generateIdentity(), join(directory, 'key'), new Encrypter()]
@@ -63,13 +63,13 @@ describe('the age secret source', () => {
     expect((await read()).length).toBe(MAX_SECRET_BYTES)
   })
 
-  it('reports a damaged age identity without quoting the key', async () => {
+  it('reports a damaged age private key (identity) without quoting the key', async () => {
     const { identity, identityFile, read } = await encrypted('heron')
     writeFileSync(identityFile, identity.slice(0, -1))
     expect(await read().catch(String)).toMatch(/has a damaged AGE-SECRET-KEY; copy it as age-keygen wrote it$/)
   })
 
-  it('tells the user to install age-encryption if the package is missing', async () => {
+  it('tells the user to install the age-encryption package if that package is missing', async () => {
     const { read } = await encrypted('heron')
     vi.doMock('age-encryption', () => {
       throw new Error('not installed')

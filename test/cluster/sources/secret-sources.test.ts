@@ -202,7 +202,7 @@ describe('the Vault secret source', () => {
   })
 })
 
-describe('the age identity file', () => {
+describe('the identity file (private key) for age encryption', () => {
   it('refuses an age identity file that every user of the machine can read', async () => {
     const directory = tempDir()
     chmodSync(directory, 0o755)

@@ -56,7 +56,7 @@ describe('reading secrets from Vault', () => {
   })
 
   it.each([403, 404])(
-    'after HTTP %i, checks the mount and reports a KV version 1 engine as the cause',
+    'after HTTP %i, checks the Vault mount and reports that the cause is a KV version 1 secrets engine',
     async (status) => {
       const { vault, read } = await open()
       vault.instead = (request, response) => {
@@ -91,13 +91,13 @@ describe('reading secrets from Vault', () => {
     expect(await read()).toBe('heron')
   })
 
-  it('readGroup uses the read function that an application has overridden in a copy of the source', async () => {
+  it('if an application copies the source object and overrides read, readGroup calls the overriding function', async () => {
     const { vault, source } = await open()
     const copy = { ...source, read: async () => await Promise.resolve(secretOf('of the host')) }
     expect([await copy.readGroup?.(['db#user'], { signal }), vault.asked]).toMatchObject([[{ sizeBytes: 11 }], []])
   })
 
-  it('different spellings of the address, namespace and mount give the same location for a field', async () => {
+  it('locate returns the same location for a field, however the address, namespace and mount are spelled', async () => {
     const locate = async (options: Partial<VaultSourceOptions>) =>
       await vaultSource({ address: 'http://127.0.0.1:8200', ...options }).locate?.('db#password', { signal })
     const location = await locate({ namespace: 'team/' })
@@ -107,7 +107,7 @@ describe('reading secrets from Vault', () => {
 })
 
 describe('the Vault token', () => {
-  it('the token is renewed after half of its lifetime, and sooner when it nears its maximum lifetime', async () => {
+  it('the token is renewed after half of its lifetime, and earlier when the token is close to its maximum lifetime', async () => {
     const { vault, renew } = await open()
     vault.instead = answer(200, { auth: { lease_duration: 60 } })
     expect([await renew(0), await renew(10_000)]).toEqual([30_000, 20_000])
@@ -116,7 +116,7 @@ describe('the Vault token', () => {
     expect(vault.asked.map(({ url }) => url)).toEqual(Array.from({ length: 2 }, () => '/v1/auth/token/renew-self'))
   })
 
-  it('the token is not renewed if it is not renewable, or if Vault Agent manages it', async () => {
+  it('the manager does not renew a token that is not renewable, or a token that Vault Agent manages', async () => {
     const { vault, renew } = await open()
     vault.instead = answer(400, { errors: ['lease is not renewable'] })
     expect(await renew(0)).toBe(3_600_000)

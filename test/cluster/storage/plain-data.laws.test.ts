@@ -91,7 +91,7 @@ describe('a journal record', () => {
 })
 
 describe('a list in a journal', () => {
-  it('a list that is written item by item has the same bytes, and can be read item by item', () => {
+  it('writing a list item by item gives the same bytes as encoding the whole list, and the list can be read item by item', () => {
     fc.assert(
       fc.property(fc.array(plain, { maxLength: 6 }), fc.nat(200), (items, expected) => {
         const list = createListWriter(expected)
@@ -104,7 +104,7 @@ describe('a list in a journal', () => {
     )
   })
 
-  it('readList refuses all bytes that decodePlain refuses', () => {
+  it('readList refuses every input that decodePlain refuses', () => {
     const near = fc
       .tuple(fc.array(plain, { maxLength: 3 }), fc.nat(), fc.constantFrom('', ',', '"', '[', ']', '{', '}', ' ', '\\'))
       .map(([items, at, other]) => {

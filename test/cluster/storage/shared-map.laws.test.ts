@@ -40,7 +40,7 @@ function collisions(): readonly string[] {
   return found
 }
 
-it('a shared map equals a plain map after any sequence of changes, and is never mutated', () => {
+it('an ImmutableMap has the same entries as a plain Map after any sequence of changes, and is never mutated', () => {
   fc.assert(
     fc.property(fc.array(fc.tuple(key, fc.option(fc.nat(9))), { maxLength: 300 }), (steps) => {
       let map: ImmutableMap<number> = emptyImmutableMap()
@@ -61,7 +61,7 @@ it('a shared map equals a plain map after any sequence of changes, and is never 
   )
 })
 
-it('a shared map holds many keys with the same hash', () => {
+it('an ImmutableMap can hold many keys with the same hash', () => {
   const keys = collisions()
   expect(new Set(keys).size).toBeGreaterThan(16)
   const full = keys.reduce((map, each, index) => withEntry(map, each, index), emptyImmutableMap<number>())
@@ -69,7 +69,7 @@ it('a shared map holds many keys with the same hash', () => {
   expect(keys.reduce(withoutEntry, full)).toEqual(emptyImmutableMap())
 })
 
-it('a shared map lists its differences from any earlier version of the map', () => {
+it('an ImmutableMap can list its differences from any earlier version of the map', () => {
   fc.assert(
     fc.property(fc.array(fc.tuple(key, fc.option(fc.nat(9))), { maxLength: 300 }), fc.nat(300), (steps, from) => {
       let map: ImmutableMap<{ readonly at: string; readonly value: number }> = emptyImmutableMap()

@@ -11,14 +11,14 @@ const aborted = async (signal: AbortSignal): Promise<void> => {
   })
 }
 
-it('a deadline fires even after a garbage collection', async () => {
+it('a deadline signal still aborts after a garbage collection', async () => {
   const { signal } = new AbortController()
   const over = aborted(createDeadline(signal, 200).signal)
   expect(await isCollected(new WeakRef({}))).toBe(true)
   await over
 })
 
-it('a deadline aborts when its parent signal aborts, and removes its listener when it is disposed', () => {
+it('a deadline signal aborts when the parent signal aborts, and disposing of the deadline removes its listener from the parent', () => {
   const control = new AbortController()
   const reason = new Error('stopped')
   const first = createDeadline(control.signal, 60_000)

@@ -55,7 +55,7 @@ describe('the Node.js inspector', () => {
     expect(await isOpen(manager.process.stderr())).toBe(false)
   })
 
-  it('a signal writes no heap snapshot or diagnostic report, even if NODE_OPTIONS enables them', async () => {
+  it('a process signal causes no heap snapshot or diagnostic report, even if NODE_OPTIONS enables these features', async () => {
     await using sandbox = new Sandbox()
     const pictures = sandbox.path('pictures')
     mkdirSync(pictures)

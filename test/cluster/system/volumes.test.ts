@@ -50,7 +50,7 @@ describe('a data directory', () => {
     expect(modeOf(path)).toBe(0o700)
   })
 
-  it('missing parent directories are created, and are removed again if the start fails', async () => {
+  it('missing parent directories are created, and are removed again if startup fails', async () => {
     const root = tempDir()
     const directory = join(root, 'a', 'b', 'c')
     await expect(openNode({ directory, managers: ['127.0.0.1:9'] })).rejects.toMatchObject({ code: 'TOKEN_NEEDED' })
@@ -59,7 +59,7 @@ describe('a data directory', () => {
     expect([modeOf(join(root, 'a')), modeOf(directory)]).toEqual([0o700, 0o700])
   })
 
-  it('a directory with files of another program keeps its mode and causes a warning', () => {
+  it("a directory that contains another program's files causes a warning, and the directory's mode is not changed", () => {
     const warnings = watchWarnings()
     const path = directoryWith(0o755, 'notes')
     chmodSync(join(path, 'notes'), 0o660)
@@ -68,20 +68,23 @@ describe('a data directory', () => {
     expect(warnings()).toEqual([expect.stringContaining(path)])
   })
 
-  it('refuses a non-empty directory that all users can write to, and does not change it', () => {
+  it('refuses a non-empty directory that all users can write to, and does not change the directory', () => {
     const path = directoryWith(0o777, 'node.key')
     expect(() => prepareDataDirectory(path, 'node')).toThrowCode('DATA_DIRECTORY_OPEN')
     expect(modeOf(path)).toBe(0o777)
   })
 
-  it.skipIf(!isRoot)('refuses a directory that contains a file of another group member (needs root)', () => {
-    const path = directoryWith(0o2770, 'managers.json')
-    chownSync(join(path, 'managers.json'), NOBODY, NOBODY)
-    expect(() => prepareDataDirectory(path, 'node')).toThrowCode('DATA_DIRECTORY_FOREIGN')
-    expect(() => prepareDataDirectory(path, 'node')).toThrowCode('DATA_DIRECTORY_FOREIGN')
-  })
+  it.skipIf(!isRoot)(
+    'refuses a directory that contains a file owned by another user of the same group (needs root)',
+    () => {
+      const path = directoryWith(0o2770, 'managers.json')
+      chownSync(join(path, 'managers.json'), NOBODY, NOBODY)
+      expect(() => prepareDataDirectory(path, 'node')).toThrowCode('DATA_DIRECTORY_FOREIGN')
+      expect(() => prepareDataDirectory(path, 'node')).toThrowCode('DATA_DIRECTORY_FOREIGN')
+    },
+  )
 
-  it('with strict file rules, a directory with mode 0755 or with missing parents is refused', () => {
+  it('with strict file permission rules, a directory is refused if it has mode 0755 or its parent directories are missing', () => {
     onTestFinished(setStrictFileRules(true))
     expect(() => prepareDataDirectory(directoryWith(0o755))).toThrowCode('DATA_DIRECTORY_OPEN')
     expect(() => prepareDataDirectory(join(tempDir(), 'a', 'b'))).toThrowCode('DATA_DIRECTORY_MISSING')
@@ -131,7 +134,7 @@ describe('a key file', () => {
     expect(warnings()[0]).toContain('defaultMode')
   })
 
-  it('refuses a mounted key file with mode 0666, or with mode 0644 under strict file rules', () => {
+  it('refuses a mounted key file with mode 0666, and with strict file permission rules also refuses mode 0644', () => {
     expect(() => readKey(mountedKey(0o666))).toThrowCode('USAGE')
     expect(() => readSecretFile(mountedKey(0o666), 'the key')).toThrowCode('USAGE')
     onTestFinished(setStrictFileRules(true))
@@ -162,7 +165,7 @@ describe('the lock on a data directory', () => {
     }
   })
 
-  it('with waitForDirectoryMs, openNode and openJournal wait until the directory is free', async () => {
+  it('with waitForDirectoryMs, openNode and openJournal wait until the lock on the directory is released', async () => {
     await using manager = await openManager({ directory: join(tempDir(), 'manager'), listen: '127.0.0.1:0' })
     const options = await joinOptions(manager, join(tempDir(), 'node'))
     const kept = { ...counter, directory: join(tempDir(), 'journal') }

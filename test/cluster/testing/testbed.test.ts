@@ -233,7 +233,7 @@ describe('a testbed', () => {
     await expect(bed.openManager({ ...second, signal: stop.signal })).rejects.toThrow('enough')
   })
 
-  it('testbed.disconnect keeps a node offline until the test reconnects it', async () => {
+  it('testbed.disconnect keeps a node offline until the test reconnects the node', async () => {
     await using bed = createTestbed()
     const manager = await bed.openManager({ directory: 'manager', listen: LISTEN })
     const { token } = await manager.tokens.create({ role: 'worker' })
@@ -311,7 +311,7 @@ describe('a testbed', () => {
     expect({ stdout, stderr, signal }).toEqual({ stdout: 'done\nNODE_LOST\n', stderr: '', signal: null })
   })
 
-  it('closing a testbed closes all its managers and nodes, including those that are still opening', async () => {
+  it('closing a testbed closes all its managers and nodes, including those that are still starting', async () => {
     const bed = createTestbed()
     const manager = await bed.openManager({ directory: 'manager', listen: LISTEN })
     const { token } = await manager.tokens.create({ role: 'worker' })

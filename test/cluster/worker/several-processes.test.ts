@@ -44,7 +44,7 @@ async function serve(node: Node): Promise<(caller: Node) => Promise<string>> {
   }
 }
 
-describe('a node with multiProcess', () => {
+describe('a node with the multiProcess option', () => {
   it("a named handler runs in the node's main process, and in the second process after the main process closes", async () => {
     await using manager = await startManager()
     const options = { ...(await nodeOptions(manager)), multiProcess: true }
@@ -61,7 +61,7 @@ describe('a node with multiProcess', () => {
     expect(await run()).toBe('follower')
   })
 
-  it('a second process gets root, eviction and secret updates, and keeps serving when it becomes the main process', async () => {
+  it('a second process receives new root certificates, evictions and secret updates, and keeps serving after becoming the main process', async () => {
     await using manager = await startManager()
     const options = { ...(await nodeOptions(manager)), multiProcess: true }
     const events: NodeEvent[] = []
@@ -167,7 +167,7 @@ describe('a node with multiProcess', () => {
     await expect(testbed.openNode(options)).rejects.toThrow('multiProcess')
   })
 
-  it('node:cluster workers share one node, and another worker takes over when the main one is killed', async () => {
+  it('worker processes of node:cluster share one node, and another process becomes the main process when the main process is killed', async () => {
     const events: ManagerEvent[] = []
     await using manager = await startManager(events)
     const options = { ...(await nodeOptions(manager)), multiProcess: true }
@@ -215,7 +215,7 @@ describe('a node with multiProcess', () => {
   })
 })
 
-describe('startup options that wait', () => {
+describe('options that make startup wait', () => {
   it('with waitForDirectoryMs, a new manager opens after the old manager has closed', async () => {
     const options = { directory: join(tempDir(), 'manager'), listen: '127.0.0.1:0' }
     const old = await openManager(options)

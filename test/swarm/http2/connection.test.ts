@@ -90,7 +90,7 @@ it('the server finishes a large response to a client that has sent GOAWAY', asyn
   expect(socket.writableFinished).toBe(true)
 })
 
-it('the server disconnects a client that reads nothing when more than 1,024 replies are queued', async () => {
+it('the server disconnects a client that does not read, once more than 1,024 replies are queued', async () => {
   const { socket, client, send } = await connectInMemory()
   client.isDeaf = true
   await send(times(512, frame(PING, 0, 0, Buffer.alloc(8))), times(512, frame(SETTINGS, 0, 0)))
@@ -133,7 +133,7 @@ it.each([0x7e, 0x0f, 0x1f])(
   },
 )
 
-it('queued requests that the client resets do not delay later requests', async () => {
+it('queued requests that the client has reset do not delay later requests', async () => {
   const guests = createConnectedPeers(
     { routes: () => undefined, identify: () => null, authorize: () => undefined },
     DEFAULT_SERVER_LIMITS,

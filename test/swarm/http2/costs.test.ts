@@ -62,7 +62,7 @@ async function heldBytes(): Promise<number> {
 }
 
 describe.each(CALLERS)('HTTP/2 resource use of %s', (caller) => {
-  it('a client that sends endlessly and reads nothing uses little server memory, and other clients are still served', async () => {
+  it('a client that sends endlessly and never reads uses little server memory, and other clients are still served', async () => {
     const manager = await openManager(caller)
     const witness = await manager.witness()
     const part = Buffer.alloc(PIECE_BYTES)

@@ -41,7 +41,7 @@ const announce = (id: number, bytes: number): Buffer =>
   Buffer.concat([open(id), frame(DATA, 0, id, Buffer.concat([Buffer.of(0), numbers(bytes)]))])
 
 describe.each(['a member', 'a stranger'] as const)('HTTP/2 limits for %s', (caller) => {
-  it('accepts a header list of 16 KiB, and a larger list fails only that request', async () => {
+  it('accepts a header list of 16 KiB, and fails only the affected request if a list is larger', async () => {
     const manager = await openManager(caller)
     const peer = await greetedPeer(manager.port, manager.options)
     const used = [...headOf(FETCH), ['x', '']].reduce((sum, [name, value]) => sum + name.length + value.length + 32, 0)
@@ -83,7 +83,7 @@ describe.each(['a member', 'a stranger'] as const)('HTTP/2 limits for %s', (call
     expect((await ended(other, 9)).headers.at(-1)).toMatchObject({ 'grpc-status': '0' })
   })
 
-  it('allows 1,000 stream resets at once, and closes the connection after many more', async () => {
+  it('allows a burst of 1,000 stream resets, and closes the connection after many more resets', async () => {
     const manager = await openManager(caller)
     const peer = await greetedPeer(manager.port, manager.options)
     const resets = oddIds(4000).map((id) => Buffer.concat([open(id), frame(RST_STREAM, 0, id, numbers(CANCEL))]))

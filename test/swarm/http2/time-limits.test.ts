@@ -78,7 +78,7 @@ describe.each(['a member', 'a member at node:http2'] as const)('the TLS handshak
   })
 })
 
-describe.each(['a member', 'a stranger'] as const)('the first-call timeout for %s', (caller) => {
+describe.each(['a member', 'a stranger'] as const)('the timeout for the first request of %s', (caller) => {
   it('closes a connection that sends no valid request within 10 s, even if other frames arrive', async () => {
     const manager = await managerWithTimers(caller)
     const peer = await greetedPeer(manager.port, manager.options)

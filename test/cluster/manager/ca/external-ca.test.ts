@@ -67,7 +67,7 @@ const refused = async (data: string, more: readonly string[]): Promise<string> =
   refusalCode(await run(['manager', '--data', sandbox.path(data), '--listen', '127.0.0.1:0', '--json', ...more]))
 
 describe('a cluster whose root key is held by an external CA', () => {
-  it('the cluster uses the external CA\'s root certificate, and "ca info" shows where the key is', async () => {
+  it('the cluster uses the external CA\'s root certificate, and "ca info" shows where the root key is', async () => {
     const answer = await info()
     expect(answer.certificate).toBe(ca.root.pem)
     expect(answer.externalCa).toEqual({
@@ -115,7 +115,7 @@ describe('a cluster whose root key is held by an external CA', () => {
     expect(await managerSays(manager.address, identity, 'Dispatcher/Assignments')).not.toBe('PEER_UNKNOWN')
   })
 
-  it('the manager authenticates to the external CA with its own certificate when it renews', async () => {
+  it("the manager authenticates to the external CA with the manager's current certificate when renewing that certificate", async () => {
     const { serial } = (await kept(manager.data)).leaf
     await manager.call('node/renew', { node: manager.nodeId })
     expect((await kept(manager.data)).leaf.serial).not.toBe(serial)
@@ -141,23 +141,26 @@ describe('a cluster whose root key is held by an external CA', () => {
     ['refusing', 'EXTERNAL_CA_REFUSED'],
     ['widening', 'ISSUED_SUBJECT_MISMATCH'],
     ['repeating', 'ISSUED_SERIAL_REPEATED'],
-  ] as const)('a %s external CA causes the error %s, and the node is not admitted', async (mood, code) => {
-    ca.mood = mood
-    const { serial } = (await kept(manager.data)).leaf
-    const tokenFile = sandbox.tokenFile(manager.workerToken)
-    const process = sandbox.start([
-      ...['worker', '--data', sandbox.path(`of-${mood}`), '--join', manager.address, '--token-file', tokenFile],
-    ])
-    await manager.process.wait('signing-delayed', (line) => line['code'] === code && line['retryable'] === false)
-    await process.kill('SIGTERM')
-    expect((await info()).externalCa?.putOff).toMatchObject({ code })
-    const [pending] = (await nodes()).filter(({ certificate }) => certificate === 'pending')
-    expect(pending).toMatchObject({ role: 'worker', serial: '-' })
-    ca.mood = 'signing'
-    await until('the request is signed', async () => (await info()).externalCa?.putOff.requests === 0)
-    expect((await kept(manager.data)).leaf.serial).toBe(serial)
-    await manager.call('node/rm', { node: pending?.id })
-  })
+  ] as const)(
+    'an external CA with the behaviour "%s" causes the error %s, and the node is not admitted',
+    async (mood, code) => {
+      ca.mood = mood
+      const { serial } = (await kept(manager.data)).leaf
+      const tokenFile = sandbox.tokenFile(manager.workerToken)
+      const process = sandbox.start([
+        ...['worker', '--data', sandbox.path(`of-${mood}`), '--join', manager.address, '--token-file', tokenFile],
+      ])
+      await manager.process.wait('signing-delayed', (line) => line['code'] === code && line['retryable'] === false)
+      await process.kill('SIGTERM')
+      expect((await info()).externalCa?.putOff).toMatchObject({ code })
+      const [pending] = (await nodes()).filter(({ certificate }) => certificate === 'pending')
+      expect(pending).toMatchObject({ role: 'worker', serial: '-' })
+      ca.mood = 'signing'
+      await until('the request is signed', async () => (await info()).externalCa?.putOff.requests === 0)
+      expect((await kept(manager.data)).leaf.serial).toBe(serial)
+      await manager.call('node/rm', { node: pending?.id })
+    },
+  )
 
   it('a worker can retry with its single-use token after the external CA has refused the request', async () => {
     const made = await operate(['token', 'create', 'worker', '--uses', '1', '--data', manager.data])
@@ -179,7 +182,7 @@ describe('a cluster whose root key is held by an external CA', () => {
     await until('the CA is told', async () => await Promise.resolve(ca.revoked.includes(told)))
   })
 
-  it('the external CA signs operator certificates, and a result with a wrong subject is refused', async () => {
+  it('the external CA signs operator certificates, and the manager refuses a returned certificate with a wrong subject', async () => {
     const identity = sandbox.path('alice.identity')
     const csr = sandbox.path('alice.csr')
     writeFileSync(
@@ -212,7 +215,7 @@ describe('a cluster whose root key is held by an external CA', () => {
     expect(refusalCode(await manager.operate(['root', 'rotate']))).toBe('ROOT_KEY_OUTSIDE')
   })
 
-  it('a restart needs the addresses of the external CA, and fails with a different root certificate', async () => {
+  it('a manager restart requires the addresses of the external CA, and fails if a different root certificate is given', async () => {
     await manager.process.kill('SIGTERM')
     expect(await refused('manager', [])).toBe('EXTERNAL_CA_NEEDED')
     await using other = await FakeExternalCa.start()
@@ -352,7 +355,7 @@ describe('creating a cluster with an external CA', () => {
     expect(inspect(refusal)).not.toContain('MARKED')
   })
 
-  it('uses a CA URL that has a path unchanged', () => {
+  it('appends the default CFSSL path to a CA URL only if the URL has no path', () => {
     const url = 'https://ca.example:8888/swarm/sign'
     expect(readExternalCaFlags(givenOf('--external-ca', `${url},https://ca.example/`))?.urls).toEqual([
       url,

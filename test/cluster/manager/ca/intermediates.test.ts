@@ -38,8 +38,8 @@ const proven = async (data: string) => {
   return { chain, peer: await verifyPeer(chain, trust) }
 }
 
-describe('a manager that issues from its own intermediate CA', () => {
-  it("worker certificates are signed by the intermediate, and the manager's certificate by the root", async () => {
+describe('a manager that issues certificates from its own intermediate CA', () => {
+  it("the intermediate CA signs worker certificates, and the root CA signs the manager's certificate", async () => {
     const { chain, peer } = await proven(worker.data)
     expect(chain).toHaveLength(2)
     expect(managerOfIntermediate(chain[1]!)).toBe(manager.nodeId)

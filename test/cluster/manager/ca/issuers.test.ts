@@ -163,7 +163,7 @@ async function scene() {
 const pendingAt = (store: ClusterStore, id: string): number | null => store.state().issuers.get(id)?.pending?.at ?? null
 
 describe("a manager's intermediate CA", () => {
-  it("the manager requests a new intermediate when half of the current one's lifetime has passed", async () => {
+  it("the manager requests a new intermediate after half of the current intermediate's lifetime", async () => {
     const { issuer, holder, issued, advance, parts, now, events } = await scene()
     holder()
     const own = issuer()
@@ -222,7 +222,7 @@ describe("a manager's intermediate CA", () => {
     expect(leaf.notAfter).toBe(authority.intermediates[0]!.notAfter)
   })
 
-  it('a manager that restarts after requesting an intermediate uses the answer to that request', async () => {
+  it('a manager that restarts after requesting an intermediate uses the certificate that was issued for that request', async () => {
     const { issuer, holder, store, nodeId, events, issued, parts } = await scene()
     const own = issuer()
     const before = own.start()
@@ -251,7 +251,7 @@ describe("a manager's intermediate CA", () => {
     expect(store.state().issuers.get(nodeId)).toBeUndefined()
   })
 
-  it('the manager ignores an invalid or unrelated certificate that answers its request for an intermediate', async () => {
+  it('the manager ignores an invalid or unrelated certificate in the response to its request for an intermediate', async () => {
     const { issuer, holder, store, nodeId, events, admit } = await scene()
     const other = await admit('manager')
     const own = issuer()
@@ -279,7 +279,7 @@ describe("a manager's intermediate CA", () => {
     await until(() => events('intermediate').length === 1)
   })
 
-  it('removing a manager revokes its intermediate, and only nodes with certificates from that intermediate must renew', async () => {
+  it("removing a manager revokes that manager's intermediate, and only certificates from that intermediate must be renewed", async () => {
     const { issuer, holder, store, events, admit, now, issued, signal, parts } = await scene()
     holder()
     const [second, worker, byRoot] = [await admit('manager'), await admit('worker'), await admit('worker')]
@@ -324,7 +324,7 @@ describe("a manager's intermediate CA", () => {
     expect(issued(second.nodeId)).toHaveLength(1)
   })
 
-  it('revoking an intermediate takes one small log entry, however many certificates it has issued', async () => {
+  it('revoking an intermediate writes one small entry to the state log, however many certificates the intermediate has issued', async () => {
     const { issuer, holder, store, events, admit, now, issued } = await scene()
     holder()
     const second = await admit('manager')
@@ -356,7 +356,7 @@ describe("a manager's intermediate CA", () => {
   })
 })
 
-describe('a request for an intermediate', () => {
+describe('a certificate request for an intermediate CA', () => {
   /** What a manager that does as it likes writes into the log. */
   const write = async (store: ClusterStore, command: ClusterCommand): Promise<void> => {
     await store.commit(() => [command])
@@ -443,7 +443,7 @@ describe('a request for an intermediate', () => {
 })
 
 describe('a manager without the root key', () => {
-  it('a manager without the root key gets its renewed certificate only when another manager with the root key signs it', async () => {
+  it("the manager's certificate is renewed only when another manager, which has the root key, signs the new certificate", async () => {
     const { store, nodeId, identity, holder, signal, admit } = await scene()
     // As if the key were in a token of another manager.
     const without = createCertificateIssuing({

@@ -61,7 +61,7 @@ describe('the settings of a cluster', () => {
     answerOf(await operate('cluster', 'update', '--cert-lifetime', '30d'))
   })
 
-  it('the recovery grace period for expired nodes can be set and removed', async () => {
+  it('an operator can set and remove the grace period in which a node with an expired certificate may recover', async () => {
     const set = async (grace: string) =>
       answerOf<ClusterSettingsAnswer>(await operate('cluster', 'update', '--recovery-grace', grace)).recoveryGraceMs
     expect(await set('2d')).toBe(2 * DAY_MS)

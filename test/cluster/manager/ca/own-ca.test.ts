@@ -92,7 +92,7 @@ describe('the key of an imported CA', () => {
     }
   })
 
-  it('a CA key file with mode 0644 is an error in leastwise, but only a warning in leastwise-orchestrator', async () => {
+  it('a CA key file with mode 0644 causes an error in the leastwise CLI, but only a warning in the leastwise-orchestrator CLI', async () => {
     const more = files('readable', [company.certificate], company.privateKey)
     chmodSync(more[3] ?? '', 0o644)
     chmodSync(sandbox.path(''), 0o711)
@@ -131,7 +131,7 @@ describe('an imported CA', () => {
     expect(refusalCode(again)).toMatch(/^(AUTHORITY_UNFIT|ROTATION_TARGET_UNFIT)$/)
   })
 
-  it("if the imported CA is an intermediate, nodes trust its root and the log holds only the intermediate's key", async () => {
+  it("if the imported CA is an intermediate, nodes trust the root above that CA, and the state log holds only the intermediate's key", async () => {
     const more = files('below', [intermediate.certificate, company.certificate], intermediate.privateKey)
     const manager = await sandbox.manager('on-intermediate', '127.0.0.1:0', { more })
     const worker = await sandbox.worker(manager, 'w2')
@@ -147,7 +147,7 @@ describe('an imported CA', () => {
     expect(refusalCode(rotated)).toBe('ROOT_KEY_OUTSIDE')
   })
 
-  it('refuses an unsuitable CA with the reason, and creates no cluster', async () => {
+  it('the manager explains why an imported CA is unsuitable, and creates no cluster', async () => {
     const other = await make('other')
     const short = await make('short', 30 * DAY_MS)
     const { certificate, privateKey } = company

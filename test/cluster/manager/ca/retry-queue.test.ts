@@ -39,7 +39,7 @@ function setting(refusals: Map<string, Error>) {
 }
 
 describe('the queue of postponed certificate requests', () => {
-  it('stops sending requests after the first one finds the signer unavailable', async () => {
+  it('sends no further requests after one request fails because the signer is unavailable', async () => {
     const { putOff, tried, told } = setting(new Map([['b', busy()]]))
     await putOff.all(['a', 'b', 'c', 'd'])
     expect(tried).toEqual(['a', 'b'])
@@ -54,7 +54,7 @@ describe('the queue of postponed certificate requests', () => {
     expect(putOff.state()).toEqual({ requests: 1, code: 'ISSUED_SUBJECT_MISMATCH' })
   })
 
-  it('rethrows an error that is not a refusal to sign', async () => {
+  it("rethrows any error other than a signer's refusal", async () => {
     const { putOff } = setting(new Map([['a', new RangeError('the disk is gone')]]))
     await expect(putOff.all(['a'])).rejects.toThrow(RangeError)
     expect(putOff.add('a', new RangeError('the disk is gone'))).toBeNull()

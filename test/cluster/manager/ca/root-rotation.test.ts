@@ -37,7 +37,7 @@ const kept = async (data: string) => {
 }
 
 describe('root rotation', () => {
-  it('"root rotate" moves all nodes to the new root, and old join tokens stay valid during the overlap', async () => {
+  it('"root rotate" moves all nodes to the new root, and old join tokens stay valid during the overlap period', async () => {
     const before = await ca()
     const worker = await sandbox.worker(manager, 'one')
     workers.push(worker)
@@ -64,7 +64,7 @@ describe('root rotation', () => {
     expect(refusalCode(await manager.operate(['root', 'abort']))).toBe('ROTATION_PHASE')
   })
 
-  it('a rotation reports the offline node that blocks it, and "root abort" restores the old root', async () => {
+  it('a rotation that is blocked by an offline node reports that node, and "root abort" restores the old root', async () => {
     const before = await ca()
     const sleeper = workers[0]!
     await sleeper.process.kill('SIGTERM')

@@ -5,7 +5,7 @@ import { expect, it } from 'vitest'
 import { createRotationDriver } from '../../../../packages/cluster/src/manager/ca/root/rotation-driver.ts'
 import { isCollected } from '../../../support/garbage.ts'
 
-it('the rotation driver keeps no reference to a closed connection while a rotation is finishing', async () => {
+it('the loop that advances a root rotation keeps no reference to a closed connection while the rotation finishes', async () => {
   const state = () => ({ authority: { phase: 'founded', rotation: { phase: 'finishing', aim: 1 } } })
   const driver = createRotationDriver({ store: { state } } as never)
   const comeAndGo = async (): Promise<WeakRef<object>> => {

@@ -114,7 +114,7 @@ describe('a cluster with a SPIFFE trust domain', () => {
     expect((await known(await chainOf(other.data))).spiffeId).toBe(`spiffe://prod.example/node/${other.nodeId}`)
   })
 
-  it('the SPIFFE bundle lists both roots during a rotation, and its sequence number grows with each change', async () => {
+  it("the SPIFFE bundle lists both roots during a root rotation, and the bundle's sequence number increases with each change", async () => {
     const rootsIn = ({ bundle: text }: BundleAnswer): number => parseSpiffeBundle(text).roots.length
     const sleeper = worker
     await sleeper.process.kill('SIGTERM')

@@ -39,7 +39,7 @@ async function open(): Promise<{
 }
 
 describe("the manager's key file", () => {
-  it('saving the identity keeps the data keys, and saving the data keys keeps the identity', async () => {
+  it('the identity and the data keys can each be saved without changing the other', async () => {
     const { keys, stored } = await open()
     await keys.keyStore.save(RING, clearWrapper)
     await keys.saveIdentity(second)
@@ -126,7 +126,7 @@ describe("the manager's key file", () => {
     expect((await stored(clearWrapper))?.certificateChain).toBe(third.certificateChain)
   })
 
-  it('extra secrets in the key file are encrypted with the current unlock key at each write', async () => {
+  it('additional secrets in the key file are encrypted with the current unlock key each time the file is written', async () => {
     const { keys, stored } = await open()
     const secret = new TextEncoder().encode('marked secret of this manager')
     const holds = (companion: KeyFileContent['companion'] | undefined): boolean =>

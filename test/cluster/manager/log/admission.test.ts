@@ -85,8 +85,8 @@ const ask = async (
     signal: stop.signal,
   })
 
-describe('admission of a manager to the shared log', () => {
-  it('a known manager is added as a log member, and receives the pin that identifies the log', async () => {
+describe('admission of a manager to the shared state log', () => {
+  it('a known manager becomes a member of the shared log, and receives the pinned identity of that log', async () => {
     const here = await setting()
     const pin = await ask(here)
     expect(pin).toEqual(here.log.membership.pin)
@@ -157,7 +157,7 @@ describe('admission of a manager to the shared log', () => {
     here.stop.abort()
   })
 
-  it("refuses a replayed admission request that would restore a manager's old encryption key", async () => {
+  it("refuses a replayed admission request that would bring back a manager's old encryption key", async () => {
     const here = await setting()
     await ask(here, { memberId: `${here.nodeId}.1` })
     const key = createMemberKey(systemRandom)
@@ -169,7 +169,7 @@ describe('admission of a manager to the shared log', () => {
     here.stop.abort()
   })
 
-  it("an admitted manager that asks again gets the log's current pin, even if its node id has a second key", async () => {
+  it("an admitted manager that repeats its request gets the log's current pinned identity, even if a second key is registered for its node id", async () => {
     const here = await setting()
     const own = { memberId: `${here.nodeId}.1`, boxKey: boxKey() }
     await ask(here, own)

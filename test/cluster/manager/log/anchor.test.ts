@@ -53,7 +53,7 @@ describe('a manager with a rollback anchor', () => {
     expect((await run([...start, '--accept-rolled-back-log', epoch])).stderr).toContain('ROLLED_BACK')
   })
 
-  it('refuses to start if its locked data directory was replaced by the unlocked directory of another cluster', {
+  it("refuses to start if a data directory with autolock was replaced by another cluster's directory without autolock", {
     timeout: 60_000,
   }, async () => {
     await using sandbox = new Sandbox()

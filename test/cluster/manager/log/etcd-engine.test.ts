@@ -72,7 +72,7 @@ describe("replacing a manager's encryption key for the shared log", () => {
     await here.engine.close()
   })
 
-  it('if the old key cannot be removed from the log, the change still succeeds and the old key is removed later', async () => {
+  it('if the old key cannot be removed from the shared log, the replacement still succeeds and the old key is removed later', async () => {
     const here = await setting()
     const { fault, engine, log, store, cluster, nodeId } = here
     // Somebody else is at work, or etcd is gone: between the key file and the removal.
@@ -130,7 +130,7 @@ describe("replacing a manager's encryption key for the shared log", () => {
 })
 
 describe('removing a manager from the shared log', () => {
-  it("removing a manager from the log removes its keys, including a key that it added under another manager's node id", async () => {
+  it("all keys of the removed manager are removed, including a key that this manager added under another manager's node id", async () => {
     const here = await setting()
     const { cluster, log, store, nodeId, engine } = here
     const other = await createNewCluster(Date.now())
@@ -174,7 +174,7 @@ describe('removing a manager from the shared log', () => {
 })
 
 describe('a manager whose disk is full', () => {
-  it('the manager keeps running, and saves its log position when the disk has space again', async () => {
+  it('the manager keeps running, and saves its position in the shared log when the disk has space again', async () => {
     const here = await setting()
     const { engine, log, store, keys, nodeId } = here
     let isFull = true
@@ -216,8 +216,8 @@ describe('a manager whose disk is full', () => {
   })
 })
 
-describe('the leading manager', () => {
-  it('the leader removes log members that are not managers, but keeps a manager that joins during the cleanup', async () => {
+describe('the manager that is the leader', () => {
+  it('the leader removes members of the shared log that are not managers, but keeps a manager that joins during this cleanup', async () => {
     const here = await setting()
     const { log, store, engine, nodeId } = here
     const boxKey = (): Uint8Array => createMemberKey(systemRandom).publicKey
@@ -241,8 +241,8 @@ describe('the leading manager', () => {
   })
 })
 
-describe('removing members of the log', () => {
-  it('removing log members succeeds if they are already removed, and fails if the calling manager was itself removed', async () => {
+describe('removing members of the shared log', () => {
+  it('the removal succeeds for members that are already removed, but fails if the calling manager was itself removed', async () => {
     const cluster = testCluster()
     const first = await cluster.create('m1')
     for (const id of ['m2', 'm3'])

@@ -75,8 +75,8 @@ async function plainText(log: SealedLog): Promise<string> {
   return parts.join('\n')
 }
 
-describe('a manager with a local log', () => {
-  it('a retired secret value is erased from the log files, and is absent from new backups', async () => {
+describe('a manager with a local state log', () => {
+  it('a secret value that is no longer in use is erased from the state log files, and is absent from new backups', async () => {
     const { root, place, engine, store, log, stop } = await setting()
     const values = ['first-value', 'leaked-value', 'third-value'].map((text) => Buffer.from(text))
     const [, leaked, third] = values.map((value) => value.toString('base64')) as [string, string, string]
@@ -119,7 +119,7 @@ describe('a manager with a local log', () => {
     await engine.close()
   })
 
-  it('if the disk fails after the key file is saved, the new unlock key works and the next start completes the locking', async () => {
+  it('if the disk fails after the key file is saved, the new unlock key works and the next start finishes turning on autolock', async () => {
     const files = nodeFiles(join(tempDir(), 'log'))
     let isLocking = false
     const rename = async (from: string, to: string): Promise<void> => {
@@ -145,7 +145,7 @@ describe('a manager with a local log', () => {
     await log.close()
   })
 
-  it('the manager stays unlocked if the snapshot or the key file cannot be written during locking', async () => {
+  it('autolock stays off if the snapshot or the key file cannot be written while autolock is being turned on', async () => {
     const { engine, identity, keys, log, store, stop } = await setting()
     const broken = { id: 'broken', wrap: full, unwrap: () => null }
     await expect(engine.lock(broken, { identity, snapshot: store.snapshot })).rejects.toThrowCode('DISK_FULL')

@@ -76,7 +76,7 @@ async function setting() {
 
 const names = ({ store }: Running): readonly string[] => listSecrets(store.state().secrets).map(({ name }) => name)
 
-it('a manager refuses a rolled-back etcd log until the operator accepts that specific rollback', async () => {
+it('a manager refuses a rolled-back state log in etcd until the operator accepts that specific rollback', async () => {
   const { first, start, everything, putBack } = await setting()
   const older = await everything()
   await first.store.commit(() => [createSecret('kept')])

@@ -51,8 +51,8 @@ describe("a manager's stored membership in the shared log", () => {
   })
 })
 
-describe('the id of a log member', () => {
-  it('a member id matches only the node id from which it was made', () => {
+describe('the id of a member of the shared log', () => {
+  it('a member id matches only the node id from which the member id was derived', () => {
     expect(isLogMemberIdOfNode(logMemberIdOf('abc', 12), 'abc')).toBe(true)
     for (const other of ['abc', 'abc.', 'abc.x', 'abcd.1', 'ab.1', 'abc.1.2', 'abc.-1'])
       expect(isLogMemberIdOfNode(other, 'abc')).toBe(false)

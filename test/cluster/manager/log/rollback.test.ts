@@ -48,7 +48,7 @@ it.each([
   ['as long as', 1],
   ['longer than', 2],
 ])(
-  'a running replica stops if its log has forked, when that log is %s the log recorded in the rollback anchor',
+  'a running replica stops if its state log has forked and is %s the log that the rollback anchor recorded',
   async (_, ownFrames) => {
     const { first, second, rollbackAnchor } = await forkedReplicas()
     await first.store.commit(() => [createSecret('before')])
@@ -62,7 +62,7 @@ it.each([
   },
 )
 
-it('a replica that accepts a rollback advances the eviction sequence number once, and not again at a restart', async () => {
+it('a replica advances the eviction sequence number when it accepts a rollback, but not again after a restart', async () => {
   const { first, second, rollbackAnchor, restart } = await forkedReplicas()
   await second.close()
   await first.store.commit(() => [SKIP_EVICTION_NUMBERS_COMMAND])

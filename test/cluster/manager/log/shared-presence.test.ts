@@ -154,7 +154,7 @@ it('a manager learns which nodes are connected to other managers, and forgets th
   stop.abort()
 })
 
-it('a presence message with a missing or invalid version still lists its nodes', () => {
+it("a manager reads the list of connected nodes from a presence message, even if the message's version is missing or invalid", () => {
   const statement = { clusterId: 'c', managerId: 'm', nodes: ['w1'], at: 1 }
   expect(decodePresence(encodePresence({ ...statement, version: '1.2.3-rc.1' }))?.version).toBe('1.2.3-rc.1')
   for (const version of [undefined, 3, '', '1 2', '\u001b[2J', '1'.repeat(65)])
@@ -198,7 +198,7 @@ it('a presence message is accepted only if it is recent, not replayed, and signe
   stop.abort()
 })
 
-it('two processes with the same manager identity detect each other, and agree on which started first', async () => {
+it('two processes with the same manager identity detect each other, and agree on which process started first', async () => {
   const { etcd, store, clock, stop, admit, heard } = await setting()
   const { nodeId, identity } = await admit('manager')
   const { signal } = stop
@@ -234,7 +234,7 @@ it('a presence message is unchanged after encoding and decoding, and invalid byt
   expect(decodePresence(encodePresence({ ...statement, at: 0.5 }))).toBeNull()
 })
 
-it('after an etcd outage, a manager treats node presence as outdated until the other managers have had time to report', async () => {
+it('after an etcd outage, a manager treats its list of connected nodes as outdated until the other managers have had time to report', async () => {
   const { first, etcd, store, clock, stop } = await setting()
   let aheadMs = 0
   const presence = createPresenceTracker(() => clock.now() + aheadMs)

@@ -49,7 +49,7 @@ const at = <T>(list: readonly T[], index: number): T => {
   return found
 }
 
-describe('the store shared by several managers', () => {
+describe('the state store that several managers share', () => {
   it('each manager sees the commits of the other managers', async () => {
     const { stores } = await managers(3)
     await at(stores, 0).commit(() => [createSecret('a')])
@@ -85,7 +85,7 @@ describe('the store shared by several managers', () => {
     await expect(one.commit(() => [createSecret('b')])).rejects.toThrowCode('SECRET_EXISTS')
   })
 
-  it('writes the events of one commit as one entry, and writes nothing for a refused commit', async () => {
+  it('writes the events of one commit as one log entry, and writes nothing for a refused commit', async () => {
     const { stores, logs } = await managers(1)
     const store = at(stores, 0)
     await store.commit(() => [createSecret('a'), createSecret('b')])
@@ -135,7 +135,7 @@ describe('the store shared by several managers', () => {
     expect(names(one.state())).toEqual(['a', 'b'])
   })
 
-  it('a revocation is acknowledged only after the log position is saved, and fails if that save fails', async () => {
+  it('a commit that contains a revocation succeeds only if the manager has also saved its position in the shared log', async () => {
     const log = await testCluster().create('m1')
     const kept: bigint[] = []
     let isFull = false
@@ -177,7 +177,7 @@ describe('the store shared by several managers', () => {
     expect(kept).toEqual([2n, 4n])
   })
 
-  it('after any sequence of commits, all managers have the same state as a replay of the log', async () => {
+  it('after any sequence of commits, the state of every manager equals the state from a replay of the shared log', async () => {
     const step = fc.record({
       manager: fc.nat(2),
       name: fc.constantFrom('a', 'b', 'c', 'd', 'e'),

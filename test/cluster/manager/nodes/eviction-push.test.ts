@@ -74,7 +74,7 @@ const refusedTimes = async (count: number): Promise<void> => {
 }
 
 describe('connections between workers', () => {
-  it('a new worker knows the earlier evictions of its cluster', async () => {
+  it('a new worker receives the evictions that happened before the worker joined', async () => {
     const { sequence, validUntil } = await service.process.wait('evictions')
     expect(sequence).toBe(0)
     expect(Number(validUntil) - Date.now()).toBeGreaterThan(DAY_MS - 60_000)
@@ -138,7 +138,7 @@ describe('connections between workers', () => {
     expect(service.process.events.some(({ event }) => event === 'evictions')).toBe(false)
   })
 
-  it('a worker whose stored eviction list is damaged accepts no peer until it reaches a manager', async () => {
+  it('a worker with a damaged eviction list on disk accepts no peer until the worker reaches a manager', async () => {
     await service.process.kill('SIGTERM')
     writeFileSync(join(service.data, 'evictions'), 'nothing of the kind', { mode: 0o600 })
     service = {

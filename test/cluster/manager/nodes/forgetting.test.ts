@@ -24,7 +24,7 @@ const admitted = (number: number, now: number): readonly ClusterCommand[] => {
 }
 
 describe('expired eviction records', () => {
-  it('an eviction record is removed after it expires, and nothing is written before then', async () => {
+  it('an eviction record is removed after it expires, and nothing is written to the state log before the expiry', async () => {
     const clock = manualClock()
     const log = memoryLog()
     const store = await openStore(log)
@@ -87,7 +87,7 @@ describe('expired eviction records', () => {
     expect(isSerialEvicted(store.state().evictions.set, '0a2f', right.now())).toBe(true)
   })
 
-  it('the removal of expired records is retried after an hour if the log cannot be written', async () => {
+  it('the removal of expired records is retried after an hour if the state log cannot be written', async () => {
     const clock = manualClock()
     const told: string[] = []
     let tries = 0

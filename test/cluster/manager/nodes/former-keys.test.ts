@@ -132,7 +132,7 @@ describe("a stolen key from before a node's promotion", () => {
 })
 
 describe('a node that renews its certificate endlessly', () => {
-  it('renewal is refused at the limit of valid certificates per node, and an eviction revokes all of them', async () => {
+  it('renewal is refused when the node has the maximum number of valid certificates, and an eviction revokes all those certificates', async () => {
     const worker = await sandbox.worker(manager, 'endless')
     await worker.process.kill('SIGTERM')
     const had: TlsIdentity[] = [await stolen(worker)]

@@ -23,31 +23,24 @@ it.each<[readonly Step[], boolean]>([
   [['planned', 'finish', 'planned'], true],
   [['unplanned', 'finish', 'planned'], false],
   [['unplanned', 'finish', 'planned', 'finish'], true],
-])(
-  'the root rotation steps %j decide whether connections with an old root close gracefully (expected: %s)',
-  async (steps, drains) => {
-    const now = Date.now()
-    const store = await openStore(memoryLog())
-    const { orders } = await createNewCluster(now)
-    await store.commit(() => orders)
-    const parts = { store, rootSigner: null, now: () => now, signal: new AbortController().signal }
-    for (const step of steps)
-      if (step === 'finish')
-        await store.commit(() => [
-          { part: 'authority', command: { type: 'begin-reissue', now } },
-          { part: 'authority', command: { type: 'finish-rotation', members: [], now } },
-        ])
-      else if (step === 'remove a manager')
-        await store.commit((state) =>
-          exposedRootRotationCommands(state, listNodes(state.membership)[0]!.nodeId, { kind: 'etcd' }, now),
-        )
-      // Release 0.2.0 plans without `drains`.
-      else
-        await startRotation(
-          null,
-          { ...DEFAULT_ROTATION_POLICY, ...(step === 'planned' ? { drains: true } : {}) },
-          parts,
-        )
-    expect(shouldDrainOldRootConnections(requireFoundedAuthority(store.state()))).toBe(drains)
-  },
-)
+])('after the root rotation steps %j, connections that use an old root close gracefully: %s', async (steps, drains) => {
+  const now = Date.now()
+  const store = await openStore(memoryLog())
+  const { orders } = await createNewCluster(now)
+  await store.commit(() => orders)
+  const parts = { store, rootSigner: null, now: () => now, signal: new AbortController().signal }
+  for (const step of steps)
+    if (step === 'finish')
+      await store.commit(() => [
+        { part: 'authority', command: { type: 'begin-reissue', now } },
+        { part: 'authority', command: { type: 'finish-rotation', members: [], now } },
+      ])
+    else if (step === 'remove a manager')
+      await store.commit((state) =>
+        exposedRootRotationCommands(state, listNodes(state.membership)[0]!.nodeId, { kind: 'etcd' }, now),
+      )
+    // Release 0.2.0 plans without `drains`.
+    else
+      await startRotation(null, { ...DEFAULT_ROTATION_POLICY, ...(step === 'planned' ? { drains: true } : {}) }, parts)
+  expect(shouldDrainOldRootConnections(requireFoundedAuthority(store.state()))).toBe(drains)
+})

@@ -147,7 +147,7 @@ async function scene() {
 }
 
 describe('a node whose issuing intermediate was revoked', () => {
-  it('the node loses its connection, and may reconnect only to renew its certificate', async () => {
+  it('the node is disconnected, and may reconnect only to renew its certificate', async () => {
     const { first, enter, standing, evict } = await scene()
     const before = (await enter(first.identity))!
     standing.authorize(before)

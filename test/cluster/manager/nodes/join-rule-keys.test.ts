@@ -37,8 +37,8 @@ async function issuerOnLoopback(more: Partial<JoinRule> = {}) {
   return { world, requests, issuer, check }
 }
 
-describe('the keys of a join rule', () => {
-  it('are fetched at most twice a minute, and never from an address in a JWT', async () => {
+describe("the issuer's public keys for a join rule", () => {
+  it('the manager fetches the keys at most twice a minute, and never from a URL that a JWT supplies', async () => {
     const { world, requests, issuer, check } = await issuerOnLoopback()
     expect(await Promise.all([check(), check(), check()])).toEqual(['accepted', 'accepted', 'accepted'])
     const other = createJwtSigner()
@@ -55,7 +55,7 @@ describe('the keys of a join rule', () => {
     expect(requests).toEqual([DISCOVERY, '/keys', DISCOVERY, '/keys'])
   })
 
-  it('last an hour while the issuer fails, and 10 minutes after it has withdrawn them', async () => {
+  it('cached keys stay valid for an hour if the issuer fails, and for at most 10 minutes if the issuer withdraws the keys', async () => {
     const { world, check } = await issuerOnLoopback()
     await check()
     world.answers.set('/keys', (response) => response.writeHead(500).end())
@@ -79,12 +79,15 @@ describe('the keys of a join rule', () => {
     ['sends no keys', '/keys', (response) => response.end('null')],
     ['never ends its answer', '/keys', (response) => response.write('{')],
     ['names another issuer', DISCOVERY, (response) => response.end('{"issuer":"other"}')],
-  ])('are unavailable if the issuer %s, which is not asked again at once', async (_what, path, answer) => {
-    const { world, requests, check } = await issuerOnLoopback()
-    world.answers.set(path, answer)
-    expect([await check(), await check()]).toEqual(['keys-unavailable', 'keys-unavailable'])
-    expect(requests).toEqual(path === DISCOVERY ? [DISCOVERY] : [DISCOVERY, '/keys'])
-  })
+  ])(
+    'if the issuer %s, the keys are unavailable and the manager does not retry immediately',
+    async (_what, path, answer) => {
+      const { world, requests, check } = await issuerOnLoopback()
+      world.answers.set(path, answer)
+      expect([await check(), await check()]).toEqual(['keys-unavailable', 'keys-unavailable'])
+      expect(requests).toEqual(path === DISCOVERY ? [DISCOVERY] : [DISCOVERY, '/keys'])
+    },
+  )
 
   it("are unavailable if the issuer's certificate is not trusted, and the message names the flag for its root", async () => {
     const issuer = `https://${await listenForTest(createTlsServer(await serverIdentity()))}`
@@ -93,7 +96,7 @@ describe('the keys of a join rule', () => {
     await expect(createJwtVerifier(Date.now)(jwt, rule, 'us')).rejects.toThrow(/not trusted .*--issuer-ca-file/)
   })
 
-  it('are fetched with the token file only if it holds a JWT of the issuer', async () => {
+  it('the manager sends the bearer token from tokenFile only if that token is a JWT from the same issuer', async () => {
     const tokenFile = join(tempDir(), 'token')
     const { world, requests, issuer, check } = await issuerOnLoopback({ tokenFile })
     writeFileSync(tokenFile, world.signer.sign({ iss: 'other' }), { mode: 0o600 })

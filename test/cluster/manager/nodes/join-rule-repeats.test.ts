@@ -8,7 +8,7 @@ import { saveRecoveryKey } from '../../../../packages/cluster/src/system/credent
 import { tempDir } from '../../../support/temp-dir.ts'
 import { createJwtSigner, jobClaims } from '../../support/jwt-issuer.ts'
 
-it('a worker that was killed before it stored its certificate gets the same node again, also with a new jti', async () => {
+it('a worker that is killed before storing its certificate gets the same node id on the next join, even with a JWT that has a new jti', async () => {
   await using manager = await openManager({ directory: tempDir(), listen: '127.0.0.1:0' })
   const signer = createJwtSigner()
   const rule = { name: 'builds', issuer: 'https://127.0.0.1:1', githubRepositoryId: '4711', keys: signer.keys }

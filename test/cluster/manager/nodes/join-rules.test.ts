@@ -48,8 +48,8 @@ async function clusterWith(bed: Testbed, rule: NewJoinRule) {
   return { manager, openManager, audience, events, nodeEvents, jwtWith, pod, open, reasons, refusalOf, workers }
 }
 
-describe('a join by a rule', () => {
-  it('makes a temporary worker that runs tasks, renews with new JWTs, and leaves at close', async () => {
+describe('joining a cluster with a JWT and a join rule', () => {
+  it('the node becomes a temporary worker that runs tasks, renews its certificate with new JWTs, and leaves the cluster when closed', async () => {
     await using bed = createTestbed()
     const { manager, open, workers, nodeEvents } = await clusterWith(bed, BUILDS)
     const node = await open('a')
@@ -68,7 +68,7 @@ describe('a join by a rule', () => {
     expect([await node.closed, workers(), manager.joinRules.list()[0]?.nodes]).toEqual(['closed', [], 0])
   })
 
-  it('refuses each bad JWT with one code, tells operators why, and admits no node', async () => {
+  it('the manager refuses every invalid JWT with the same error code, and reports the specific reason to operators', async () => {
     await using bed = createTestbed()
     const { jwtWith, refusalOf, workers, events } = await clusterWith(bed, BUILDS)
     const seconds = (): number => Math.floor(bed.now() / 1000)
@@ -110,7 +110,7 @@ describe('a join by a rule', () => {
     expect(reasons().filter((reason) => reason === 'reused')).toHaveLength(16)
   })
 
-  it('sends no JWT that is for another audience or too large, and asks for none before the manager is verified', async () => {
+  it('a node sends no JWT that is oversized or has the wrong audience, and obtains a JWT only after verifying the manager', async () => {
     await using bed = createTestbed()
     const { open, jwtWith, reasons } = await clusterWith(bed, BUILDS)
     const fail = (): string => {
@@ -124,7 +124,7 @@ describe('a join by a rule', () => {
     expect(reasons()).toEqual([])
   })
 
-  it('accepts a jti once, also in another encoding, by another rule, and after a restart of the manager', async () => {
+  it('the manager accepts a jti only once, even in a different JWT, under another join rule, or after a manager restart', async () => {
     await using bed = createTestbed()
     const { manager, openManager, open, jwtWith, refusalOf } = await clusterWith(bed, BUILDS)
     const jwt = jwtWith({ jti: 'job-1' })
@@ -139,7 +139,7 @@ describe('a join by a rule', () => {
     expect(await refusalOf(() => jwt, { rule: 'again' })).toBe('reused')
   })
 
-  it('gives a pod one node at a time, and the next only for a newer JWT', async () => {
+  it('a pod can have only one node at a time, and needs a newer JWT to join again', async () => {
     await using bed = createTestbed()
     const { open, pod, refusalOf, workers } = await clusterWith(bed, { ...PODS, maxNodes: 2 })
     const first = pod('p1')()
@@ -157,7 +157,7 @@ describe('a join by a rule', () => {
     await open('f', pod('p1'))
   })
 
-  it('bans the pod of a removed node until the rule is removed, which evicts the other nodes', async () => {
+  it("the pod of an evicted node cannot join again until the join rule is removed, and removing the rule evicts the rule's other nodes", async () => {
     await using bed = createTestbed()
     const { manager, open, pod, refusalOf, workers } = await clusterWith(bed, PODS)
     const banned = await open('a', pod('p1'))
@@ -177,19 +177,22 @@ describe('a join by a rule', () => {
   it.each([
     ['pod', PODS, podClaims('p1'), podClaims('p2')],
     ['subject', BUILDS, {}, { sub: 'repo:ada/other' }],
-  ])('renews for no other %s, and ends the node when its certificate expires', async (_what, rule, own, other) => {
-    await using bed = createTestbed()
-    const { open, jwtWith, reasons } = await clusterWith(bed, rule)
-    let claims = own
-    const node = await open('a', () => jwtWith(claims))
-    claims = other
-    for (let minutes = 0; minutes < 70; minutes += 5) await bed.advance(5 * MINUTE_MS)
-    expect(new Set(reasons())).toEqual(new Set(['other-instance']))
-    expect(await node.closed).toBe('evicted')
-    expect((await open('a', () => jwtWith(own))).id).not.toBe(node.id)
-  })
+  ])(
+    'a node cannot renew its certificate with the JWT of another %s, and is evicted when the certificate expires',
+    async (_what, rule, own, other) => {
+      await using bed = createTestbed()
+      const { open, jwtWith, reasons } = await clusterWith(bed, rule)
+      let claims = own
+      const node = await open('a', () => jwtWith(claims))
+      claims = other
+      for (let minutes = 0; minutes < 70; minutes += 5) await bed.advance(5 * MINUTE_MS)
+      expect(new Set(reasons())).toEqual(new Set(['other-instance']))
+      expect(await node.closed).toBe('evicted')
+      expect((await open('a', () => jwtWith(own))).id).not.toBe(node.id)
+    },
+  )
 
-  it('gives a node without a JWT neither a renewal nor a recovery', async () => {
+  it('a node without a JWT can neither renew its certificate nor recover its identity', async () => {
     await using bed = createTestbed()
     const { manager, open } = await clusterWith(bed, BUILDS)
     const node = await open('a')
@@ -210,7 +213,7 @@ describe('a join by a rule', () => {
     expect([manager.nodes.inspect(node.id).serial, manager.nodes.waiting()]).toEqual([serial, []])
   })
 
-  it('keeps its nodes through a root rotation, which names the rule and changes the digest', async () => {
+  it('a root rotation keeps the joined nodes, lists the affected join rule, and changes the CA digest that new nodes need', async () => {
     await using bed = createTestbed()
     const { manager, open, jwtWith, workers } = await clusterWith(bed, BUILDS)
     const node = await open('a')
@@ -223,7 +226,7 @@ describe('a join by a rule', () => {
 })
 
 describe('a join rule', () => {
-  it('is refused if it names no account, or has an invalid issuer, claim, key or path', async () => {
+  it('a rule is refused if it does not restrict the account, or has an invalid issuer, claim, key or path', async () => {
     await using bed = createTestbed()
     const manager = await bed.openManager(MANAGER)
     const privateKeys = signer.keys.replace('"kid"', '"d":"AAAA","kid"')
@@ -251,7 +254,7 @@ describe('a join rule', () => {
     expect(manager.joinRules.list()).toEqual([])
   })
 
-  it('gets new keys by a second create, but no other claims', async () => {
+  it("calling joinRules.create again can replace the rule's keys, but cannot change the rule's claims", async () => {
     await using bed = createTestbed()
     const { manager, open, jwtWith, refusalOf } = await clusterWith(bed, BUILDS)
     await open('a')
@@ -263,7 +266,7 @@ describe('a join rule', () => {
     await expect(wider).rejects.toThrowCode('JOIN_RULE_EXISTS')
   })
 
-  it('has stored events that replay, and forgets only the instances without a node or a ban', () => {
+  it('stored join rule events can be replayed, and the record of a pod or job expires only if it has no node and is not banned', () => {
     const sample = new URL('../../../vectors/cluster/join-rules.json', import.meta.url)
     const { events } = JSON.parse(readFileSync(sample, 'utf8')) as { readonly events: readonly JoinRuleEvent[] }
     const { initial, evolve, decide, history } = joinRulesPart

@@ -111,7 +111,7 @@ describe.concurrent('a joining worker', () => {
     expect(readdirSync(quiet.directory)).toEqual([])
   })
 
-  it('a worker refuses a secrets directory that is not in memory, before it uses its token', async () => {
+  it('a worker refuses a secrets directory that is not on an in-memory file system, before using its join token', async () => {
     const { token, id } = await tokenOf('create', 'worker', '--uses', '1')
     const onDisk = sandbox.path('on-disk')
     const outcome = await refusedJoin('no-memory', token, manager.address, '--secrets', onDisk)
@@ -171,7 +171,7 @@ describe('a worker that has joined', () => {
     expect(again.process.events.some(({ event }) => event === 'joined')).toBe(false)
   })
 
-  it('a restarted worker removes the files that its killed process left on tmpfs', async () => {
+  it('a restarted worker removes the files that the previous, killed worker process left on tmpfs', async () => {
     const { token } = await tokenOf('create', 'worker')
     const worker = await sandbox.worker(manager, 'killed', { token })
     await manager.call('secret/create', new TextEncoder().encode('left behind'), { name: 'left-behind' })

@@ -66,7 +66,7 @@ it.each([
   ['fail', () => Promise.reject(new Error('cut off'))],
   ['hang', () => new Promise<void>(() => undefined)],
 ])(
-  'a manager refuses all nodes when its log reads %s for a day, and accepts nodes again after a successful read',
+  'a manager refuses all nodes after reads of the shared log %s for a day, and accepts nodes again after a successful read',
   async (_, read) => {
     const { manager, log, pass, refusals } = await managerOnSharedLog()
     const { token } = await manager.tokens.create({ role: 'worker' })

@@ -76,7 +76,7 @@ async function scene(sinceMs: number) {
 }
 
 describe('recovery of a node with an expired certificate', () => {
-  it('the node gets a new certificate, which is in the log before the recovery request returns', async () => {
+  it('the node gets a new certificate, which is written to the state log before the recovery request returns', async () => {
     const { now, log, store, nodeId, node, request, recover } = await scene(DAY_MS)
     expect(await recover(await request())).toEqual({ nodeId })
     const record = nodeOf(store.state().membership, nodeId)
@@ -86,7 +86,7 @@ describe('recovery of a node with an expired certificate', () => {
     expect((await openStore(log)).state()).toEqual(store.state())
   })
 
-  it('a node that returns after the grace period must wait for approval, even across a manager restart', async () => {
+  it('a node that reconnects after the recovery grace period must wait for approval, even across a manager restart', async () => {
     const { now, log, store, nodeId, request, recover } = await scene(8 * DAY_MS)
     const asked = await request()
     await expect(recover(asked)).rejects.toThrowCode('RECOVERY_AWAITS_APPROVAL')
@@ -107,7 +107,7 @@ describe('recovery of a node with an expired certificate', () => {
     expect(recoveryClaimOf(store.state().recoveries, nodeId)).toBe(null)
   })
 
-  it('refuses a recovery request from a key that never had a certificate, and writes nothing to the log', async () => {
+  it('refuses a recovery request for a key that never had a certificate, and writes nothing to the state log', async () => {
     const { store, request, recover } = await scene(DAY_MS)
     const before = store.state()
     const { node: stranger } = await scene(DAY_MS)

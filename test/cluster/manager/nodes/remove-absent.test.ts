@@ -22,7 +22,7 @@ const AWAY_MS = 5 * MINUTE_MS
 const noteTime = (past: number): ClusterCommand => ({ part: 'absences', command: { type: 'note-time', past } })
 
 describe('the offline time of a temporary node', () => {
-  it('offline time starts at the join if the node never connects, and restarts after each session', async () => {
+  it("offline time is counted from the end of the node's last session, or from the join if the node never connected", async () => {
     const { startManager, join, run, isMember } = await createFleetRig()
     using manager = startManager()
     const nodes = [await join(1, AWAY_MS), await join(2, AWAY_MS), await join(3, AWAY_MS)] as const
@@ -48,7 +48,7 @@ describe('the offline time of a temporary node', () => {
     expect(isMember(node)).toBe(false)
   })
 
-  it('a node is not removed while the manager is paused, or cannot reach the log or the other managers', async () => {
+  it('a node is not removed while the manager is paused, or while the manager cannot reach the state log or the other managers', async () => {
     const { startManager, join, run, isMember } = await createFleetRig()
     using manager = startManager()
     const node = await join(1, AWAY_MS)
@@ -66,7 +66,7 @@ describe('the offline time of a temporary node', () => {
     expect(isMember(node)).toBe(false)
   })
 
-  it('a node is not removed while it is connected to another manager, even if that manager stops reporting', async () => {
+  it('a node that is connected to a second manager is not removed, even if the second manager stops reporting its connected nodes', async () => {
     const { startManager, join, run, isMember } = await createFleetRig()
     using manager = startManager()
     const [node, other] = [await join(1, AWAY_MS), idOf(99)]
@@ -105,7 +105,7 @@ describe('the offline time of a temporary node', () => {
     expect(isMember(node)).toBe(false)
   })
 
-  it('if all nodes disconnect at once, their removal is paused for a day or until a new node joins', async () => {
+  it('if all nodes disconnect at the same time, no node is removed until a day has passed or a new node joins', async () => {
     const { startManager, join, run, isMember } = await createFleetRig()
     using manager = startManager({ isSteady: true })
     const cutOff = async (...numbers: readonly number[]) => {
@@ -170,7 +170,7 @@ describe('the state of a cluster with temporary nodes', () => {
     expect([isMember(temporary), store.state().evictions.size]).toEqual([false, 4])
   })
 
-  it('reads temporary nodes from log entries and snapshots of release 0.3', () => {
+  it('reads temporary nodes from log entries and snapshots that release 0.3 wrote', () => {
     const file = new URL('../../../vectors/cluster/temporary-nodes.json', import.meta.url)
     const stored = JSON.parse(readFileSync(file, 'utf8')) as { entries: readonly string[]; snapshot: string }
     const replayed = stored.entries.reduce((state, entry) => applyEntry(state, Buffer.from(entry)).state, emptyCluster)
@@ -190,7 +190,7 @@ describe('the state of a cluster with temporary nodes', () => {
     expect(withSize(MAX_EVICTIONS / 4)).toThrowCode('MEMBERSHIP_FULL')
   })
 
-  it('refuses temporary nodes and their tokens while a manager of release 0.2 is in the cluster', () => {
+  it('refuses temporary nodes and join tokens for temporary nodes while a manager in the cluster runs release 0.2', () => {
     const event = { type: 'manager-announced', nodeId: idOf(9), address: 'a:1', reads: 2 } as const
     const mixed = evolveCluster(emptyCluster, { part: 'managers', event })
     const terms = { id: idOf(1), role: 'worker', secretHash: 'a'.repeat(64), now: 1, ttlMs: null, maxUses: null }

@@ -100,7 +100,7 @@ describe('a change of role', () => {
     expect(refusalCode(await manager.operate(task))).toBe('NOT_FOUND')
   })
 
-  it('demoting a node right after its promotion revokes its manager certificate', async () => {
+  it("demoting a node immediately after its promotion revokes the node's manager certificate", async () => {
     const before = await change('demote', 'worker')
     const old = sandbox.path('before-demote')
     expect(await answerTo(old, 'Dispatcher/Assignments')).toBe('PEER_WRONG_ROLE')

@@ -82,7 +82,7 @@ describe('last-seen records of nodes', () => {
     expect(disk.writes).toBeLessThanOrEqual(5)
   })
 
-  it('at startup, the manager loads the host name and last-seen time of cluster members only', async () => {
+  it('at startup, the manager loads host names and last-seen times only for nodes that are cluster members', async () => {
     const stranger = { nodeId: nodeId(2), host: 'gone', heardAt: 5 }
     const { clock, presence, disk, onDisk } = await setUp(encryptLastSeenRecords([...SIGHTINGS, stranger], [KEY]))
     expect([{ nodeId: WORKER, ...presence.seen(WORKER) }]).toEqual(SIGHTINGS)
@@ -102,7 +102,7 @@ describe('last-seen records of nodes', () => {
     expect([presence.seen(WORKER), disk.bytes]).toEqual([{ host: null, heardAt: null }, null])
   })
 
-  it('during a node key change, both keys can decrypt the records, and afterwards only the new key can', async () => {
+  it("while the manager's node key is being replaced, both keys can decrypt the records, and afterwards only the new key can", async () => {
     const { keeper, disk, identity, onDisk } = await setUp(encryptLastSeenRecords(SIGHTINGS, [KEY]))
     await keeper.save({ ...identity, privateKey: NEXT_KEY })
     await keeper.save()

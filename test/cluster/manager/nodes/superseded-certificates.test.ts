@@ -82,7 +82,7 @@ describe("a connection that uses a node's previous certificate", () => {
     expect([...open]).toEqual([])
   })
 
-  it('a connection with an old certificate is closed at once if the node is evicted, changes its role, or revokes the old key', async () => {
+  it("the connection is closed immediately if the node is evicted, the node's role changes, or the node's old key is revoked", async () => {
     const { now, open, commit, join, renew } = await start()
     const [evicted, promoted, exposed] = [await join(), await join(), await join()]
     await renew(evicted)
@@ -96,7 +96,7 @@ describe("a connection that uses a node's previous certificate", () => {
     expect([...open]).toEqual([])
   })
 
-  it('after a role change, the connection on which a node renews its certificate stays open for 30 seconds after the renewal', async () => {
+  it('after a role change, the connection that carried the renewal request stays open for 30 more seconds', async () => {
     const { clock, now, standing, open, commit, join, renew } = await start()
     const renewing = { ...(await join()) }
     await commit({ type: 'set-role', nodeId: renewing.nodeId, role: 'manager', now })
@@ -112,7 +112,7 @@ describe("a connection that uses a node's previous certificate", () => {
     expect([...open]).toEqual([])
   })
 
-  it('a service closes a connection with an old certificate gracefully if it was opened before the renewal, and refuses a later one', async () => {
+  it('a server gracefully closes a connection that was opened before the renewal, and refuses a connection that was opened afterwards', async () => {
     const { members, standing, join, renew } = await start()
     const former = await join()
     const before = members()

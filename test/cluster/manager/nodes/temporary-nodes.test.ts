@@ -100,7 +100,7 @@ describe('removal of temporary nodes', () => {
     expect((await open('goes')).id).not.toBe(goes.id)
   })
 
-  it('the manager keeps a temporary node whose certificate expired during a manager outage', async () => {
+  it('the manager does not remove a temporary node whose certificate expired during a manager outage', async () => {
     await using bed = createTestbed()
     const { manager, openManager, open } = await fleet(bed)
     const [back, gone] = [await open('back'), await open('gone')]
@@ -115,7 +115,7 @@ describe('removal of temporary nodes', () => {
     expect(workersOf(next)).toEqual([back.id])
   })
 
-  it("the manager keeps a temporary node while the node's stopping tasks are in their grace period", async () => {
+  it("the manager does not remove a temporary node while that node's tasks are in their grace period for stopping", async () => {
     await using bed = createTestbed()
     const { manager, open } = await fleet(bed)
     const node = await open('a')
@@ -135,7 +135,7 @@ describe('removal of temporary nodes', () => {
     expect(workersOf(manager)).toEqual([])
   })
 
-  it('if the only worker of a manager behind a URL goes offline, the manager keeps that worker for a day or until another node joins', async () => {
+  it('if the only worker connects by URL and goes offline, the manager does not remove the worker until a day has passed or another node joins', async () => {
     await using bed = createTestbed()
     const manager = await bed.openManager({ directory: 'manager', url: 'https://app.example/leastwise' })
     const terms = { role: 'worker', uses: Infinity, lifetimeMs: Infinity, removeAfterMs: AWAY_MS } as const
@@ -154,7 +154,7 @@ describe('removal of temporary nodes', () => {
     expect(workersOf(manager)).toEqual([])
   })
 
-  it('the manager keeps temporary nodes when all nodes lose their connections at the same time', async () => {
+  it('the manager removes no temporary node if all nodes lose their connections at the same time', async () => {
     await using bed = createTestbed()
     const { manager, open } = await fleet(bed)
     const nodes = [await open('a'), await open('b')]

@@ -11,7 +11,7 @@ import { copyData, type Running, Sandbox } from '../../support/cluster-processes
 import { answerOf } from '../../support/operator-command.ts'
 
 it.skipIf(tmpfsMissing() !== null)(
-  'two machines cloned from one disk are detected, and get no task until an operator approves one',
+  'two machines that were cloned from one disk are detected, and get no task until an operator approves one of the machines',
   async () => {
     await using sandbox = new Sandbox()
     const manager = await sandbox.manager()

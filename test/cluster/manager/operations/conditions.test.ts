@@ -65,7 +65,7 @@ async function scene(kind: LogEngine['kind'] = 'file') {
 
 const db = { secretId: 's1', secret: 'db' }
 
-describe('condition-began and condition-ended events', () => {
+describe('health conditions: the condition-began and condition-ended events', () => {
   it('reports a secret whose value has expired', async () => {
     const { clock, news, update } = await scene()
     await update(2, { expiresAt: clock.now() + 60_000 })
@@ -87,7 +87,7 @@ describe('condition-began and condition-ended events', () => {
     expect(await news()).toEqual([{ event: 'condition-ended', kind: 'secret-stale', ...db }])
   })
 
-  it('reports a task that could not get a new secret value, until the task gets the value or is removed', async () => {
+  it('reports a task that could not get a new secret value, until the task gets that value or the task is removed', async () => {
     const { store, news, update } = await scene()
     await store.commit(() => runTask('t1', 's1'))
     const report = async (state: SecretReport['state'], version: number) =>
@@ -115,7 +115,7 @@ describe('condition-began and condition-ended events', () => {
     expect(await news()).toEqual([{ event: 'condition-ended', ...subject }])
   })
 
-  it('reports a zone that has no ready worker, but not while a new worker is still connecting', async () => {
+  it('reports a zone that has no ready worker, unless a new worker is still connecting', async () => {
     const { presence, board, news, admit } = await scene()
     const [one, two] = [await admit(1, 'db'), await admit(2, 'db')]
     expect(board.list()).toEqual([])

@@ -32,7 +32,7 @@ describe('reports on who can access secrets', () => {
     rmSync(directory, { recursive: true, force: true })
   })
 
-  it('secrets.explain lists the managers, tasks and workers that can get a secret', async () => {
+  it('secrets.explain lists the managers, tasks and workers that can access a secret', async () => {
     await using inner = await joined('inner', 'inner')
     await using outer = await joined('outer', 'outer')
     const create = { zone: 'inner', service: 'billing', spec: 'wait', secrets: { key: 'card-key' } }
@@ -61,7 +61,7 @@ describe('reports on who can access secrets', () => {
     await manager.tasks.remove(task.id)
   })
 
-  it('blast-radius lists the identity and secrets of a stolen worker, and --change evicts the worker', async () => {
+  it('"blast-radius" lists the identity and secrets of a stolen worker, and the --change flag evicts the worker', async () => {
     await using node = await joined('stolen', 'inner')
     const create = { nodeId: node.id, service: 'billing', spec: '', secrets: { a: 'card-key', b: 'any-key' } }
     const task = await manager.tasks.create(create, { readyWithinMs: 20_000 })
@@ -86,7 +86,7 @@ describe('reports on who can access secrets', () => {
     expect(await manager.nodes.blastRadius(node.id)).toEqual([secret('card-key')])
   })
 
-  it('blast-radius of a stolen manager lists its identity, the root key, the tokens and all secrets', async () => {
+  it('for a stolen manager, "blast-radius" lists the manager\'s identity, the root key, the join tokens and all secrets', async () => {
     const id = manager.nodes.list().find(({ role }) => role === 'manager')?.id ?? ''
     const token = await manager.tokens.create({ role: 'manager' })
     const steps = await manager.nodes.blastRadius(id)

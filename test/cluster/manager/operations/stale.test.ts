@@ -16,7 +16,7 @@ async function scene() {
   return { directory, data, manager, run, [Symbol.asyncDispose]: manager.close }
 }
 
-it('an expired secret appears in status, secret inspect and the metrics, but the manager\'s state stays "ready"', async () => {
+it('"status", "secret inspect" and the metrics show an expired secret, but the manager\'s state stays "ready"', async () => {
   await using here = await scene()
   const { manager, run, data } = here
   await manager.secrets.create({ name: 'db', value: 'first' })
@@ -44,7 +44,7 @@ it('an expired secret appears in status, secret inspect and the metrics, but the
   expect(answerOf(await run('status --json'))).toMatchObject({ degraded: false, conditions: [] })
 })
 
-it('replacing a secret keeps its zone and service limits unless new ones are given', async () => {
+it('a replaced secret stays restricted to the same zones and services, unless new restrictions are given', async () => {
   await using here = await scene()
   const { manager, run } = here
   await manager.secrets.create({ name: 'db', value: 'first', zone: 'eu', service: 'shop' })

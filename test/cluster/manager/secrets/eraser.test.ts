@@ -55,8 +55,8 @@ async function start(log: SealedLog = memoryLog()) {
   return { log, store, clock, eraser, seen, write, remove }
 }
 
-describe('erasure of old secret values from the log', () => {
-  it('rm, create --replace and update --keep erase the old value before they return', async () => {
+describe('erasure of old secret values from the state log', () => {
+  it('"secret rm", "secret create --replace" and "secret update --keep" erase the old value before returning', async () => {
     const { log, write, remove } = await start()
     await write('secret/create', 'first-value', { name: 'db' })
     expect(await holds(log, 'first-value')).toBe(true)
@@ -68,7 +68,7 @@ describe('erasure of old secret values from the log', () => {
     expect(await holds(log, 'third-value')).toBe(false)
   })
 
-  it('a value that an update drops is erased in the background', async () => {
+  it('an old value that an update discards is erased in the background', async () => {
     const { log, clock, seen, write } = await start()
     await write('secret/create', 'first-value', { name: 'db' })
     for (const value of ['b', 'c', 'd', 'e']) await write('secret/update', value, { secret: 'db' })
@@ -77,7 +77,7 @@ describe('erasure of old secret values from the log', () => {
   })
 
   it.each(['time', 'flush', 'close'] as const)(
-    'after many removals in a row, the remaining values are erased in one batch (trigger: %s)',
+    'after many secrets are removed in a row, the values that are not yet erased are erased in one batch (trigger: %s)',
     async (by) => {
       const { log, store, clock, eraser, seen, remove } = await start()
       const names = Array.from({ length: 20 }, (_, at) => `value-number-${at}`)

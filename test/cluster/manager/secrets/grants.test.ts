@@ -58,7 +58,7 @@ function watched(node: Node, options = {}): readonly string[] {
 }
 
 describe('secret grants to zones and nodes', () => {
-  it('a node can read a secret as soon as it is granted, and each read returns a separate copy', async () => {
+  it('a node can read a secret as soon as the secret is granted, and each read returns a separate copy of the value', async () => {
     const { manager, join } = await cluster()
     const [node, other] = [await join('a'), await join('b', 'web')]
     ;(await node.secrets.get('SMTP')).fill(0)
@@ -81,7 +81,7 @@ describe('secret grants to zones and nodes', () => {
     await expect(node.secrets.get(1 as never)).rejects.toThrow(TypeError)
   })
 
-  it('repeating a grant changes nothing, and a granted secret cannot be removed or replaced', async () => {
+  it('granting a secret twice has no further effect, and a granted secret cannot be removed or replaced', async () => {
     const { manager } = await cluster()
     const before = manager.secrets.receipts()
     expect((await manager.secrets.grant('smtp', { zone: 'agents' })).grants).toEqual([{ zone: 'agents' }])
@@ -107,7 +107,7 @@ describe('secret grants to zones and nodes', () => {
     expect(answers.map(({ nothingRevoked }) => nothingRevoked)).toEqual([true, undefined, true])
   })
 
-  it("a grant must name exactly one zone or node, within the secret's zone and service limits", async () => {
+  it("a grant must name exactly one zone or node, and must respect the secret's zone and service restrictions", async () => {
     const { manager, join } = await cluster()
     const node = await join('a')
     await manager.secrets.create({ name: 'zoned', value: 'x', zone: 'web' })
@@ -210,7 +210,7 @@ describe('a node that reads a granted secret', () => {
     })
   })
 
-  it('a watch ends when its abort signal fires or the node closes, and the node then holds no value', async () => {
+  it('secrets.watch ends when its abort signal fires or the node closes, and the node then no longer holds the secret value', async () => {
     const { join, receiptsOf } = await cluster()
     const node = await join('a')
     const stop = new AbortController()
@@ -242,7 +242,7 @@ describe('a node that reads a granted secret', () => {
     expect(String((await drive(next.next())).value)).toBe('value two')
   })
 
-  it('a node that was offline learns of a revoked grant when it reconnects', async () => {
+  it('a node that was offline during the revocation of a grant is notified when the node reconnects', async () => {
     const { testbed, manager, join, drive } = await cluster()
     const node = await join('a')
     const values = node.secrets.watch('smtp')
@@ -264,7 +264,7 @@ describe('a node that reads a granted secret', () => {
     expect(await read(node)).toBe('value one')
   })
 
-  it('the manager records at most ten receipts for a node that reads the same version after each restart', async () => {
+  it('the manager records at most ten delivery receipts for a node that reads the same secret version after each restart', async () => {
     const { join, reopen, receiptsOf, drive } = await cluster()
     let node = await join('a')
     for (let start = 1; start <= 11; start += 1) {
@@ -275,7 +275,7 @@ describe('a node that reads a granted secret', () => {
     expect(receiptsOf(node).filter((one) => one === 'granted 1')).toHaveLength(10)
   })
 
-  it('explain and blast-radius include a node with a grant, even if the node never confirmed the value', async () => {
+  it('"explain" and "blast-radius" include a node that has a grant, even if the node never confirmed receiving the value', async () => {
     const { testbed, manager, join } = await cluster()
     const [node, idle] = [await join('a'), await join('b')]
     const stolen = async ({ id }: Node): Promise<readonly string[]> =>
@@ -298,7 +298,7 @@ describe('a node that reads a granted secret', () => {
     expect(await stolen(node)).toEqual([])
   })
 
-  it('an evicted node loses the secret value and the grants to its node id', async () => {
+  it('evicting a node removes the secret value from the node, and deletes the grants for that node id', async () => {
     const { manager, join, drive } = await cluster()
     const node = await join('a')
     await manager.secrets.grant('smtp', { nodeId: node.id })
@@ -311,7 +311,7 @@ describe('a node that reads a granted secret', () => {
 })
 
 describe('the rotation of a granted secret', () => {
-  it('the rotation waits for nodes that watch the secret, but not for closed nodes or nodes that never read it', async () => {
+  it('the rotation waits for nodes that watch the secret, but not for nodes that are closed or never read the secret', async () => {
     const { manager, join } = await cluster()
     const [node, closed] = [await join('a'), await join('b'), await join('c')]
     const seen = watched(node)

@@ -24,7 +24,7 @@ describe('parsing of .env files', () => {
     expect(await valuesIn(bytes)).toEqual({ A: '4', B: 'two\nlines ä', C: '#3', D: 'a\nb' })
   })
 
-  it('an accepted file without empty values gives the same result as dotenv', async () => {
+  it('for a valid file without empty values, the parser returns the same result as dotenv', async () => {
     const parts = ['\nA=', '\nB = ', '\nexport C: ', '\n', '\r\n', '"', "'", '`', '\\', '#', ' ', 'x', '=', '\\n']
     await fc.assert(
       fc.asyncProperty(fc.array(fc.constantFrom(...parts), { maxLength: 12 }), async (some) => {
@@ -87,7 +87,7 @@ describe('secrets.import', () => {
     expect(manager.secrets.list()).toEqual(before)
   })
 
-  it("fails with the secret's name and changes nothing if a secret has different limits or is being rotated", async () => {
+  it('if an existing secret has different restrictions or is being rotated, the import names that secret in the error and changes nothing', async () => {
     await manager.secrets.import('OPEN=1')
     await expect(manager.secrets.import('NEW=1\nOPEN=1', { zone: 'web' })).rejects.toThrow('OPEN: the secret exists')
     const change = async (): Promise<void> => {

@@ -52,7 +52,7 @@ async function zoneOf(count: number) {
 }
 
 describe('nodes that read a granted secret', () => {
-  it('the value is sent only to the node process that asked for it, and not to a later process of that node', async () => {
+  it('the secret value is sent only to the node process that requested the value, and not to a later process of the same node', async () => {
     const { parts, ask, firstSet } = await zoneOf(2)
     expect(await ask(nodeId(1), ['db', 'missing', 'no name'])).toEqual(['', 'SECRET_NOT_GRANTED', 'SECRET_NOT_GRANTED'])
     expect(await ask(nodeId(3))).toEqual(['SECRET_NOT_GRANTED'])
@@ -74,7 +74,7 @@ describe('nodes that read a granted secret', () => {
     expect(secretReportCommands(store.state(), nodeId(1), [report, report], NOW)).toHaveLength(2)
   })
 
-  it('reader records are kept in snapshots, count toward the stored size, and are deleted with the secret', async () => {
+  it('the records of which nodes read a secret are kept in snapshots, count toward the stored size, and are deleted with the secret', async () => {
     const { store, ask } = await zoneOf(2)
     const before = store.state().storedBytes
     await Promise.all([ask(nodeId(1)), ask(nodeId(2))])
@@ -107,7 +107,7 @@ describe('nodes that read a granted secret', () => {
     }
   })
 
-  it('revoking a grant takes one small log entry, even for a zone of 2,000 nodes', async () => {
+  it('revoking a grant writes one small entry to the state log, even for a zone of 2,000 nodes', async () => {
     const { store, ids, ask } = await zoneOf(2000)
     await Promise.all(ids.map(async (id) => await ask(id)))
     expect(activeReadersOf(store.state().grants, 's1')).toHaveLength(2000)
@@ -116,7 +116,7 @@ describe('nodes that read a granted secret', () => {
     expect(activeReadersOf(events.reduce(evolveCluster, store.state()).grants, 's1')).toEqual([])
   })
 
-  it('while an older manager is in the cluster, a new grant is refused but a revocation succeeds', async () => {
+  it('while a manager runs an older release, creating a grant is refused but revoking a grant succeeds', async () => {
     const { store } = await zoneOf(1)
     const event = { type: 'manager-announced', nodeId: nodeId(9), address: 'old:4242', reads: 2 } as const
     const mixed = evolveCluster(store.state(), { part: 'managers', event })

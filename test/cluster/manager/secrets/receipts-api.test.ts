@@ -6,7 +6,7 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { until } from '../../../support/until.ts'
 import { answerOf, operate, refusalCode } from '../../support/operator-command.ts'
 
-describe('secret receipts', () => {
+describe('delivery receipts for secrets', () => {
   const directory = mkdtempSync(join(tmpdir(), 'lw-'))
   const [data, file] = [join(directory, 'manager'), join(directory, 'receipts.jsonl')]
   let close: () => Promise<void>

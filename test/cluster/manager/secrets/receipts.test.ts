@@ -37,7 +37,7 @@ const linesOf = ({ receipts }: ClusterState) =>
 
 const running = after(emptyCluster, createSecretWithId('s1', 'db'), ...runTask('t1', 's1', NODE))
 
-describe('secret receipts', () => {
+describe('delivery receipts for secrets', () => {
   it('each delivery step of a secret gets one receipt, however often the node reports the step', () => {
     const steps = [reportOf('held'), reportOf('taken'), reportOf('held'), reportOf('taken')]
     const held = told(told(running, steps), steps)
@@ -50,7 +50,7 @@ describe('secret receipts', () => {
     })
   })
 
-  it("a report gets no receipt if it names another node's task, a secret that the task lacks, or an unknown version", () => {
+  it("a node's report creates no receipt if the report names another node's task, a secret that the task does not have, or an unknown version", () => {
     const others = [
       told(running, [reportOf('held')], nodeId(2)),
       told(running, [reportOf('held', { secretId: 's2' }), reportOf('held', { taskId: 't2' })]),
@@ -60,7 +60,7 @@ describe('secret receipts', () => {
     for (const state of others) expect(linesOf(state)).toEqual(['granted t1 1'])
   })
 
-  it('after a task is removed, only a "wiped" report gets a receipt', () => {
+  it('after a task is removed, only a "wiped" report creates a receipt', () => {
     const removed = after(told(running, [reportOf('held')]), {
       part: 'tasks',
       command: { type: 'remove', id: 't1' },
@@ -75,7 +75,7 @@ describe('secret receipts', () => {
     expect([gone.receipts.tasks.size, gone.receipts.gone.places.size]).toEqual([0, 0])
   })
 
-  it("a report that all secrets of a task were wiped creates a receipt for each one, even after the task's removal", () => {
+  it('a report that all secrets of a task were wiped creates one receipt per secret, even after the task is removed', () => {
     const held = told(running, [reportOf('held'), reportOf('held', { secretId: 's1.t1' })])
     for (const state of [held, after(held, { part: 'tasks', command: { type: 'remove', id: 't1' } })]) {
       const reports = expandAllSecretsReports(state, [reportOf('wiped', { secretId: 'all' })])

@@ -9,7 +9,7 @@ import type { SecretAnswer } from '../../../../packages/cluster/src/contract/ans
 import { until } from '../../../support/until.ts'
 import { answerOf, operate, refusalCode } from '../../support/operator-command.ts'
 
-describe('secret rotate, with a database that accepts two passwords at once', () => {
+describe('"secret rotate" with a database that accepts two passwords at the same time', () => {
   const directory = mkdtempSync(join(tmpdir(), 'lw-'))
   const [data, source] = [join(directory, 'manager'), join(directory, 'source')]
   const valid = (): readonly string[] => readFileSync(source, 'utf8').trim().split('\n')
@@ -39,7 +39,7 @@ describe('secret rotate, with a database that accepts two passwords at once', ()
     rmSync(directory, { recursive: true, force: true })
   })
 
-  it('changes the password in the database and in the secret, and erases the old value when no task uses it', async () => {
+  it('changes the password in the database and in the secret, and erases the old password when no task uses that password', async () => {
     await manager.secrets.rotate('db', {
       value: 'second',
       change: async ({ next }) => {
@@ -54,7 +54,7 @@ describe('secret rotate, with a database that accepts two passwords at once', ()
     await until('the old value has left the node', () => manager.secrets.inspect('db').versions[1]?.held.length === 0)
   })
 
-  it("runs the operator's shell command, and can continue after that command has failed", async () => {
+  it("runs the operator's shell command, and can resume the rotation after that command has failed", async () => {
     const rotate = ['secret', 'rotate', 'db', '--data', data, '--json']
     // Behind what it has told of its progress.
     const failed = await operate([...rotate, '--with', 'exit 3'])
@@ -70,8 +70,8 @@ describe('secret rotate, with a database that accepts two passwords at once', ()
   })
 })
 
-describe('secret rotate, with a task on an offline node', () => {
-  it('leaves the source unchanged, and can roll back or continue after the node reconnects', async () => {
+describe('"secret rotate" with a task on an offline node', () => {
+  it('does not change the credential at its source, and can roll back or resume the rotation after the node reconnects', async () => {
     const directory = mkdtempSync(join(tmpdir(), 'lw-'))
     onTestFinished(() => {
       rmSync(directory, { recursive: true, force: true })

@@ -15,7 +15,7 @@ async function open() {
 }
 
 describe('a rotation of a secret', () => {
-  it('refuses a rotation before the source is changed if a task has pinned the current version', async () => {
+  it('if a task has pinned the current version, the rotation is refused before the credential is changed at its source', async () => {
     const { manager, nodeId } = await open()
     const task = await manager.tasks.create({ nodeId, spec: {}, secrets: { db: { name: 'db', version: 1 } } })
     const change = vi.fn<() => Promise<void>>().mockResolvedValue()
@@ -28,7 +28,7 @@ describe('a rotation of a secret', () => {
     expect(change).toHaveBeenCalledOnce()
   })
 
-  it('a rollback to an expired value fails, and the error advises to continue the rotation', () => {
+  it('a rollback to an expired value fails, and the error advises the operator to continue the rotation', () => {
     const value = (text: string) => new TextEncoder().encode(text)
     const commands: readonly SecretCatalogueCommand[] = [
       { type: 'create', id: 's1', name: 'db', value: value('one'), labels: {}, now: 1 },

@@ -77,7 +77,7 @@ async function scene(does: { held: boolean; taken: boolean } = { held: true, tak
 }
 
 describe('secret rotation', () => {
-  it('changes the source after all tasks have both values, and erases the old value after all tasks use the new one', async () => {
+  it('changes the credential at its source after all tasks have the old and new values, and erases the old value after all tasks use the new value', async () => {
     const { store, rotate, states, has } = await scene()
     let between: readonly unknown[] = []
     await rotate({
@@ -98,7 +98,7 @@ describe('secret rotation', () => {
     expect(listVersionHolders(store.state(), 's1')[0]).toMatchObject({ valueVersion: 2, taken: both })
   })
 
-  it('if changing the source fails, both values stay valid and the rotation can continue or roll back', async () => {
+  it('if changing the credential at its source fails, the old and new values stay valid and the rotation can be continued or rolled back', async () => {
     const { rotate, states, has } = await scene()
     const failing = async () => await Promise.reject(new Error('no such role'))
     await expect(rotate({ change: failing })).rejects.toThrow('no such role')
@@ -136,7 +136,7 @@ describe('secret rotation', () => {
     expect(states()[0]).toBe('current')
   })
 
-  it('a running rotation fails with ROTATION_STOPPED when another operator rolls it back', async () => {
+  it('a running rotation fails with ROTATION_STOPPED when another operator rolls back the rotation', async () => {
     const { store, rotate, has } = await scene({ held: true, taken: false })
     const begun = expect(rotate()).rejects.toThrowCode('ROTATION_STOPPED')
     await vi.waitFor(() => {
@@ -150,7 +150,7 @@ describe('secret rotation', () => {
     await back
   })
 
-  it('reports the tasks that do not have the new value yet, and leaves the source unchanged until they do', async () => {
+  it('reports the tasks that lack the new value, and does not change the credential at its source until all tasks have that value', async () => {
     const does = { held: false, taken: false }
     const { store, clock, rotate, states } = await scene(does)
     const change = vi.fn(async () => undefined)
@@ -194,7 +194,7 @@ describe('secret rotation', () => {
     expect([states(), has('db')]).toEqual([['current', 'retired', 'former'], true])
   })
 
-  it('an interrupted rollback ends with the old value, whether the operator repeats or continues it', async () => {
+  it('an interrupted rollback ends with the old value, whether the operator then chooses "back" or "continue"', async () => {
     const { clock, rotate, states, has } = await scene({ held: true, taken: false })
     const stops = async (unfinished: RotateOptions['unfinished'], words: string) => {
       const over = expect(rotate({ unfinished })).rejects.toThrow(words)
@@ -227,7 +227,7 @@ describe('secret rotation', () => {
     ['switchTo', 'backTo', 'continue', 'former'],
     ['switchTo', 'withdraw', 'back', 'former'],
   ] as const)(
-    'after a crash at step %s and at rollback step %s, "%s" ends the rotation with the %s value',
+    'after crashes at rotation step %s and rollback step %s, the choice "%s" ends the rotation with the %s value',
     async (first, second, unfinished, value) => {
       const { calls, rotate, states, has } = await scene()
       const killedAfter = (name: keyof RotationCalls): RotationCalls => ({
@@ -263,7 +263,7 @@ describe('secret rotation', () => {
     expect(await rotate({ unfinished: 'continue' })).toEqual({ value: 'new', unconfirmed: ['t1'] })
   })
 
-  it('a task with the old value in an environment variable blocks the rotation, but not the rollback', async () => {
+  it('a task that has the old value in an environment variable blocks a rotation, but does not block a rollback', async () => {
     const { store, clock, calls, report, rotate, has } = await scene({ held: false, taken: false })
     const [grant, run] = runTask('t1', 's1') as [ClusterCommand, Extract<ClusterCommand, { part: 'tasks' }>]
     const env = { PASSWORD: await parseTemplate('{{ file }}', 'none') }

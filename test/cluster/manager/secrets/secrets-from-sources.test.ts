@@ -90,7 +90,7 @@ describe('a secret from an external source', () => {
     expect(names()).toEqual([])
   })
 
-  it('a direct change of the secret is refused with an error that names the source', async () => {
+  it('secrets.update, secrets.rollback and secrets.rotate are refused with an error that names the source', async () => {
     const { bed, manager } = await cluster()
     await using _ = bed
     await manager.secrets.create({ name: 'db', from: 'vault:db/prod#password' })
@@ -129,7 +129,7 @@ describe('a secret from an external source', () => {
   })
 })
 
-describe("a manager that is started without a secret's source", () => {
+describe('a manager that is started without the external source of an existing secret', () => {
   it('the manager reports SOURCE_FAILED and keeps the secret', async () => {
     const { bed, manager, options, events } = await cluster()
     await using _ = bed
@@ -179,7 +179,7 @@ describe('a dynamic secret for one task', () => {
     expect(leased.leases.size).toBe(0)
   })
 
-  it('the value is replaced before it expires if the source no longer renews it', async () => {
+  it('the value is replaced before its lease expires if the source no longer renews the lease', async () => {
     const { bed, manager, leased, run, seen } = await cluster()
     await using _ = bed
     await manager.secrets.create({ name: 'app', from: 'db:database/creds/app' })
@@ -210,7 +210,7 @@ describe('a dynamic secret for one task', () => {
     await until('the end of both leases', () => leased.leases.size === 0)
   })
 
-  it('the value is kept across a manager restart, and is replaced if it expired while the manager was down', async () => {
+  it('the value is kept across a manager restart, but is replaced if its lease expired while the manager was down', async () => {
     const { bed, manager, leased, options, names, run } = await cluster()
     await using _ = bed
     await run('db:database/creds/app')

@@ -62,7 +62,7 @@ describe('leases of dynamic secrets', () => {
     expect([has('s1', 'app-2'), manager.stale()]).toEqual([true, []])
   })
 
-  it('a lease is renewed even while the log cannot be written', async () => {
+  it('a lease is renewed even while the state log cannot be written', async () => {
     const { clock, faults, alive } = await leased(1, 4000)
     faults.commit = async () => await new Promise<never>(() => undefined)
     await clock.advance(20_000)
@@ -94,7 +94,7 @@ describe('leases of dynamic secrets', () => {
     expect(alive()).toEqual([])
   })
 
-  it('a lease is revoked if the source returns it after the request has timed out', async () => {
+  it('a lease that the source returns after the request has timed out is revoked', async () => {
     const { clock, source, manager, create, change } = await leased(0, 3_600_000)
     const { lease } = source
     change({
@@ -114,7 +114,7 @@ describe('leases of dynamic secrets', () => {
   })
 })
 
-describe('the credential of a source', () => {
+describe('the credential with which the manager authenticates to a secret source', () => {
   it('the credential is renewed at the time that the source requests, and a failed renewal is retried', async () => {
     const { clock, start } = await sourceBench()
     const began = clock.now()

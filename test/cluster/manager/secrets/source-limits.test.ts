@@ -59,8 +59,8 @@ async function cluster() {
   return { bed, manager, volume, kept, leased, pair, run, setsOf }
 }
 
-describe('zone and service limits of a secret from a source', () => {
-  it('a task cannot bypass a zone limit with another spelling of the path, or with another source for the same value', async () => {
+describe('zone and service restrictions on a secret from an external source', () => {
+  it('a task cannot bypass a zone restriction with another spelling of the path, or with another source for the same value', async () => {
     const { manager, volume, run, setsOf } = await cluster()
     await manager.secrets.create({ name: 'db', from: 'k8s:db', zone: 'api' })
     await manager.secrets.create({ name: 'kept', from: 'kept:db', zone: 'api' })
@@ -72,14 +72,14 @@ describe('zone and service limits of a secret from a source', () => {
     await setsOf(await run('web', { db: 'above:plain/db' }), 'stork')
   })
 
-  it('a task that names a source path but no zone is placed in the zone to which that path is limited', async () => {
+  it('a task that names a source path but no zone is placed in the zone to which that path is restricted', async () => {
     const { manager, run } = await cluster()
     await manager.secrets.create({ name: 'db', from: 'k8s:db', zone: 'api' })
     const { nodeId } = await run('api', { db: 'db' })
     expect(await manager.tasks.create({ spec: [], secrets: { db: 'k8s:db' } })).toMatchObject({ nodeId })
   })
 
-  it('a service limit applies to a dynamic secret, and no lease is created for a refused task', async () => {
+  it('a service restriction applies to a dynamic secret, and no lease is created for a refused task', async () => {
     const { manager, leased, run, setsOf } = await cluster()
     await manager.secrets.create({ name: 'app', from: 'leased:app', service: 'shop' })
     await expect(run('web', { db: 'leased:app' })).rejects.toThrow(/limits of the secret app hold for its source/)
@@ -88,14 +88,14 @@ describe('zone and service limits of a secret from a source', () => {
     expect(leased.leases.size).toBe(2)
   })
 
-  it("a task cannot bypass a zone limit by naming another task's copy of the secret", async () => {
+  it("a task cannot bypass a zone restriction by naming another task's copy of the secret", async () => {
     const { manager, run } = await cluster()
     await manager.secrets.create({ name: 'db', from: 'kept:db', zone: 'api' })
     const { id } = await run('api', { db: 'kept:db' })
     await expect(run('web', { db: `${id}.1` })).rejects.toThrowCode('SECRET_WRONG_ZONE')
   })
 
-  it('a source that cannot resolve the path of a limited secret blocks only the tasks that use that source', async () => {
+  it('if a source cannot resolve the path of a restricted secret, only the tasks that use that source are blocked', async () => {
     const { clock, store, start } = await sourceBench()
     const [first, second] = [storingSource({ db: 'heron' }), storingSource({ db: 'stork' })]
     const limited = { id: 'db', name: 'db', value: Uint8Array.of(1), zones: ['api'], now: clock.now() }
@@ -115,7 +115,7 @@ describe('zone and service limits of a secret from a source', () => {
     expect(second.asked).toEqual(['db'])
   })
 
-  it('a source path that is limited to one zone becomes available in another zone only if a second secret names that zone', async () => {
+  it('a source path that is restricted to one zone becomes available in a second zone only if another secret allows the path in the second zone', async () => {
     const { manager, run } = await cluster()
     await manager.secrets.create({ name: 'db', from: 'k8s:db', zone: 'api' })
     await manager.secrets.create({ name: 'open', from: 'k8s:alias' })
@@ -128,7 +128,7 @@ describe('zone and service limits of a secret from a source', () => {
     expect((await run('web', { db: 'k8s:db' })).secrets).toEqual([{ name: 'k8s:db', target: 'db' }])
   })
 
-  it("a task outside a secret's zone gets no new values from the source, even if the task started before the zone limit was set", async () => {
+  it("a task outside a secret's zone gets no new values from the source, even if the task started before the zone restriction was set", async () => {
     const { bed, manager, kept, run, setsOf } = await cluster()
     const early = await run('web', { db: 'kept:db' })
     await manager.secrets.create({ name: 'db', from: 'kept:db', zone: 'api' })
@@ -163,8 +163,8 @@ describe('secret files from one volume', () => {
   })
 })
 
-describe('a task with a certificate from a secret and the matching key from a source', () => {
-  it('the task starts with the new pair if the certificate changes while the key is being read', async () => {
+describe('a task that gets a certificate from a stored secret and the matching key from an external source', () => {
+  it('the task starts with the new certificate and key if the certificate changes while the key is being read', async () => {
     const { manager, pair, run, setsOf } = await cluster()
     await manager.secrets.create({ name: 'cert', from: 'pair:cert' })
     pair.afterRead = async () => {
@@ -174,7 +174,7 @@ describe('a task with a certificate from a secret and the matching key from a so
     expect(await setsOf(await run('api', { cert: 'cert', key: 'pair:key' }), 'new new')).toEqual(['new new'])
   })
 
-  it('the task gets the new pair in one update if it starts while the source is being polled', async () => {
+  it('a task that starts while the source is being polled gets the new certificate and key in one update', async () => {
     const { bed, manager, pair, run, setsOf } = await cluster()
     await manager.secrets.create({ name: 'cert', from: 'pair:cert' })
     const started = new Promise<{ readonly id: string }>((resolve) => {

@@ -41,7 +41,7 @@ describe('polling of a secret source', () => {
     expect(JSON.stringify(manager.stale())).not.toContain('heron')
   })
 
-  it('a path that hangs does not delay other paths, and times out after ten seconds', async () => {
+  it('a read that hangs on one path does not delay other paths, and times out after ten seconds', async () => {
     const hanging = Array.from({ length: 40 }, (_, at) => `hang${at}`)
     const { clock, source, setAll, has, stale } = await following([...hanging, 'well'])
     setAll(never)
@@ -82,7 +82,7 @@ describe('polling of a secret source', () => {
     expect(steps.map(String).sort()).toEqual(['a1,a2', 'b1,b2', 'c1,c2'])
   })
 
-  it('reports a read-only log as the cause of a failed update, and recovers when the log is writable', async () => {
+  it('reports a read-only state log as the cause of a failed update, and recovers when the state log is writable again', async () => {
     const { clock, faults, setAll, stale, has } = await following(['db'])
     setAll('new')
     faults.commit = async () => await Promise.reject(Object.assign(new Error('full'), { code: 'DISK_FULL' }))
@@ -106,7 +106,7 @@ describe('polling of a secret source', () => {
 })
 
 describe('a source that asks the manager to retry later', () => {
-  it('the manager sends no request during the retry delay, and reads all paths right after the delay', async () => {
+  it('the manager sends no request during the retry delay, and reads all paths immediately after the delay', async () => {
     const { clock, source, setAll, steps, stale } = await following(['a', 'b', 'c'])
     setAll(busy(5000))
     await clock.advance(ROUND_MS + 4999)
@@ -129,7 +129,7 @@ describe('a source that asks the manager to retry later', () => {
   })
 
   it.each([0, 1000, 45_000])(
-    'the manager still polls other paths while one path asks for retry delays of %i ms',
+    'the manager still polls other paths while the source requests retry delays of %i ms for one path',
     async (ms) => {
       const { clock, source, has } = await following(['a', 'b'])
       Object.assign(source.values, { a: busy(ms), b: 'new' })
@@ -160,7 +160,7 @@ describe('the list of stale secrets', () => {
     expect([again.stale(), inspect('db')]).toEqual([[], expect.objectContaining({ labels, updatedAt })])
   })
 
-  it('a failure on one manager is visible on the other managers at once', async () => {
+  it('a source failure that one manager detects is immediately visible on the other managers', async () => {
     const { clock, source, manager, start, setAll } = await following(['db'])
     await clock.advance(ROUND_MS / 2)
     const other = start({ kept: source })
@@ -170,7 +170,7 @@ describe('the list of stale secrets', () => {
     expect([other.stale(), other.stale().length]).toEqual([manager.stale(), 1])
   })
 
-  it('the log does not keep growing while one manager fails to read a source and another succeeds', async () => {
+  it('the state log does not keep growing while one manager fails to read a source and another manager succeeds', async () => {
     const { clock, manager, start, inspect } = await following(['db'])
     await clock.advance(ROUND_MS / 2)
     const without = start({})
@@ -182,7 +182,7 @@ describe('the list of stale secrets', () => {
   })
 })
 
-describe('several managers', () => {
+describe('several managers that poll the same secret source', () => {
   it('a manager does not restore an old value from an outdated replica of the source', async () => {
     const { clock, start, setAll, steps, has } = await following(['db'])
     const late = storingSource({ db: 'old' })
@@ -196,7 +196,7 @@ describe('several managers', () => {
     expect([steps, has('db', 'new')]).toEqual([[['db']], true])
   })
 
-  it('a manager does not overwrite a new value with an older answer that arrives late', async () => {
+  it('a manager does not overwrite a new secret value with an older value from a delayed response', async () => {
     const { clock, start, setAll, has } = await following(['db'])
     await clock.advance(ROUND_MS - 2000)
     const { signal } = new AbortController()

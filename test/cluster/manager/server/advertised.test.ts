@@ -25,7 +25,7 @@ it.each([
   ['::', { eth0: [at('fe80::1'), at('fd00::5')] }, '[fd00::5]:4242'],
   ['0.0.0.0', { lo: [at('127.0.0.1', true)] }, '127.0.0.1:4242'],
 ] as const)(
-  'a manager that listens on all addresses (%s) advertises an address that other machines can dial',
+  'a manager that listens on all addresses (%s) advertises an address to which other machines can connect',
   (host, known, expected) => {
     expect(chooseAdvertisedAddresses({ host, port: 0 }, 4242, known as unknown as Interfaces).elsewhere).toBe(expected)
   },

@@ -31,7 +31,7 @@ describe('authorization of a remote operator', () => {
     expect(listSecrets(store.state().secrets)).toHaveLength(1)
   })
 
-  it('a read is refused if the manager catches up with the log and finds that the operator was removed', async () => {
+  it('a read is refused if the newest entries of the state log show that the operator was removed', async () => {
     const store = await openStore(memoryLog())
     let caughtUp = store.state()
     const lagging: ClusterStore = {

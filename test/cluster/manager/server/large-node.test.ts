@@ -36,7 +36,7 @@ describe('a node with two thousand tasks', () => {
     full = after(full, runTask('elsewhere', 's1', nodeId(2)))
   })
 
-  it('evicting the node takes one small log entry, and releases the secrets of all its tasks', () => {
+  it("evicting the node writes one small entry to the state log, and marks the secrets of the node's tasks as no longer in use", () => {
     const events = decideCluster(full, evictionCommands(full, nodeId(1), 'removed by the operator', NOW))
     expect(encodePlainData(events).length).toBeLessThan(2_000)
     const left = events.reduce(evolveCluster, full)

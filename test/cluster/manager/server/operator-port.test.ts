@@ -108,7 +108,7 @@ describe('the operator port', () => {
     expect(refusals).toEqual(['OPERATOR_REFUSED'])
   })
 
-  it('a client that is not an operator gets the reason why its large request was refused', async () => {
+  it('a client that is not an operator is told why its oversized request was refused', async () => {
     const { dial } = await openPort()
     const stranger = await dial('stranger')
     stranger.write(`${REQUEST}x: ${'y'.repeat(1024 * 1024)}\r\n\r\n`)

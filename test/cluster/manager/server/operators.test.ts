@@ -105,7 +105,7 @@ describe('a remote operator', () => {
     alice = await operatorByHand('alice')
   })
 
-  it("the operator's key file is readable only by its owner, and an existing file is never overwritten", async () => {
+  it("only the file's owner can read the operator's key file, and an existing key file is never overwritten", async () => {
     expect(statSync(alice).mode & 0o777).toBe(0o600)
     const before = readFileSync(alice, 'utf8')
     const again = await operate(['operator', 'request', '--identity', alice, '--json'])
@@ -164,7 +164,7 @@ describe('a remote operator', () => {
     expect(refused['code']).toBe('PEER_PROFILE_INVALID')
   })
 
-  it('issuing a certificate for an existing operator name keeps one operator, and the old certificate still works', async () => {
+  it('issuing a certificate for an existing operator name creates no second operator, and the old certificate stays valid', async () => {
     const { csr } = await request('alice-again')
     const issued = await manager.call<OperatorIdentityAnswer>('operator/issue', { name: 'alice', csr })
     const operators = await manager.call<readonly OperatorAnswer[]>('operator/ls')
@@ -206,7 +206,7 @@ describe('a remote operator', () => {
     expect(refusalCode(await afar(hal, ['node', 'ls']))).toBe('OPERATOR_IDENTITY_UNFIT')
   })
 
-  it("an operator receives the manager's events live, until the operator is removed", async () => {
+  it("an operator receives the manager's events as they occur, until the operator is removed", async () => {
     const identity = readIdentityFile(await operator('ivy'), Date.now())
     const target = { address: parseAddress(endpoint), identity }
     const events = streamFromManager<Announced>(target, { path: 'events', query: { follow: '' } })

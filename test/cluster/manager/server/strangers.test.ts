@@ -51,7 +51,7 @@ function silence(address: string): Disposable {
   }
 }
 
-it('idle anonymous connections that fill the server block neither an operator nor a joining node', async () => {
+it("an operator and a joining node can connect even if idle anonymous connections have reached the server's connection limit", async () => {
   using _toOperators = silence(operators)
   using _toNodes = silence(manager.address)
   const asked = ['node', 'ls', '--manager', operators, '--identity', identity, '--json']

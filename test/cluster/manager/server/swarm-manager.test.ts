@@ -93,7 +93,7 @@ describe('task status reports', () => {
     pid: 0,
   })
 
-  it("a worker cannot end another node's task or release that task's secrets", async () => {
+  it("a worker cannot end another node's task, or mark that task's secrets as no longer in use", async () => {
     const { manager, request, store } = await scene()
     const { nodeId } = await manager.enroll(await request(), call())
     await store.commit(() => [createSecretWithId('secret', 'db'), ...runTask('task', 'secret', nodeId)])

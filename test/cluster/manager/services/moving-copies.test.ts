@@ -3,7 +3,7 @@ import { openServiceBed } from './service-bed.ts'
 
 const API = { a: 'api', b: 'api', c: 'api' }
 
-describe('placement and restart of service copies', () => {
+describe('placement and restart of service copies (replicas)', () => {
   it('a service spreads its copies over the nodes of its zone, and moves copies away from removed or drained nodes', async () => {
     await using cluster = await openServiceBed({ ...API, w: 'web' })
     await cluster.apply({ zone: 'api' })
@@ -21,7 +21,7 @@ describe('placement and restart of service copies', () => {
     await expect(cluster.manager.services.settled('shop')).rejects.toThrowCode('NOT_FOUND')
   })
 
-  it('a service replaces a copy on a lost node, and the old copy stops when that node reconnects', async () => {
+  it('a service replaces a copy whose node is marked as lost, and the old copy stops when that node reconnects', async () => {
     await using cluster = await openServiceBed({ a: 'api', b: 'api' })
     await cluster.apply({ replicas: 2, lostAfterMs: 60_000 })
     await cluster.settled()
@@ -68,7 +68,7 @@ describe('placement and restart of service copies', () => {
     expect(cluster.runs.map(({ isRunning }) => isRunning)).toEqual([false, false, true])
   })
 
-  it('a copy stays on a drained node until another node joins, and the service says why', async () => {
+  it('a copy stays on a drained node until another node joins, and services.inspect shows the reason', async () => {
     await using cluster = await openServiceBed({ a: 'api' })
     await cluster.apply({ replicas: 2 })
     await cluster.settled()
@@ -84,7 +84,7 @@ describe('placement and restart of service copies', () => {
     expect(cluster.places()).toBe('bb')
   })
 
-  it('a pinned copy starts only after the removed copy of a service with its name has stopped', async () => {
+  it('a service that is pinned to a node starts a new copy only after the removed copy with the same service name has stopped', async () => {
     await using cluster = await openServiceBed({ a: 'api' })
     const { services, tasks } = cluster.manager
     const definition = { replicas: 1, spec: 'slow', nodeId: cluster.nodes['a']!.id, monitorMs: 0 }
@@ -102,7 +102,7 @@ describe('placement and restart of service copies', () => {
     await cluster.pass(7000, 1000)
   })
 
-  it('a service reports why no node can run its copies, and starts them when a node joins or has free capacity', async () => {
+  it('a service reports why no node can run its copies, and starts the copies when a node joins or has free capacity', async () => {
     await using cluster = await openServiceBed({ w: 'web' })
     const { manager } = cluster
     expect(await cluster.apply({ zone: 'api', replicas: 2 })).toMatchObject({
@@ -177,7 +177,7 @@ describe('service updates', () => {
     expect([...seen].filter((specs) => specs !== '111')).toEqual(['112', '122', '222'])
   })
 
-  it('a service update stops when a new copy fails, and the other copies keep the old version until the update is reverted', async () => {
+  it('a service update stops when a new copy fails, and the remaining copies keep the old version until the update is reverted', async () => {
     await using cluster = await openServiceBed(API)
     await cluster.apply({ spec: 1 })
     await cluster.settled()
@@ -199,7 +199,7 @@ describe('service updates', () => {
     expect(cluster.running().map(({ spec }) => spec)).toEqual([1, 1, 1])
   })
 
-  it('a service update does not count the time in which the manager is down as monitored time', async () => {
+  it('a manager outage does not count toward the time for which a service update monitors a new copy', async () => {
     await using cluster = await openServiceBed(API)
     await cluster.apply({ spec: 1 })
     await cluster.settled()
@@ -212,7 +212,7 @@ describe('service updates', () => {
     expect([cluster.runs.length, cluster.places()]).toEqual([4, 'abc'])
   })
 
-  it('a task that waits on a full node names the limit, and does not block the update of a service', async () => {
+  it('a task that waits because its node has reached maxTasks reports that limit, and does not block a service update', async () => {
     await using cluster = await openServiceBed({})
     await cluster.open('a', 'api', { maxTasks: 1 })
     await cluster.apply({ replicas: 1, spec: 1 })
@@ -229,7 +229,7 @@ describe('service updates', () => {
     expect(cluster.runs.map(({ spec }) => spec)).toEqual([1, 'broken', 2])
   })
 
-  it('a service update stops no running copy while no node can run the new version', async () => {
+  it('a service update does not stop any running copy while no node can run the new version', async () => {
     await using cluster = await openServiceBed(API)
     await cluster.apply()
     await cluster.settled()

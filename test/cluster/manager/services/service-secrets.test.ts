@@ -5,7 +5,7 @@ import { openServiceBed } from './service-bed.ts'
 const secrets = { db: 'db' }
 
 describe('secrets of services', () => {
-  it('a service is refused if its secret does not exist, or is limited to another zone or service', async () => {
+  it('a service is refused if its secret does not exist, or if the secret is restricted to another zone or service', async () => {
     await using cluster = await openServiceBed({})
     await expect(cluster.apply({ secrets })).rejects.toThrowCode('NOT_FOUND')
     await cluster.manager.secrets.create({ name: 'db', value: 'one', zone: 'api', service: 'shop' })
@@ -46,7 +46,7 @@ describe('secrets of services', () => {
     await manager.secrets.remove('db')
   })
 
-  it("a service's secret stays in the blast radius of a lost node until the secret is updated, and that node does not get the new value", async () => {
+  it("a service's secret stays in the blast radius of a lost node until the secret is updated, and the lost node does not get the updated value", async () => {
     await using cluster = await openServiceBed({ a: 'api', b: 'api' })
     const { manager } = cluster
     const { id } = cluster.nodes['a']!
@@ -98,7 +98,7 @@ describe('secrets of services', () => {
     expect(cluster.runs).toMatchObject([{ value: 'three' }])
   })
 
-  it('a service without a zone runs only in the zone to which its SOURCE:PATH is limited', async () => {
+  it('a service without a zone runs only in the zone to which the source path of its secret is restricted', async () => {
     let source = leasingSource()
     await using cluster = await openServiceBed({ a: 'api', w: 'web' }, (now) => ({
       sources: { vault: (source = leasingSource(now)) },

@@ -21,7 +21,7 @@ const replay = (entries: readonly string[]) =>
   entries.reduce((state, entry) => applyEntry(state, Buffer.from(entry)).state, emptyCluster)
 
 describe('stored services', () => {
-  it('a service that release 0.3 stored can be read from the log and from a snapshot, and can be removed completely', async () => {
+  it('a service that release 0.3 stored can be read from the state log and from a snapshot, and can be removed completely', async () => {
     const same = await parseServiceRequest({ name: 'shop', replicas: 2, zone: 'api', command: ['shop', '2'] })
     for (const state of [replay(stored.entries), decodeClusterSnapshot(Buffer.from(stored.snapshot))]) {
       const shop = requireService(state, 'shop')

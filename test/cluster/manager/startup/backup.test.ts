@@ -60,7 +60,7 @@ describe('a backup of a manager', () => {
     )
   })
 
-  it("after a restore, nodes accept the manager's eviction list even if they had received a newer list", {
+  it("after a restore, nodes accept the restored manager's eviction list even if the nodes already have a newer list", {
     timeout: 60_000,
   }, async () => {
     await using sandbox = new Sandbox()

@@ -133,7 +133,7 @@ describe.concurrent('a manager with autolock', () => {
     expect(await namesOf(data)).toEqual(['db'])
   })
 
-  it('a restart needs the new key after "autolock rotate", and no key after "autolock off"', async () => {
+  it('a restart needs the new unlock key after "autolock rotate", and needs no unlock key after "autolock off"', async () => {
     await using sandbox = new Sandbox()
     const manager = await sandbox.manager()
     const { data } = manager
@@ -169,7 +169,7 @@ describe.concurrent('a manager with autolock', () => {
     expect(open.nodeId).toBe(manager.nodeId)
   })
 
-  it('turning on autolock under load loses no acknowledged write, and makes the old keys useless', async () => {
+  it('turning on autolock under load loses no acknowledged write, and invalidates the old keys', async () => {
     await using sandbox = new Sandbox()
     const manager = await sandbox.manager()
     const { data } = manager

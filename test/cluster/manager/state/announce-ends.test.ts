@@ -49,7 +49,7 @@ const announcedAt = (change: Parameters<Parameters<ClusterStore['onChange']>[0]>
     },
   })
 
-it('the manager emits task-ended even if the same commit removes the task', async () => {
+it('the manager emits task-ended even if one commit both ends and removes the task', async () => {
   const store = await storeWith({ part: 'tasks', command: { type: 'set-history', limit: 1 } }, run('a'), run('b'))
   const announced = announcedBy(store)
   await store.commit(() => [report('a', 'running')])
@@ -64,7 +64,7 @@ it('the manager emits task-ended even if the same commit removes the task', asyn
   ])
 })
 
-it('a manager that catches up from a snapshot emits events only for changes that it has not seen', async () => {
+it('a manager that loads a newer snapshot emits events only for changes that are new to that manager', async () => {
   const store = await storeWith(run('old'), report('old', 'failed'), run('living'), admit(nodeId(3)))
   const before = await store.commit((state) => evictionCommands(state, nodeId(3), 'earlier', now))
   await store.commit(() => [run('new'), report('new', 'failed'), admit(TWO)])
@@ -89,7 +89,7 @@ it("a task is reported as orphaned when a manager of release 0.2 removes the tas
   ])
 })
 
-it('leastwise-orchestrator prints task-ended events of a worker, but no task-ended or node-removed events of a manager', () => {
+it('the leastwise-orchestrator CLI prints task-ended events on a worker, but prints neither task-ended nor node-removed events on a manager', () => {
   const events = [{ event: 'task-ended', taskId: 'a' }, ended, { event: 'node-removed', nodeId: ONE }]
   expect(events.map((event) => shouldPrintEvent(event, COMMAND_PROFILES['leastwise-orchestrator']))).toEqual([
     true,

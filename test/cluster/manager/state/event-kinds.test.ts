@@ -17,14 +17,14 @@ const unknown: readonly (readonly [string, unknown])[] = [
   ['nothing', null],
 ]
 
-describe('log events', () => {
-  it('an event can be read even if a later release has added properties to it', () => {
+describe('events in the state log', () => {
+  it('an event can be read even if a later release has added properties to the event', () => {
     const more = { ...known, event: { ...known.event, later: 1 }, alsoLater: true }
     expect(decodeEvents(encodePlainData([known, more]))).toEqual([known, more])
   })
 
   it.each(unknown)(
-    'a whole log entry is refused if it contains %s that this release does not know',
+    'a whole log entry is refused if the entry contains %s that this release does not know',
     async (_, event) => {
       const entry = encodePlainData([known, event])
       expect(() => decodeEvents(entry)).toThrowCode('JOURNAL_UNREADABLE')
@@ -58,7 +58,7 @@ describe('log events', () => {
     expect(log.lastIndex).toBe(1n)
   })
 
-  it('each event type is classified as a revocation or not', () => {
+  it('every event type declares whether the event is a revocation', () => {
     const removed = { part: 'secrets', event: { type: 'secret-removed', id: 's1' } } as const
     const announced = { part: 'managers', event: { type: 'manager-announced', nodeId: 'n1', address: 'a:1' } } as const
     expect([hasRevokingEvent([announced]), hasRevokingEvent([announced, removed])]).toEqual([false, true])

@@ -79,7 +79,7 @@ describe('a cluster with many tasks', () => {
   })
 })
 
-it('concurrent erasures share data key rotations, and the last rotation covers all of them', async () => {
+it('concurrent erase requests share data key rotations, and the last rotation starts after the last request', async () => {
   const log = memoryLog()
   const began: number[] = []
   let asked = 0

@@ -24,7 +24,7 @@ describe('the list of managers', () => {
     expect(managersPart.decide(managers, { ...announce, nodeId: 'm1' })).toHaveLength(1)
   })
 
-  it('records which event format each manager can read, even if a snapshot of release 0.1 omitted it', () => {
+  it('records which event format each manager can read, even if a snapshot from release 0.1 omitted that information', () => {
     const told = { type: 'announce', nodeId: 'm1', address: 'a:1' } as const
     const first = managersPart.decide(managersPart.initial, told).reduce(managersPart.evolve, managersPart.initial)
     expect([...managersPart.history(first)]).toEqual(managersPart.decide(managersPart.initial, told))

@@ -63,7 +63,7 @@ describe('a cluster with a manager of release 0.1', () => {
     expect(() => decideCluster(mixed, [{ part: 'tasks', command }])).toThrowCode('MANAGER_TOO_OLD')
   })
 
-  it('refuses a secret with zone or service limits, which the older manager would ignore', () => {
+  it('refuses a secret with zone or service restrictions, which the older manager would ignore', () => {
     for (const reach of [{ zones: ['north'] }, { services: ['shop'] }]) {
       const command = { type: 'create', id: 's2', name: 'x', value: new Uint8Array([7]), labels: {}, now: 1 } as const
       const create = { part: 'secrets', command: { ...command, ...reach } } as const
@@ -82,7 +82,7 @@ describe('a cluster with a manager of release 0.1', () => {
   })
 })
 
-it('a manager announces again which event format it reads when a new manager announces itself', async () => {
+it('a manager repeats the announcement of its supported event format when another manager is added to the list of managers', async () => {
   const store = await openStore(memoryLog())
   const own = { type: 'announce', nodeId: nodeId(1), address: 'a:1' } as const
   await store.commit(() => [{ part: 'managers', command: own }])

@@ -42,7 +42,7 @@ it('the manager forgets the connection state of an evicted node, whether or not 
   expect(presence.get(here)).toBeUndefined()
 })
 
-it('the last-heard time of an offline node is the time of its disconnect, or of its last heartbeat', () => {
+it("the time of the last contact with an offline node is the time of the node's disconnect or last heartbeat", () => {
   let now = 1_000_000
   const presence = createPresenceTracker(() => now)
   expect(presence.seen('w1')).toEqual({ host: null, heardAt: null })
@@ -60,7 +60,7 @@ it('the last-heard time of an offline node is the time of its disconnect, or of 
   expect(presence.seen('w1')).toEqual({ host: null, heardAt: null })
 })
 
-it('the host name that a node reports is cut to 253 characters', () => {
+it('the host name that a node reports is truncated to 253 characters', () => {
   const presence = createPresenceTracker()
   presence.named('w1', 'x'.repeat(4096))
   expect(presence.seen('w1').host).toHaveLength(253)

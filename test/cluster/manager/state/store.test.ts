@@ -53,7 +53,7 @@ const settle = async (): Promise<void> => {
   for (let turn = 0; turn < 20; turn += 1) await new Promise<void>((resolve) => setImmediate(resolve))
 }
 
-describe('the store', () => {
+describe("the manager's state store", () => {
   it('has the committed state after it is reopened', async () => {
     const log = memoryLog()
     const store = await openStore(log)
@@ -136,7 +136,7 @@ describe('the store', () => {
     expect((await openStore(log)).state()).toEqual(store.state())
   })
 
-  it('a commit without events resolves only after the earlier commits that it has seen are durable', async () => {
+  it('a commit without events resolves only after the earlier commits whose state it has read are durable', async () => {
     const { log, hold } = faultyLog()
     const store = await openStore(log)
     const open = hold()
@@ -157,7 +157,7 @@ describe('the store', () => {
   })
 })
 
-describe('a store whose log fails', () => {
+describe('a state store whose log fails', () => {
   it('keeps its durable state and refuses every later commit', async () => {
     const { log, breakDown } = faultyLog()
     const store = await openStore(log)
@@ -215,7 +215,7 @@ describe('a store whose log fails', () => {
   })
 })
 
-describe('the snapshots of a store', () => {
+describe('the snapshots of the state store', () => {
   it('a snapshot is written after 1,000 log entries, and replaces those entries', async () => {
     const log = memoryLog()
     const store = await openStore(log)
@@ -249,7 +249,7 @@ describe('the snapshots of a store', () => {
     expect((await openStore(log)).state()).toEqual(store.state())
   })
 
-  it('a commit that is too large for a log entry is refused, and the others succeed', async () => {
+  it('a commit that is too large for a log entry is refused, and the other commits succeed', async () => {
     const log = memoryLog()
     const store = await openStore(log)
     const large = new Uint8Array(500_000)

@@ -21,7 +21,7 @@ const secretOf = (id: string, value: Uint8Array, labels: Readonly<Record<string,
 const remove = (id: string): ClusterCommand => ({ part: 'secrets', command: { type: 'remove', id } })
 
 describe('the stored size of secrets and tasks', () => {
-  it('the size in a snapshot never exceeds the estimate, which returns to zero when everything is removed', () => {
+  it('the actual size in a snapshot never exceeds the estimate, and the estimate returns to zero when everything is removed', () => {
     const word = fc.string({ unit: 'binary', maxLength: 60 }).map((text) => text.replaceAll('\0', '') || 'x')
     const label = fc.string({ maxLength: 60 }).map((text) => text.replaceAll(/\p{Cc}/gu, ''))
     const long = fc.tuple(word, fc.integer({ min: 1, max: 12 })).map(([text, times]) => text.repeat(times))

@@ -147,7 +147,7 @@ describe('the task list', () => {
     expect(findTask(after(tasks, report('t1', { state: 'failed' })), 't1')?.state).toBe('failed')
   })
 
-  it("cuts a node's message to 512 characters", () => {
+  it("truncates the message in a node's status report to 512 characters", () => {
     const tasks = after(tasksPart.initial, runOf('t1'), report('t1', { state: 'failed', message: 'x'.repeat(5_000) }))
     expect(findTask(tasks, 't1')?.message).toBe('x'.repeat(512))
   })
@@ -159,7 +159,7 @@ describe('the task list', () => {
       ...[report('t1', { state: 'complete', message: 'paid' }), report('t2', { state: 'running' })],
     )
 
-    it('removing a node keeps its finished tasks, and marks its unfinished tasks as orphaned', () => {
+    it("removing a node keeps the node's finished tasks, and marks the node's unfinished tasks as orphaned", () => {
       const tasks = after(before, { type: 'forget-node', nodeId: 'node-a', now: 20 })
       expect(findTask(tasks, 't1')).toBe(findTask(before, 't1'))
       expect(listTasks(tasks).slice(1)).toMatchObject([
@@ -170,13 +170,13 @@ describe('the task list', () => {
       expect(after(tasks, { type: 'forget-node', nodeId: 'node-a', now: 30 })).toEqual(tasks)
     })
 
-    it('a node removal that an earlier release wrote to the log deletes all tasks of that node', () => {
+    it('a node removal that an earlier release wrote to the state log deletes all tasks of that node', () => {
       const tasks = tasksPart.evolve(before, { type: 'node-forgotten', nodeId: 'node-a' })
       expect(listTasks(tasks).map(({ id }) => id)).toEqual(['t4'])
     })
   })
 
-  it('the task list records the report "the worker stops" only once for a running task', () => {
+  it('a repeated status report with the message "the worker stops" is recorded only once for a running task', () => {
     const stops = report('t1', { state: 'running', message: 'the worker stops' })
     const tasks = after(tasksPart.initial, runOf('t1'), report('t1', { state: 'running' }), stops)
     expect(findTask(tasks, 't1')).toMatchObject({ state: 'running', message: 'the worker stops' })
@@ -194,7 +194,7 @@ describe('the task list', () => {
     expect(listTasks(left).map(({ id }) => id)).toEqual(['t2', 't3', 't4'])
   })
 
-  it('the history limit is 1 to 100,000, and excess finished tasks are dropped in batches of 100', () => {
+  it('the history limit must be between 1 and 100,000, and finished tasks above the limit are dropped in batches of 100', () => {
     for (const limit of [0, 100_001, 1.5])
       expect(() => tasksPart.decide(tasksPart.initial, { type: 'set-history', limit })).toThrowCode('USAGE')
     expect(after(tasksPart.initial, { type: 'set-history', limit: 100_000 }).history).toBe(100_000)
@@ -218,7 +218,7 @@ describe('the task list', () => {
     expect(tasksPart.decide(some, next)).toContainEqual({ type: 'ended-forgotten', ids: ['t4'] })
   })
 
-  it('a replay gives the same task list, and no earlier state is mutated', () => {
+  it('replaying the events gives the same task list, and mutates no earlier state', () => {
     const ids = fc.constantFrom('t1', 't2', 't3')
     const nodes = fc.constantFrom('node-a', 'node-b')
     const command: fc.Arbitrary<TaskCommand> = fc.oneof(

@@ -44,7 +44,7 @@ const open = async (
 ): Promise<ClusterStore> =>
   await openSharedStore(log, { signal: new AbortController().signal, fail: () => undefined, ...options })
 
-describe('an attacker who can write to the log', () => {
+describe('an attacker who can write to the state log', () => {
   it('managers ignore a new root that the current root has not signed, and keep running', async () => {
     const twin = await crossed(next, ours, now)
     const strange: readonly ClusterEvent[] = [
@@ -83,7 +83,7 @@ describe('an attacker who can write to the log', () => {
     expect(bundle(store)).toBe(ours.certificate.pem)
   })
 
-  it('a starting or lagging manager refuses a snapshot that contains an untrusted root', async () => {
+  it('a manager that is starting, or is behind the state log, refuses a snapshot that contains an untrusted root', async () => {
     const cluster = testCluster()
     const log = await cluster.create()
     await log.append([encodePlainData(authority(ours))])

@@ -34,7 +34,7 @@ async function openSample() {
 describe('requests for task identities', () => {
   const NOT_GRANTED = { refusal: 'IDENTITY_NOT_GRANTED' }
 
-  it('the manager issues an identity only for a declared file of an active task on the calling node, and writes nothing to the log', async () => {
+  it('the manager issues an identity only for an identity file that an active task of the calling node defines, and writes nothing to the state log', async () => {
     const { log, store, ask } = await openSample()
     const { lastIndex } = log
     expect(await ask(1)).toHaveProperty('credential')
@@ -84,7 +84,7 @@ describe('requests for task identities', () => {
     expect(await countAnswers()).toBe(2)
   })
 
-  it('the manager issues no identity with withdrawn signing keys, and stores no new key while a removed manager can read the log', async () => {
+  it('the manager issues no identity with withdrawn signing keys, and stores no new signing key while a removed manager can read the state log', async () => {
     const { store, ask } = await openSample()
     await store.commit(() => [{ part: 'taskKeys', command: { type: 'withdraw' } }])
     expect(await ask(1)).toEqual({ refusal: 'TASK_KEYS_WITHDRAWN' })
@@ -117,7 +117,7 @@ it('a worker refuses a JWT for the wrong audience, and a task certificate for a 
     await expect(request(audience, answer)).rejects.toThrowCode('TASK_INVALID')
 })
 
-it('the identity of a removed task can be read from the log and from a snapshot', async () => {
+it("the record of a removed task's identity can be read from the state log and from a snapshot", async () => {
   const { store } = await openSample()
   const { state } = applyEntry(store.state(), Buffer.from(JSON.stringify(past.entry)))
   const kept = [...snapshotEventsOf(state)].filter(({ part }) => part === 'tasks')
@@ -126,7 +126,7 @@ it('the identity of a removed task can be read from the log and from a snapshot'
   expect(listIdentityUses(tasks, 0)).toEqual(past.snapshot.map(({ event }) => event.use))
 })
 
-it('stored task identities and their signing keys can be read from the log and from a snapshot', async () => {
+it('stored task identities and their signing keys can be read from the state log and from a snapshot', async () => {
   const log = stored.entries.reduce((state, entry) => applyEntry(state, Buffer.from(entry)).state, emptyCluster)
   for (const state of [log, decodeClusterSnapshot(Buffer.from(stored.snapshot))]) {
     expect(findTask(state.tasks, 't1')?.identity).toEqual({ jwt: { 'vault.jwt': 'vault' }, certificate: 'svid.pem' })

@@ -106,7 +106,7 @@ describe('named task handlers', () => {
   })
 })
 
-describe('tasks with a spec and no handler name', () => {
+describe('tasks that have a "spec" field and no handler name', () => {
   it('a task with only a spec waits on its node until node.run is called', async () => {
     const { manager, join } = await cluster()
     const node = await join('a')
@@ -115,7 +115,7 @@ describe('tasks with a spec and no handler name', () => {
     expect(await manager.tasks.ended(id)).toMatchObject({ message: 'done' })
   })
 
-  it('a task with only a spec is not assigned to a node without a handler, even if the only node with a handler is drained', async () => {
+  it('a task with only a spec is not assigned to a node without a handler, even if the only node that has a handler is drained', async () => {
     const { manager, join } = await cluster()
     const [, runner] = (await Promise.all([join('a'), join('b')])).sort((a, b) => (a.id < b.id ? -1 : 1))
     runner.run(createJobs().handler)
@@ -165,7 +165,7 @@ it('a drained node finishes its tasks and gets no new tasks until it is undraine
 })
 
 describe('the maxTasks limit of a node', () => {
-  it('a node gets at most maxTasks tasks at a time, and gets the next task when one ends', async () => {
+  it('a node gets at most maxTasks tasks at a time, and gets the next task when a running task ends', async () => {
     const { manager, join, hasFunction } = await cluster()
     const [node, jobs] = [await join('a', { maxTasks: 2 }), createJobs()]
     node.run('job', jobs.handler)
@@ -182,7 +182,7 @@ describe('the maxTasks limit of a node', () => {
     await expect(join('b', { maxTasks: 0 })).rejects.toThrow('maxTasks')
   })
 
-  it('tasks.create calls that wait for a full node are served in order, even if another waiting call is aborted or times out', async () => {
+  it('tasks.create calls that wait for a node at its maxTasks limit are served in order, even if one waiting call is aborted or times out', async () => {
     const { manager, join, hasFunction } = await cluster()
     const [node, jobs] = [await join('a', { maxTasks: 1 }), createJobs()]
     node.run('job', jobs.handler)
@@ -201,7 +201,7 @@ describe('the maxTasks limit of a node', () => {
     expect(jobs.started.map((id) => manager.tasks.inspect(id).spec)).toEqual([undefined, 1, 2, 3])
   })
 
-  it('tasks that are queued on a full node run in order unless they are removed, and queue time does not count toward timeoutMs', async () => {
+  it('queued tasks on a node at its maxTasks limit run in order unless they are removed, and time in the queue does not count toward timeoutMs', async () => {
     const { bed, manager, join } = await cluster()
     const [node, jobs] = [await join('a', { maxTasks: 1 }), createJobs()]
     node.run(jobs.handler)

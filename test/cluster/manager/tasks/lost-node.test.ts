@@ -3,7 +3,7 @@ import type { TaskWithNodeState } from '../../../../packages/cluster/src/contrac
 import { waitUntilNodeLost } from '../../../../packages/cluster/src/manager/tasks/wait-for-end.ts'
 import { createTestClock } from '../../../../packages/cluster/src/testing/test-clock.ts'
 
-it('a manager does not report a node as lost while the manager cannot reach its log', async () => {
+it('a manager does not report a node as lost while the manager cannot reach the state log', async () => {
   let reads = 0
   const upToDate = async (): Promise<void> => {
     reads += 1

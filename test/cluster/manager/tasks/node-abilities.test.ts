@@ -57,7 +57,7 @@ describe('the capabilities that a node reports', () => {
     })
   })
 
-  it("a node's capabilities reach the other managers, even if many other nodes report very long handler lists", () => {
+  it("the other managers learn a node's capabilities, even if many other nodes report very long handler lists", () => {
     const honest = parseAbilities('worker functions =bill max=4')
     const names = (node: number) => Array.from({ length: 60 }, (_, at) => `${node}-${at}`.padEnd(64, 'x'))
     const all = [...Array.from({ length: 300 }, (_, node) => ({ ...honest, handlers: names(node) })), honest]
@@ -91,7 +91,7 @@ describe('workers of an earlier release', () => {
     expect(name(1, { image: 'mariadb', timeoutMs: 1000 })).toThrowCode('NO_NODE_READY')
   })
 
-  it('a Docker engine gets neither a task without an image nor its secrets', async () => {
+  it("a Docker engine receives neither a task that has no image nor that task's secrets", async () => {
     const store = await storeWithWorkers(1)
     const presence = createPresenceTracker()
     presence.set(idOf(1), 'ready')
@@ -127,7 +127,7 @@ describe('workers of an earlier release', () => {
   })
 
   it.each(NEW_WORK)(
-    "an older worker receives neither the unsupported pending task %j nor that task's secret",
+    "an older worker does not receive a pending task with the unsupported fields %j, or that task's secret",
     async (work) => {
       const store = await storeWithWorkers(1)
       const create = async (id: string, request: Parameters<typeof parseTask>[0]) => {
@@ -161,14 +161,14 @@ it('draining a node and using newer task fields are refused while a manager of r
   expect(() => decideCluster(state, [drain])).toThrowCode('MANAGER_TOO_OLD')
 })
 
-it('removing a drained node deletes its drain record', async () => {
+it('removing a drained node deletes the record that marks the node as drained', async () => {
   const store = await storeWithWorkers(1)
   await store.commit(() => [{ part: 'drains', command: { type: 'drain', nodeId: idOf(1) } }])
   expect(store.state().drains.size).toBe(1)
   expect((await store.commit((state) => evictionCommands(state, idOf(1), 'test', NOW))).drains.size).toBe(0)
 })
 
-it('stored drain records and tasks can be read from the log and from a snapshot, and a stored task key still matches its request', async () => {
+it('stored tasks and drained-node records can be read from the state log and from a snapshot, and a stored idempotency key still matches its request', async () => {
   const log = stored.entries.reduce((state, entry) => applyEntry(state, Buffer.from(entry)).state, emptyCluster)
   const key = parseTaskKey(stored.request, await parseTask(stored.request))
   for (const { drains, tasks } of [log, decodeClusterSnapshot(Buffer.from(stored.snapshot))]) {

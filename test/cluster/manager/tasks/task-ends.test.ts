@@ -67,12 +67,12 @@ describe('the result of a task handler', () => {
     expect(await endOf(given)).toMatchObject({ state: 'failed', ...end })
   })
 
-  it('the task completes if the handler returns a successful program result, or an object with an unrelated code field', async () => {
+  it('the task completes if the handler returns the result of a successful task.spawn, or an object with an unrelated "code" field', async () => {
     for (const given of [async (task) => await task.spawn('true'), () => ({ code: 200 })] satisfies Work[])
       expect(await endOf(given)).toMatchObject({ state: 'complete', exitCode: 0 })
   })
 
-  it('whatever a handler throws, only its own task fails', async () => {
+  it('a handler that throws any value fails only its own task', async () => {
     const { proxy, revoke } = Proxy.revocable({}, {})
     revoke()
     const unreadable = Object.defineProperty(new Error(), 'message', { get: throwing(null) as () => never })
@@ -87,7 +87,7 @@ describe('the result of a task handler', () => {
     expect((await endOf(() => ({ message: 'a\ud800b' }))).message).toBe('a\ufffdb')
   })
 
-  it('a result with the message "the worker stops" does not change the node\'s state', async () => {
+  it('a node stays "ready" if a handler returns the message "the worker stops"', async () => {
     for (const exitCode of [0, 1]) await endOf(() => ({ exitCode, message: 'the worker stops' }))
     expect(manager.nodes.list().find(({ id }) => id === nodeId)?.state).toBe('ready')
   })
@@ -102,7 +102,7 @@ describe('the result of a task handler', () => {
 })
 
 describe('the tasks of a removed node', () => {
-  it('finished tasks stay listed, unfinished tasks become orphaned, and tasks.ended rejects for them', async () => {
+  it('finished tasks stay listed, unfinished tasks become orphaned, and tasks.ended rejects for the orphaned tasks', async () => {
     const node = await joined('retired')
     node.run(async ({ spec }, { signal }) => {
       if (spec === 'long') await once(signal, 'abort')
@@ -128,7 +128,7 @@ describe('the tasks of a removed node', () => {
   })
 })
 
-it('a worker saves task results to disk with secrets masked, and reports them after a restart', async () => {
+it('a worker saves task results to disk with secrets masked, and reports the results after a restart', async () => {
   const directory = tempDir()
   const place = { directory: join(directory, 'manager'), listen: LISTEN }
   await using first = await openManager(place)

@@ -100,7 +100,7 @@ describe('a cluster of 10,000 nodes with ten tasks each', () => {
     expect(count).toBeLessThan(1500)
   })
 
-  it("a node's assignments are recomputed when its own task changes, and not when another node's task does", async () => {
+  it("a node's assignments are recomputed when a task of that node changes, but not when a task of another node changes", async () => {
     const states: ClusterState[] = []
     const of = (tasks: TaskList): ClusterState => ({ ...emptyCluster, tasks })
     let tasks = full
@@ -133,7 +133,7 @@ describe('a cluster of 10,000 nodes with ten tasks each', () => {
 })
 
 describe('a node with 10,000 tasks', () => {
-  it('adding or removing one task sends the node only a small update, and a status report sends none', async () => {
+  it('the node receives only a small update when one task is added or removed, and no update after a status report', async () => {
     let seen = 0
     let tasks = tasksPart.initial
     for (let number = 0; number < 10_000; number += 1) {

@@ -62,7 +62,7 @@ async function startWorker(options: Partial<ContainerOptions> = {}, more: Parame
 }
 
 describe.skipIf(tmpfsMissing() !== null)('container tasks', () => {
-  it('a container starts from the image digest, and its secrets are mounted read-only from a directory that other users cannot enter', async () => {
+  it("a container starts from the image digest, and the container's secrets are mounted read-only from a directory that other users cannot access", async () => {
     const { run, engine, endOf } = await startWorker()
     const container = await run(imageTask('t', { command: ['serve'], args: ['--fast'], env: ['A=b'] }))
     expect(container.config).toMatchObject({
@@ -117,7 +117,7 @@ describe.skipIf(tmpfsMissing() !== null)('container tasks', () => {
     })
   })
 
-  it('a container task is rejected if it has a secret in an environment variable', async () => {
+  it('a container task is rejected if the task puts a secret in an environment variable', async () => {
     const { refusalOf, engine } = await startWorker()
     const labels = { 'leastwise.env': JSON.stringify({ PW: [{ file: 'db', as: 'none' }] }) }
     expect(await refusalOf(imageTask('t', { labels }))).toMatch(/^TASK_INVALID: .*writes variables to its disk/)
@@ -148,7 +148,7 @@ describe.skipIf(tmpfsMissing() !== null)('container tasks', () => {
     })
   })
 
-  it('a secret is masked in container output, even if the secret is split across two frames', async () => {
+  it('a secret is masked in container output, even if the secret is split across two frames of the output stream', async () => {
     const { run, endOf, worker } = await startWorker()
     const container = await run(imageTask('t'))
     container.print(1, `it is ${VALUE.slice(0, 5)}`)
@@ -166,7 +166,7 @@ describe.skipIf(tmpfsMissing() !== null)('container tasks', () => {
     expect(printed).toEqual({ stdout: 'it is ***\n', stderr: 'a warning\n' })
   })
 
-  it('after a secret update, a container gets the new value in its secret file and then the reload signal', async () => {
+  it("after a secret update, the container's secret file is updated before the container gets the reload signal", async () => {
     const { run, apply } = await startWorker()
     const container = await run(imageTask('t', { labels: { 'leastwise.signal': 'SIGHUP' } }))
     expect(container.config.HostConfig).toMatchObject({ Init: false })
@@ -209,7 +209,7 @@ describe.skipIf(tmpfsMissing() !== null)('container tasks', () => {
     expect(warnings.join()).toContain('IMAGE_UNAVAILABLE')
   })
 
-  it('a hanging image pull delays no other task, and its own task is rejected after two minutes without progress', async () => {
+  it('a hanging image pull delays no other task, and the task that needs the image is rejected after two minutes without progress', async () => {
     const { apply, run, engine, clock, endOf, told } = await startWorker()
     await apply(password(), imageTask('slow', { image: 'registry.test/hangs' }))
     await run(imageTask('t'))
@@ -230,7 +230,7 @@ describe.skipIf(tmpfsMissing() !== null)('container tasks', () => {
     expect(engine.containers.size).toBe(0)
   })
 
-  it('registry credentials are used only to pull images from the registry that they belong to', async () => {
+  it('the credentials for a registry are used only to pull images from that registry', async () => {
     const registryAuth = join(tempDir(), 'config.json')
     const auths = { 'https://registry.test/v2/': { auth: btoa('shop:pass:word') }, 'helper.test': {} }
     writeFileSync(registryAuth, JSON.stringify({ auths }), { mode: 0o600 })
@@ -285,7 +285,7 @@ describe.skipIf(tmpfsMissing() !== null)('container tasks', () => {
   )
 
   it.each(['it is removed', 'a minute passes'])(
-    "a task's secrets are wiped if the container engine is down and %s, and the container is removed when the engine is back",
+    "a task's secrets are wiped if the container engine is down and %s, and the container is removed when the engine is available again",
     async (cause) => {
       const { run, engine, tickUntil, apply, saw } = await startWorker()
       const container = await run(imageTask('t'))

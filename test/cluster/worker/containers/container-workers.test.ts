@@ -78,7 +78,7 @@ describe.skipIf(tmpfsMissing() !== null)('nodes with a container engine', () => 
     expect([[...engine.containers.values()], stays.isRunning]).toEqual([[stays], true])
   })
 
-  it('a starting node removes containers left from its previous run or from before a reboot, but keeps other containers with similar labels', async () => {
+  it('a starting node removes the containers that it created before a restart or reboot, but keeps other containers with similar labels', async () => {
     const { open, engine } = await startCluster()
     const node = await open('node')
     await node.close()

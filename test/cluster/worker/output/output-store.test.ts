@@ -30,7 +30,7 @@ describe('the task output buffer of a worker', () => {
     expect(textOf(await read(store, 'task', (all?.[997]?.at ?? 0) + 0.001))).toBe('998\n999\n')
   })
 
-  it("keeps the last 1 MiB of a task's output, and tells a reader when output was dropped", async () => {
+  it("keeps the last 1 MiB of a task's output, and tells a consumer when output was dropped", async () => {
     const store = createOutputStore(() => 0)
     const writer = store.open('task')
     for (let at = 0; at < 64; at += 1) writer.write('stdout', Buffer.alloc(100_000, 65 + (at % 26)))
@@ -77,7 +77,7 @@ describe('the task output buffer of a worker', () => {
     expect(await read(store, 'never')).toBeNull()
   })
 
-  it('a reader can follow the output until the task ends or the reader stops', async () => {
+  it('a consumer can follow the output until the task ends or the consumer stops reading', async () => {
     const store = createOutputStore(() => 0)
     const writer = store.open('task')
     const stop = new AbortController()

@@ -84,7 +84,7 @@ describe.skipIf(missing !== null)(`a task's output${missing === null ? '' : ` (s
     expect(textsOf(await read(id))).toEqual(['from a program\n'])
   })
 
-  it('task output may contain a split character, an unfinished line, or bytes that are not UTF-8', async () => {
+  it('task output may contain a multi-byte character that is split across writes, an unfinished line, or bytes that are not UTF-8', async () => {
     const long = await start(
       "head -c 40000 /dev/zero | tr '\\0' x; printf '\\303'; sleep 0.2; printf '\\244\\n\\377\\n'",
     )
@@ -92,7 +92,7 @@ describe.skipIf(missing !== null)(`a task's output${missing === null ? '' : ` (s
     expect(texts.join('')).toBe(`${'x'.repeat(40_000)}ä\n\uFFFD\n`)
   })
 
-  it('endless task output uses bounded memory on worker and manager, and its last part is kept', async () => {
+  it('endless task output uses bounded memory on the worker and the manager, and the most recent output is kept', async () => {
     const tasks = await Promise.all(Array.from({ length: 10 }, async () => await start('exec yes "a line of text"')))
     const slow = manager.tasks.output(tasks[0] ?? '', { follow: true })[Symbol.asyncIterator]()
     await slow.next()
@@ -127,7 +127,7 @@ describe.skipIf(missing !== null)(`a task's output${missing === null ? '' : ` (s
     ).rejects.toThrow(/no option "tail"/)
   })
 
-  it('task output is no longer streamed after the reader stops', async () => {
+  it('the worker stops streaming task output when the consumer stops reading', async () => {
     const id = await start('sleep 60')
     const stop = AbortSignal.timeout(300)
     const reading = manager.tasks.output(id, { follow: true, signal: stop })[Symbol.asyncIterator]().next()

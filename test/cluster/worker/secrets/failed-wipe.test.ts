@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest'
 import { until } from '../../../support/until.ts'
 import { secret, startExecutor, task } from '../../support/executor-support.ts'
 
-describe('a worker', () => {
+describe("the secret files of a worker's tasks", () => {
   it("a worker keeps running if a removed task's secret files cannot be wiped, and wipes the files later", async () => {
     const { apply, files, stuck, saw } = await startExecutor()
     await apply(secret(new Uint8Array([1])), task('t1', ['/bin/sleep', '1000']), task('t2', ['/bin/sleep', '1000']))

@@ -41,7 +41,7 @@ describe('the granted secret values that a node holds', () => {
     expect(held?.wiped).toBe(true)
   })
 
-  it('ignores an older version, and a value that is meant for another process', () => {
+  it('ignores an older secret version, and ignores a value that was sent for another process of the node', () => {
     const { values, events, held } = holding()
     const [older, foreign, ofTask] = [Uint8Array.of(7), Uint8Array.of(8), put('s1', 2)]
     const set = setOf(

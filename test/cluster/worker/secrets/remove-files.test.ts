@@ -61,7 +61,7 @@ describe('secret files that cannot be wiped', () => {
     expect(announced).toHaveLength(2)
   })
 
-  it('a stopping node tries the wipe once more, and counts the tasks whose files remain', async () => {
+  it('a stopping node retries each failed wipe once, and returns the number of tasks whose files remain', async () => {
     const { files, stuck, mount } = await place('a', 'b', 'c')
     for (const taskId of ['a', 'b']) stuck.add(taskId)
     await files.removeAll()
@@ -70,7 +70,7 @@ describe('secret files that cannot be wiped', () => {
     expect(await mount.list()).toEqual(['b'])
   })
 
-  it('the remaining files are counted even if the mount cannot be read', async () => {
+  it('the remaining files are counted even if the secrets mount cannot be read', async () => {
     const { files, stuck, mount, announced } = await place('a')
     stuck.add('a')
     await files.remove('a')

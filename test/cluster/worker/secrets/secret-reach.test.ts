@@ -5,14 +5,14 @@ import { secret, startExecutor, task } from '../../support/executor-support.ts'
 const rejected = (code: string): unknown =>
   expect.objectContaining({ state: 'rejected', error: expect.stringMatching(`^${code}: `) as unknown })
 
-describe('a task whose secrets are limited to some zones and services', () => {
+describe('a task whose secrets are restricted to certain zones and services', () => {
   const given = (id: string, reach: string, serviceName = ''): AssignmentChange => {
     const change = task(id, ['/bin/true'], 'assigned', { 'leastwise.reach': reach })
     if (change.action !== 'update' || change.item.kind !== 'task') throw new TypeError('expected a task')
     return { ...change, item: { ...change.item, task: { ...change.item.task, serviceName } } }
   }
 
-  it("a node outside the secret's zones or services refuses the task, even if the manager has assigned it", async () => {
+  it("a node refuses a task that violates a secret's zone or service restriction, even if the manager has assigned the task", async () => {
     const { apply, endOf } = await startExecutor(undefined, { zone: 'inner' })
     await apply(
       secret(new TextEncoder().encode('a value')),

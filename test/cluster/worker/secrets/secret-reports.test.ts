@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest'
 import { createSecretReporter } from '../../../../packages/cluster/src/worker/secrets/secret-reports.ts'
 
-it("a worker reports a rotation's new value as in use only after that value becomes the current one", async () => {
+it('during a secret rotation, a worker reports the new value as in use only after that value becomes the current value', async () => {
   const reporter = createSecretReporter(() => 1)
   for (const versions of [{ s1: 1 }, { s1: 1, 's1.next': 2 }, { s1: 2, 's1.previous': 1 }]) {
     const told = new Map(Object.entries(versions))
@@ -19,7 +19,7 @@ it("a worker reports a rotation's new value as in use only after that value beco
   ])
 })
 
-it('a worker never reports a newer version as in use if the task has the secret in an environment variable', async () => {
+it('a worker never reports a newer secret version as in use if the task has the secret in an environment variable', async () => {
   const reporter = createSecretReporter(() => 1)
   reporter.fixed('t1', new Map([['s1', 1]]))
   for (const version of [1, 2]) {

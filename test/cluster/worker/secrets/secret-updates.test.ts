@@ -115,7 +115,7 @@ describe('a running task', () => {
     await worker.prints('<TWO>')
   })
 
-  it('the task keeps its value if the manager sends an older version, or a secret that no task may read', async () => {
+  it('the task keeps its secret value if the manager sends an older version, or sends a secret that no task may read', async () => {
     const worker = await startWorker()
     await worker.apply(value('two', 2), task('t1', ['sh', '-c', SHOWS]))
     await worker.prints('<TWO>')
@@ -153,7 +153,7 @@ describe('a running task', () => {
     expect(worker.reports).not.toContain('s1 2 taken')
   })
 
-  it('after the reload signal, the program reads the new value by a relative path and by require', async () => {
+  it('after the reload signal, the program gets the updated secret both through a relative path and through require()', async () => {
     const worker = await startWorker()
     const script = `process.chdir(process.env.LEASTWISE_SECRETS_DIR)
       const path = process.env.LEASTWISE_SECRETS_DIR + '/a.json'
@@ -174,7 +174,7 @@ describe('a running task', () => {
     expect(worker.printed().split('\n')).toHaveLength(4)
   })
 
-  it("a value that does not fit the task's template is reported as refused, and the next valid value is delivered", async () => {
+  it("a secret value that is invalid for the task's template is reported as refused, and the next valid value is delivered", async () => {
     const worker = await startWorker()
     await worker.apply(
       value('one', 1),
@@ -191,7 +191,7 @@ describe('a running task', () => {
     await worker.prints('<["THREE"]THREE>')
   })
 
-  it('the task fails if its secret files are deleted and cannot be restored in its mount namespace', async (context) => {
+  it("the task fails if its secret files are deleted and cannot be restored in the task's mount namespace", async (context) => {
     const worker = await startWorker()
     context.skip(worker.place.capabilities.levels[0] !== 'namespace', 'this machine allows no namespaces')
     await worker.apply(value('one', 1), task('t1', ['sh', '-c', SHOWS]))
@@ -216,7 +216,7 @@ describe('a running task', () => {
   })
 })
 
-it('after a crash, the restarted worker reports that the earlier tasks no longer hold any secret', async () => {
+it('after a crash, the restarted worker reports that the tasks from before the crash no longer hold any secret', async () => {
   const data = tempDir()
   const history = await openTaskHistory(data)
   await Promise.all([history.begin('removed'), history.begin('t1')])
@@ -270,7 +270,7 @@ describe('confirmation of a new secret version by a task handler', () => {
     return { own: await until('the function', () => tasks[0] ?? null), update, isTaken }
   }
 
-  it('the version is confirmed when the handler has reread every file that it had read before', async () => {
+  it('the version is confirmed when the handler has reread every secret file that the handler had read before', async () => {
     const { own, update, isTaken } = await startFunction()
     own.secret('db')
     own.secret('a.json')
@@ -281,14 +281,14 @@ describe('confirmation of a new secret version by a task handler', () => {
     expect(await isTaken()).toBe(true)
   })
 
-  it('a new secret version with an unchanged value is confirmed even if the handler does not read it', async () => {
+  it('a new secret version with an unchanged value is confirmed even if the handler does not read that version', async () => {
     const { own, update, isTaken } = await startFunction()
     own.secret('db')
     await update('one')
     expect(await isTaken()).toBe(true)
   })
 
-  it('the version is confirmed when every watch loop of the handler asks for the next value', async () => {
+  it('the version is confirmed when every secrets.watch loop in the handler requests the next value', async () => {
     const { own, update, isTaken } = await startFunction()
     const loops = ['db', 'a.json'].map((name) => own.secrets.watch(name))
     for (const loop of loops) await loop.next()
@@ -311,7 +311,7 @@ describe('confirmation of a new secret version by a task handler', () => {
     expect(await isTaken()).toBe(false)
   })
 
-  it('the version is confirmed when a program has started with the new value and all older programs have ended', async () => {
+  it('the version is confirmed when the handler has started a program with the updated secret and all earlier programs have ended', async () => {
     const { own, update, isTaken } = await startFunction()
     const stop = new AbortController()
     const older = own.spawn('sleep', ['1000'], { signal: stop.signal })
@@ -324,7 +324,7 @@ describe('confirmation of a new secret version by a task handler', () => {
     expect(await isTaken()).toBe(true)
   })
 
-  it("the version is confirmed when the handler's program has received the reload signal", async () => {
+  it('the version is confirmed when the program that the handler started has received the reload signal', async () => {
     const { own, update, isTaken } = await startFunction(HUP)
     const program = own.spawn('sh', [
       '-c',

@@ -4,7 +4,7 @@ import { secretValuePoolOf } from '../../../../packages/cluster/src/worker/secre
 
 const valueOf = (text: string): Secret => Secret.copyOf(Buffer.from(text))
 
-it('a worker keeps one copy of a value that several tasks share, until the last of those tasks ends', () => {
+it('a worker keeps one copy of a secret value that several tasks share, until the last of those tasks ends', () => {
   const worker = {}
   const [first, second] = [valueOf('one'), valueOf('one')]
   const shared = secretValuePoolOf(worker).share('db', first)

@@ -42,7 +42,7 @@ describe.skipIf(missing !== null)(
         (await manager.tasks.create({ nodeId: node.id, command: ['sh', '-c', script], secrets, ...more })).id,
       )
 
-    it('a task gets configuration files from templates, with its secrets filled in', async () => {
+    it("a task gets configuration files that are rendered from templates and contain the task's secrets", async () => {
       const templates = {
         'app.json': '{"password": {{ mysql-root-password }}}',
         note: { text: '<{{ mysql-root-password }}>', format: 'none' },
@@ -56,7 +56,7 @@ describe.skipIf(missing !== null)(
       expect(await read('note')).toBe(`<${PASSWORD}\n>`)
     })
 
-    it('a .env value that needs shell quoting is accepted only if the task sources the file in a shell', async () => {
+    it('a .env value that needs shell quoting is accepted only if the task loads the file with the shell\'s "source" command', async () => {
       await manager.secrets.create({ name: 'plain', value: "it's" })
       const templates = { '.env.production': 'A=1\nV="{{ p }}"' }
       const file = '"$LEASTWISE_SECRETS_DIR/.env.production"'
@@ -87,7 +87,7 @@ describe.skipIf(missing !== null)(
       },
     )
 
-    it('a file from a template is updated when the secret changes while the task runs', async () => {
+    it('a file that is rendered from a template is updated if the secret changes while the task runs', async () => {
       await manager.secrets.create({ name: 'changing', value: 'heron' })
       const file = '"$LEASTWISE_SECRETS_DIR/app.json"'
       const script = `grep -q '"heron"' ${file} && echo ready && until grep -q '"crane"' ${file}; do sleep 0.1; done`
@@ -113,7 +113,7 @@ describe.skipIf(missing !== null)(
       expect(await run(script, { env })).toBe(`${PASSWORD}\nshop=1 ${url}\n`)
     })
 
-    it('task run accepts --template and --env, and task inspect shows their names', async () => {
+    it('"task run" accepts --template and --env, and "task inspect" shows the names of the templates and variables', async () => {
       const template = join(directory, 'my.cnf')
       writeFileSync(template, '\ufeff[client]\r\nuser = {{ user }}\r\n')
       const ask = async (...args: readonly string[]) =>

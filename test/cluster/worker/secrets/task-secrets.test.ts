@@ -85,7 +85,7 @@ it('output masking covers only the last 64 former values of a secret', async () 
 
 const INI: Texts = { 'a.ini': ['[a]\nuser = {{ user }}\ndb = {{ db }}', 'ini'] }
 
-it('a value that does not fit a template does not delay updates of other secrets in that template', async () => {
+it('a secret value that is invalid for a template does not delay updates of other secrets in that template', async () => {
   const { secrets, renew, files, unfit } = await taskWith({ user: 'ann', db: 'one' }, INI)
   await renew(2, { user: 'bob', db: 'two\nlines' })
   expect(files()).toEqual({ user: 'bob', db: 'one', 'a.ini': '[a]\nuser = bob\ndb = one' })
@@ -96,7 +96,7 @@ it('a value that does not fit a template does not delay updates of other secrets
   expect(unfit()).toEqual([])
 })
 
-it("a task does not get the next value of a rotation if the value does not fit the task's template", async () => {
+it("during a secret rotation, a task does not get the new value if that value is invalid for the task's template", async () => {
   const { renew, files, unfit } = await taskWith({ user: 'ann', db: 'one' }, INI)
   await renew(2, { 'user.next': 'bob', 'db.next': 'two\nlines' })
   expect(Object.keys(files()).sort()).toEqual(['a.ini', 'db', 'user', 'user.next'])

@@ -44,7 +44,7 @@ function heard(values: AsyncIterable<number>): readonly number[] {
 }
 
 describe('many watchers of one state', () => {
-  it('a change wakes only the watchers that it affects, and is examined only once', async () => {
+  it('a change is examined only once, and wakes only the affected watchers', async () => {
     const { follow, add, asked } = counting(['a', 'b', 'c'])
     const seen = ['a', 'b', 'c'].map((name) => heard(follow(name)))
     await turn()
@@ -85,7 +85,7 @@ describe('many watchers of one state', () => {
     await slow.return?.()
   })
 
-  it('a watcher is unregistered when it fails or is ended while waiting', async () => {
+  it('a watcher is unregistered when the watcher fails, or when the caller ends the watcher during a pending read', async () => {
     const { follow, sleepers, add } = counting(['a', 'b'])
     const ended = [follow('a'), follow('a')]
     const failing = follow('b', (_after, before) => {

@@ -36,7 +36,7 @@ it('a worker starts a task only when the desired state is "running", and never s
   expect(announced.filter(({ event }) => event === 'task-started')).toHaveLength(1)
 })
 
-it('a worker rejects a task with unsupported restrictions, and names them in the error', async () => {
+it('a worker rejects a task with unsupported restrictions, and names those restrictions in the error', async () => {
   const { apply, endOf } = await startExecutor()
   const change = wanted('t1', {})
   if (change.action !== 'update' || change.item.kind !== 'task') throw new Error('not a task')

@@ -17,7 +17,7 @@ function job() {
 }
 
 describe('at-most-once execution of tasks', () => {
-  it('a task is not run again if release 0.2 stored an out-of-range exit code for it', async () => {
+  it('a task is not run again if release 0.2 stored an out-of-range exit code for that task', async () => {
     const { command, runs } = job()
     const data = tempDir()
     const lines = [
@@ -58,7 +58,7 @@ describe('at-most-once execution of tasks', () => {
     expect(second.announced.filter(({ event }) => event === 'task-started')).toEqual([])
   })
 
-  it('a task is not run again if its worker crashed, and its result is reported as unknown', async () => {
+  it("if the worker crashed, the task is not run again and the task's result is reported as unknown", async () => {
     const { command, runs } = job()
     const first = await startExecutor()
     await first.apply(secret(value()), task('t1', ['/bin/sleep', '1000']))
@@ -78,7 +78,7 @@ describe('at-most-once execution of tasks', () => {
     expect(runs()).toBe(0)
   })
 
-  it("a task that the manager knows as started is not run again, even if the worker's disk was rolled back", async () => {
+  it("a task that the manager lists as started is not run again, even if the worker's disk was rolled back", async () => {
     const { command, runs } = job()
     const worker = await startExecutor()
     await worker.apply(secret(value()), task('t1', command, 'running'), task('t2', command, 'starting'))
@@ -90,7 +90,7 @@ describe('at-most-once execution of tasks', () => {
     expect(runs()).toBe(0)
   })
 
-  it('a task that had not started when its worker stopped is run by the restarted worker', async () => {
+  it('a restarted worker runs a task that had not started before the worker stopped', async () => {
     const { command, runs } = job()
     const first = await startExecutor()
     const blocking = Array.from({ length: 20 }, (_, at) => task(`before-${at}`, ['/bin/true']))

@@ -12,7 +12,7 @@ import { openSignedWork, wireTask } from '../../support/signed-work-support.ts'
 const STORED_USER = 2_000_312_345
 
 describe('the Unix user of a service', () => {
-  it('a service keeps the user id that release 0.3 stored, and no other service or task gets that id', async () => {
+  it('a service keeps the Unix user id that release 0.3 stored, and no other service or task gets that id', async () => {
     const directory = tempDir()
     copyFileSync(
       new URL('../../../vectors/cluster/service-users.json', import.meta.url),
@@ -37,7 +37,7 @@ describe('the Unix user of a service', () => {
     },
   )
 
-  it("signed work does not get a service's user id unless it was signed for that service, even if the manager says it belongs to the service", async () => {
+  it("a signed task gets a service's Unix user id only if the task was signed for that service, even if the manager assigns the task to the service", async () => {
     const { publisher, admission } = await openSignedWork()
     const signed = (name: string, more = {}) => ({ [name]: { command: [name], ...more } })
     const service = { service: 'db' }

@@ -43,7 +43,7 @@ describe('the task status store of a worker', () => {
     stop.abort()
   })
 
-  it('told() resolves after the readers have processed all status updates', async () => {
+  it('told() resolves after every consumer of updates() has processed all status updates', async () => {
     const board = createTaskStatusStore()
     const stop = new AbortController()
     await board.told(stop)

@@ -100,7 +100,7 @@ describe.runIf(isRoot)('task isolation on a worker that runs as root', () => {
     expect((await runTask(manager, worker, 'readlink /proc/$$/fd/200; id -u')).printed).toMatch(/^\/dev\/null\n2\d{9}$/)
   })
 
-  it('a task cannot read the kernel keyring of the process that started the worker', async ({ skip }) => {
+  it("a task cannot read the kernel keyring of the worker's parent process", async ({ skip }) => {
     skip(!['x64', 'arm64'].includes(process.arch), 'the numbers of the calls are not known here')
     const [add, keyctl] = KEY_CALLS
     const names = 'my ($t, $n, $v) = ("user", "leastwise-test", "x");'
@@ -134,7 +134,7 @@ describe.runIf(isRoot)('task isolation on a worker that runs as root', () => {
     expect(new Set(users).size).toBe(3)
   })
 
-  it('a task cannot escape a stop by forking, and ends when its worker is killed', async () => {
+  it('a task cannot avoid being stopped by forking, and ends when its worker is killed', async () => {
     const worker = await sandbox.worker(manager, 'outrun', { through: WITHOUT_MOUNTS })
     // Each process lives only for a moment. The chain stops by itself after some seconds.
     const chain = `perl -e 'my $end = time + 20; while (time < $end) { exit if fork }' >/dev/null 2>&1 </dev/null &`
@@ -156,7 +156,7 @@ describe.runIf(isRoot)('task isolation on a worker that runs as root', () => {
     await sandbox.worker(manager, 'outrun', { token: null })
   })
 
-  it('a task can read a secret file with a custom owner, but other users of the machine cannot', async () => {
+  it('a secret file with a custom owner is readable by the task, but not by other users of the machine', async () => {
     const worker = await sandbox.worker(manager, 'owner')
     const { id } = await manager.call<TaskAnswer>('task/run', {
       node: worker.nodeId,

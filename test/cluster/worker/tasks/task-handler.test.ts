@@ -75,7 +75,7 @@ describe('task handlers', () => {
     expect(await messageOf(node, { secrets })).toBe('false 13 api-key\npassword\n')
   })
 
-  it('programs that the handler does not await are killed', async () => {
+  it('a program that the handler starts but does not await is killed', async () => {
     await using node = await joined('leaves')
     let left: ReturnType<HandledTask['spawn']> | undefined
     node.run((task) => {
@@ -119,7 +119,7 @@ describe('task handlers', () => {
     expect(await messageOf(node)).toBe('refused,refused,refused,refused,refused')
   })
 
-  it('the task fails if the handler returns an array that contains the result of a failed program', async () => {
+  it('the task fails if the handler returns an array that contains the result of a failed task.spawn', async () => {
     await using node = await joined('lists')
     node.run(async ({ spec, spawn }) => {
       const calls = (spec as string[]).map(async (script) => await spawn('sh', ['-c', script]))
@@ -174,7 +174,7 @@ describe('task handlers', () => {
     expect(warned).toEqual([expect.stringContaining('{ exitCode, message } or nothing')])
   })
 
-  it('node.run accepts exactly one handler function, and a task that arrives earlier emits handler-missing', async () => {
+  it('node.run accepts only one default handler, and the node emits handler-missing if a task arrives before that handler is registered', async () => {
     await using node = await joined('late', { onEvent: (event: NodeEvent) => events.push(event) })
     expect(() => {
       ;(node.run as () => void)()

@@ -17,7 +17,7 @@ async function open(data = tempDir()) {
 }
 
 describe('the task history of a worker', () => {
-  it('remembers after a restart which tasks started and how they ended', async () => {
+  it('records which tasks started and how they ended, and keeps those records across a restart', async () => {
     const { history, data } = await open()
     await Promise.all(['a', 'b', 'c'].map(history.begin))
     await history.end('a', DONE)

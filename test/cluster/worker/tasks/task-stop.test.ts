@@ -140,7 +140,7 @@ describe.each(STOPS)('a task that is stopped by %s', (_name, stop) => {
 })
 
 describe('the tasks of a closing node', () => {
-  it('a task is reported as complete only if its handler finished the work instead of aborting', async () => {
+  it('a task is reported as complete only if its handler finished the work and did not abort', async () => {
     const closing = new AbortController()
     const handlers: Readonly<Record<string, TaskHandler>> = {
       unaware: async () => {
@@ -175,7 +175,7 @@ describe('the tasks of a closing node', () => {
     ])
   })
 
-  it('a task is not reported as lost during its grace period, and the node gets no new task', async () => {
+  it("during a task's grace period, the task is not reported as lost and the node gets no new task", async () => {
     const done = new AbortController()
     const { bed, manager, node, start, taskOf } = await openCluster(
       async () => await once(done.signal, 'abort').then(() => ({ message: 'paid' })),

@@ -18,7 +18,7 @@ const command = ['/opt/shop', '--serve']
 const templates = (all: Readonly<Record<string, Template>>) => ({ [TEMPLATES_LABEL]: JSON.stringify(all) })
 const variables = (all: Readonly<Record<string, Template>>) => ({ [ENV_LABEL]: JSON.stringify(all) })
 
-describe('signatures with exact fields', () => {
+describe('signatures that fix the exact values of task fields', () => {
   it('a signed task is admitted only if every field has the signed value', async () => {
     const { publisher, outcome } = await openSignedWork()
     await publisher.sign({
@@ -118,7 +118,7 @@ describe('signatures with exact fields', () => {
     for (const change of unsignable) expect(await ask(change)).toMatch(/^NOT_SIGNED: .* cannot be signed$/)
   })
 
-  it('if a command has several signatures, a task is admitted only when it matches one signature completely', async () => {
+  it('if a command has several signatures, a task is admitted only if the task matches all fields of one signature', async () => {
     const { publisher, outcome } = await openSignedWork()
     const work = (name: string) => ({ command, templates: { 'a.sh': `NAME=${name}` }, env: { NAME: name } })
     await publisher.sign({ one: work('one'), two: work('two'), broken: { command, templates: { 'a.sh': '{{' } } })
@@ -138,8 +138,8 @@ describe('signatures with exact fields', () => {
   })
 })
 
-describe('signatures with permissions', () => {
-  it('a task that is signed with permissions may use the permitted secrets and variables and SIGHUP, but no template or other signal', async () => {
+describe('signatures that grant permissions', () => {
+  it('a task may use SIGHUP and the secrets and environment variables that its signature permits, but no template and no other signal', async () => {
     const { publisher, outcome } = await openSignedWork()
     const may = { secrets: ['db-*'], environment: ['MODE=*', 'PASSWORD={{ db-a }}'], templates: ['*'] }
     await publisher.sign({ shop: { command, may }, exact: { command: ['/opt/exact'], env: { A: '1' }, may } })
@@ -159,7 +159,7 @@ describe('signatures with permissions', () => {
 })
 
 describe('signed task handlers', () => {
-  it('a signed handler accepts any spec, but gets only the secrets that its signature allows', async () => {
+  it('a signed handler accepts any task spec, but gets only the secrets that the signature allows', async () => {
     const { publisher, outcome } = await openSignedWork()
     await publisher.sign({
       bill: { handler: 'bill', secrets: { key: 'stripe' } },
@@ -178,7 +178,7 @@ describe('signed task handlers', () => {
   })
 })
 
-describe('the "trust sign" command that a refusal suggests', () => {
+describe('the "trust sign" command that is suggested when a task is refused', () => {
   it("the suggested command includes a template's format only if the file name does not imply that format", async () => {
     const { outcome } = await openSignedWork()
     const cases: readonly (readonly [file: string, text: string, TemplateFormat, shown: boolean])[] = [
@@ -202,7 +202,7 @@ describe('the "trust sign" command that a refusal suggests', () => {
     }
   })
 
-  it("no command is suggested if a template's name is a path, and a long command is never shown truncated", async () => {
+  it("no command is suggested if a template's name is a path, and a long command is never truncated", async () => {
     const { outcome, admission } = await openSignedWork()
     expect(await outcome(wireTask({ command, labels: templates({ '/etc/shadow': ['x'] }) }))).not.toContain(
       'trust sign',

@@ -70,7 +70,7 @@ describe.skipIf(missing !== null)(
       expect(await outcome(['/bin/echo', 'bye'])).toContain('rejected: TASK_UNTRUSTED: NOT_SIGNED')
     })
 
-    it('a node that gets signed metadata from its managers can start with only the SHA-256 of the trust root', async () => {
+    it('a node that gets signed metadata from its managers needs only the SHA-256 digest of the trust root to start', async () => {
       await node.close()
       const { trust, ...options } = optionsFor('node')
       const { root } = await publisher.status()
@@ -94,7 +94,7 @@ describe.skipIf(missing !== null)(
       expect(await outcome(HELLO)).toBe('complete: complete')
     })
 
-    it('a node distrusts all managers if metadata updates are withheld too long, and reconnects when an update arrives', async () => {
+    it('a node stops trusting all managers if metadata updates are withheld for too long, and reconnects when an update arrives', async () => {
       later = 15 * DAY_MS
       const { id } = await manager.tasks.create({ nodeId: node.id, command: HELLO })
       await until('it is away', () => !isReady())
@@ -105,7 +105,7 @@ describe.skipIf(missing !== null)(
       await manager.tasks.remove(id)
     })
 
-    it('a node does not start without signed metadata, and starts later with the same identity', async () => {
+    it('a node fails to start while no signed metadata is available, and keeps its identity for a later start', async () => {
       rmSync(place('given'), { recursive: true })
       const { token, id } = await manager.tokens.create({ role: 'worker' })
       await expect(openNode({ ...optionsFor('early'), token })).rejects.toMatchObject({
@@ -171,7 +171,7 @@ it('in a testbed, a node starts as soon as a manager has all the signed metadata
   rmSync(home, { recursive: true })
 })
 
-it('a node starts if one manager serves the signed metadata, even though another manager withholds it', async () => {
+it('a node starts if one manager serves the signed metadata, even if another manager withholds the metadata', async () => {
   const home = mkdtempSync(join(tmpdir(), 'lw-'))
   const publisher = await createPublisher({ directory: join(home, 'trust'), wrapper: clearWrapper })
   await publisher.sign({ greet: { command: HELLO } })

@@ -75,7 +75,7 @@ describe("revocation of a running task's signature", () => {
     expect(announced.filter(({ event }) => event === 'task-started')).toHaveLength(1)
   })
 
-  it('a running task stays trusted if its signature becomes too old, or if its signed files are replaced after the start', async () => {
+  it('a running task stays trusted if its signature exceeds maxAgeMs, or if the signed files are replaced after the task has started', async () => {
     const { publisher, admission, time } = await openSignedWork()
     const script = join(tempDir(), 'script')
     writeFileSync(script, 'one')

@@ -26,7 +26,7 @@ async function signMariadb() {
 }
 
 describe('images signed by operators', () => {
-  it('a signed image tag is admitted with the digest that the tag had when it was signed', async () => {
+  it('a task with a signed image tag is admitted with the digest that the tag had at signing time', async () => {
     const { ask, name, ten, registry, outcome } = await signMariadb()
     for (const image of [`${name}:10`, ten, `${name}:10@sha256:${sha256Of(TEN)}`]) expect(await ask(image)).toBe(ten)
     registry.requests.length = 0
@@ -41,7 +41,7 @@ describe('images signed by operators', () => {
     expect(registry.requests).toEqual([])
   })
 
-  it('a signed image tag is refused after it moves to another digest, until the new digest is signed', async () => {
+  it('a signed image tag is refused if the tag now points to another digest, until the new digest is signed', async () => {
     const { ask, name, ten, registry, publisher, work } = await signMariadb()
     registry.manifests.set('10', ELEVEN)
     expect(await ask(`${name}:10`)).toMatch(
@@ -52,7 +52,7 @@ describe('images signed by operators', () => {
     expect(await ask(`${name}:10`)).toBe(`${name}@sha256:${sha256Of(ELEVEN)}`)
   })
 
-  it('a signed image is admitted with its signed digest while the registry is down', async () => {
+  it('while the registry is down, a task with a signed image is admitted with the signed digest', async () => {
     const { ask, name, ten, registry, publisher, work } = await signMariadb()
     await expect(publisher.sign({ other: { image: `${name}:12` } })).rejects.toMatchObject({ code: 'NAME_INVALID' })
     registry.state.isDown = true
@@ -74,7 +74,7 @@ describe('images signed by operators', () => {
     expect(await ask(`${name}:10`)).toBe(ten)
   })
 
-  it('a refusal suggests no signing command if the zones or the permissions of the rule forbid the task', async () => {
+  it("the error for a refused task suggests no signing command if the policy rule's zones or permissions forbid the task", async () => {
     const { ask, name, publisher } = await signMariadb()
     await publisher.setPolicy({ rules: [{ signers: ['targets'], zones: ['db'] }] })
     expect(await ask(`${name}:10`)).toBe('OTHER_ZONE: the policy allows it in certain zones only')
@@ -82,7 +82,7 @@ describe('images signed by operators', () => {
     expect(await ask(`${name}:10`)).toMatch(/^NOT_PERMITTED: .*rule has to permit it, in "may"$/)
   })
 
-  it('signing a tag with a new digest warns of the replacement, and a running container is told to restart', async () => {
+  it('signing a tag with a new digest prints a warning, and the signature check for a running container then advises a restart', async () => {
     const [registry, warnings] = [await startRegistry({ 10: TEN }), [] as string[]]
     const { publisher, admission } = await openSignedWork(undefined, { onWarning: (one) => void warnings.push(one) })
     const image = `${registry.host}/mariadb:10`
@@ -114,7 +114,7 @@ describe('images signed with cosign', () => {
   const { p256 } = cosign.keys
   const digest = sha256Of(cosign.manifests['text']!)
 
-  it('an image with a cosign signature gets the permissions of its policy rule, and gets no new secret values after the signature is deleted', async () => {
+  it('an image with a cosign signature gets the permissions of its policy rule, but gets no new secret values after the signature is deleted', async () => {
     const registry = await startRegistry(cosign.manifests, cosign.blobs)
     const { publisher, outcome, admission } = await openSignedWork()
     const name = `${registry.host}/shop/app`
@@ -136,7 +136,7 @@ describe('images signed with cosign', () => {
     await expect(admitted.checkRenewal()).rejects.toMatchObject({ code: 'TASK_UNTRUSTED' })
   })
 
-  it('the roles of a rule decide about secrets beside a cosign key, and the key does not stand in for a role', async () => {
+  it("if a policy rule lists a cosign key and TUF roles, the roles' signatures decide which secrets are allowed, and the key cannot replace a role", async () => {
     const registry = await startRegistry(cosign.manifests, cosign.blobs)
     const { publisher, outcome } = await openSignedWork()
     const name = `${registry.host}/shop/app`
@@ -154,7 +154,7 @@ describe('images signed with cosign', () => {
     expect(await outcome(wireTask({ image, secrets }))).toContain('NOT_PERMITTED')
   })
 
-  it('under a rule with only a key, a refusal names the key and no signing command, and signing warns', async () => {
+  it('if a policy rule lists only a cosign key, the refusal names that key instead of a signing command, and signing with a TUF role causes a warning', async () => {
     const [registry, warnings] = [await startRegistry(cosign.manifests, cosign.blobs), [] as string[]]
     const { publisher, outcome } = await openSignedWork(undefined, { onWarning: (one) => void warnings.push(one) })
     const name = `${registry.host}/shop/app`
@@ -172,7 +172,7 @@ describe('images signed with cosign', () => {
     )
   })
 
-  it('a policy rule can require both a cosign key and a role as signers, and ignores signatures of roles that it does not list', async () => {
+  it('a policy rule can require signatures from both a cosign key and a TUF role, and ignores signatures from unlisted roles', async () => {
     const registry = await startRegistry(cosign.manifests, cosign.blobs)
     const { publisher, outcome } = await openSignedWork()
     const name = `${registry.host}/shop/app`

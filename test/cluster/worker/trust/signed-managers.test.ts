@@ -86,7 +86,7 @@ describe.skipIf(missing !== null)(
       await (await openNode({ ...trusting, token })).close()
     })
 
-    it('a node joins with the right trust root after a failed start with a wrong one', async () => {
+    it('a node can join with the correct trust root after a start with a wrong trust root has failed', async () => {
       await createPublisher({ directory: place('others'), wrapper: clearWrapper })
       const { token } = await manager.tokens.create({ role: 'worker' })
       const right = { ...optionsFor('corrected', [manager.address]), token }
@@ -110,7 +110,7 @@ describe.skipIf(missing !== null)(
       await until('it is back', isReady)
     })
 
-    it('a node disconnects from a manager that is removed from the signed policy, and reconnects when it is listed again', async () => {
+    it('a node disconnects from a manager that is removed from the signed policy, and reconnects when the policy lists the manager again', async () => {
       const key = await manager.pinKey()
       await sign(['0'.repeat(64)])
       ends.length = 0
@@ -122,7 +122,7 @@ describe.skipIf(missing !== null)(
       expect(ends.filter((code) => code !== 'MANAGER_UNSIGNED').length).toBeLessThanOrEqual(1)
     })
 
-    it('a node accepts a manager that renews with the key in the signed policy, but not a manager with a new key', async () => {
+    it("a node accepts a manager's renewed certificate if the certificate has the key from the signed policy, but not if the key is new", async () => {
       const serial = (): string | null | undefined => manager.nodes.list().find(({ id }) => id === manager.id)?.serial
       const [key, before] = [await manager.pinKey(), serial()]
       const shorter = { certLifetimeMs: 30 * DAY_MS, recoveryGraceMs: null, taskHistory: null }

@@ -71,7 +71,7 @@ describe.skipIf(missing !== null)(
       expect(String(await node.secrets.get('tls-key'))).toBe('value of tls-key')
     })
 
-    it('a node refuses every unsigned task before it writes any secret to a file', async () => {
+    it('a node refuses every unsigned task before writing any secret to a file', async () => {
       const script = ['/bin/sh', '-c', 'cat "$LEASTWISE_SECRETS_DIR/db-password"']
       await publisher.sign({
         greet: { command: ['/bin/echo', 'hello'] },
@@ -113,7 +113,7 @@ describe.skipIf(missing !== null)(
       }
     })
 
-    it('a node that requires signatures refuses a task with only a spec, because a spec cannot be signed', async () => {
+    it('a node that requires signatures refuses a task that has only a "spec" field, because a spec cannot be signed', async () => {
       node.run(() => undefined)
       const { id } = await manager.tasks.create({ nodeId: node.id, spec: { any: 'JSON' } })
       expect(await manager.tasks.ended(id)).toMatchObject({ state: 'rejected' })
@@ -138,7 +138,7 @@ describe.skipIf(missing !== null)(
       expect(all).toEqual(['complete: complete', expect.stringContaining('NOT_SIGNED')])
     })
 
-    it('a node that lost its verified metadata refuses to start until the file trust-begun is also removed', async () => {
+    it('a node that has lost its verified metadata refuses to start until the marker file "trust-begun" is also removed', async () => {
       await node.close()
       source = directorySource(place('trust/public'))
       const seen = readFileSync(place('seen'))
