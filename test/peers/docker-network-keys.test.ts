@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest'
 import {
   type NetworkKeyRing,
-  networkKeysPart,
+  networkKeysStatePart,
   toWireKeys,
 } from '../../packages/cluster/src/manager/state/parts/network-ring.ts'
 import { startDockerd } from './support/dockerd.ts'
@@ -17,8 +17,8 @@ describePeer(
     it('are those of the ring, also after a change', async () => {
       const change = (ring: NetworkKeyRing | null, now: number): NetworkKeyRing => {
         const fresh = [1, 2, 3].map((at) => new Uint8Array(32).fill((ring?.keys.at(-1)?.number ?? 0) + at))
-        const events = networkKeysPart.decide(ring, { type: 'change', fresh, evictions: 0, now })
-        return events.reduce<NetworkKeyRing | null>(networkKeysPart.evolve, ring)!
+        const events = networkKeysStatePart.decide(ring, { type: 'change', fresh, evictions: 0, now })
+        return events.reduce<NetworkKeyRing | null>(networkKeysStatePart.evolve, ring)!
       }
       using segment = createSegment(['manager', 'engine'])
       await using probe = await startProbeManager(segment.at('manager'))

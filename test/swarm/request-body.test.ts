@@ -7,8 +7,8 @@ import { describe, expect, it } from 'vitest'
 import {
   MemoryReservation,
   readRequestMessage,
-  requestBody,
-  requestMessages,
+  streamRequestBody,
+  streamRequestMessages,
 } from '../../packages/swarm/src/node/grpc/request-body.ts'
 import { toCallStream } from '../../packages/swarm/src/node/http2/call-stream.ts'
 import { createCallQueues } from '../../packages/swarm/src/node/server/call-queues.ts'
@@ -41,7 +41,7 @@ async function read(parts: readonly Uint8Array[], { most = 100, ends = true, req
   let error: unknown = null
   try {
     const { call, held: taken } = callBy(stream, { hold, requestMs })
-    const body = requestBody(async () => await readRequestMessage(call, taken))
+    const body = streamRequestBody(async () => await readRequestMessage(call, taken))
     for await (const piece of body) pieces.push(piece)
   } catch (thrown) {
     error = thrown
@@ -96,7 +96,7 @@ describe('a streaming request', () => {
       held -= bytes
     }
     const { call, held: taken } = callBy(stream, { hold, release, requestMs })
-    const messages = requestMessages(call, taken)
+    const messages = streamRequestMessages(call, taken)
     return { messages, held: () => held }
   }
 

@@ -1,7 +1,7 @@
 import { createContextValues, type HandlerContext } from '@connectrpc/connect'
 import { SwarmError } from '@leastwise/swarm'
 import { describe, expect, it } from 'vitest'
-import { resetCallKey, serverStopsIteratorKey } from '../../packages/swarm/src/access.ts'
+import { resetCallContextKey, serverStopsIteratorContextKey } from '../../packages/swarm/src/access.ts'
 import type { Waiting } from '../../packages/swarm/src/manager/port.ts'
 import { OneStreamPerNode, ServerStream } from '../../packages/swarm/src/manager/server-stream.ts'
 
@@ -10,8 +10,8 @@ function call({ returns = true } = {}) {
   const over = new AbortController()
   const seen = { cut: 0, signals: 0 }
   const values = createContextValues()
-    .set(serverStopsIteratorKey, returns)
-    .set(resetCallKey, () => {
+    .set(serverStopsIteratorContextKey, returns)
+    .set(resetCallContextKey, () => {
       seen.cut += 1
     })
   const context = {

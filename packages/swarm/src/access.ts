@@ -98,7 +98,7 @@ export function checkAccess(method: string, caller: PeerIdentity | null, rules: 
  * The context key for the address, `host:port`, on which the caller's connection arrived. The value is `null` if
  * unknown.
  */
-export const localAddressKey: ContextKey<string | null> = createContextKey<string | null>(null, {
+export const localAddressContextKey: ContextKey<string | null> = createContextKey<string | null>(null, {
   description: 'the address that the caller has dialled',
 })
 
@@ -106,7 +106,7 @@ export const localAddressKey: ContextKey<string | null> = createContextKey<strin
  * The context key for a function that resets a call whose caller has stopped reading. An error message cannot end such
  * a call. The error would wait forever behind the unread answer, and both would stay in memory.
  */
-export const resetCallKey: ContextKey<() => void> = createContextKey<() => void>(() => undefined, {
+export const resetCallContextKey: ContextKey<() => void> = createContextKey<() => void>(() => undefined, {
   description: 'ends a call whose caller does not read the answer',
 })
 
@@ -115,7 +115,7 @@ export const resetCallKey: ContextKey<() => void> = createContextKey<() => void>
  * the iterator waits for a message. Otherwise the iterator must listen to the call's signal, which uses memory until
  * the call ends.
  */
-export const serverStopsIteratorKey: ContextKey<boolean> = createContextKey<boolean>(false, {
+export const serverStopsIteratorContextKey: ContextKey<boolean> = createContextKey<boolean>(false, {
   description: 'the server calls return on an answer when its call ends',
 })
 

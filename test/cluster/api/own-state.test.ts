@@ -2,7 +2,7 @@ import { readFileSync } from 'node:fs'
 import { createTestbed } from '@leastwise/cluster/testing'
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
-import { historyOfState } from '../../../packages/cluster/src/manager/state/parts/host-state.ts'
+import { historyOfAppState } from '../../../packages/cluster/src/manager/state/parts/host-state.ts'
 import { decodeClusterSnapshot as inClusterSnapshot } from '../../../packages/cluster/src/manager/state/validate-events.ts'
 import { applyEntry, decodeSnapshot, encodeSnapshot } from '../../../packages/cluster/src/storage/journal-records.ts'
 import { StateHistory } from '../../../packages/cluster/src/storage/own-state/history.ts'
@@ -125,7 +125,7 @@ describe('the storage format of application state', () => {
       { part: 'host', event: { type: 'host-kept', name: 'jobs' } },
       { part: 'host', event: { type: 'host-recorded', name: 'jobs', event: 'later' } },
     ]
-    const history = historyOfState(inClusterSnapshot(encodePlainData(stored)).host, 'jobs')
+    const history = historyOfAppState(inClusterSnapshot(encodePlainData(stored)).host, 'jobs')
     expect(() => stateAfter(history, { initial: [], evolve: push })).toThrowCode('STATE_UNREADABLE')
     const recover = (list: unknown[]): unknown => push(list, 'lost')
     expect(stateAfter(history, { initial: [], evolve: push, recover })).toEqual(['lost', 'later'])
@@ -136,7 +136,7 @@ describe('the storage format of application state', () => {
     const stored = JSON.parse(readFileSync(path, 'utf8')) as Record<'entry' | 'journal' | 'manager', string>
     const histories = [
       applyEntry(decodeSnapshot(bytesOf(stored.journal)), bytesOf(stored.entry)),
-      historyOfState(inClusterSnapshot(bytesOf(stored.manager)).host, 'jobs'),
+      historyOfAppState(inClusterSnapshot(bytesOf(stored.manager)).host, 'jobs'),
     ]
     for (const history of histories) {
       const list = stateAfter(history, { version: 2, initial: [], evolve: push }) as unknown[]

@@ -4,7 +4,7 @@ import { expect, it } from 'vitest'
 import type { JoinRuleAnswer } from '../../../packages/cluster/src/contract/answers/join-rules.ts'
 import type { NodeAnswer } from '../../../packages/cluster/src/contract/answers/nodes.ts'
 import type { TaskAnswer } from '../../../packages/cluster/src/contract/answers/tasks.ts'
-import { checkJwtFileIsPrivate, listJwtDirectories } from '../../../packages/cluster/src/worker/jwt-file.ts'
+import { checkJwtFileIsPrivate, listJwtDirectoriesToHide } from '../../../packages/cluster/src/worker/jwt-file.ts'
 import { tempDir } from '../../support/temp-dir.ts'
 import { until } from '../../support/until.ts'
 import { Sandbox } from '../support/cluster-processes.ts'
@@ -78,10 +78,10 @@ it('a worker joins with a JWT file that its tasks cannot read, and stays one nod
 
 it("a JWT file is refused if tasks need its directory, or if the file's mode is the only protection and lets tasks read the file", () => {
   const file = projectJwt('a.b.c')
-  expect(listJwtDirectories(file, [])).toEqual([dirname(file)])
-  expect(listJwtDirectories(file, [], dirname(file))).toEqual([])
-  expect(() => listJwtDirectories('/etc/token', [])).toThrowCode('JOIN_JWT_UNUSABLE')
-  expect(() => listJwtDirectories(file, [join(dirname(file), 'work')])).toThrowCode('JOIN_JWT_UNUSABLE')
+  expect(listJwtDirectoriesToHide(file, [])).toEqual([dirname(file)])
+  expect(listJwtDirectoriesToHide(file, [], dirname(file))).toEqual([])
+  expect(() => listJwtDirectoriesToHide('/etc/token', [])).toThrowCode('JOIN_JWT_UNUSABLE')
+  expect(() => listJwtDirectoriesToHide(file, [join(dirname(file), 'work')])).toThrowCode('JOIN_JWT_UNUSABLE')
   const check = (): void => {
     checkJwtFileIsPrivate(file)
   }

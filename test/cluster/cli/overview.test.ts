@@ -14,8 +14,8 @@ import type { OverviewAnswer } from '../../../packages/cluster/src/contract/answ
 import { ClusterError } from '../../../packages/cluster/src/errors.ts'
 import { duplicatedIdentityCommands } from '../../../packages/cluster/src/manager/nodes/two-holders.ts'
 import {
-  type ConditionBoardOptions,
-  createConditionBoard,
+  createHealthConditionTracker,
+  type HealthConditionTrackerOptions,
 } from '../../../packages/cluster/src/manager/operations/health/condition-board.ts'
 import { buildOverview, currentOverview } from '../../../packages/cluster/src/manager/operations/health/overview.ts'
 import type { OperationContext } from '../../../packages/cluster/src/manager/operations/operation-context.ts'
@@ -134,8 +134,8 @@ it('the cluster overview warns if the state log is unreachable or certificate si
       outside: { stale: () => [] },
       keeper: { conditions: () => [] },
       announce: () => undefined,
-    } as unknown as ConditionBoardOptions & OperationContext
-    const overview = currentOverview({ ...parts, conditions: createConditionBoard(parts) })
+    } as unknown as HealthConditionTrackerOptions & OperationContext
+    const overview = currentOverview({ ...parts, conditions: createHealthConditionTracker(parts) })
     await clock.advance(2000)
     return await overview
   }

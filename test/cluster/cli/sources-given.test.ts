@@ -2,13 +2,13 @@ import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { openManager } from '@leastwise/cluster'
 import { describe, expect, it } from 'vitest'
-import { readSourceFlags } from '../../../packages/cluster/src/cli/flags/source-flags.ts'
+import { readSecretSourceFlags } from '../../../packages/cluster/src/cli/flags/source-flags.ts'
 import { mockVault } from '../../support/mock-vault.ts'
 import { tempDir } from '../../support/temp-dir.ts'
 import { answerOf, operate } from '../support/operator-command.ts'
 
-const given = (...sources: readonly string[]): ReturnType<typeof readSourceFlags> =>
-  readSourceFlags({ options: { 'secret-source': sources }, positionals: [], rest: [] })
+const given = (...sources: readonly string[]): ReturnType<typeof readSecretSourceFlags> =>
+  readSecretSourceFlags({ options: { 'secret-source': sources }, positionals: [], rest: [] })
 
 describe('--secret-source', () => {
   it('"secret create --from" reads the value from a directory source or a Vault source', async () => {

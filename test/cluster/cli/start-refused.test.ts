@@ -15,7 +15,7 @@ import {
 import { createServer } from 'node:net'
 import { join } from 'node:path'
 import { describe, expect, it, onTestFinished } from 'vitest'
-import { describeSystemError } from '../../../packages/cluster/src/system/data-directory.ts'
+import { translateFileSystemError } from '../../../packages/cluster/src/system/data-directory.ts'
 import { tempDir } from '../../support/temp-dir.ts'
 import { contentOf, deliveryRoots, isRoot, NOBODY, noOrdinaryUser, run, Sandbox } from '../support/cluster-processes.ts'
 import { answerOf, refusalCode } from '../support/operator-command.ts'
@@ -216,7 +216,7 @@ it.skipIf(!existsSync('/proc/self/fd'))(
       closeSync(held)
     })
     const full = Object.assign(new Error('no space left on device'), { code: 'ENOSPC' })
-    expect(describeSystemError(full, `/proc/self/fd/${held}`)).toMatchObject({
+    expect(translateFileSystemError(full, `/proc/self/fd/${held}`)).toMatchObject({
       ...{ code: 'DISK_FULL', message: `the disk that holds ${directory} is full; make room and start again` },
     })
   },

@@ -14,7 +14,7 @@ import type { TaskWithNodeState } from '../../../packages/cluster/src/contract/a
 import { toTaskAnswer } from '../../../packages/cluster/src/manager/operations/tasks/task-answer.ts'
 import { serveOperatorSocket } from '../../../packages/cluster/src/manager/server/operator-server.ts'
 import { emptyCluster } from '../../../packages/cluster/src/manager/state/cluster-decider.ts'
-import { tasksPart } from '../../../packages/cluster/src/manager/state/parts/task-list.ts'
+import { tasksStatePart } from '../../../packages/cluster/src/manager/state/parts/task-list.ts'
 import { readTaskLines } from '../../../packages/cluster/src/manager/tasks/task-lines.ts'
 import { followTaskUntilEnd } from '../../../packages/cluster/src/manager/tasks/task-to-its-end.ts'
 import { createFollowFunction } from '../../../packages/cluster/src/storage/follow.ts'
@@ -170,7 +170,7 @@ describe.skipIf(missing !== null)(`task run --wait${missing === null ? '' : ` (s
 
 it('"task run --wait" reports a node that disconnects before accepting the task', async () => {
   const run = { type: 'run', id: 't1', nodeId: 'n1', command: ['true'], secrets: [], now: 1 } as const
-  const tasks = tasksPart.decide(tasksPart.initial, run).reduce(tasksPart.evolve, tasksPart.initial)
+  const tasks = tasksStatePart.decide(tasksStatePart.initial, run).reduce(tasksStatePart.evolve, tasksStatePart.initial)
   const state = { ...emptyCluster, tasks }
   let isAway = false
   const over = new AbortController()
@@ -230,7 +230,10 @@ it.each([
     const tasks = [
       { type: 'run', ...task, command: ['true'], secrets: [], now: 1 } as const,
       { type: 'report', ...task, state: 'complete', exitCode: 0, message: '', now: 2 } as const,
-    ].reduce((list, command) => tasksPart.decide(list, command).reduce(tasksPart.evolve, list), tasksPart.initial)
+    ].reduce(
+      (list, command) => tasksStatePart.decide(list, command).reduce(tasksStatePart.evolve, list),
+      tasksStatePart.initial,
+    )
     const state = { ...emptyCluster, tasks }
     const store = {
       state: () => state,
@@ -261,12 +264,12 @@ it.each([
 
 it('if the worker refuses the task, "task run --wait" prints the reason and exits with code 1', async () => {
   const task = { id: 't1', nodeId: 'n1' }
-  let tasks = tasksPart.initial
+  let tasks = tasksStatePart.initial
   for (const command of [
     { type: 'run', ...task, command: ['true'], secrets: [], now: 1 },
     { type: 'report', ...task, state: 'rejected', exitCode: null, message: 'DISK_FULL: make room', now: 2 },
   ] as const)
-    for (const event of tasksPart.decide(tasks, command)) tasks = tasksPart.evolve(tasks, event)
+    for (const event of tasksStatePart.decide(tasks, command)) tasks = tasksStatePart.evolve(tasks, event)
   const state = { ...emptyCluster, tasks }
   const read = vi.fn<LogBroker['read']>()
   const options = {

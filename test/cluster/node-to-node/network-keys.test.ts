@@ -4,7 +4,7 @@ import { createTestbed } from '@leastwise/cluster/testing'
 import { describe, expect, it } from 'vitest'
 import {
   isKeyRotationDue,
-  networkKeysPart,
+  networkKeysStatePart,
   toWireKeys,
 } from '../../../packages/cluster/src/manager/state/parts/network-ring.ts'
 import { until } from '../../support/until.ts'
@@ -88,9 +88,9 @@ describe('network keys', () => {
 
 describe('the set of network keys', () => {
   const fresh = [1, 2, 3].map((byte) => new Uint8Array(32).fill(byte))
-  const first = networkKeysPart
+  const first = networkKeysStatePart
     .decide(null, { type: 'change', fresh, evictions: 0, now: 0 })
-    .reduce(networkKeysPart.evolve, null)!
+    .reduce(networkKeysStatePart.evolve, null)!
 
   it('key values are hidden from util.inspect, and each key has a distinct Lamport time', () => {
     expect(inspect(first, { depth: null })).toContain('value: [secret]')

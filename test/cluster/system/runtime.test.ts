@@ -2,7 +2,7 @@ import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { openManager, openNode } from '@leastwise/cluster'
 import { describe, expect, it, onTestFinished } from 'vitest'
-import { runWithRuntimeChecks } from '../../../packages/cluster/src/system/runtime.ts'
+import { openWithRuntimeChecks } from '../../../packages/cluster/src/system/runtime.ts'
 import { tempDir } from '../../support/temp-dir.ts'
 
 describe('unsupported runtimes', () => {
@@ -25,7 +25,7 @@ describe('unsupported runtimes', () => {
   it('an ERR_ACCESS_DENIED error mentions the Node.js permission model, and other errors are unchanged', async () => {
     const failing = (code: string) => {
       const error = new Error('disk failed', { cause: Object.assign(new Error('cause'), { code }) })
-      return runWithRuntimeChecks('openJournal', {}, () => Promise.reject(error))
+      return openWithRuntimeChecks('openJournal', {}, () => Promise.reject(error))
     }
     await expect(failing('ERR_ACCESS_DENIED')).rejects.toThrow('permission model')
     await expect(failing('EIO')).rejects.toThrow('disk failed')

@@ -7,7 +7,7 @@ import {
   createHeaderReader,
   encodeHeaderBlock,
   HpackError,
-  MalformedHeaders,
+  MalformedHeadersError,
 } from '../../../packages/swarm/src/node/http2/hpack.ts'
 import { HpackDecoder } from '../../../packages/swarm/src/node/http2/hpack-decoder.ts'
 
@@ -206,7 +206,7 @@ describe('HPACK compatibility with node:http2', () => {
     })
     near.destroy()
     const reader = createHeaderReader({ maxBytes: 4096 })
-    for (const fields of WRONG) expect(() => reader.read(blockOf(fields)), fields.join()).toThrow(MalformedHeaders)
+    for (const fields of WRONG) expect(() => reader.read(blockOf(fields)), fields.join()).toThrow(MalformedHeadersError)
     expect(reader.read(blockOf(RIGHT))).toStrictEqual(received[0])
   })
 
@@ -243,7 +243,7 @@ describe('HPACK compatibility with node:http2', () => {
 it('decodes trailers, which have no pseudo-headers', () => {
   const reader = createHeaderReader({ maxBytes: 4096 })
   expect(reader.read(blockOf(['x-a: b']), true)).toMatchObject({ 'x-a': 'b' })
-  expect(() => reader.read(blockOf([':path: /']), true)).toThrow(MalformedHeaders)
+  expect(() => reader.read(blockOf([':path: /']), true)).toThrow(MalformedHeadersError)
 })
 
 describe('an invalid or oversized header block', () => {

@@ -86,7 +86,7 @@ const hasLogErrorCode = (error: unknown, code: RaftLogErrorCode): boolean =>
  * Throws `NOT_LOCKED` if an unlock key was given for a journal that is not locked. Without this check, the log would
  * report that the key is wrong.
  */
-async function refuseKeyForUnlockedLog(options: LogOptions): Promise<void> {
+async function refuseUnlockKeyIfNotLocked(options: LogOptions): Promise<void> {
   const log = await openLog({ ...options, wrapper: clearWrapper }).catch(() => null)
   if (log === null) return
   await log.close()
@@ -94,14 +94,14 @@ async function refuseKeyForUnlockedLog(options: LogOptions): Promise<void> {
 }
 
 /** A marker file that exists while a journal is being created. */
-const CREATING_MARKER_FILE = 'creating'
+const CREATION_MARKER_FILE = 'creating'
 
 /**
  * Opens the log. A log is created only if no journal existed here, so a journal that has lost files does not open
  * empty.
  */
 async function openOrCreateLog(directory: string, wrapper: LogOptions['wrapper']): Promise<SealedLog> {
-  const [folder, keys, mark] = [join(directory, 'log'), join(directory, 'keys'), join(directory, CREATING_MARKER_FILE)]
+  const [folder, keys, mark] = [join(directory, 'log'), join(directory, 'keys'), join(directory, CREATION_MARKER_FILE)]
   const options = {
     directory: folder,
     clusterId: JOURNAL_LOG_ID,
@@ -110,7 +110,7 @@ async function openOrCreateLog(directory: string, wrapper: LogOptions['wrapper']
     wrapper,
   }
   const log = await openLog(options).catch(async (error: unknown) => {
-    if (hasLogErrorCode(error, 'KEYS_WRONG')) await refuseKeyForUnlockedLog(options)
+    if (hasLogErrorCode(error, 'KEYS_WRONG')) await refuseUnlockKeyIfNotLocked(options)
     if (!hasLogErrorCode(error, 'LOG_MISSING')) throw error
     if (!existsSync(mark) && (existsSync(keys) || (existsSync(folder) && readdirSync(folder).length > 0)))
       throw new RaftLogError(
@@ -138,7 +138,7 @@ async function openOrCreateLog(directory: string, wrapper: LogOptions['wrapper']
  * Opens the store of a journal. The store holds the history of events. The parameter `own` computes the application's
  * state from those events.
  */
-async function openHistoryStore(
+async function openJournalStore(
   log: SealedLog,
   own: AppState,
   { current }: VersionedDeciders,
@@ -191,7 +191,7 @@ export async function openJournal<State, Event>(options: JournalOptions<State, E
       given.forget()
     }
     const own = new AppState({ rules, name: 'the state of the journal' })
-    const store = await openHistoryStore(log, own, rules)
+    const store = await openJournalStore(log, own, rules)
     own.follow(store.state())
     const forReaders = own.lend('journal.state')
     const append = async (event: Event): Promise<void> => {

@@ -75,7 +75,7 @@ export interface Manager<States extends Readonly<Record<string, AnyDecider>> = R
  * Converts a wrong-key error of the key file to `KEYS_WRONG`, so that managers and journals report a wrong unlock key
  * in the same way.
  */
-export function toWrongKeyError(error: unknown): unknown {
+export function translateWrongKeyError(error: unknown): unknown {
   return errorCodeOf(error) === 'KEY_FILE_WRONG_KEY'
     ? new RaftLogError('KEYS_WRONG', 'this is not the unlock key of the manager; give the one that was set last', {
         cause: error,
@@ -90,7 +90,7 @@ export async function openManager<
   const settings = resolveManagerOptions(validateManagerOptions(options))
   const deciders = validateDeciders(options.state)
   const running = await startManager(settings).catch((error: unknown) => {
-    throw toWrongKeyError(error)
+    throw translateWrongKeyError(error)
   })
   const serving = running.serving()
   if (serving === null)

@@ -128,7 +128,7 @@ export async function openNodeWithDependencies(
   ports: Pick<NodeSettings, 'clock' | 'kill' | 'openHome' | 'openLink'>,
 ): Promise<Node> {
   const { signal, onEvent, multiProcess = false } = validateNodeOptions(options)
-  const run = multiProcess ? (await import('../worker/processes/run-shared-node.ts')).runSharedNode : runNode
+  const run = multiProcess ? (await import('../worker/processes/run-shared-node.ts')).runMultiProcessNode : runNode
   const stop = createSharedAbortController()
   const handlers = createHandlerRegistry()
   const close = (): void => {

@@ -3,7 +3,7 @@ import type { ManagerOptions } from '../manager/startup/manager-options.ts'
 import type { Restored, RestoreOptions } from '../manager/startup/restore.ts'
 import type { AnyDecider } from '../storage/own-state/any-decider.ts'
 import { checkArgument, refuseUndefinedOptions, validateOptions } from '../system/options.ts'
-import { runWithRuntimeChecks } from '../system/runtime.ts'
+import { openWithRuntimeChecks } from '../system/runtime.ts'
 import type { NodeOptions } from '../worker/node-options.ts'
 import type { Journal, JournalOptions } from './journal.ts'
 import type { Manager } from './open-manager.ts'
@@ -35,7 +35,7 @@ export async function openManager<
   const States extends Readonly<Record<string, AnyDecider>> = Readonly<Record<string, AnyDecider>>,
 >(options: ManagerOptions<States>): Promise<Manager<States>> {
   const managers = await import('./open-manager.ts')
-  return await runWithRuntimeChecks('openManager', options, async () => await managers.openManager(options))
+  return await openWithRuntimeChecks('openManager', options, async () => await managers.openManager(options))
 }
 
 /**
@@ -59,7 +59,7 @@ export async function openManager<
  */
 export async function openNode(options: NodeOptions): Promise<Node> {
   const nodes = await import('./open-node.ts')
-  return await runWithRuntimeChecks('openNode', options, async () => await nodes.openNode(options))
+  return await openWithRuntimeChecks('openNode', options, async () => await nodes.openNode(options))
 }
 
 /**
@@ -94,7 +94,7 @@ export async function openNode(options: NodeOptions): Promise<Node> {
  */
 export async function openJournal<State, Event>(options: JournalOptions<State, Event>): Promise<Journal<State, Event>> {
   const journals = await import('./journal.ts')
-  return await runWithRuntimeChecks('openJournal', options, async () => await journals.openJournal(options))
+  return await openWithRuntimeChecks('openJournal', options, async () => await journals.openJournal(options))
 }
 
 /**
@@ -119,7 +119,7 @@ export async function openJournal<State, Event>(options: JournalOptions<State, E
  */
 export async function restoreManager(options: RestoreOptions): Promise<Restored> {
   const restoring = await import('../manager/startup/restore.ts')
-  return await runWithRuntimeChecks('restoreManager', options, async () => await restoring.restoreManager(options))
+  return await openWithRuntimeChecks('restoreManager', options, async () => await restoring.restoreManager(options))
 }
 
 /**

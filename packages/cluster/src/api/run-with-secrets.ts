@@ -9,7 +9,11 @@ import { createId } from '@leastwise/tokens'
 import { systemRandom } from '@leastwise/tokens/node'
 import { DEFAULT_STOP_GRACE_MS, stopGracefully } from '../contract/stop-grace.ts'
 import { checkArgument, validateOptions } from '../system/options.ts'
-import { canVerifyTmpfs, dangerouslyWriteSecretsToDisk, openTaskDirectories } from '../worker/secrets/disk-mount.ts'
+import {
+  canVerifyTmpfs,
+  dangerouslyWriteSecretsToDisk,
+  openTaskDirectoriesOnDisk,
+} from '../worker/secrets/disk-mount.ts'
 import { wipeFilesOfDeadWorkers } from '../worker/secrets/leftovers.ts'
 import type { ProgramEnd } from '../worker/tasks/handlers/task-handler.ts'
 
@@ -97,7 +101,7 @@ export async function runWithSecrets(
   const name = createId(systemRandom)
   const mount = canVerifyTmpfs()
     ? chooseTmpfs({ name })
-    : openTaskDirectories(join(tmpdir(), `run-${name}`), {
+    : openTaskDirectoriesOnDisk(join(tmpdir(), `run-${name}`), {
         mayHoldSecrets: options[dangerouslyWriteSecretsToDisk] === true,
       })
   const releaseSocket = await wipeFilesOfDeadWorkers(mount.root, () => undefined)

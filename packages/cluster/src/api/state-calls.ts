@@ -2,7 +2,7 @@ import { setImmediate as turn } from 'node:timers/promises'
 import { createSerialQueue } from '@leastwise/base'
 import { errorCodeOf } from '../errors.ts'
 import type { ServingManager } from '../manager/startup/serving.ts'
-import { type AppStates, historyOfState } from '../manager/state/parts/host-state.ts'
+import { type AppStates, historyOfAppState } from '../manager/state/parts/host-state.ts'
 import { createShallowCopier } from '../storage/own-state/copy-top.ts'
 import type { AppStateRecord, StateHistory } from '../storage/own-state/history.ts'
 import { AppState, MAX_STATE_BYTES } from '../storage/own-state/own-state.ts'
@@ -52,7 +52,7 @@ function captureCommand(command: unknown): () => unknown {
 }
 
 /** Returns how many bytes this state may use: the total limit minus the size of the other states. */
-const bytesAvailableForState = (name: string, states: AppStates): number =>
+const bytesAvailableForAppState = (name: string, states: AppStates): number =>
   [...states].reduce((room, [other, { bytes }]) => (other === name ? room : room - bytes), MAX_STATE_BYTES)
 
 function openAppState(
@@ -76,14 +76,14 @@ function openAppState(
   const [forDecide, forCommit, forReaders] = [own.lend('commit'), own.lend('commit'), own.lend('state')]
 
   const decideOn = (states: AppStates, command: unknown): DecisionOutcome => {
-    const before = historyOfState(states, name)
+    const before = historyOfAppState(states, name)
     try {
       const made = decide(forDecide(before).value, command)
       if (isPromise(made) || !Array.isArray(made))
         throw new TypeError(
           `commit: decide of ${name} has to return a list of events, or an empty list; it cannot be async`,
         )
-      return own.accept('commit', before, made, bytesAvailableForState(name, states))
+      return own.accept('commit', before, made, bytesAvailableForAppState(name, states))
     } catch (refusal) {
       return { refusal }
     }
@@ -115,7 +115,7 @@ function openAppState(
    */
   const follow = async (): Promise<void> => {
     for await (const { host } of store.watch({ signal: closed })) {
-      const history = historyOfState(host, name)
+      const history = historyOfAppState(host, name)
       if (history.version === rules.current.version) own.follow(history)
     }
   }
@@ -125,16 +125,16 @@ function openAppState(
 
   return {
     own,
-    state: (): unknown => forReaders(historyOfState(store.state().host, name)).value,
+    state: (): unknown => forReaders(historyOfAppState(store.state().host, name)).value,
     /** @param deciding - Runs `decide`. */
     commit: async (
       command: () => unknown,
       deciding: (work: () => DecisionOutcome) => DecisionOutcome,
     ): Promise<unknown> => {
       let last = null as { readonly before: StateHistory; readonly outcome: DecisionOutcome } | null
-      let after = historyOfState(store.state().host, name)
+      let after = historyOfAppState(store.state().host, name)
       await store.commit(({ host }) => {
-        const before = historyOfState(host, name)
+        const before = historyOfAppState(host, name)
         // A shared log calls this function again if another manager has written an entry first. `decide` runs again
         // only if this state has changed.
         if (last?.before !== before) last = { before, outcome: deciding(() => decideOn(host, command())) }

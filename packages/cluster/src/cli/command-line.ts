@@ -20,8 +20,8 @@ import { setStrictFileRules } from '../system/volumes/file-rules.ts'
 import { operatorCommands } from './commands/commands.ts'
 import { describeUsageProblem, type OperatorCommand, type ParsedArguments } from './flags/command.ts'
 import { readStandardInput } from './flags/standard-input.ts'
-import { readTargetManager, targetOptions } from './flags/target.ts'
-import { findNearestName } from './help/nearest.ts'
+import { readTargetManager, targetManagerOptions } from './flags/target.ts'
+import { findMostSimilarName } from './help/nearest.ts'
 import { createOutputStyle } from './output/style.ts'
 import { COMMAND_PROFILES, type CommandName, type CommandProfile } from './profile.ts'
 import { onStopSignal } from './when-stopped.ts'
@@ -50,7 +50,7 @@ function parseCommandArguments(
 ): ParsedArguments {
   const end = args.indexOf('--')
   const mine = end < 0 ? args : args.slice(0, end)
-  const { values, positionals, tokens } = parseArgsOrThrowUsage(profile, name, mine, options, takesRest && end < 0)
+  const { values, positionals, tokens } = parseArgsOrThrowUsageError(profile, name, mine, options, takesRest && end < 0)
   const seen = new Set<string>()
   for (const token of tokens) {
     if (token.kind !== 'option' || options[token.name]?.multiple === true) continue
@@ -75,7 +75,7 @@ function addKeyFileWarning(given: ParsedArguments, profile: CommandProfile, stde
   return { ...given, warnOfOpenFile }
 }
 
-function parseArgsOrThrowUsage(
+function parseArgsOrThrowUsageError(
   profile: CommandProfile,
   name: string,
   args: readonly string[],
@@ -95,7 +95,7 @@ function parseArgsOrThrowUsage(
         'USAGE',
         `the option ${given} ${options[word]?.type === 'boolean' ? 'takes no' : 'needs a'} value; ${see}`,
       )
-    const near = findNearestName(Object.keys(options), () => word)
+    const near = findMostSimilarName(Object.keys(options), () => word)
     const hint = near !== null ? `did you mean --${near}?` : lacksRest ? 'put the command after --' : see
     throw new ClusterError('USAGE', `the option ${given} is unknown here; ${hint}`)
   }
@@ -112,7 +112,7 @@ function moveOptionsAfterCommand(args: readonly string[]): readonly string[] {
   const own = argumentsBeforeDoubleDash(args)
   let at = 0
   while (own[at]?.startsWith('--') === true && own[at] !== '--help')
-    at += Object.keys(targetOptions).some((name) => own[at] === `--${name}`) ? 2 : 1
+    at += Object.keys(targetManagerOptions).some((name) => own[at] === `--${name}`) ? 2 : 1
   return at >= own.length ? args : [...own.slice(at), ...own.slice(0, at), ...args.slice(own.length)]
 }
 
@@ -122,7 +122,7 @@ async function runOperatorCommand(
   args: readonly string[],
   streams: StandardStreams,
 ): Promise<number> {
-  const options = { ...command.options, ...targetOptions, json: BOOLEAN_FLAG, postgres: BOOLEAN_FLAG } as const
+  const options = { ...command.options, ...targetManagerOptions, json: BOOLEAN_FLAG, postgres: BOOLEAN_FLAG } as const
   const given = addKeyFileWarning(
     parseCommandArguments(profile, command.name, args, options, command.takesRest),
     profile,
@@ -219,8 +219,8 @@ async function dispatchCommand(
     return await runRestore(addKeyFileWarning(given(1, restoreOptions), profile, streams.stderr), profile)
   }
   if (args[0] === 'operator' && args[1] === 'request') {
-    const { requestIdentity, requestOptions } = await import('./commands/request.ts')
-    return await requestIdentity(given(2, requestOptions), profile.command, streams.stdout)
+    const { requestIdentity, identityRequestOptions } = await import('./commands/request.ts')
+    return await requestIdentity(given(2, identityRequestOptions), profile.command, streams.stdout)
   }
   if (args[0] === 'trust') {
     const { runTrustCommand } = await import('./commands/trust-commands.ts')

@@ -2,25 +2,25 @@ import type { AutolockAnswer } from '../contract/answers/keys.ts'
 import { rotateAutolock } from '../contract/operations/keys.ts'
 import { encodeRequest } from '../contract/wire-form.ts'
 import { ClusterError } from '../errors.ts'
-import { readClaim, readUnlockKeyRow } from '../manager/log/replicas/claim.ts'
+import { readClusterClaim, readUnlockKeyRow } from '../manager/log/replicas/claim.ts'
 import { deriveReplicaKey, type ReplicaKey } from '../manager/log/replicas/replica-key.ts'
 import type { ReplicaLog } from '../manager/startup/replicas/replica-log.ts'
 import { callManager } from '../operator/client.ts'
 import { extractCredential } from '../system/typed-text.ts'
-import type { LocallyComputedCall, ParsedArguments } from './flags/command.ts'
+import type { ClientSideCall, ParsedArguments } from './flags/command.ts'
 import { readPostgresFlags } from './flags/postgres-flags.ts'
 
 /**
  * Whether one of the keys in `others` opens the database. A key also counts if an earlier run of this command has
  * retired that key.
  */
-async function hasOtherKeyOpenedDatabase(
+async function isAnyOtherKeyKnownToDatabase(
   log: ReplicaLog,
   next: ReplicaKey,
   others: readonly ReplicaKey[],
 ): Promise<boolean> {
   await using client = log.connect({ mustExist: true })
-  const claim = await readClaim(client, new AbortController().signal)
+  const claim = await readClusterClaim(client, new AbortController().signal)
   const retired = readUnlockKeyRow(claim, next)?.retired ?? []
   return others.some((key) => key.id !== next.id && (retired.includes(key.id) || readUnlockKeyRow(claim, key) !== null))
 }
@@ -33,11 +33,11 @@ async function hasOtherKeyOpenedDatabase(
  */
 export async function* rotateReplicaKey(
   given: ParsedArguments,
-  target: Parameters<LocallyComputedCall['parts']>[0],
+  target: Parameters<ClientSideCall['parts']>[0],
 ): AsyncGenerator<AutolockAnswer, void, void> {
   const { log, unlockKey: keys } = readPostgresFlags(given)
   const [next = '', ...others] = keys.map((key) => extractCredential('unlock key', key))
-  if (!(await hasOtherKeyOpenedDatabase(log, deriveReplicaKey(next), others.map(deriveReplicaKey))))
+  if (!(await isAnyOtherKeyKnownToDatabase(log, deriveReplicaKey(next), others.map(deriveReplicaKey))))
     throw new ClusterError(
       'USAGE',
       'the first key in LEASTWISE_UNLOCK_KEY replaces no other; make a key with createUnlockKey, roll out NEXT,OLD to the replicas, and give both keys in that order',

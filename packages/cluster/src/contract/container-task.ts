@@ -8,7 +8,7 @@ import { ClusterError } from '../errors.ts'
  */
 export const isContainerTask = ({ container, serviceId }: Task): boolean => container.image !== '' && serviceId === ''
 
-const READABLE_BY_ALL = 0o444
+const WORLD_READABLE_MODE = 0o444
 
 /**
  * Returns the mode of a secret file in a container. A file without an owner and with the default mode becomes readable
@@ -16,7 +16,7 @@ const READABLE_BY_ALL = 0o444
  * change.
  */
 export const containerFileMode = ({ uid, gid, mode }: Pick<SecretFile, 'gid' | 'mode' | 'uid'>): number =>
-  uid === '' && gid === '' && mode === DEFAULT_FILE_MODE ? READABLE_BY_ALL : mode
+  uid === '' && gid === '' && mode === DEFAULT_FILE_MODE ? WORLD_READABLE_MODE : mode
 
 export const secretInVariableError = (): ClusterError =>
   new ClusterError(

@@ -57,7 +57,7 @@ export interface FieldKindRules<Value> {
   readonly decode?: (sent: unknown, isInQuery: boolean) => unknown
 }
 
-function parseJsonOrReturnInput(sent: unknown): unknown {
+function parseJsonOrKeepAsIs(sent: unknown): unknown {
   try {
     return JSON.parse(String(sent))
   } catch {
@@ -75,7 +75,7 @@ export const RULES_BY_FIELD_KIND: { readonly [Kind in FieldKind]: FieldKindRules
     wanted: 'true or false',
     // A false value is not sent, because a manager of an earlier release may not know the field.
     encode: (value) => (value ? true : undefined),
-    decode: (sent, isInQuery) => (isInQuery ? parseJsonOrReturnInput(sent) : sent),
+    decode: (sent, isInQuery) => (isInQuery ? parseJsonOrKeepAsIs(sent) : sent),
   },
   bytes: {
     wanted: 'a string or bytes',
@@ -97,7 +97,7 @@ export const RULES_BY_FIELD_KIND: { readonly [Kind in FieldKind]: FieldKindRules
     refusesNull: true,
     copy: (value) => ({ ...value }),
     encode: (value) => JSON.stringify(value),
-    decode: parseJsonOrReturnInput,
+    decode: parseJsonOrKeepAsIs,
   },
   name: { wanted: 'a name or id', refusesNull: true },
   names: { wanted: 'a string or a list of strings', copy: (value) => [value].flat().join(','), encode: String },

@@ -7,23 +7,23 @@ export type Grantee =
  * The prefix of a reader id, which identifies a node that reads secrets without a task. The node gets a new reader id
  * at each start. No id of a task or a secret has this prefix.
  */
-export const READER_ID_PREFIX = 'leastwise-reader-'
+export const NODE_READER_ID_PREFIX = 'leastwise-reader-'
 
 /**
  * The label in a node's description that holds the node's reader id. The node uses this id to read secrets without a
  * task.
  */
-export const READER_LABEL = 'leastwise.reader'
+export const NODE_READER_LABEL = 'leastwise.reader'
 
 /**
  * Returns the id under which a secret's value is sent to a node that reads the secret without a task. The node's
  * reports use this id in place of a task id.
  */
-export const valueIdForReader = (readerId: string, secretId: string): string => `${readerId}.${secretId}`
+export const valueIdForNodeReader = (readerId: string, secretId: string): string => `${readerId}.${secretId}`
 
 /**
  * The maximum number of secrets that one node may read without a task. This limits the size of the log entry that ends
  * all of the node's reads.
  */
 // Limit (Secrets and tasks): secrets that one node reads without a task | $ | `NODE_FULL`
-export const MAX_SECRETS_READ_WITHOUT_TASK = 500
+export const MAX_SECRETS_READ_BY_NODE = 500

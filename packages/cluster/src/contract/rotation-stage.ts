@@ -1,7 +1,7 @@
 import type { SecretVersion } from '@leastwise/secrets'
 
 /** The progress of a secret's rotation. */
-export interface RotationStage {
+export interface SecretRotationStage {
   /** `offered`: tasks get `version` in addition to the version that they use. `switched`: tasks must use `version`. */
   readonly step: 'offered' | 'switched'
   /** `version` remains after the rotation, and `former` is erased. */
@@ -24,7 +24,7 @@ export function findOriginalVersion(versions: readonly SecretVersion[], version:
  * Returns the stage of a rotation; null if the secret is not being rotated. The direction is derived from the stored
  * versions: a rotation is being undone if its version was copied from an older version.
  */
-export function findRotationStage(versions: readonly SecretVersion[]): RotationStage | null {
+export function findSecretRotationStage(versions: readonly SecretVersion[]): SecretRotationStage | null {
   const numberOf = (wanted: SecretVersion['state']): number | null =>
     versions.find(({ state }) => state === wanted)?.valueVersion ?? null
   const [next, current, previous] = [numberOf('next'), numberOf('current') ?? 0, numberOf('previous')]
@@ -65,7 +65,7 @@ export interface TaskAwaitedByRotation {
 }
 
 /** A rotation in progress. The secret has two valid values until the rotation ends. */
-export interface SecretRotation extends RotationStage {
+export interface SecretRotation extends SecretRotationStage {
   readonly waitsFor: readonly TaskAwaitedByRotation[]
 }
 

@@ -10,7 +10,7 @@ export const DEFAULT_STOP_GRACE_MS = 10_000
 export const MAX_STOP_GRACE_MS = 3_600_000
 
 /** A program or a function that can be stopped. */
-export interface Stoppable {
+export interface StoppableTask {
   readonly signal: (name: 'SIGKILL' | 'SIGTERM') => void
   readonly exited: Promise<unknown>
 }
@@ -19,7 +19,7 @@ export interface Stoppable {
  * Sends SIGTERM. Then sends SIGKILL, unless the program or function ends within the grace period. With a grace period
  * of 0, only SIGKILL is sent.
  */
-export function stopGracefully({ signal, exited }: Stoppable, graceMs: number, clock: Pick<Clock, 'sleep'>): void {
+export function stopGracefully({ signal, exited }: StoppableTask, graceMs: number, clock: Pick<Clock, 'sleep'>): void {
   const kill = (): void => {
     signal('SIGKILL')
   }

@@ -18,7 +18,7 @@ export const MAX_REMOVE_AFTER_MS: number = 366 * DAY_MS
 export const TEMPORARY_CERTIFICATE_LIFETIME_MS: number = DAY_MS
 
 // Limit (Join rules): lifetime of a node's certificate | $, or the cluster's lifetime if that is shorter | the node renews it with a JWT
-export const RULE_CERTIFICATE_LIFETIME_MS: number = 60 * MINUTE_MS
+export const JOIN_RULE_CERTIFICATE_LIFETIME_MS: number = 60 * MINUTE_MS
 
 // Limit (Join rules): time away | $ | the node is removed
-export const RULE_NODE_REMOVE_AFTER_MS: number = 10 * MINUTE_MS
+export const JOIN_RULE_NODE_REMOVE_AFTER_MS: number = 10 * MINUTE_MS

@@ -70,7 +70,7 @@ async function isVerifiedManager(
  * Finds out whether the manager at an address belongs to this node's cluster or to the token's cluster. Returns null if
  * neither can be verified.
  */
-async function identifyClusterAt(
+async function identifyClusterAtAddress(
   address: string,
   token: string,
   given: UnusedTokenOptions,
@@ -96,7 +96,7 @@ async function identifyClusterAt(
 /** Asks the managers which cluster they belong to. Returns false if no answer could be verified. */
 async function checkTokenWithManagers(token: string, given: UnusedTokenOptions): Promise<boolean> {
   const found = await Promise.all(
-    given.addresses.map(async (address) => await identifyClusterAt(address, token, given)),
+    given.addresses.map(async (address) => await identifyClusterAtAddress(address, token, given)),
   )
   if (found.includes('own') || given.signal.aborted) return true
   if (!found.includes('token')) return false

@@ -20,7 +20,7 @@ import type { PeerCheck } from './service-connections.ts'
 import type { DispatcherOptions, ServiceTls, UndiciModule } from './service-types.ts'
 
 /** The objects that all clients of one target (a zone or a role) share. */
-interface SharedClientParts {
+interface SharedClientResources {
   readonly hot: HotTls
   readonly servername: `swarm-${Role | 'node'}`
   readonly agent: Agent
@@ -46,7 +46,7 @@ interface AgentInternals {
 }
 
 /** The method by which an HTTP agent tells a request that it will not get a connection. */
-interface WaitingRequest {
+interface RequestAwaitingSocket {
   onSocket: (socket: undefined, error: Error) => void
 }
 
@@ -153,8 +153,8 @@ export function createServiceClients(
   ended: () => Error | null,
 ): Pick<ServiceTls, 'agent' | 'dispatcher' | 'grpcChannel'> {
   /** One entry for each target (a zone or a role). */
-  const callers = new Map<string, SharedClientParts>()
-  let nodeCallers: LRUCache<string, SharedClientParts> | null = null
+  const callers = new Map<string, SharedClientResources>()
+  let nodeCallers: LRUCache<string, SharedClientResources> | null = null
   const tlsFor = createSharedTlsViews(guardedBy)
 
   const createAgent = (hot: HotTls, options: HotAgentOptions): Agent => {
@@ -166,14 +166,14 @@ export function createServiceClients(
       if (reason === null) {
         addHangUpErrorCode(request)
         addRequest(request, ...rest)
-      } else (request as unknown as WaitingRequest).onSocket(undefined, reason)
+      } else (request as unknown as RequestAwaitingSocket).onSocket(undefined, reason)
     }
     return agent
   }
 
   const createDispatcher = <Dispatcher extends ClosableDispatcher>(
     undici: UndiciModule<Dispatcher>,
-    { hot, servername }: SharedClientParts,
+    { hot, servername }: SharedClientResources,
     { connect: settings = {}, ...options }: DispatcherOptions,
   ): Dispatcher => {
     checkClientSettings('tls.dispatcher', 'connect', settings)
@@ -196,7 +196,7 @@ export function createServiceClients(
     }).dispatcher
   }
 
-  const nodeCallerOf = (call: string, { nodeId = '', zone, role }: AnyCallee): SharedClientParts => {
+  const nodeCallerOf = (call: string, { nodeId = '', zone, role }: AnyCallee): SharedClientResources => {
     // A missing id is refused. Otherwise an `undefined` id would allow any node of the zone to answer.
     if (nodeId === '') throw new TypeError(`${call}: nodeId is missing or empty; give the id of a node`)
     const name = `${parseNodeId(nodeId)} ${role ?? ''} ${zone === undefined ? '' : parseZone(zone)}`
@@ -210,7 +210,7 @@ export function createServiceClients(
     return caller
   }
 
-  const callerOf = (call: string, callee: AnyCallee): SharedClientParts => {
+  const callerOf = (call: string, callee: AnyCallee): SharedClientResources => {
     if ('nodeId' in callee) return nodeCallerOf(call, callee)
     const { zone: given, role: named } = callee
     if (given === undefined && named === undefined)

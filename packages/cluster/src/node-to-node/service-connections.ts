@@ -54,7 +54,7 @@ export type PeerCheck = (peer: PeerIdentity | null, socket: TLSSocket) => void
 export type ReportRefusal = (error: unknown, address: string, found: PeerIdentity | null) => void
 
 /** The TLS configuration of one server, or of all clients that call one target (a zone or a role). */
-export interface VerifiedTls {
+export interface PeerCheckedTls {
   readonly hot: HotTls
   /** Like {@link HotTls.serve}. The returned function also unregisters this TLS configuration. */
   readonly serve: (server: Server) => () => void
@@ -66,7 +66,7 @@ export interface ServiceConnections {
    * Creates a separate TLS configuration for each `check`, so that each connection is verified only by its own `check`.
    * `check` throws to refuse a peer.
    */
-  readonly guardedBy: (check: PeerCheck, refused: ReportRefusal) => VerifiedTls
+  readonly guardedBy: (check: PeerCheck, refused: ReportRefusal) => PeerCheckedTls
   /**
    * Returns the peer of a connection. The argument is a socket, or the proxy object that HTTP/2 uses instead of the
    * socket.

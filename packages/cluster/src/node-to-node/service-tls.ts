@@ -18,7 +18,7 @@ import { createGrpcService } from './service-grpc.ts'
 import type { Admission, Connection, Refusal, ServiceTls } from './service-types.ts'
 
 /** A {@link ServiceTls} with additional internal methods for the node or manager that owns it. */
-export interface ManagedServiceTls extends Pick<ServiceConnections, 'end' | 'recheck' | 'update'> {
+export interface ServiceTlsWithControls extends Pick<ServiceConnections, 'end' | 'recheck' | 'update'> {
   readonly tls: ServiceTls
 }
 
@@ -54,7 +54,7 @@ const toHandshakeError = (error: Error & { readonly reason?: string }): Error =>
   Object.assign(new Error(`the TLS handshake failed: ${error.reason ?? error.message}`), { code: errorCodeOf(error) })
 
 /** Throws unless the application's `admit` returns `true`. */
-function requireAdmission(admit: Admission['admit'], peer: Peer | null): void {
+function requirePeerAdmitted(admit: Admission['admit'], peer: Peer | null): void {
   let answer: unknown
   try {
     answer = admit(peer)
@@ -72,7 +72,7 @@ export function createServiceTls(
     door,
     announce,
   }: { readonly door: CreateConnectionVerifier; readonly announce: (refused: PeerRefusedEvent) => void },
-): ManagedServiceTls {
+): ServiceTlsWithControls {
   const connections = createServiceConnections(first, door)
   const refusing =
     (onRefused: (refusal: Refusal) => void = () => undefined): ReportRefusal =>
@@ -103,7 +103,7 @@ export function createServiceTls(
       if (registeredServers.has(server)) throw new TypeError('tls.serve was called for this server already')
       const refused = refusing(onRefused)
       const guarded = connections.guardedBy((peer) => {
-        requireAdmission(admit, toPublicPeer(peer))
+        requirePeerAdmitted(admit, toPublicPeer(peer))
       }, refused)
       const leave = guarded.serve(server)
       registeredServers.add(server)

@@ -44,7 +44,7 @@ class ConnectTimeoutError extends Error {
   readonly code = 'ETIMEDOUT'
 }
 
-function toNotRunningError(error: unknown, dataDirectory: string): unknown {
+function translateLocalSocketError(error: unknown, dataDirectory: string): unknown {
   const code = errorCodeOf(error)
   if (code === 'ECONNRESET' || code === 'EPIPE')
     return new ClusterError(
@@ -64,19 +64,19 @@ function toNotRunningError(error: unknown, dataDirectory: string): unknown {
       )
 }
 
-interface ManagerRoute {
+interface ManagerTransport {
   readonly send: typeof request
   readonly where: RequestOptions
   /** Turns a connection error into the error for the caller. */
   readonly failure: (error: unknown) => unknown
 }
 
-async function resolveManagerRoute(target: string | RemoteManager): Promise<ManagerRoute> {
+async function resolveManagerTransport(target: string | RemoteManager): Promise<ManagerTransport> {
   if (typeof target === 'string')
     return {
       send: request,
       where: { socketPath: socketAddress(operatorSocketPath(target)) },
-      failure: (error) => toNotRunningError(error, target),
+      failure: (error) => translateLocalSocketError(error, target),
     }
   checkArgument('callManager', 'target', target, 'an object')
   // The address is validated, because without one Node would connect to the web server on this machine. A `URL` object
@@ -86,14 +86,12 @@ async function resolveManagerRoute(target: string | RemoteManager): Promise<Mana
   checkArgument('callManager', 'address', address, 'an address { host, port }')
   checkArgument('callManager', 'identity', target.identity, 'an object')
   // These modules load lazily, since most commands are local and do not need them.
-  const [{ request: send }, { toRemoteError, remoteRequestOptions, tunnelRequestOptions }] = await Promise.all([
-    import('node:https'),
-    import('./remote-manager.ts'),
-  ])
+  const [{ request: send }, { translateRemoteConnectionError, remoteRequestOptions, tunnelRequestOptions }] =
+    await Promise.all([import('node:https'), import('./remote-manager.ts')])
   const remote = { ...target, address }
   const where =
     address.url === undefined ? remoteRequestOptions(remote) : await tunnelRequestOptions(remote, address.url)
-  return { send, where, failure: (error) => toRemoteError(error, remote) }
+  return { send, where, failure: (error) => translateRemoteConnectionError(error, remote) }
 }
 
 interface ResponseBody {
@@ -123,7 +121,7 @@ function readAnswer({ status, text }: { readonly status: number; readonly text: 
 
 interface PendingResponse {
   readonly response: IncomingMessage
-  readonly failure: ManagerRoute['failure']
+  readonly failure: ManagerTransport['failure']
 }
 
 /**
@@ -166,7 +164,7 @@ async function sendRequestOnce(
     body.fill(0)
     throw new RefusedError('INPUT_TOO_LARGE', `a request has at most ${MAX_BODY_BYTES} bytes`)
   }
-  const { send, where, failure } = await resolveManagerRoute(target)
+  const { send, where, failure } = await resolveManagerTransport(target)
   return await new Promise((resolve, reject) => {
     const sent = send(
       {
@@ -260,14 +258,14 @@ export async function* streamFromManager<Part>(
 
 /** Requests a list page by page, and returns all items. */
 export async function listFromManager<Item>(target: string | RemoteManager, call: ListCall): Promise<readonly Item[]> {
-  return await readPages(
+  return await readAllListPages(
     target,
     validateOptions('listFromManager', call, { filters: 'a list of strings', list: 'a string' }),
   )
 }
 
 /** Like {@link listFromManager}, with a signal that ends the wait. */
-export async function readPages<Item>(
+export async function readAllListPages<Item>(
   target: string | RemoteManager,
   { list, filters }: ListCall,
   signal?: AbortSignal,

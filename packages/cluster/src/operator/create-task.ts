@@ -55,7 +55,7 @@ const placementKeyOf = ({ handler, image, nodeId, secrets, service, spec, timeou
  * Returns the method `tasks.create`, which can wait for a ready worker. If several calls wait for the same nodes, only
  * the oldest call polls the manager. So many waiting calls cause the same load on the manager as one.
  */
-export function createTaskMethod(
+export function buildTaskCreateMethod(
   { call }: Pick<OperationCaller<Place>, 'call'>,
   { clock, closed }: { readonly clock: Clock; readonly closed: AbortSignal },
 ): TaskMethods['create'] {

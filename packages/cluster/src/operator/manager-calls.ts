@@ -13,7 +13,7 @@ import { applyService, createServiceCalls, type ServiceMethods } from '../contra
 import { createSettingsCalls, type SettingsMethods } from '../contract/operations/settings.ts'
 import { createTaskCalls, type TaskMethods } from '../contract/operations/tasks.ts'
 import { createTokenCalls, type TokenMethods } from '../contract/operations/tokens.ts'
-import { createTaskMethod, withSecretReferences } from './create-task.ts'
+import { buildTaskCreateMethod, withSecretReferences } from './create-task.ts'
 import { createRotateMethod } from './rotate-method.ts'
 
 /**
@@ -49,7 +49,7 @@ export const createManagerCalls = <Where extends Place>(
   ...createHealthCalls(caller),
   ...createKeyCalls(caller),
   secrets: { ...createSecretCalls(caller), rotate: createRotateMethod(caller, waiting) },
-  tasks: { ...createTaskCalls(caller), create: createTaskMethod(caller, waiting) },
+  tasks: { ...createTaskCalls(caller), create: buildTaskCreateMethod(caller, waiting) },
   services: {
     ...createServiceCalls(caller),
     apply: async (service) => await caller.call(applyService, {}, withSecretReferences('services.apply', service)),

@@ -67,7 +67,7 @@ async function resolveTargetManager(
     if (trust !== undefined) throw new TypeError('connectManager: trust needs the path of an identity file')
     return { address: where, identity }
   }
-  const [{ openIdentity }, { findTrustProblem }] = await Promise.all([
+  const [{ openOperatorIdentity }, { findTrustProblem }] = await Promise.all([
     import('./signed-identity.ts'),
     import('../trust/node-trust.ts'),
   ])
@@ -75,7 +75,10 @@ async function resolveTargetManager(
   if (problem !== null) throw new TypeError(`connectManager: ${problem}`)
   if (trust !== undefined && trust.source === undefined)
     throw new TypeError('connectManager: trust.source is missing; give systemTrust a source')
-  return { address: where, identity: await openIdentity(identity, trust === undefined ? null : () => trust, signal) }
+  return {
+    address: where,
+    identity: await openOperatorIdentity(identity, trust === undefined ? null : () => trust, signal),
+  }
 }
 
 /** `connectManager` in `connect.ts` loads and calls this function, and has the full documentation. */

@@ -3,7 +3,7 @@ import type { HandlerInput, OperationDefinition } from '../contract/operation.ts
 import { encodeRequest } from '../contract/wire-form.ts'
 import { ClusterError } from '../errors.ts'
 import { createDeadline } from '../system/deadline.ts'
-import { readPages, retryWhileStarting, sendCall, streamFromManager } from './client.ts'
+import { readAllListPages, retryWhileStarting, sendCall, streamFromManager } from './client.ts'
 import type { RemoteManager } from './remote-manager.ts'
 
 // A manager closes an operator's oldest connection when the operator has more than 64 connections. The sum of the next
@@ -77,7 +77,7 @@ export function createRemoteCaller(
       pick(await ask(operation, validateMethodInput(operation, [input as object]))),
     list: async (operation, filter = {} as never) => {
       const call = { list: operation.path, ...validateListFilter(operation, filter as object) }
-      return await send(async (signal) => await readPages(target, call, signal))
+      return await send(async (signal) => await readAllListPages(target, call, signal))
     },
     follow: async function* (operation, args, options = {} as never) {
       const request = encodeRequest(

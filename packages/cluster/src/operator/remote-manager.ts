@@ -47,7 +47,7 @@ const UNREACHABLE_ERROR_CODES: ReadonlySet<string> = new Set([
 ])
 
 /** Turns a connection error into the error for the caller. */
-export function toRemoteError(error: unknown, { address }: RemoteManager): unknown {
+export function translateRemoteConnectionError(error: unknown, { address }: RemoteManager): unknown {
   const code = errorCodeOf(error)
   if (code === null || code === 'MANAGER_UNSIGNED' || error instanceof ClusterError) return error
   // Errors of the WebSocket tunnel are returned unchanged, because they already name their cause.

@@ -5,7 +5,7 @@ import type { OperationCaller, Place } from '../contract/caller.ts'
 import { inspectSecret, type SecretMethods } from '../contract/operations/secrets.ts'
 import type { RotateSecret } from '../contract/rotation-stage.ts'
 import { checkArgument, validateOptions } from '../system/options.ts'
-import { createRotationCalls, rotateSecret } from './rotate-secret.ts'
+import { createSecretRotationCalls, rotateSecret } from './rotate-secret.ts'
 
 /** Returns the method `secrets.rotate`. */
 export const createRotateMethod =
@@ -28,7 +28,7 @@ export const createRotateMethod =
     })
     if (unfinished === null) checkArgument('secrets.rotate', 'change', change, 'a function')
     const until = AbortSignal.any([closed, signal])
-    const steps = rotateSecret(createRotationCalls(secret, caller), {
+    const steps = rotateSecret(createSecretRotationCalls(secret, caller), {
       unfinished,
       clock,
       signal: until,

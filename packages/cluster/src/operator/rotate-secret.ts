@@ -1,14 +1,14 @@
 import type { Clock } from '@leastwise/identity'
 import type { SecretVersion } from '@leastwise/secrets'
 import type { OperationCaller, Place } from '../contract/caller.ts'
-import { followRotation, offerValue, switchValue } from '../contract/operations/secret-rotation.ts'
-import { readSecretVersions, retireVersion, rollBackSecret } from '../contract/operations/secrets.ts'
+import { followSecretRotation, offerSecretValue, switchSecretValue } from '../contract/operations/secret-rotation.ts'
+import { readSecretVersions, retireSecretVersion, rollBackSecret } from '../contract/operations/secrets.ts'
 import {
-  findRotationStage,
+  findSecretRotationStage,
   findUndoneVersion,
   type RotationEnd,
-  type RotationStage,
   type SecretRotation,
+  type SecretRotationStage,
   type TaskAwaitedByRotation,
 } from '../contract/rotation-stage.ts'
 import { ClusterError } from '../errors.ts'
@@ -21,7 +21,7 @@ import { ClusterError } from '../errors.ts'
 // - has the value and does not say that it uses it, as a program without signal and `watch` | make sure that it does
 
 /** The calls that a secret rotation makes to a manager. The manager may run in this process or in another. */
-export interface RotationCalls {
+export interface SecretRotationCalls {
   /** Returns the versions, the newest first. */
   readonly versions: () => Promise<readonly SecretVersion[]>
   /**
@@ -42,25 +42,25 @@ export interface RotationCalls {
   readonly withdraw: (version: number) => Promise<void>
 }
 
-/** Implements `RotationCalls` with the operations of a manager. */
-export const createRotationCalls = (
+/** Implements `SecretRotationCalls` with the operations of a manager. */
+export const createSecretRotationCalls = (
   secret: string,
   { call, follow }: Pick<OperationCaller<Place>, 'call' | 'follow'>,
-): RotationCalls => ({
+): SecretRotationCalls => ({
   versions: async () => await call(readSecretVersions, { secret }),
-  follow: (signal) => follow(followRotation, { secret }, { signal }),
+  follow: (signal) => follow(followSecretRotation, { secret }, { signal }),
   offer: async (value, replaced) =>
-    (await call(offerValue, { secret, value }, replaced === null ? {} : { replaced })).version,
+    (await call(offerSecretValue, { secret, value }, replaced === null ? {} : { replaced })).version,
   switchTo: async (version) => {
-    await call(switchValue, { secret, version })
+    await call(switchSecretValue, { secret, version })
   },
   backTo: async (to) => (await call(rollBackSecret, { secret, to })).valueVersion,
   withdraw: async (version) => {
-    await call(retireVersion, { secret, version })
+    await call(retireSecretVersion, { secret, version })
   },
 })
 
-export interface RotateOptions {
+export interface RotateSecretOptions {
   /**
    * Returns the new value and a function `change`. `change` makes the new value valid at the source, in addition to the
    * former value. `prepare` is called at most once, and only if the rotation has to offer a value. If `prepare`
@@ -119,7 +119,9 @@ function rotationStoppedError({ waitsFor, isBack }: SecretRotation): ClusterErro
   )
 }
 
-interface WaitForAllTasksOptions extends Pick<RotateOptions, 'clock' | 'signal'>, Omit<RotationStage, 'former'> {
+interface WaitForAllTasksOptions
+  extends Pick<RotateSecretOptions, 'clock' | 'signal'>,
+    Omit<SecretRotationStage, 'former'> {
   /**
    * If true, a task that has received the new value is assumed to use that value, even if the task has not confirmed
    * this.
@@ -132,7 +134,7 @@ interface WaitForAllTasksOptions extends Pick<RotateOptions, 'clock' | 'signal'>
  * have not confirmed that they use the value.
  */
 async function* waitForAllTasks(
-  calls: RotationCalls,
+  calls: SecretRotationCalls,
   { step, version, isBack, clock, signal, trusting = false }: WaitForAllTasksOptions,
 ): AsyncGenerator<SecretRotation, SecretRotation, void> {
   const over = new AbortController()
@@ -177,8 +179,8 @@ async function* waitForAllTasks(
  * is the new version number.
  */
 async function* offerAndSwitchValue(
-  calls: RotationCalls,
-  { prepare, clock, signal }: RotateOptions,
+  calls: SecretRotationCalls,
+  { prepare, clock, signal }: RotateSecretOptions,
   replaced: number | null,
 ): AsyncGenerator<SecretRotation, number, void> {
   const { value, change } = await prepare()
@@ -198,13 +200,13 @@ async function* offerAndSwitchValue(
  * @throws ClusterError `ROTATION_STOPPED`, `ROTATION_UNFINISHED`, `NOT_FOUND`, or what `prepare` and `change` throw.
  */
 export async function* rotateSecret(
-  calls: RotationCalls,
-  options: RotateOptions,
+  calls: SecretRotationCalls,
+  options: RotateSecretOptions,
 ): AsyncGenerator<SecretRotation, RotationEnd, void> {
   const { unfinished, clock, signal } = options
   signal.throwIfAborted()
   const versions = await calls.versions()
-  const before = findRotationStage(versions)
+  const before = findSecretRotationStage(versions)
   if (unfinished === 'back' && before?.step !== 'switched') {
     // No task uses the new value yet, so the offered version is withdrawn. An earlier call may have withdrawn that
     // version already.

@@ -1,7 +1,7 @@
 import { existsSync, mkdirSync } from 'node:fs'
 import { type NodeTrust, openTrustPolicy } from '../trust/node-trust.ts'
 import { createSignedManagerCheck } from '../trust/signed-managers.ts'
-import { openTrustMark } from '../trust/trust-mark.ts'
+import { openTrustMarker } from '../trust/trust-mark.ts'
 import { type OperatorTlsIdentity, readIdentityFile } from './identity-file.ts'
 
 /**
@@ -11,7 +11,7 @@ import { type OperatorTlsIdentity, readIdentityFile } from './identity-file.ts'
  * @param signal - Ends the refreshes of the metadata.
  * @throws ClusterError `USAGE` if the identity file was used with `trust` before, and `trust` is now missing.
  */
-export async function openIdentity(
+export async function openOperatorIdentity(
   file: string,
   trust: ((home: string) => NodeTrust) | null,
   signal: AbortSignal,
@@ -20,7 +20,7 @@ export async function openIdentity(
   const home = `${file}.trust`
   if (trust === null && !existsSync(home)) return identity
   mkdirSync(home, { recursive: true, mode: 0o700 })
-  const policy = await openTrustPolicy(trust?.(home), openTrustMark(home), signal)
+  const policy = await openTrustPolicy(trust?.(home), openTrustMarker(home), signal)
   return policy === null
     ? identity
     : { ...identity, managers: { ...identity.managers, authorize: createSignedManagerCheck(policy) } }

@@ -20,7 +20,7 @@ function compareRanks(a: readonly number[], b: readonly number[]): number {
  * Chooses nodes for the copies of one service. It counts the copies on each node, including those that the current plan
  * adds.
  */
-export interface Placement {
+export interface CopyPlacer {
   /** Whether a node can take a copy of this revision now. */
   readonly hasNodeFor: (revision: number) => boolean
   /**
@@ -30,7 +30,7 @@ export interface Placement {
   readonly place: (copy: Pick<ServiceCopy, 'failedOn' | 'nodeId' | 'revision'>) => ServiceNode | 'expected' | null
 }
 
-export function createPlacement(nodes: readonly ServiceNode[], copies: readonly ServiceCopy[]): Placement {
+export function createCopyPlacer(nodes: readonly ServiceNode[], copies: readonly ServiceCopy[]): CopyPlacer {
   const counts = new Map<string, number>()
   const added = new Map<string, number>()
   const increment = (map: Map<string, number>, id: string): void => {

@@ -1,4 +1,4 @@
-import { canNodeRunRevision, chooseCopiesToRemove, createPlacement, hasTask, type Placement } from './placement.ts'
+import { type CopyPlacer, canNodeRunRevision, chooseCopiesToRemove, createCopyPlacer, hasTask } from './placement.ts'
 import type { ActualService, DesiredService, ServiceCopy, ServiceNode, ServicePlan, ServiceStep } from './plan-types.ts'
 
 const BASE_RESTART_PAUSE_MS = 1000
@@ -24,7 +24,7 @@ const MAX_CLOCK_SKEW_MS = 60_000
 /** The data that all planning functions share while one plan is computed. */
 interface PlanningContext extends DesiredService, Pick<ActualService, 'update'> {
   readonly nodeOf: (copy: ServiceCopy) => ServiceNode | undefined
-  readonly placement: Placement
+  readonly placement: CopyPlacer
   /**
    * Whether `ms` milliseconds have passed since `at`. If not, the plan's `wakeAt` is set so that the caller plans again
    * by that time.
@@ -39,7 +39,7 @@ const restartPauseMs = ({ failedOn: { length } }: ServiceCopy): number =>
  * Returns the service copy in the state `waiting`, without a task. If the task has failed, the failure is added to
  * `failedOn`.
  */
-function toWaitingCopy(copy: ServiceCopy, now: number): ServiceCopy {
+function toWaitingCopyAfterFailure(copy: ServiceCopy, now: number): ServiceCopy {
   const { state, nodeId, startedAt } = copy
   const endedAt = copy.endedAt ?? now
   const earlier = startedAt !== null && endedAt - startedAt >= MAX_RESTART_PAUSE_MS ? [] : copy.failedOn
@@ -51,7 +51,7 @@ function toWaitingCopy(copy: ServiceCopy, now: number): ServiceCopy {
 
 const toStopStep = (copy: ServiceCopy): ServiceStep => ({ type: 'stop', copy: { ...copy, state: 'stopping' } })
 
-const chooseNextToStop = (copies: readonly ServiceCopy[]): ServiceCopy | undefined =>
+const chooseNextCopyToStop = (copies: readonly ServiceCopy[]): ServiceCopy | undefined =>
   copies.find(({ state }) => state === 'starting') ?? copies[0]
 
 /** Returns the revision with which a copy starts next. After a failed update, each copy keeps its current revision. */
@@ -69,16 +69,16 @@ function planStepsForEndedTasks(
   const steps = copies.flatMap((copy): readonly ServiceStep[] => {
     if (copy.state === 'waiting') return []
     const node = nodeOf(copy)
-    if (!hasTask(copy) || node === undefined) return [{ type: 'wait', copy: toWaitingCopy(copy, now) }]
+    if (!hasTask(copy) || node === undefined) return [{ type: 'wait', copy: toWaitingCopyAfterFailure(copy, now) }]
     if (node.state !== 'lost') return []
     // The task on the lost node may still be running. The task is abandoned only if it was being stopped, or if another
     // node can run the copy.
     const isUseless = copy.state === 'stopping' || placement.hasNodeFor(nextRevisionOf(copy, situation))
-    return isUseless ? [{ type: 'abandon', copy: toWaitingCopy(copy, now) }] : []
+    return isUseless ? [{ type: 'abandon', copy: toWaitingCopyAfterFailure(copy, now) }] : []
   })
   return update === 'running' && failed !== undefined
     ? [
-        { type: 'stop-update', copy: toWaitingCopy(failed, now) },
+        { type: 'stop-update', copy: toWaitingCopyAfterFailure(failed, now) },
         ...steps.filter((step) => !isStepForCopy(step, failed)),
       ]
     : steps
@@ -87,7 +87,7 @@ function planStepsForEndedTasks(
 const isStepForCopy = (step: ServiceStep, { slot }: ServiceCopy): boolean => 'copy' in step && step.copy.slot === slot
 
 /** Yields the copies without a task: those that wait, and new ones in the lowest free slots. */
-function* listIdleCopies(copies: readonly ServiceCopy[], situation: PlanningContext): Generator<ServiceCopy> {
+function* listCopiesWithoutTask(copies: readonly ServiceCopy[], situation: PlanningContext): Generator<ServiceCopy> {
   const { replicas, update } = situation
   // After a failed update, an added copy gets the revision that has worked.
   const outdated = update === 'stopped' ? copies.filter((copy) => copy.revision !== situation.revision) : []
@@ -106,7 +106,7 @@ function planCopyStarts(copies: readonly ServiceCopy[], situation: PlanningConte
   const unplaced = new Set<number>()
   let isDelayed = false
   let tries = 0
-  for (const idle of listIdleCopies(copies, situation)) {
+  for (const idle of listCopiesWithoutTask(copies, situation)) {
     const revision = nextRevisionOf(idle, situation)
     const copy = revision === idle.revision ? idle : { ...idle, revision, endedAt: null, failedOn: [] }
     if (!situation.hasPassed(copy.endedAt, restartPauseMs(copy))) isDelayed = true
@@ -146,7 +146,7 @@ function planDrain(copies: readonly ServiceCopy[], situation: PlanningContext, i
   const reachable = copies.filter((copy) => isLeaving(copy) && nodeOf(copy)?.state === 'ready')
   const revisions = new Set(reachable.map((copy) => nextRevisionOf(copy, situation)))
   const placeable = [...revisions].filter(placement.hasNodeFor)
-  const next = chooseNextToStop(reachable.filter((copy) => placeable.includes(nextRevisionOf(copy, situation))))
+  const next = chooseNextCopyToStop(reachable.filter((copy) => placeable.includes(nextRevisionOf(copy, situation))))
   if (next === undefined) return { steps: [], lacksNode: reachable.length > 0 }
   const isOnItsWay = (copy: ServiceCopy): boolean => {
     if (copy.state === 'stopping') return true
@@ -184,11 +184,11 @@ function planUpdate(copies: readonly ServiceCopy[], situation: PlanningContext) 
       hasOtherNode || (node !== undefined && canNodeRunRevision(node, revision) && (mayWait || (node.room ?? 0) >= 0))
     )
   })
-  const next = chooseNextToStop(replaceable)
+  const next = chooseNextCopyToStop(replaceable)
   return next === undefined ? { ...none, lacksNode: true } : { ...none, steps: [toStopStep(next)] }
 }
 
-function isSettledCopy(copy: ServiceCopy, situation: PlanningContext): boolean {
+function isUpdatedAndStableCopy(copy: ServiceCopy, situation: PlanningContext): boolean {
   const node = situation.nodeOf(copy)
   if (copy.state !== 'running' || copy.revision !== situation.revision || node?.state !== 'ready') return false
   // A new or recently failed copy must first run for `monitorMs`, because a program that fails immediately is also
@@ -234,7 +234,7 @@ export function planService(desired: DesiredService, { now, update, nodes, ...ac
     ...desired,
     update,
     nodeOf: ({ nodeId }) => nodesById.get(nodeId),
-    placement: createPlacement(nodes, all),
+    placement: createCopyPlacer(nodes, all),
     hasPassed: (at, ms) => {
       if (at === null || ms === 0 || now >= at + ms || at > now + MAX_CLOCK_SKEW_MS) return true
       wakeAt = Math.min(wakeAt ?? Infinity, at + ms)
@@ -257,6 +257,6 @@ export function planService(desired: DesiredService, { now, update, nodes, ...ac
   const updates = isBusy ? { steps: [], lacksNode: false } : planUpdate(copies, situation)
   const steps = [...starts.steps, ...drains.steps, ...updates.steps]
   const isSettled =
-    update === 'none' && all.length === desired.replicas && all.every((copy) => isSettledCopy(copy, situation))
+    update === 'none' && all.length === desired.replicas && all.every((copy) => isUpdatedAndStableCopy(copy, situation))
   return { steps, wakeAt, lacksNode: starts.lacksNode || drains.lacksNode || updates.lacksNode, isSettled }
 }

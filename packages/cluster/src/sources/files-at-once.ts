@@ -4,13 +4,13 @@ import { Secret, SecretsError } from '@leastwise/secrets'
 import { directorySource as filesIn } from '@leastwise/trust/node'
 import { errorCodeOf } from '../errors.ts'
 import { describeReadError } from '../system/read-file.ts'
-import { wipeAll } from './grouped-source.ts'
+import { wipeAllSecrets } from './grouped-source.ts'
 import { sourceFailedError } from './source-failed.ts'
 
 /** The maximum length of a file name. */
 const MAX_NAME_BYTES = 255
 /** Linux follows at most this many links in one path. */
-const MAX_LINKS = 40
+const MAX_SYMLINKS_FOLLOWED = 40
 /** The maximum number of files that are open at the same time. */
 const MAX_OPEN_FILES = 32
 /**
@@ -18,7 +18,7 @@ const MAX_OPEN_FILES = 32
  * changing is used, so that this file does not delay the other files.
  */
 const CONSISTENT_READ_ATTEMPTS = 4
-const MAX_ATTEMPTS = 32
+const MAX_TOTAL_READ_ATTEMPTS = 32
 
 /** The link target of each visited path; null for a path that is not a link. */
 type LinkTargets = Map<string, Promise<string | null>>
@@ -36,7 +36,7 @@ async function followLinks(path: string, links: LinkTargets): Promise<string> {
     const next = join(at, name)
     const reading = links.get(next) ?? readLinkOrNull(next)
     links.set(next, reading)
-    const target = count < MAX_LINKS ? await reading : null
+    const target = count < MAX_SYMLINKS_FOLLOWED ? await reading : null
     if (target === null) {
       at = next
       continue
@@ -129,7 +129,7 @@ export async function readFilesConsistently(
     }
   }
 
-  for (let attempt = 1; attempt <= MAX_ATTEMPTS; attempt += 1) {
+  for (let attempt = 1; attempt <= MAX_TOTAL_READ_ATTEMPTS; attempt += 1) {
     signal.throwIfAborted()
     const links: LinkTargets = new Map()
     const files = await mapInBatches(paths, async (path) => await readOne(path, links))
@@ -145,7 +145,7 @@ export async function readFilesConsistently(
       (results.some((result) => result instanceof Error) && (await hasAnyLinkChanged(links))) ||
       (attempt <= CONSISTENT_READ_ATTEMPTS && (await isRewritten()))
     if (!isTorn) return results
-    wipeAll(results)
+    wipeAllSecrets(results)
   }
   throw sourceFailedError('the directory of the source changes faster than it can be read; change it less often')
 }

@@ -5,7 +5,7 @@ import type { ReadingSource } from './secret-source.ts'
 import { sourceFailedError } from './source-failed.ts'
 
 /** Wipes every secret value in a list of read results. Errors in the list are skipped. */
-export function wipeAll(results: Iterable<Error | Secret>): void {
+export function wipeAllSecrets(results: Iterable<Error | Secret>): void {
   for (const result of results) if (!isError(result)) result[Symbol.dispose]()
 }
 
@@ -20,7 +20,7 @@ export function createGroupedSource(
   const readAll = async (paths: readonly string[], signal: AbortSignal): Promise<readonly (Error | Secret)[]> => {
     signal.throwIfAborted()
     const results = await readGroup(paths, signal)
-    if (signal.aborted) wipeAll(results)
+    if (signal.aborted) wipeAllSecrets(results)
     signal.throwIfAborted()
     return results
   }

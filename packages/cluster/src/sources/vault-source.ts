@@ -62,7 +62,7 @@ function encodePath(path: string): string | null {
 }
 
 /** Returns the `PATH` of `PATH#FIELD`; an empty string if there is no field. */
-const secretPathOf = (path: string): string => path.slice(0, Math.max(path.lastIndexOf('#'), 0))
+const pathWithoutField = (path: string): string => path.slice(0, Math.max(path.lastIndexOf('#'), 0))
 
 /**
  * Reads from the key-value engine, version 2, of Vault or OpenBao. A path is `PATH#FIELD`, such as `db/prod#password`.
@@ -143,7 +143,7 @@ export function vaultSource(options: VaultSourceOptions): ReadingSource {
   }
 
   const readGroup = async (paths: readonly string[], signal: AbortSignal): Promise<readonly (Error | Secret)[]> => {
-    const where = encodePath(secretPathOf(paths[0] ?? ''))
+    const where = encodePath(pathWithoutField(paths[0] ?? ''))
     if (where === null)
       throw new SecretsError('SECRET_UNKNOWN', 'a path in Vault is PATH#FIELD, such as db/prod#password; correct it')
     const answer = await get(`${engine}/data/${where}`, signal)
@@ -157,7 +157,7 @@ export function vaultSource(options: VaultSourceOptions): ReadingSource {
   // Vault treats a namespace as a prefix of the path.
   const base = [server, ...`${namespace ?? ''}/${mount}`.split('/').filter((part) => part !== '')].join('/')
   return {
-    ...createGroupedSource(secretPathOf, readGroup),
+    ...createGroupedSource(pathWithoutField, readGroup),
     locate: async (path) => await Promise.resolve(`vault://${base}/${path}`),
     renewAccess: access.renew,
   }

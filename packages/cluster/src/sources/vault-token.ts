@@ -15,10 +15,10 @@ const HEADER_SAFE_TOKEN_PATTERN = /^[\x21-\x7e]+$/
 
 /** How often a token file is read. The interval is short because a new token in the file may expire soon. */
 const TOKEN_FILE_POLL_MS = 1_000
-const SHORTEST_PAUSE_MS = 250
+const MIN_RENEWAL_PAUSE_MS = 250
 /** The pause after Vault has refused a renewal. The renewal is retried, because a changed policy may allow it. */
 const RETRY_AFTER_REFUSAL_MS = 30_000
-const LONGEST_PAUSE_MS = 3_600_000
+const MAX_RENEWAL_PAUSE_MS = 3_600_000
 
 function validateToken(token: string): string {
   if (HEADER_SAFE_TOKEN_PATTERN.test(token)) return token
@@ -53,12 +53,12 @@ export function createVaultToken(
     const answer = await ask('POST', 'auth/token/renew-self', { token: own, signal })
     if (isAccessDenied(answer)) return RETRY_AFTER_REFUSAL_MS
     // The token is not renewable, for example a root token or a batch token.
-    if (answer.status === 400 || answer.status === 404) return LONGEST_PAUSE_MS
+    if (answer.status === 400 || answer.status === 404) return MAX_RENEWAL_PAUSE_MS
     if (answer.status !== 200) throw toServerError(answer)
     const seconds = getNestedField(answer.json, 'auth', 'lease_duration')
     if (typeof seconds !== 'number' || seconds <= 0) return RETRY_AFTER_REFUSAL_MS
     // Renewing at half of the lifetime leaves the other half for an outage.
-    return Math.min(Math.max((seconds * 1000) / 2, SHORTEST_PAUSE_MS), LONGEST_PAUSE_MS)
+    return Math.min(Math.max((seconds * 1000) / 2, MIN_RENEWAL_PAUSE_MS), MAX_RENEWAL_PAUSE_MS)
   }
 
   let renewed: { readonly token: string; readonly at: number; readonly dueAt: number } | null = null
@@ -66,11 +66,11 @@ export function createVaultToken(
     current,
     renew: async ({ signal, now }) => {
       const [own, at] = [await current(), now()]
-      if (own === null) return LONGEST_PAUSE_MS
+      if (own === null) return MAX_RENEWAL_PAUSE_MS
       // After the clock was set back, the remaining time is unknown, so the token is renewed.
       if (renewed?.token !== own || at >= renewed.dueAt || at < renewed.at)
         renewed = { token: own, at, dueAt: at + (await extend(own, signal)) }
-      return Math.min(renewed.dueAt - now(), tokenFile === undefined ? LONGEST_PAUSE_MS : TOKEN_FILE_POLL_MS)
+      return Math.min(renewed.dueAt - now(), tokenFile === undefined ? MAX_RENEWAL_PAUSE_MS : TOKEN_FILE_POLL_MS)
     },
   }
 }

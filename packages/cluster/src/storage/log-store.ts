@@ -1,7 +1,7 @@
 import { MAX_ENTRY_BYTES, RaftLogError, type SealedLog, type Snapshot } from '@leastwise/raftlog'
 import { asError, ClusterError } from '../errors.ts'
 import { isDiskFullError } from '../system/data-directory.ts'
-import { createWaker, createWatchFunction } from '../system/sleepers.ts'
+import { createBatchedWakeUp, createWatchFunction } from '../system/sleepers.ts'
 import { createFollowFunction, type FollowState } from './follow.ts'
 import { encodePlainData } from './plain-data.ts'
 
@@ -37,7 +37,7 @@ export interface LogStore<State, Command, Event = unknown> {
 }
 
 /** The functions that derive a state from a log. */
-export interface StoreRules<State, Command, Event> {
+export interface LogStoreRules<State, Command, Event> {
   readonly initial: State
   readonly decide: (state: State, commands: readonly Command[]) => readonly Event[]
   readonly evolve: (state: State, event: Event) => State
@@ -89,7 +89,7 @@ export function encodeLogEntry<Event>(
  */
 export async function openLogStore<State, Command, Event>(
   log: SealedLog,
-  { initial, decide, evolve, encode, replay, restore, snapshotOf, sizeOf }: StoreRules<State, Command, Event>,
+  { initial, decide, evolve, encode, replay, restore, snapshotOf, sizeOf }: LogStoreRules<State, Command, Event>,
   onBroken: (error: Error) => void = () => undefined,
 ): Promise<LogStore<State, Command, Event>> {
   const kept = await log.loadSnapshot()
@@ -113,7 +113,7 @@ export async function openLogStore<State, Command, Event>(
   let lastWrite: Promise<unknown> = Promise.resolve()
   let broken: Error | null = null
   const sleepers = new Set<() => void>()
-  const wakeAll = createWaker(sleepers)
+  const wakeAll = createBatchedWakeUp(sleepers)
 
   const fail = (thrown: unknown): void => {
     if (broken !== null) return

@@ -13,7 +13,7 @@ import { dirname } from 'node:path'
 import { isError } from '@leastwise/base'
 import { hasModeBits } from '@leastwise/base/node'
 import { ClusterError, errorCodeOf } from '../errors.ts'
-import { adoptDirectory, type DirectoryOwnerKind } from './volumes/adopt-directory.ts'
+import { type DirectoryOwnerKind, secureExistingDirectory } from './volumes/adopt-directory.ts'
 import { hasStrictFileRules } from './volumes/file-rules.ts'
 
 /** Whether the error, or one of its causes, is a full disk. */
@@ -36,7 +36,7 @@ function resolveDescriptorPath(path: string): string {
 }
 
 /** Turns an operating system's error about a path into a readable error. The original becomes the cause. */
-export function describeSystemError(error: unknown, given: string): unknown {
+export function translateFileSystemError(error: unknown, given: string): unknown {
   const path = resolveDescriptorPath(given)
   switch (isDiskFullError(error) ? 'ENOSPC' : errorCodeOf(error)) {
     case 'ENOSPC':
@@ -82,7 +82,7 @@ function statDataDirectory(path: string): Stats {
   try {
     return statSync(path)
   } catch (error) {
-    throw describeSystemError(error, path)
+    throw translateFileSystemError(error, path)
   }
 }
 
@@ -137,7 +137,7 @@ function checkExistingDirectory(path: string, program: DirectoryOwnerKind): void
   // Write access is checked early. Otherwise a join token could be consumed, or a cluster could be created, although
   // the keys cannot be saved.
   accessSync(path, constants.W_OK | constants.X_OK)
-  if (!isStrict && user !== undefined) adoptDirectory(path, program, user)
+  if (!isStrict && user !== undefined) secureExistingDirectory(path, program, user)
 }
 
 /**
@@ -160,6 +160,6 @@ export function prepareDataDirectory(path: string, program: DirectoryOwnerKind =
       }
     }
   } catch (error) {
-    throw describeSystemError(error, path)
+    throw translateFileSystemError(error, path)
   }
 }

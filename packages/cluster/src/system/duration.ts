@@ -2,7 +2,7 @@ import { ClusterError } from '../errors.ts'
 
 const UNIT_MS: Readonly<Record<string, number>> = { s: 1_000, m: 60_000, h: 3_600_000, d: 86_400_000 }
 
-const MAX_DURATION_NUMBER = 9_999_999
+const MAX_NUMBER_IN_DURATION = 9_999_999
 
 /**
  * Parses `90d`, `12h`, `30m` or `45s`: a whole number and one unit.
@@ -17,7 +17,7 @@ export function parseDuration(text: string, option = 'a duration'): number {
     throw refuse('takes a whole number and a unit, for instance 90d, 12h, 30m or 45s')
   const count = Number(digits)
   if (count === 0) throw refuse('is 0; give a longer time, or leave it out')
-  if (count > MAX_DURATION_NUMBER) throw refuse('is too long; give a shorter time')
+  if (count > MAX_NUMBER_IN_DURATION) throw refuse('is too long; give a shorter time')
   return count * unitMs
 }
 

@@ -18,12 +18,12 @@ function escapeCharacter(character: string): string {
 export const escapeToOneLine = (text: string): string => text.replaceAll(CONTROL_CHARACTERS, escapeCharacter)
 
 /** Like `escapeToOneLine`, but keeps line feeds and tabs: for PEM, indented JSON, and the output of tasks. */
-const escapeKeepingLines = (text: string): string =>
+const escapeKeepingLineBreaks = (text: string): string =>
   text.replaceAll(CONTROL_CHARACTERS_EXCEPT_LINE_FEED_AND_TAB, escapeCharacter)
 
 /** Returns JSON that parses back to the same value and contains no terminal control characters. */
 export const toTerminalSafeJson = (value: unknown, indent = 0): string =>
-  escapeKeepingLines(JSON.stringify(value, null, indent))
+  escapeKeepingLineBreaks(JSON.stringify(value, null, indent))
 
 /**
  * Returns a manager's answer with each string escaped to one line, for display to people.
@@ -40,7 +40,7 @@ export function escapeAnswerStrings<T>(answer: T, pem: readonly string[] = []): 
   const shown = read(answer) as T
   for (const name of pem) {
     const text = (answer as Readonly<Record<string, unknown>>)[name]
-    if (typeof text === 'string') Object.assign(shown as object, { [name]: escapeKeepingLines(text) })
+    if (typeof text === 'string') Object.assign(shown as object, { [name]: escapeKeepingLineBreaks(text) })
   }
   return shown
 }

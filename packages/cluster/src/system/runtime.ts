@@ -39,7 +39,7 @@ function requireSupportedRuntime(call: string): void {
  *
  * @param options - The caller's options, not validated yet. With a `directory`, the call needs durable files.
  */
-export async function runWithRuntimeChecks<Opened>(
+export async function openWithRuntimeChecks<Opened>(
   call: string,
   options: unknown,
   open: () => Promise<Opened>,

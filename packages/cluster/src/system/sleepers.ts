@@ -26,7 +26,7 @@ export async function sleepUntilWoken(
  * Returns a function that calls all callbacks in `sleepers` in the next tick. If that function is called many times in
  * one tick, each callback still runs only once.
  */
-export function createWaker(sleepers: ReadonlySet<() => void>): () => void {
+export function createBatchedWakeUp(sleepers: ReadonlySet<() => void>): () => void {
   let isDue = false
   return () => {
     if (isDue) return

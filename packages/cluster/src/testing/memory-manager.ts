@@ -1,6 +1,6 @@
 import { clearWrapper, openKeyFile } from '@leastwise/identity/node'
 import { memoryLog, type SealedLog } from '@leastwise/raftlog'
-import { listUnsignedNodeIds } from '../manager/ca/issuing/unsigned.ts'
+import { listNodeIdsAwaitingSigning } from '../manager/ca/issuing/unsigned.ts'
 import { createManagerKeys, type ManagerKeys, unwrapSealedValues } from '../manager/keys/manager-keys.ts'
 import { createFileEngine } from '../manager/log/engine.ts'
 import type { LastSeenFile } from '../manager/nodes/sightings-file.ts'
@@ -12,7 +12,7 @@ import { wrapperFromUnlockKey } from '../storage/lock-wrapper.ts'
 import { createMemoryFiles } from './memory-files.ts'
 
 /** The state of a manager that has no data directory. */
-export interface ManagerMemory {
+export interface InMemoryManagerStorage {
   readonly isLocked: () => Promise<boolean>
   /** @param unlockKey - Null if the manager is not locked. */
   readonly open: (unlockKey: Uint8Array | null) => Promise<UnlockedManager>
@@ -30,7 +30,7 @@ async function reopenLog(log: SealedLog): Promise<SealedLog> {
 }
 
 /** Founds a cluster whose log and key file are in memory. */
-export async function createClusterInMemory(now: number, options: NewClusterOptions): Promise<ManagerMemory> {
+export async function createClusterInMemory(now: number, options: NewClusterOptions): Promise<InMemoryManagerStorage> {
   const file = await openKeyFile('/node.key', { files: createMemoryFiles() })
   let log = memoryLog()
   let sightings: Uint8Array | null = null
@@ -57,7 +57,7 @@ export async function createClusterInMemory(now: number, options: NewClusterOpti
     },
     // An in-memory manager never has an interrupted key change, so the background work does not need to resume one.
     background: async ({ issuing, store }) => {
-      await issuing.issueAll(listUnsignedNodeIds(store))
+      await issuing.issueAll(listNodeIdsAwaitingSigning(store))
     },
     close: async () => {
       log = await reopenLog(log)

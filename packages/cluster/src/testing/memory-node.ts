@@ -10,9 +10,9 @@ import { certificateSerialOf } from '../system/credentials.ts'
 import type { SignedPolicy } from '../trust/node-trust.ts'
 import { restrictLinksToSignedManagers } from '../trust/signed-managers.ts'
 import type { NodeSettings, NodeStorage, OpenTrustPolicy } from '../worker/node-settings.ts'
-import { createRuleJoin, hasExpiredForGood } from '../worker/rule-join.ts'
+import { createRuleJoin, isExpiredTemporaryIdentity } from '../worker/rule-join.ts'
 import type { SecretDeliveryLocation } from '../worker/secrets/delivery-place.ts'
-import { NO_ISOLATION_CAPABILITIES, openTaskDirectories } from '../worker/secrets/disk-mount.ts'
+import { NO_ISOLATION_CAPABILITIES, openTaskDirectoriesOnDisk } from '../worker/secrets/disk-mount.ts'
 import { type TaskEnd, type TaskHistory, UNKNOWN_TASK_END } from '../worker/tasks/task-history.ts'
 import type { TestClock } from './test-clock.ts'
 
@@ -23,14 +23,14 @@ import type { TestClock } from './test-clock.ts'
 const MAX_KEPT_EVICTIONS = 100
 
 /** The state of a node that has no data directory. */
-export interface NodeMemory {
+export interface InMemoryNodeState {
   credentials: NodeCredentials | null
   evictions: EvictionView | null
   readonly tasks: Map<string, TaskEnd>
   hasTrust: boolean
 }
 
-export const createEmptyNodeMemory = (): NodeMemory => ({
+export const createEmptyInMemoryNodeState = (): InMemoryNodeState => ({
   credentials: null,
   evictions: null,
   tasks: new Map(),
@@ -57,25 +57,25 @@ const createMemoryTaskHistory = (tasks: Map<string, TaskEnd>): TaskHistory => ({
 })
 
 /** The directory for the secret files of task programs. It is created for the first task, and removed with the node. */
-function createDeliveryLocation(nodeId: string): SecretDeliveryLocation {
+function createTestbedSecretLocation(nodeId: string): SecretDeliveryLocation {
   const parent = existsSync('/dev/shm') ? '/dev/shm' : tmpdir()
   return {
-    mount: openTaskDirectories(join(parent, `leastwise-test-${nodeId}`), { mayHoldSecrets: true }),
+    mount: openTaskDirectoriesOnDisk(join(parent, `leastwise-test-${nodeId}`), { mayHoldSecrets: true }),
     // Programs run as the user of this process, so that a test needs no privileges.
     capabilities: NO_ISOLATION_CAPABILITIES,
   }
 }
 
 /** Opens a node's state in memory. At the first start the node joins. */
-export async function openNodeMemory(
-  memory: NodeMemory,
+export async function openInMemoryNodeStorage(
+  memory: InMemoryNodeState,
   { managers, token, announce, signal, openLink, waitForManagerMs, findManagers, join: byRule }: NodeSettings,
   { clock, beginTrust }: { readonly clock: TestClock; readonly beginTrust: OpenTrustPolicy },
 ): Promise<NodeStorage> {
   const [first, ...others] = managers
   const addresses = [formatAddress(first), ...others.map(formatAddress)] as const
-  if (memory.credentials !== null && hasExpiredForGood(memory.credentials, byRule, clock))
-    Object.assign(memory, createEmptyNodeMemory(), { hasTrust: memory.hasTrust })
+  if (memory.credentials !== null && isExpiredTemporaryIdentity(memory.credentials, byRule, clock))
+    Object.assign(memory, createEmptyInMemoryNodeState(), { hasTrust: memory.hasTrust })
   const isNew = memory.credentials === null
   const joined = async (by: SignedPolicy | null): Promise<NodeCredentials> => {
     memory.credentials ??= await joinWithRetries(
@@ -119,7 +119,7 @@ export async function openNodeMemory(
       notBefore,
       notAfter,
     })
-  const place = createDeliveryLocation(nodeId)
+  const place = createTestbedSecretLocation(nodeId)
   const nothing = async (): Promise<void> => {
     await Promise.resolve()
   }
@@ -148,7 +148,7 @@ export async function openNodeMemory(
       await Promise.resolve()
     },
     leave: async (end) => {
-      if (end === 'evicted') Object.assign(memory, createEmptyNodeMemory())
+      if (end === 'evicted') Object.assign(memory, createEmptyInMemoryNodeState())
       else if (credentials.temporary === true && (memory.evictions?.set.size ?? 0) > MAX_KEPT_EVICTIONS)
         memory.evictions = null
       await place.mount.remove()

@@ -16,9 +16,9 @@ export interface SourceCallTracker {
 }
 
 /** How long to wait for a call, in real time. A slower call is assumed to hang, or to wait for the test clock. */
-const MAX_WAIT_MS = 2000
+const SOURCE_CALL_WAIT_MS = 2000
 /** The waiting time for a call whose previous attempt with the same arguments was too slow. */
-const SHORT_WAIT_MS = 20
+const SLOW_SOURCE_CALL_WAIT_MS = 20
 
 const TRACKED_SOURCE_METHODS = ['read', 'readGroup', 'lease', 'renew', 'revoke', 'locate', 'renewAccess'] as const
 
@@ -27,7 +27,7 @@ export function createSourceCallTracker(): SourceCallTracker {
   const slow = new Set<string>()
 
   const track = async <Result>(key: string, run: () => Result): Promise<Awaited<Result>> => {
-    const call = { key, giveUpAt: performance.now() + (slow.has(key) ? SHORT_WAIT_MS : MAX_WAIT_MS) }
+    const call = { key, giveUpAt: performance.now() + (slow.has(key) ? SLOW_SOURCE_CALL_WAIT_MS : SOURCE_CALL_WAIT_MS) }
     open.add(call)
     try {
       return await run()

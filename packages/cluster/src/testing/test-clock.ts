@@ -31,7 +31,7 @@ interface PendingSleep {
 }
 
 /** A wait of at least this duration counts as long. Shorter waits are heartbeats, polls and pauses before a retry. */
-const LONG_WAIT_MS = 20_000
+const LONG_WAIT_THRESHOLD_MS = 20_000
 /** The maximum number of long waits that one call of `advance` ends exactly at their due time. */
 const MAX_EXACT_WAKEUPS_PER_ADVANCE = 100
 /**
@@ -39,7 +39,7 @@ const MAX_EXACT_WAKEUPS_PER_ADVANCE = 100
  * due time of every wait, because one year contains six million heartbeats. Within a step, the heartbeat waits end
  * first, and the other waits then end in order. Otherwise the manager would report missing heartbeats.
  */
-const MAX_STEP_FRACTION = 1 / 4
+const MAX_CLOCK_STEP_FRACTION = 1 / 4
 
 /** The shortest pause between two heartbeats. Only the first heartbeat of a session can come sooner. */
 const MIN_HEARTBEAT_PAUSE_MS = HEARTBEAT_PERIOD_MS - HEARTBEAT_SPREAD_MS
@@ -47,9 +47,10 @@ const MIN_HEARTBEAT_PAUSE_MS = HEARTBEAT_PERIOD_MS - HEARTBEAT_SPREAD_MS
 /** The longest timer that Node supports. No test runs that long. */
 const LONGEST_TIMER_MS = 2 ** 31 - 1
 
-const wakeRank = ({ kind, ms }: PendingSleep): number =>
+const wakeOrderOf = ({ kind, ms }: PendingSleep): number =>
   Number(kind === 'program' || ms > HEARTBEAT_PERIOD_MS + HEARTBEAT_SPREAD_MS)
-const compareSleepers = (a: PendingSleep, b: PendingSleep): number => wakeRank(a) - wakeRank(b) || a.dueAt - b.dueAt
+const compareSleepers = (a: PendingSleep, b: PendingSleep): number =>
+  wakeOrderOf(a) - wakeOrderOf(b) || a.dueAt - b.dueAt
 
 /** Keeps the process alive while the test waits for this work, which may wait on the test clock. */
 export async function keepProcessAlive<Result>(work: Promise<Result>): Promise<Result> {
@@ -110,7 +111,7 @@ export function createTestClock(): TestClock {
     now,
     isSteady: true,
     sleep: async (ms, { signal }) => {
-      await sleep(ms, signal, ms < LONG_WAIT_MS ? 'short' : 'long')
+      await sleep(ms, signal, ms < LONG_WAIT_THRESHOLD_MS ? 'short' : 'long')
     },
     sleepAsProgram: async (ms, signal) => {
       await sleep(ms, signal, 'program')
@@ -123,7 +124,7 @@ export function createTestClock(): TestClock {
       let exactStops = MAX_EXACT_WAKEUPS_PER_ADVANCE
       for (let from = began; from < until; from = now()) {
         const long = nextDue('long')
-        const stride = Math.max(Math.min(long, nextDue('short')), from + (from - began) * MAX_STEP_FRACTION)
+        const stride = Math.max(Math.min(long, nextDue('short')), from + (from - began) * MAX_CLOCK_STEP_FRACTION)
         const to = Math.min(until, nextDue('program'), stops.next(from), exactStops > 0 ? long : Infinity, stride)
         if (to === long) exactStops -= 1
         await stepTo(to)

@@ -1,28 +1,28 @@
 import { resolve } from 'node:path'
 import type { Clock } from '@leastwise/base'
-import { type Manager, toPublicManager, toWrongKeyError } from '../api/open-manager.ts'
+import { type Manager, toPublicManager, translateWrongKeyError } from '../api/open-manager.ts'
 import type { openManager } from '../api/opening.ts'
 import { validateDeciders } from '../api/state-calls.ts'
 import type { ManagerAnnouncement } from '../contract/events.ts'
 import { asError, errorCodeOf } from '../errors.ts'
 import { createEventStream } from '../events/event-stream.ts'
-import type { ExternalRootKey, LocalRootSigner } from '../manager/ports/root-signer.ts'
+import type { ExternalRootKeyAccess, LocalRootSigner } from '../manager/ports/root-signer.ts'
 import { createMetadataPort } from '../manager/server/public-metadata.ts'
-import { openFoundingAuthority } from '../manager/startup/first-start.ts'
+import { openNewClusterAuthority } from '../manager/startup/first-start.ts'
 import { type ManagerOptions, validateManagerOptions } from '../manager/startup/manager-options.ts'
 import { type ManagerSettings, resolveManagerOptions } from '../manager/startup/manager-settings.ts'
 import { serveCluster } from '../manager/startup/serve.ts'
 import type { ServingManager } from '../manager/startup/serving.ts'
 import type { AnyDecider } from '../storage/own-state/any-decider.ts'
 import { retryUntilDirectoryFree } from '../system/volumes/wait-for-directory.ts'
-import { createClusterInMemory, type ManagerMemory } from './memory-manager.ts'
+import { createClusterInMemory, type InMemoryManagerStorage } from './memory-manager.ts'
 import type { createMemoryNetwork } from './memory-network.ts'
 import { createRootRotationPacer } from './rotation-pace.ts'
 import type { createSourceCallTracker } from './source-calls.ts'
 import { type createTestClock, keepProcessAlive } from './test-clock.ts'
 
 /** The parts of a testbed that its managers use. */
-interface TestbedParts {
+interface TestbedManagerDependencies {
   readonly clock: ReturnType<typeof createTestClock>
   readonly network: ReturnType<typeof createMemoryNetwork>
   readonly sourceCalls: ReturnType<typeof createSourceCallTracker>
@@ -45,18 +45,22 @@ export function createManagerOpener({
   sourceCalls,
   rotations,
   take,
-}: TestbedParts): typeof openManager {
-  const managers = new Map<string, ManagerMemory>()
+}: TestbedManagerDependencies): typeof openManager {
+  const managers = new Map<string, InMemoryManagerStorage>()
 
   /**
    * Returns the in-memory state of the manager with this directory name. If no such state exists, a new cluster is
    * created. If the creation fails, nothing is stored.
    */
-  const memoryAt = async (path: string, settings: ManagerSettings, key: ExternalRootKey): Promise<ManagerMemory> => {
+  const memoryAt = async (
+    path: string,
+    settings: ManagerSettings,
+    key: ExternalRootKeyAccess,
+  ): Promise<InMemoryManagerStorage> => {
     const known = managers.get(path)
     if (known !== undefined) return known
     settings.unlockKey(false)
-    const authority = await openFoundingAuthority({ ...settings, ...key }, clock.now())
+    const authority = await openNewClusterAuthority({ ...settings, ...key }, clock.now())
     const memory = await createClusterInMemory(clock.now(), {
       tokensFor: [],
       ...(authority === null ? {} : { authority }),
@@ -155,7 +159,7 @@ export function createManagerOpener({
       return manager
     } catch (error) {
       await close()
-      throw toWrongKeyError(error)
+      throw translateWrongKeyError(error)
     }
   }
 }

@@ -8,7 +8,7 @@ import { createSharedAbortController } from '../system/shared-abort.ts'
 import { retryUntilDirectoryFree } from '../system/volumes/wait-for-directory.ts'
 import { type NodeOptions, validateNodeOptions } from '../worker/node-options.ts'
 import { createMemoryNetwork, type NodeConnections } from './memory-network.ts'
-import { createEmptyNodeMemory, type NodeMemory, openNodeMemory } from './memory-node.ts'
+import { createEmptyInMemoryNodeState, type InMemoryNodeState, openInMemoryNodeStorage } from './memory-node.ts'
 import { createSourceCallTracker, type SourceCallTracker } from './source-calls.ts'
 import { createTestClock, keepProcessAlive } from './test-clock.ts'
 import { createManagerOpener } from './testbed-managers.ts'
@@ -130,7 +130,7 @@ export function createTestbed(): Testbed {
     await sourceCalls.settled()
     for (const catchUp of rotations) await catchUp()
   }
-  const nodes = new Map<string, { readonly memory: NodeMemory; readonly connections: NodeConnections }>()
+  const nodes = new Map<string, { readonly memory: InMemoryNodeState; readonly connections: NodeConnections }>()
   /** The connections of each node, by node id. */
   const connectionsOf = new Map<string, NodeConnections>()
   /** The time of the next certificate renewal of each open node. */
@@ -152,7 +152,7 @@ export function createTestbed(): Testbed {
       throw new ClusterError('USAGE', 'a testbed has no container engine; leave the option containers out')
     const path = resolve(directory)
     const { memory, connections } = nodes.get(path) ?? {
-      memory: createEmptyNodeMemory(),
+      memory: createEmptyInMemoryNodeState(),
       connections: network.connectNode(),
     }
     nodes.set(path, { memory, connections })
@@ -178,7 +178,7 @@ export function createTestbed(): Testbed {
             leave()
           }
           try {
-            const home = await openNodeMemory(memory, settings, { clock, beginTrust })
+            const home = await openInMemoryNodeStorage(memory, settings, { clock, beginTrust })
             return {
               ...home,
               leave: async (end) => {

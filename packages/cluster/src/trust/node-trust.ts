@@ -60,7 +60,7 @@ const sleepUnreferenced: Clock['sleep'] = async (ms, { signal }) => {
 }
 
 /** How long callers wait for a source that does not answer. After that, the metadata that was verified last applies. */
-const MAX_WAIT_MS = 5_000
+const MAX_METADATA_WAIT_MS = 5_000
 
 /** How often a node polls for new metadata when nothing else causes a refresh. */
 const POLL_INTERVAL_MS = 5 * 60_000
@@ -79,7 +79,7 @@ export async function openTrustPolicy(
   signal: AbortSignal,
   managers?: ManagerMetadataSourceOptions,
 ): Promise<SignedPolicy | null> {
-  if (trust?.source !== undefined) return await openPolicy({ ...trust, source: trust.source }, mark, signal)
+  if (trust?.source !== undefined) return await openPolicyFromSource({ ...trust, source: trust.source }, mark, signal)
   if (trust !== undefined && managers !== undefined) return await openPolicyFromManagers(managers, trust, mark, signal)
   if (trust === undefined && !mark.isSet()) return null
   throw new ClusterError(
@@ -102,7 +102,7 @@ async function openPolicyFromManagers(
 ): Promise<SignedPolicy> {
   await managers.credentials()
   const source = createManagerMetadataSource(managers, signal)
-  const policy = await openPolicy({ ...trust, source }, mark, signal, source.turn)
+  const policy = await openPolicyFromSource({ ...trust, source }, mark, signal, source.turn)
   // Each of the other managers is tried, because one manager may withhold metadata that the others serve.
   for (const _ of managers.managers().slice(1)) if (policy.repository() === null) await policy.refresh()
   if (mark.isSet() || policy.repository() !== null) return policy
@@ -112,7 +112,7 @@ async function openPolicyFromManagers(
   )
 }
 
-async function openPolicy(
+async function openPolicyFromSource(
   { root, zone, sleep = sleepUnreferenced, onRefresh, ...given }: PollingTrustOptions & Pick<TrustParts, 'source'>,
   mark: TrustMarker,
   signal: AbortSignal,
@@ -153,7 +153,10 @@ async function openPolicy(
     }
   }
   const giveUp = (late: Promise<void>): void => {
-    note({ code: 'SOURCE_UNREACHABLE', message: `the source has not answered within ${MAX_WAIT_MS / 1000} seconds` })
+    note({
+      code: 'SOURCE_UNREACHABLE',
+      message: `the source has not answered within ${MAX_METADATA_WAIT_MS / 1000} seconds`,
+    })
     // The listeners are also called when the source answers after the timeout, because the new metadata may revoke a
     // manager or a running task.
     void late.then(() => {
@@ -165,7 +168,7 @@ async function openPolicy(
       const taking = take()
       refreshing = taking
       const over = new AbortController()
-      const late = pause(MAX_WAIT_MS, undefined, { signal: over.signal, ref: false }).then(
+      const late = pause(MAX_METADATA_WAIT_MS, undefined, { signal: over.signal, ref: false }).then(
         () => {
           giveUp(taking)
         },

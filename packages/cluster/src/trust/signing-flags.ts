@@ -1,18 +1,18 @@
 import type { ExactFields } from '@leastwise/trust'
 
 /** The work to sign (a command, an image or a handler), as described by the flags of `trust sign`. */
-export interface WorkDescribedByFlags extends ExactFields {
+export interface SignableTaskFields extends ExactFields {
   readonly handler?: string
   readonly image?: string
   readonly command?: readonly string[]
 }
 
 type Flag = readonly [name: string, value: string]
-type SigningFields = Required<Omit<WorkDescribedByFlags, 'command'>>
+type SigningFlagValues = Required<Omit<SignableTaskFields, 'command'>>
 
-const PLAIN_WORD = /^[\w%+,./:@-][\w%+,./:=@-]*$/
+const SHELL_SAFE_WORD_PATTERN = /^[\w%+,./:@-][\w%+,./:=@-]*$/
 /** Characters that a terminal interprets or hides. */
-const UNPRINTABLE = /[\p{C}\p{Zl}\p{Zp}]/u
+const UNPRINTABLE_CHARACTER_PATTERN = /[\p{C}\p{Zl}\p{Zp}]/u
 
 const toOctalEscapes = (character: string): string =>
   [...Buffer.from(character)].map((byte) => `\\${byte.toString(8).padStart(3, '0')}`).join('')
@@ -23,44 +23,52 @@ const toOctalEscapes = (character: string): string =>
  * the word.
  */
 export function quoteForShell(word: string): string {
-  if (PLAIN_WORD.test(word)) return word
-  if (!UNPRINTABLE.test(word)) return `'${word.replaceAll("'", `'"'"'`)}'`
+  if (SHELL_SAFE_WORD_PATTERN.test(word)) return word
+  if (!UNPRINTABLE_CHARACTER_PATTERN.test(word)) return `'${word.replaceAll("'", `'"'"'`)}'`
   const escaped = word.replace(/['\\!\p{C}\p{Zl}\p{Zp}]/gu, (one) => (one === '\n' ? '\\n' : toOctalEscapes(one)))
   return `$'${escaped}'`
 }
 
 /** Joins the parts of a flag such as `source=db,mode=0444`. */
-const joinParts = (parts: Readonly<Record<string, number | string | undefined>>): string =>
+const joinKeyValuePairs = (parts: Readonly<Record<string, number | string | undefined>>): string =>
   Object.entries(parts)
     .flatMap(([name, value]) => (value === undefined ? [] : `${name}=${value}`))
     .join(',')
 
-function toSecretFlag([file, given]: readonly [string, SigningFields['secrets'][string]]): Flag {
+function toSecretFlag([file, given]: readonly [string, SigningFlagValues['secrets'][string]]): Flag {
   const { name, uid, gid, mode = 0o400 } = typeof given === 'string' ? { name: given } : given
   const octal = mode === 0o400 ? undefined : mode.toString(8).padStart(4, '0')
-  return ['secret', joinParts({ source: name, target: file === name ? undefined : file, uid, gid, mode: octal })]
+  return [
+    'secret',
+    joinKeyValuePairs({ source: name, target: file === name ? undefined : file, uid, gid, mode: octal }),
+  ]
 }
 
 /**
  * Formats a template flag with the placeholder `PATH`, which the operator must replace. A task has only the name of the
  * target file, not the path of the template. So a pasted command never signs a template that the operator has not seen.
  */
-const toTemplateFlag = ([file, given]: readonly [string, SigningFields['templates'][string]]): Flag => [
+const toTemplateFlag = ([file, given]: readonly [string, SigningFlagValues['templates'][string]]): Flag => [
   'template',
-  joinParts({ source: 'PATH', target: file, format: typeof given === 'string' ? undefined : given.format }),
+  joinKeyValuePairs({ source: 'PATH', target: file, format: typeof given === 'string' ? undefined : given.format }),
 ]
 
-const inSeconds = (ms: number): string => `${ms / 1000}s`
+const formatAsSeconds = (ms: number): string => `${ms / 1000}s`
 
-const toIdentityFlags = ({ jwt = {}, certificate, lifetimeMs, uid }: SigningFields['identity']): readonly Flag[] => [
+const toIdentityFlags = ({
+  jwt = {},
+  certificate,
+  lifetimeMs,
+  uid,
+}: SigningFlagValues['identity']): readonly Flag[] => [
   ...Object.entries(jwt).map(([file, audience]): Flag => ['jwt', `${file}=${audience}`]),
   ...(certificate === undefined ? [] : [['certificate', certificate] as const]),
-  ...(lifetimeMs === undefined ? [] : [['identity-lifetime', inSeconds(lifetimeMs)] as const]),
+  ...(lifetimeMs === undefined ? [] : [['identity-lifetime', formatAsSeconds(lifetimeMs)] as const]),
   ...(uid === undefined ? [] : [['identity-uid', String(uid)] as const]),
 ]
 
 const FLAG_BUILDERS_BY_FIELD: {
-  readonly [Name in keyof SigningFields]: (value: SigningFields[Name]) => readonly Flag[]
+  readonly [Name in keyof SigningFlagValues]: (value: SigningFlagValues[Name]) => readonly Flag[]
 } = {
   handler: (name) => [['handler', name]],
   image: (name) => [['image', name]],
@@ -70,13 +78,13 @@ const FLAG_BUILDERS_BY_FIELD: {
   identity: toIdentityFlags,
   secretSignal: (signal) => [['secret-signal', signal]],
   service: (name) => [['service', name]],
-  stopGraceMs: (ms) => [['stop-grace', inSeconds(ms)]],
-  timeoutMs: (ms) => [['timeout', inSeconds(ms)]],
+  stopGraceMs: (ms) => [['stop-grace', formatAsSeconds(ms)]],
+  timeoutMs: (ms) => [['timeout', formatAsSeconds(ms)]],
 }
 
-const flagsForField = <Name extends keyof SigningFields>(
+const flagsForField = <Name extends keyof SigningFlagValues>(
   name: Name,
-  value: SigningFields[Name] | undefined,
+  value: SigningFlagValues[Name] | undefined,
 ): readonly Flag[] => (value === undefined ? [] : FLAG_BUILDERS_BY_FIELD[name](value))
 
 /**
@@ -84,10 +92,10 @@ const flagsForField = <Name extends keyof SigningFields>(
  *
  * @param patterns - Name patterns of additional secrets that the work may use.
  */
-export function formatSigningFlags(work: WorkDescribedByFlags, patterns: readonly string[] = []): string {
+export function formatSigningFlags(work: SignableTaskFields, patterns: readonly string[] = []): string {
   const { command = [] } = work
   const flags = [
-    ...(Object.keys(FLAG_BUILDERS_BY_FIELD) as (keyof SigningFields)[]).flatMap((name) =>
+    ...(Object.keys(FLAG_BUILDERS_BY_FIELD) as (keyof SigningFlagValues)[]).flatMap((name) =>
       flagsForField(name, work[name]),
     ),
     ...patterns.map((pattern): Flag => ['secret', pattern]),

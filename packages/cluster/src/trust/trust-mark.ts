@@ -14,7 +14,7 @@ export interface TrustMarker {
 }
 
 /** Opens the marker file in a node's data directory. */
-export function openTrustMark(dataDirectory: string): TrustMarker {
+export function openTrustMarker(dataDirectory: string): TrustMarker {
   const path = join(dataDirectory, 'trust-begun')
   return {
     isSet: () => existsSync(path),

@@ -7,12 +7,13 @@ import { describeReadError, isFileOpenToOtherUsers } from '../system/read-file.t
 const MAX_JWT_FILE_BYTES = 65_536
 
 /** Matches system directories that task programs need. These directories cannot be hidden from tasks. */
-const COMMON_DIRECTORY_PATTERN = /^\/(?:bin|dev|dev\/shm|etc|home|lib|lib64|opt|run|sbin|tmp|usr|var|var\/tmp)?$/
+const SYSTEM_DIRECTORY_PATTERN = /^\/(?:bin|dev|dev\/shm|etc|home|lib|lib64|opt|run|sbin|tmp|usr|var|var\/tmp)?$/
 
-const unusable = (problem: string, cause?: unknown): ClusterError =>
+const unusableJwtFileError = (problem: string, cause?: unknown): ClusterError =>
   new ClusterError('JOIN_JWT_UNUSABLE', `the JWT file ${problem}`, { cause })
 
-const isWithin = (path: string, directory: string): boolean => !/^\.\.(?:[/\\]|$)/.test(relative(directory, path))
+const isPathWithinDirectory = (path: string, directory: string): boolean =>
+  !/^\.\.(?:[/\\]|$)/.test(relative(directory, path))
 
 /**
  * Reads the JWT file. The file mode is not checked here, because Kubernetes makes a token readable for every user by
@@ -20,11 +21,11 @@ const isWithin = (path: string, directory: string): boolean => !/^\.\.(?:[/\\]|$
  */
 export async function readJwtFile(path: string): Promise<string> {
   const refuse = (cause: unknown): never => {
-    throw unusable(`${describeReadError(cause)}; name a file that holds a JWT`, cause)
+    throw unusableJwtFileError(`${describeReadError(cause)}; name a file that holds a JWT`, cause)
   }
   const found = await stat(path).catch(refuse)
   if (!found.isFile() || found.size > MAX_JWT_FILE_BYTES)
-    throw unusable('is not a small regular file; name a file that holds a JWT')
+    throw unusableJwtFileError('is not a small regular file; name a file that holds a JWT')
   return await readFile(path, 'utf8').catch(refuse)
 }
 
@@ -44,17 +45,22 @@ function realPathOrNull(path: string): string | null {
  * @param hidden - A directory that is hidden already.
  * @throws ClusterError `JOIN_JWT_UNUSABLE` if a directory to hide is needed by tasks.
  */
-export function listJwtDirectories(path: string, needed: readonly string[], hidden?: string): readonly string[] {
+export function listJwtDirectoriesToHide(path: string, needed: readonly string[], hidden?: string): readonly string[] {
   const target = realPathOrNull(path)
   const directories: string[] = []
   for (const directory of [realPathOrNull(dirname(path)), target === null ? null : dirname(target)]) {
-    if (directory === null || [hidden, ...directories].some((one) => one !== undefined && isWithin(directory, one)))
+    if (
+      directory === null ||
+      [hidden, ...directories].some((one) => one !== undefined && isPathWithinDirectory(directory, one))
+    )
       continue
     if (
-      COMMON_DIRECTORY_PATTERN.test(directory) ||
-      needed.some((one) => isWithin(realPathOrNull(one) ?? one, directory))
+      SYSTEM_DIRECTORY_PATTERN.test(directory) ||
+      needed.some((one) => isPathWithinDirectory(realPathOrNull(one) ?? one, directory))
     )
-      throw unusable('is in a directory that cannot be hidden from tasks; put it into a directory of its own')
+      throw unusableJwtFileError(
+        'is in a directory that cannot be hidden from tasks; put it into a directory of its own',
+      )
     directories.push(directory)
   }
   return directories
@@ -68,5 +74,5 @@ export function listJwtDirectories(path: string, needed: readonly string[], hidd
  */
 export function checkJwtFileIsPrivate(path: string): void {
   if (realPathOrNull(path) === null || !isFileOpenToOtherUsers(path)) return
-  throw unusable('can be read by the task, and this machine cannot hide it; give it the mode 0600')
+  throw unusableJwtFileError('can be read by the task, and this machine cannot hide it; give it the mode 0600')
 }

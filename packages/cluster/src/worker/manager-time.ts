@@ -4,7 +4,7 @@ import { createDeadline } from '../system/deadline.ts'
 import { sleepUntilWoken } from '../system/sleepers.ts'
 
 /** How long a node that has just started waits for the manager's time. */
-const FIRST_READING_TIMEOUT_MS = 5000
+const MANAGER_TIME_TIMEOUT_MS = 5000
 
 /** A node's estimate of the manager's time. The node's own clock may be wrong. */
 export interface ManagerSyncedClock extends Clock {
@@ -26,7 +26,7 @@ export function createManagerSyncedClock(clock: Clock, life: AbortSignal): Manag
   let waiting: Promise<void> | null = null
 
   const wait = async (): Promise<void> => {
-    using deadline = createDeadline(life, FIRST_READING_TIMEOUT_MS, clock)
+    using deadline = createDeadline(life, MANAGER_TIME_TIMEOUT_MS, clock)
     await sleepUntilWoken(sleepers, deadline.signal)
   }
   const settled = async (): Promise<void> => {

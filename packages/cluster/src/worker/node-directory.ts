@@ -20,11 +20,11 @@ import { lockDataDirectory } from '../system/volumes/take-directory.ts'
 import { retryUntilDirectoryFree } from '../system/volumes/wait-for-directory.ts'
 import type { SignedPolicy } from '../trust/node-trust.ts'
 import { restrictLinksToSignedManagers } from '../trust/signed-managers.ts'
-import { openTrustMark } from '../trust/trust-mark.ts'
+import { openTrustMarker } from '../trust/trust-mark.ts'
 import { deleteEvictionsFile, openEvictions } from './evictions.ts'
 import type { NodeSettings, NodeStorage, OpenTrustPolicy } from './node-settings.ts'
-import { createRuleJoin, hasExpiredForGood } from './rule-join.ts'
-import { openDeliveryLocation, openMount } from './secrets/mount.ts'
+import { createRuleJoin, isExpiredTemporaryIdentity } from './rule-join.ts'
+import { openDeliveryLocation, openSecretsTmpfs } from './secrets/mount.ts'
 import { deleteTaskHistory, openTaskHistory } from './tasks/task-history.ts'
 
 const formatManagerAddresses = ([first, ...others]: NodeSettings['managers']): readonly [string, ...string[]] => [
@@ -66,7 +66,7 @@ async function deleteNodeState(dataDirectory: string): Promise<void> {
   rmSync(join(dataDirectory, 'recovery.key'), { force: true })
 }
 
-async function loadOrJoin(
+async function loadIdentityOrJoin(
   settings: NodeSettings,
   dataDirectory: string,
   policy: SignedPolicy | null,
@@ -81,7 +81,8 @@ async function loadOrJoin(
     rmSync(path, { force: true })
   }
   const kept = await loadCredentials(file)
-  if (kept !== null && !hasExpiredForGood(kept, settings.join, systemClock)) return { credentials: kept, save, forget }
+  if (kept !== null && !isExpiredTemporaryIdentity(kept, settings.join, systemClock))
+    return { credentials: kept, save, forget }
   const token = ask()
   const byRule = settings.join === undefined ? {} : { byRule: createRuleJoin(settings.join, systemClock) }
   if (kept !== null) await deleteNodeState(dataDirectory)
@@ -150,7 +151,7 @@ export async function openNodeDirectory(settings: NodeSettings, beginTrust: Open
       removeDirectory()
     }
     // A secrets directory that is not in memory is refused now, before a join token is used up.
-    const early = secrets === null ? null : openMount('chosen', resolve(secrets))
+    const early = secrets === null ? null : openSecretsTmpfs('chosen', resolve(secrets))
     const managersFile = join(home.path, 'managers.json')
     const managersNow = (): readonly [string, ...string[]] =>
       loadKnownManagers(managersFile, formatManagerAddresses(managers))
@@ -158,8 +159,8 @@ export async function openNodeDirectory(settings: NodeSettings, beginTrust: Open
     let newest: NodeCredentials | null = null
     const identity = async () => {
       const joined = async (by: SignedPolicy | null): Promise<StoredIdentity> =>
-        await (joining ??= loadOrJoin(settings, home.path, by))
-      const policy = await beginTrust(home.path, openTrustMark(home.path), {
+        await (joining ??= loadIdentityOrJoin(settings, home.path, by))
+      const policy = await beginTrust(home.path, openTrustMarker(home.path), {
         credentials: async () => newest ?? (await joined(null)).credentials,
         managers: () => [...managersNow(), ...(settings.findManagers?.() ?? [])],
         ...(settings.openLink === undefined ? {} : { openLink: settings.openLink }),

@@ -11,7 +11,7 @@ import type { NodeCredentials } from '@leastwise/swarm'
 import type { AnnounceNodeEvent } from '../contract/events.ts'
 import type { NodeHttp } from '../node-to-node/proofs/proof-types.ts'
 import { createSigningHttpClient } from '../node-to-node/proofs/proving-client.ts'
-import { createRequestVerifier, type ManagedRequestVerifier } from '../node-to-node/proofs/request-verifier.ts'
+import { createRequestVerifier, type RequestVerifierWithControls } from '../node-to-node/proofs/request-verifier.ts'
 import type { CurrentTrustProvider } from '../node-to-node/service-connections.ts'
 import type { SignedPolicy } from '../trust/node-trust.ts'
 import { createSignedManagerCheck } from '../trust/signed-managers.ts'
@@ -35,7 +35,7 @@ export interface NodeHttpOptions {
  */
 export function createNodeHttp(
   options: NodeHttpOptions,
-): Pick<ManagedRequestVerifier, 'end' | 'recheck'> & { readonly http: NodeHttp } {
+): Pick<RequestVerifierWithControls, 'end' | 'recheck'> & { readonly http: NodeHttp } {
   const { credentials, roots, time, origins, evictions, policy, announce } = options
   const listed = { readView: () => evictions.view, now: time.now }
   const isRevokedIssuer = listedIssuers(listed)

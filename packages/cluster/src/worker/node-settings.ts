@@ -5,7 +5,7 @@ import type { Clock, ClockSkew, EvictionView, HeldEvictions } from '@leastwise/i
 import type { AgentOptions, NodeCredentials } from '@leastwise/swarm'
 import type { LinkOptions, PendingKey, RunAgentOptions } from '@leastwise/swarm/node'
 import type { AnnounceNodeEvent } from '../contract/events.ts'
-import { tokenOfPublicHalf } from '../contract/joining/rule-join.ts'
+import { createTokenWithoutSecret } from '../contract/joining/rule-join.ts'
 import { ClusterError } from '../errors.ts'
 import type { NodeHttp } from '../node-to-node/proofs/proof-types.ts'
 import type { ServiceTls } from '../node-to-node/service-types.ts'
@@ -134,7 +134,7 @@ export function resolveNodeOptions(options: NodeOptions): Omit<NodeSettings, 'an
       ? {}
       : { join: join.jwtFile === undefined ? { ...join } : { ...join, jwtFile: resolve(join.jwtFile) } }),
     token: () => {
-      if (join !== undefined) return tokenOfPublicHalf(join.cluster)
+      if (join !== undefined) return createTokenWithoutSecret(join.cluster)
       if (token === undefined)
         throw new ClusterError('TOKEN_NEEDED', 'this node has not joined yet; give it a join token')
       return extractCredential('join token', token)

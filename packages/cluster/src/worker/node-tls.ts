@@ -3,7 +3,7 @@ import { createPeerGate, peerOf, type TlsIdentity } from '@leastwise/identity/no
 import type { NodeCredentials } from '@leastwise/swarm'
 import type { NodeHttp } from '../node-to-node/proofs/proof-types.ts'
 import { type CreateConnectionVerifier, createConnectionTrustCheck } from '../node-to-node/service-connections.ts'
-import { createServiceTls, type ManagedServiceTls } from '../node-to-node/service-tls.ts'
+import { createServiceTls, type ServiceTlsWithControls } from '../node-to-node/service-tls.ts'
 import { createSignedManagerCheck } from '../trust/signed-managers.ts'
 import { createNodeHttp, type NodeHttpOptions } from './node-http.ts'
 
@@ -11,7 +11,7 @@ import { createNodeHttp, type NodeHttpOptions } from './node-http.ts'
  * The TLS configuration and the request proofs of a node. Both use only data that managers have already sent, and never
  * send a request to a manager.
  */
-export interface NodeTls extends Pick<ManagedServiceTls, 'end' | 'tls'> {
+export interface NodeTls extends Pick<ServiceTlsWithControls, 'end' | 'tls'> {
   readonly http: NodeHttp
   /** Call it when the node has a new certificate or trusts other roots. */
   readonly adopt: (credentials: NodeCredentials) => void

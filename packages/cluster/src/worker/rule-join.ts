@@ -56,10 +56,13 @@ export function validateRuleJoinOptions(join: RuleJoinOptions): void {
  * Whether a stored identity has expired permanently. A node that joined by a rule cannot recover an expired
  * certificate, and must join again.
  */
-export const hasExpiredForGood = (kept: NodeCredentials, join: RuleJoinOptions | undefined, clock: Clock): boolean =>
-  join !== undefined && kept.temporary === true && clock.now() > kept.notAfter
+export const isExpiredTemporaryIdentity = (
+  kept: NodeCredentials,
+  join: RuleJoinOptions | undefined,
+  clock: Clock,
+): boolean => join !== undefined && kept.temporary === true && clock.now() > kept.notAfter
 
-const unusable = (message: string, options?: ErrorOptions): ClusterError =>
+const unusableJwtError = (message: string, options?: ErrorOptions): ClusterError =>
   new ClusterError('JOIN_JWT_UNUSABLE', message, options)
 
 async function obtainJwt({ jwt, jwtFile = '' }: RuleJoinOptions, audience: string): Promise<unknown> {
@@ -67,7 +70,7 @@ async function obtainJwt({ jwt, jwtFile = '' }: RuleJoinOptions, audience: strin
   try {
     return await jwt(audience)
   } catch (cause) {
-    throw unusable('the function join.jwt has failed; see the cause of this error', { cause })
+    throw unusableJwtError('the function join.jwt has failed; see the cause of this error', { cause })
   }
 }
 
@@ -78,11 +81,11 @@ async function obtainJwt({ jwt, jwtFile = '' }: RuleJoinOptions, audience: strin
 function validateJwt(given: unknown, audience: string): string {
   const jwt = typeof given === 'string' ? given.trim() : ''
   if (jwt.length > MAX_JOIN_JWT_BYTES)
-    throw unusable(`the JWT has more than ${MAX_JOIN_JWT_BYTES} bytes; ask the issuer for fewer claims`)
+    throw unusableJwtError(`the JWT has more than ${MAX_JOIN_JWT_BYTES} bytes; ask the issuer for fewer claims`)
   const claims = readUnverifiedClaims(jwt)
-  if (claims === null) throw unusable('the worker was given something other than a signed JWT; give it one')
+  if (claims === null) throw unusableJwtError('the worker was given something other than a signed JWT; give it one')
   if (![claims['aud']].flat().includes(audience))
-    throw unusable(`the JWT is for another audience; ask the issuer for the audience ${audience}`)
+    throw unusableJwtError(`the JWT is for another audience; ask the issuer for the audience ${audience}`)
   return jwt
 }
 
@@ -101,7 +104,7 @@ export function createRuleJoin(join: RuleJoinOptions, clock: Clock): NonNullable
       signal.throwIfAborted()
       signal.addEventListener('abort', abort)
       const late = clock.sleep(JWT_TIMEOUT_MS, { signal: done.signal }).then(() => {
-        throw unusable('no JWT has come within 30 seconds; see whether its issuer answers')
+        throw unusableJwtError('no JWT has come within 30 seconds; see whether its issuer answers')
       })
       try {
         return validateJwt(await Promise.race([obtainJwt(join, audience), late]), audience)

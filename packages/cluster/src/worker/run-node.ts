@@ -7,7 +7,7 @@ import { ClusterError } from '../errors.ts'
 import { parseOrigins } from '../node-to-node/proofs/proof-url.ts'
 import { serveIdentityEndpoint } from '../node-to-node/service.ts'
 import { formatAddress } from '../system/address.ts'
-import { describeSystemError } from '../system/data-directory.ts'
+import { translateFileSystemError } from '../system/data-directory.ts'
 import { sleepUntilWoken } from '../system/sleepers.ts'
 import { openTrustPolicy } from '../trust/node-trust.ts'
 import { createTrustRefreshTracker } from '../trust/refresh-report.ts'
@@ -16,7 +16,7 @@ import { createAbilityLabels } from './ability-labels.ts'
 import { toNodeAnnouncement } from './agent-announcement.ts'
 import { connectEngineIfConfigured } from './containers/prepare-container.ts'
 import { createDepartureAnnouncer } from './departure.ts'
-import { listJwtDirectories } from './jwt-file.ts'
+import { listJwtDirectoriesToHide } from './jwt-file.ts'
 import { createManagerSyncedClock } from './manager-time.ts'
 import { openNodeDirectory } from './node-directory.ts'
 import type { NodeSettings } from './node-settings.ts'
@@ -35,7 +35,7 @@ export function evictedError({ join }: Pick<NodeSettings, 'join'>): SwarmError {
   return new SwarmError('NODE_EVICTED', `this node was removed from the cluster; to join again, ${remedy}`)
 }
 
-export const closedError = (): ClusterError => new ClusterError('NODE_CLOSED', 'the node was closed; open it again')
+export const nodeClosedError = (): ClusterError => new ClusterError('NODE_CLOSED', 'the node was closed; open it again')
 
 const describeThisNode = (labels: NodeDescription['labels'], name = hostname()): NodeDescription => ({
   hostname: name,
@@ -53,7 +53,7 @@ const describeThisNode = (labels: NodeDescription['labels'], name = hostname()):
  * Compares the join token with the identity that the node already has. If the token belongs to another cluster, the
  * controller `refused` is aborted.
  */
-const checkGivenToken = async (
+const checkTokenMatchesCluster = async (
   { announce, clock = systemClock, managers, openLink, token }: NodeSettings,
   { clusterId, trustBundle }: NodeCredentials,
   signal: AbortSignal,
@@ -92,7 +92,7 @@ export async function runNode(settings: NodeSettings): Promise<'evicted' | 'stop
   try {
     const life = AbortSignal.any([signal, over.signal])
     const { join } = settings
-    if (join?.jwtFile !== undefined) listJwtDirectories(join.jwtFile, share)
+    if (join?.jwtFile !== undefined) listJwtDirectoriesToHide(join.jwtFile, share)
     const openContainers = await connectEngineIfConfigured(settings.containers, { announce, clock, signal })
     const refreshes = createTrustRefreshTracker(announce)
     const home = await openHome({ ...settings, token: useToken }, async (path, mark, managers) => {
@@ -136,7 +136,7 @@ export async function runNode(settings: NodeSettings): Promise<'evicted' | 'stop
       const told = Promise.race([executor.stop(), ...killed])
         .then(executor.wipe)
         .then(executor.told)
-      void Promise.all([told, reading.close(closedError())])
+      void Promise.all([told, reading.close(nodeClosedError())])
         .catch(() => undefined)
         .then(async () => {
           if (!evicted) await departure.announce(settings.leaves?.() === true || leavesByRule())
@@ -150,7 +150,7 @@ export async function runNode(settings: NodeSettings): Promise<'evicted' | 'stop
     const own = createNodeTls(credentials, { evictions, announce, policy, time, origins })
     let endService = (): void => undefined
     try {
-      const reportToken = token.isUsed ? null : await checkGivenToken(settings, credentials, life, refused)
+      const reportToken = token.isUsed ? null : await checkTokenMatchesCluster(settings, credentials, life, refused)
       refused.signal.throwIfAborted()
       if (serveAt !== null) endService = await serveIdentityEndpoint(serveAt, { tls: own.tls, announce })
       joined?.({ credentials, evictions, http: own.http, secrets: reading.secrets, tls: own.tls })
@@ -199,7 +199,7 @@ export async function runNode(settings: NodeSettings): Promise<'evicted' | 'stop
     } finally {
       signal.removeEventListener('abort', leave)
       evicted ||= await departure.hasLeft().catch(() => false)
-      const reason = evicted ? evictedError(settings) : closedError()
+      const reason = evicted ? evictedError(settings) : nodeClosedError()
       own.end(reason)
       void reading.close(reason)
       endService()
@@ -216,7 +216,7 @@ export async function runNode(settings: NodeSettings): Promise<'evicted' | 'stop
     return 'stopped'
   } catch (error) {
     if (settings.signal.aborted && error === settings.signal.reason) return 'stopped'
-    throw describeSystemError(error, directory)
+    throw translateFileSystemError(error, directory)
   } finally {
     over.abort()
   }

@@ -15,7 +15,7 @@ import type { NodeRole } from '../node-description.ts'
 import type { NodeCredentials } from './events.ts'
 
 /** The properties that a node expects of its new certificate. */
-export interface CertificateExpectation {
+export interface ExpectedCertificateFields {
   /** The public key of the certificate request, as SubjectPublicKeyInfo in DER. */
   readonly publicKey: Uint8Array
   readonly nodeId: string
@@ -44,7 +44,7 @@ const unacceptableCertificateError = (why: string, cause?: unknown): SwarmError 
  */
 export async function acceptCertificate(
   pem: Uint8Array,
-  expected: CertificateExpectation,
+  expected: ExpectedCertificateFields,
 ): Promise<AcceptedCertificate> {
   const { bundle, now, verifier } = expected
   let chain: ReturnType<typeof parseCertificateChain>

@@ -6,7 +6,7 @@ import { errorCodeOf } from '../wire/status.ts'
 import { randomFraction, statusPollBackoff } from './backoff.ts'
 
 /** A manager's answer to a certificate status request. */
-export interface IssuanceAnswer {
+export interface CertificateStatusAnswer {
   readonly state: IssuanceState | null
   readonly csr: Uint8Array
   readonly certificate: Uint8Array
@@ -16,7 +16,7 @@ export interface IssuanceAnswer {
 /** The two calls that obtain a certificate from a manager. Both reject with coded errors. */
 export interface CertificateIssuanceClient {
   readonly issue: (options: { readonly signal: AbortSignal }) => Promise<string>
-  readonly status: (nodeId: string, options: { readonly signal: AbortSignal }) => Promise<IssuanceAnswer>
+  readonly status: (nodeId: string, options: { readonly signal: AbortSignal }) => Promise<CertificateStatusAnswer>
 }
 
 /** Options of {@link obtainCertificate}. */
@@ -46,7 +46,7 @@ const MAX_ANSWERS_FOR_OTHER_CSR = 5
 export async function obtainCertificate(
   manager: CertificateIssuanceClient,
   { csr, clock, random, signal }: ObtainCertificateOptions,
-): Promise<IssuanceAnswer & { readonly nodeId: string }> {
+): Promise<CertificateStatusAnswer & { readonly nodeId: string }> {
   const nodeId = await manager.issue({ signal })
   let foreign = 0
   for (let attempt = 1; ; attempt += 1) {

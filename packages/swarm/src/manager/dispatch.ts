@@ -1,5 +1,5 @@
 import type { HandlerContext, ServiceImpl } from '@connectrpc/connect'
-import { localAddressKey, requireCaller } from '../access.ts'
+import { localAddressContextKey, requireCaller } from '../access.ts'
 import type {
   AssignmentsMessage,
   Dispatcher,
@@ -36,15 +36,15 @@ const DUPLICATE_IDENTITY_POLL_MS = 250
  * The encoders are defined at module level. An encoder that is a closure would keep the request in memory for as long
  * as the stream lasts.
  */
-const createUpdateEncoder =
+const createSessionUpdateEncoder =
   ({ nodeId, sessionId }: Session, reached: string | null) =>
   (update: SessionUpdate): readonly SessionMessage[] => [
     encodeSessionMessage(nodeId, sessionId, { ...update, managers: withDialableAddresses(update.managers, reached) }),
   ]
-function* encodeInParts(set: AssignmentSet): Generator<AssignmentsMessage, void, void> {
+function* encodeAssignmentSetInParts(set: AssignmentSet): Generator<AssignmentsMessage, void, void> {
   for (const part of splitAssignmentSet(set, true)) yield encodeAssignmentSet(part)
 }
-function* encodeWholeSet(set: AssignmentSet): Generator<AssignmentsMessage, void, void> {
+function* encodeWholeAssignmentSet(set: AssignmentSet): Generator<AssignmentsMessage, void, void> {
   for (const part of splitAssignmentSet(set, false)) yield encodeAssignmentSet(part)
 }
 
@@ -119,7 +119,7 @@ export function dispatcherService(
       nodes.add(known(live))
       return {
         values: manager.session({ nodeId, sessionId: live.sessionId }, description, stream.options()),
-        encode: createUpdateEncoder(live, context.values.get(localAddressKey)),
+        encode: createSessionUpdateEncoder(live, context.values.get(localAddressContextKey)),
       }
     })
 
@@ -138,7 +138,7 @@ export function dispatcherService(
       if (failure !== null) manager.assignmentsFailed?.(live.nodeId, failure)
       return {
         values: manager.assignments({ nodeId: live.nodeId, sessionId: live.sessionId }, stream.options()),
-        encode: header === null ? encodeWholeSet : encodeInParts,
+        encode: header === null ? encodeWholeAssignmentSet : encodeAssignmentSetInParts,
       }
     })
 

@@ -25,14 +25,14 @@ const SHA256_HEX_PATTERN = /^[0-9a-f]{64}$/
  * The refusals that are sent without the delay. The caller is no longer authorized, and a delay would only keep the
  * caller's connection open.
  */
-const UNDELAYED_REFUSAL_CODES: ReadonlySet<string> = new Set([
+const IMMEDIATE_REFUSAL_CODES: ReadonlySet<string> = new Set([
   'NODE_EVICTED',
   'PEER_EVICTED',
   'PEER_UNKNOWN',
   'PEER_WRONG_ROLE',
 ])
 
-function checkRequest({ csr, token }: IssueNodeCertificateRequest): void {
+function checkCertificateRequest({ csr, token }: IssueNodeCertificateRequest): void {
   if (csr.length === 0) throw malformedFieldError('caller', 'certificate request')
   if (csr.length > MAX_CSR_BYTES)
     throw new SwarmError(
@@ -81,14 +81,14 @@ export function nodeCaService(manager: SwarmManager, clock: Clock): ServiceImpl<
     try {
       return (await manager.renew({ caller, csr: request.csr.slice() }, { signal: context.signal })).nodeId
     } catch (error) {
-      if (!UNDELAYED_REFUSAL_CODES.has(errorCodeOf(error) ?? ''))
+      if (!IMMEDIATE_REFUSAL_CODES.has(errorCodeOf(error) ?? ''))
         await clock.sleep(RENEWAL_REFUSAL_DELAY_MS, { signal: context.signal })
       throw error
     }
   }
   return {
     issueNodeCertificate: async (request, context) => {
-      checkRequest(request)
+      checkCertificateRequest(request)
       return { nodeId: await renew(request, context), nodeMembership: Membership.ACCEPTED }
     },
     nodeCertificateStatus: async (request, context) => {

@@ -1,6 +1,6 @@
 import type { HandlerContext } from '@connectrpc/connect'
 import { isPromise } from '@leastwise/base'
-import { resetCallKey, serverStopsIteratorKey } from '../access.ts'
+import { resetCallContextKey, serverStopsIteratorContextKey } from '../access.ts'
 import { SwarmError } from '../errors.ts'
 import type { Waiting } from './port.ts'
 
@@ -163,8 +163,8 @@ export class ServerStream<Value, Message> implements AsyncIterableIterator<Messa
     this.#context = null
     this.#begin = null
     if (context === null || begin === null) return
-    this.#cut = context.values.get(resetCallKey)
-    if (!context.values.get(serverStopsIteratorKey)) this.#endWith(context.signal)
+    this.#cut = context.values.get(resetCallContextKey)
+    if (!context.values.get(serverStopsIteratorContextKey)) this.#endWith(context.signal)
     if (this.#isOver) return
     const content = begin(this)
     if (isPromise(content))

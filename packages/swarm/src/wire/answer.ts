@@ -4,10 +4,10 @@ import { SwarmError, type SwarmErrorCode, TunnelError } from '../errors.ts'
 import { CODE_TRAILER, errorCodeOf } from './status.ts'
 
 // The error message of Docker's manager for a wrong token. Docker has no machine-readable code for that case.
-const DOCKER_TOKEN_TEXT = 'A valid join token is necessary'
+const DOCKER_TOKEN_REJECTED_TEXT = 'A valid join token is necessary'
 // The error message of Docker's manager for a removed node. Docker has no machine-readable code for that case. A node
 // that did not recognize this message would keep its data and retry forever.
-const DOCKER_REMOVED_TEXT = ' was removed from swarm'
+const DOCKER_NODE_REMOVED_TEXT = ' was removed from swarm'
 
 const NODE_REMOVED_MESSAGE = 'this node was removed from the cluster; let it join again with a new token'
 const TOKEN_REJECTED_MESSAGE =
@@ -76,7 +76,7 @@ const TLS_MISMATCH_CODE_PATTERN = /^ERR_SSL_(?:WRONG_VERSION_NUMBER|PACKET_LENGT
 const PLAIN_HTTP_MESSAGE_PATTERN = /^(?:unsupported content type|HTTP \d{3}$)/
 
 /** Whether the error shows that the server is not a manager. */
-function isOtherProtocol(error: ConnectError): boolean {
+function isWrongProtocolError(error: ConnectError): boolean {
   if (PLAIN_HTTP_MESSAGE_PATTERN.test(error.rawMessage)) return true
   for (const code of causeCodes(error.cause)) if (TLS_MISMATCH_CODE_PATTERN.test(code)) return true
   return false
@@ -94,7 +94,7 @@ const NO_ANSWER_CODES: ReadonlySet<Code> = new Set([
 ])
 
 /** Whether a failed call says that the manager does not know the method. */
-export const isUnimplemented = (error: unknown): boolean =>
+export const isUnimplementedError = (error: unknown): boolean =>
   error instanceof SwarmError && error.cause instanceof ConnectError && error.cause.code === Code.Unimplemented
 
 /** Whether a manager will always refuse this report, so that a retry is useless. */
@@ -107,15 +107,15 @@ function errorFromStatus(error: ConnectError): SwarmError {
   const createError = (code: SwarmErrorCode, message: string): SwarmError =>
     new SwarmError(code, message, { cause: error })
   if (error.code === Code.InvalidArgument) {
-    return error.rawMessage.includes(DOCKER_TOKEN_TEXT)
+    return error.rawMessage.includes(DOCKER_TOKEN_REJECTED_TEXT)
       ? createError('JOIN_TOKEN_REJECTED', TOKEN_REJECTED_MESSAGE)
       : createError('MANAGER_REFUSED', 'the manager does not accept the request; compare the versions of both sides')
   }
-  if (error.code === Code.PermissionDenied && error.rawMessage.includes(DOCKER_REMOVED_TEXT))
+  if (error.code === Code.PermissionDenied && error.rawMessage.includes(DOCKER_NODE_REMOVED_TEXT))
     return createError('NODE_EVICTED', NODE_REMOVED_MESSAGE)
   if (error.code === Code.NotFound)
     return createError('SESSION_UNKNOWN', 'the manager does not know this node or session; register again')
-  if (isOtherProtocol(error))
+  if (isWrongProtocolError(error))
     return createError('MANAGER_REFUSED', 'the server at this address is not a manager; check address and port')
   return NO_ANSWER_CODES.has(error.code)
     ? createError('MANAGER_UNREACHABLE', 'the manager did not answer; check its address, and that it runs')

@@ -12,7 +12,7 @@ import { sortForApplying } from './assignment-order.ts'
  * Docker engines do not send the header. They receive each complete set in one message, as from Docker's manager.
  */
 export const ASSIGNMENT_PARTS_HEADER = 'leastwise-assignment-parts'
-export const NO_FAILURE = 'none'
+export const NO_FAILURE_HEADER_VALUE = 'none'
 
 const ERROR_CODE_PATTERN = /^[A-Z][A-Z0-9_]{0,63}$/
 
@@ -24,10 +24,10 @@ export const readFailureCode = (header: string | null): string | null =>
  * The target size of one part of an assignment set. A part exceeds this size by at most one change. Between two parts,
  * the manager serves heartbeats and other nodes.
  */
-const MAX_PART_SIZE = 1024 * 1024
+const MAX_ASSIGNMENT_PART_BYTES = 1024 * 1024
 
 /** The estimated size of the numbers and field tags of one change. */
-const CHANGE_OVERHEAD_SIZE = 64
+const CHANGE_OVERHEAD_BYTES = 64
 
 /** Estimates the size of a value on the wire, in bytes. */
 function estimateWireSize(value: unknown): number {
@@ -41,8 +41,8 @@ function* splitChanges(changes: readonly AssignmentChange[]): Generator<readonly
   let size = 0
   for (const change of changes) {
     chunk.push(change)
-    size += CHANGE_OVERHEAD_SIZE + estimateWireSize(change.item)
-    if (size < MAX_PART_SIZE) continue
+    size += CHANGE_OVERHEAD_BYTES + estimateWireSize(change.item)
+    if (size < MAX_ASSIGNMENT_PART_BYTES) continue
     yield chunk
     chunk = []
     size = 0

@@ -94,7 +94,7 @@ export function errorCodeOf(error: unknown): string | null {
 }
 
 /** Returns the code that an event reports for an error. The error itself is not exposed. */
-export const eventCodeOf = (error: unknown): string => errorCodeOf(error) ?? 'UNEXPECTED'
+export const errorCodeForEvent = (error: unknown): string => errorCodeOf(error) ?? 'UNEXPECTED'
 
 /**
  * Converts an error of the application to the status for a caller. An error without a code, or with an internal code,

@@ -78,7 +78,7 @@ export function encodeTask(task: Task): WireTask {
 }
 
 /** The grace period of a task that does not set one, as in Docker. */
-const DOCKER_GRACE_MS = 10_000
+const DOCKER_STOP_GRACE_PERIOD_MS = 10_000
 
 /** The permission bits: the only part of Go's file mode that this package uses. */
 const PERMISSION_BITS = 0o7777
@@ -131,7 +131,7 @@ export function decodeTask(wire: WireTask): Task {
       user: validateTextField(container.user, 'manager', 'user'),
       stopGraceMs:
         container.stopGracePeriod === undefined
-          ? DOCKER_GRACE_MS
+          ? DOCKER_STOP_GRACE_PERIOD_MS
           : wireDurationToMs(container.stopGracePeriod, 'manager'),
       secrets: container.secrets.flatMap(decodeSecretReference),
       ...(unsupported.length === 0 ? {} : { unsupported }),

@@ -19,7 +19,7 @@ import { readExternalCaFlags } from '../../../../packages/cluster/src/cli/flags/
 import type { CaAnswer } from '../../../../packages/cluster/src/contract/answers/ca.ts'
 import type { NodeAnswer } from '../../../../packages/cluster/src/contract/answers/nodes.ts'
 import type { OperatorAnswer } from '../../../../packages/cluster/src/contract/answers/operators.ts'
-import { openExternalFoundingAuthority } from '../../../../packages/cluster/src/manager/ca/root/external-ca.ts'
+import { openExternalCaForNewCluster } from '../../../../packages/cluster/src/manager/ca/root/external-ca.ts'
 import { until } from '../../../support/until.ts'
 import { type Manager, run, Sandbox } from '../../support/cluster-processes.ts'
 import { FakeExternalCa } from '../../support/external-ca-support.ts'
@@ -247,7 +247,7 @@ describe('creating a cluster with an external CA', () => {
     other.mood = mood
     const root = (ownRoot ? other : ca).rootFile(sandbox.directory)
     const settings = readExternalCaFlags(givenOf('--external-ca', other.address, '--external-ca-root', root))!
-    const founding = openExternalFoundingAuthority(settings, { now: Date.now(), signal: new AbortController().signal })
+    const founding = openExternalCaForNewCluster(settings, { now: Date.now(), signal: new AbortController().signal })
     await expect(founding).rejects.toThrowCode(code)
   })
 
@@ -345,7 +345,7 @@ describe('creating a cluster with an external CA', () => {
       const settings = readExternalCaFlags(givenOf(...real))
       return (
         settings &&
-        (await openExternalFoundingAuthority(settings, { now: Date.now(), signal: new AbortController().signal }))
+        (await openExternalCaForNewCluster(settings, { now: Date.now(), signal: new AbortController().signal }))
       )
     }
     const refusal = await found().catch((error: unknown) => error)

@@ -29,9 +29,9 @@ import {
   signIssuerRequest,
 } from '../../../../packages/cluster/src/manager/ca/issuing/issuer-request.ts'
 import { createCertificateIssuing } from '../../../../packages/cluster/src/manager/ca/issuing/issuing.ts'
-import { createOwnIssuer } from '../../../../packages/cluster/src/manager/ca/issuing/own-issuer.ts'
-import { renewOwnCertificate } from '../../../../packages/cluster/src/manager/ca/issuing/renew-own.ts'
-import { signForManagers } from '../../../../packages/cluster/src/manager/ca/issuing/sign-for-managers.ts'
+import { createManagerIssuer } from '../../../../packages/cluster/src/manager/ca/issuing/own-issuer.ts'
+import { renewManagerCertificate } from '../../../../packages/cluster/src/manager/ca/issuing/renew-own.ts'
+import { signRequestsOfOtherManagers } from '../../../../packages/cluster/src/manager/ca/issuing/sign-for-managers.ts'
 import type { ManagerIdentity } from '../../../../packages/cluster/src/manager/keys/manager-keys.ts'
 import { createNewCluster } from '../../../../packages/cluster/src/manager/startup/genesis.ts'
 import { decideCluster } from '../../../../packages/cluster/src/manager/state/cluster-decider.ts'
@@ -39,12 +39,12 @@ import type { ClusterCommand } from '../../../../packages/cluster/src/manager/st
 import { evictionCommands } from '../../../../packages/cluster/src/manager/state/eviction-commands.ts'
 import { requireFoundedAuthority } from '../../../../packages/cluster/src/manager/state/founded-cluster.ts'
 import {
-  issuersPart,
+  issuersStatePart,
   listActiveIssuers,
   MAX_LIVE_INTERMEDIATES,
 } from '../../../../packages/cluster/src/manager/state/parts/issuer-list.ts'
 import { type ClusterStore, openStore } from '../../../../packages/cluster/src/manager/state/store.ts'
-import { requestRenewalsUnderManager } from '../../../../packages/cluster/src/manager/state/withdraw-intermediates.ts'
+import { requestRenewalOfIssuedCertificates } from '../../../../packages/cluster/src/manager/state/withdraw-intermediates.ts'
 import { encodePlainData } from '../../../../packages/cluster/src/storage/plain-data.ts'
 
 const HOUR_MS = 3_600_000
@@ -93,7 +93,7 @@ async function scene() {
     }
   }
   const issuer = (node: Node = { nodeId, identity }, keys = keysOf(node.identity)) => {
-    const own = createOwnIssuer({
+    const own = createManagerIssuer({
       nodeId: node.nodeId,
       store,
       keys,
@@ -111,7 +111,7 @@ async function scene() {
   const issuing = createCertificateIssuing({ store, now, outside: null, signal })
   const holder = () => {
     const running = new AbortController()
-    const work = signForManagers(
+    const work = signRequestsOfOtherManagers(
       { store, rootSigner: null, issuing, now, sleep: turn, announce: (event) => told.push(event) },
       AbortSignal.any([signal, running.signal]),
     )
@@ -347,7 +347,7 @@ describe("a manager's intermediate CA", () => {
           },
         },
       ])
-    await requestRenewalsUnderManager(store, second.nodeId, now())
+    await requestRenewalOfIssuedCertificates(store, second.nodeId, now())
     const orders = evictionCommands(store.state(), second.nodeId, 'gone', now())
     expect(encodePlainData(decideCluster(store.state(), orders)).length).toBeLessThan(200_000)
     await store.commit(() => orders)
@@ -422,20 +422,20 @@ describe('a certificate request for an intermediate CA', () => {
     const request = (csr: string) => ({ type: 'request', managerId: 'm', csr, proof: PROOF, now: 1 }) as const
     const record = (csr: string, notAfter = 9) =>
       ({ type: 'record', managerId: 'm', csr, certificate: csr, serial: '0a', notAfter }) as const
-    const after = (list: typeof issuersPart.initial, command: Parameters<typeof issuersPart.decide>[1]) =>
-      issuersPart.decide(list, command).reduce(issuersPart.evolve, list)
-    let list = after(issuersPart.initial, request('a'))
+    const after = (list: typeof issuersStatePart.initial, command: Parameters<typeof issuersStatePart.decide>[1]) =>
+      issuersStatePart.decide(list, command).reduce(issuersStatePart.evolve, list)
+    let list = after(issuersStatePart.initial, request('a'))
     list = after(list, request('b'))
-    expect(issuersPart.decide(list, record('a'))).toEqual([])
+    expect(issuersStatePart.decide(list, record('a'))).toEqual([])
     list = after(list, record('b'))
     expect(list.get('m')).toMatchObject({ pending: null, issued: [{ csr: 'b' }] })
-    expect(issuersPart.decide(list, record('b'))).toEqual([])
-    expect(issuersPart.decide(list, request('b'))).toEqual([])
+    expect(issuersStatePart.decide(list, record('b'))).toEqual([])
+    expect(issuersStatePart.decide(list, request('b'))).toEqual([])
     for (let number = 1; number < MAX_LIVE_INTERMEDIATES; number += 1) {
       list = after(list, request(`n${number}`))
       list = after(list, record(`n${number}`, 99))
     }
-    expect(() => issuersPart.decide(list, request('more'))).toThrowCode('TOO_MANY_INTERMEDIATES')
+    expect(() => issuersStatePart.decide(list, request('more'))).toThrowCode('TOO_MANY_INTERMEDIATES')
     list = after(list, { type: 'forget-ended', now: 50 })
     expect(list.get('m')?.issued).toHaveLength(MAX_LIVE_INTERMEDIATES - 1)
     expect(after(list, { type: 'forget-ended', now: 100 }).size).toBe(0)
@@ -455,7 +455,7 @@ describe('a manager without the root key', () => {
     const second = await admit('manager')
     const { trustBundle } = identity
     const renew = async (waitMs: number) =>
-      await renewOwnCertificate({
+      await renewManagerCertificate({
         nodeId: second.nodeId,
         store,
         issueNow: without.issueNow,

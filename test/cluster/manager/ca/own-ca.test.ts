@@ -6,7 +6,7 @@ import { openSigner, systemRandom, systemVerifier } from '@leastwise/identity/no
 import { createRoot } from '@leastwise/identity/x509'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import type { ParsedArguments } from '../../../../packages/cluster/src/cli/flags/command.ts'
-import { readOwnCaFlags } from '../../../../packages/cluster/src/cli/flags/own-ca-flags.ts'
+import { readSuppliedCaFlags } from '../../../../packages/cluster/src/cli/flags/own-ca-flags.ts'
 import type { CaAnswer, CrlAnswer, RootAnswer } from '../../../../packages/cluster/src/contract/answers/ca.ts'
 import { createIdentityFile } from '../../../../packages/cluster/src/operator/identity-file.ts'
 import { until } from '../../../support/until.ts'
@@ -81,14 +81,14 @@ describe('the key of an imported CA', () => {
     const home = sandbox.path('')
     chmodSync(key, 0o644)
     chmodSync(home, 0o711)
-    expect(() => readOwnCaFlags(given(...options))).toThrowCode('USAGE')
+    expect(() => readSuppliedCaFlags(given(...options))).toThrowCode('USAGE')
     for (const [mode, above] of [
       [0o640, 0o711],
       [0o644, 0o700],
     ] as const) {
       chmodSync(key, mode)
       chmodSync(home, above)
-      expect(readOwnCaFlags(given(...options))?.privateKey).not.toBeNull()
+      expect(readSuppliedCaFlags(given(...options))?.privateKey).not.toBeNull()
     }
   })
 
@@ -172,7 +172,7 @@ describe('an imported CA', () => {
     writeFileSync(key, `-----BEGIN PRIVATE KEY-----\n${marked}\n-----END PRIVATE KEY-----\n`)
     let refusal: unknown
     try {
-      readOwnCaFlags(given('--ca-cert', cert, '--ca-key', key))
+      readSuppliedCaFlags(given('--ca-cert', cert, '--ca-key', key))
     } catch (error) {
       refusal = error
     }

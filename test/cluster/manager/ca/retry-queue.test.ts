@@ -1,7 +1,7 @@
 import { IdentityError } from '@leastwise/identity'
 import { describe, expect, it } from 'vitest'
 import {
-  createRetryQueue,
+  createSigningRetryQueue,
   FIRST_PAUSE_MS,
   LONGEST_PAUSE_MS,
 } from '../../../../packages/cluster/src/manager/ca/issuing/retry-queue.ts'
@@ -16,7 +16,7 @@ function setting(refusals: Map<string, Error>) {
   const stop = new AbortController()
   const told: string[] = []
   let afterPause = (): void => undefined
-  const putOff = createRetryQueue({
+  const putOff = createSigningRetryQueue({
     issueNow: async (nodeId) => {
       tried.push(nodeId)
       const refusal = refusals.get(nodeId)

@@ -4,7 +4,7 @@ import { systemRandom } from '@leastwise/tokens/node'
 import { describe, expect, it } from 'vitest'
 import type { ManagerIdentity } from '../../../../packages/cluster/src/manager/keys/manager-keys.ts'
 import { signStatement, verifySigningManager } from '../../../../packages/cluster/src/manager/keys/signed-statements.ts'
-import { admitManagers, askForAdmission } from '../../../../packages/cluster/src/manager/log/etcd/admission.ts'
+import { admitManagers, requestAdmission } from '../../../../packages/cluster/src/manager/log/etcd/admission.ts'
 import {
   decodeAdmissionAnswer,
   decodeAdmissionRequest,
@@ -70,7 +70,7 @@ const ask = async (
     waitMs: number
   }> = {},
 ) =>
-  await askForAdmission({
+  await requestAdmission({
     etcd,
     identity: more.identity ?? identity,
     request: {

@@ -7,10 +7,10 @@ import { describe, expect, it } from 'vitest'
 import { createManagerKeys } from '../../../../packages/cluster/src/manager/keys/manager-keys.ts'
 import { createEtcdEngine } from '../../../../packages/cluster/src/manager/log/etcd/etcd-engine.ts'
 import {
-  decodeMembership,
+  decodeLogMembership,
   MEMBERSHIP_ENTRY_NAME,
 } from '../../../../packages/cluster/src/manager/log/etcd/own-membership.ts'
-import { removeMembers } from '../../../../packages/cluster/src/manager/log/etcd/remove-members.ts'
+import { removeLogMembers } from '../../../../packages/cluster/src/manager/log/etcd/remove-members.ts'
 import { createNewCluster } from '../../../../packages/cluster/src/manager/startup/genesis.ts'
 import { testCluster, utf8 } from '../../../raftlog-etcd/etcd-support.ts'
 import { tempDir } from '../../../support/temp-dir.ts'
@@ -53,7 +53,7 @@ async function setting() {
   const kept = async () => {
     const content = await (await openKeyFile(path)).load(unlockKeyWrapper(new Uint8Array(32).fill(5), systemRandom))
     const bytes = content?.companion[MEMBERSHIP_ENTRY_NAME] ?? new Uint8Array(0)
-    return await decodeMembership(bytes, unlockKeyWrapper(new Uint8Array(32).fill(5), systemRandom))
+    return await decodeLogMembership(bytes, unlockKeyWrapper(new Uint8Array(32).fill(5), systemRandom))
   }
   return { cluster, nodeId, log, engine, stop, store, fault, failures, lock, kept, keys }
 }
@@ -207,7 +207,7 @@ describe('a manager whose disk is full', () => {
     )
     await until('somebody is told', () => events.includes('background-failed KEY_FILE_WRITE_FAILED'))
     isFull = false
-    const kept = async () => (await decodeMembership(keys.companion(MEMBERSHIP_ENTRY_NAME)!, clearWrapper)).pin
+    const kept = async () => (await decodeLogMembership(keys.companion(MEMBERSHIP_ENTRY_NAME)!, clearWrapper)).pin
     await until('it is kept', async () => (await kept())?.generation === log.membership.pin.generation)
     expect(here.failures).toEqual([])
     here.stop.abort()
@@ -252,8 +252,8 @@ describe('removing members of the shared log', () => {
     const second = await cluster.open('m2')
     await first.membership.remove('m3', { snapshot })
     expect(second.membership.members).toHaveLength(3)
-    await removeMembers(second, (id) => id === 'm3', { snapshot })
+    await removeLogMembers(second, (id) => id === 'm3', { snapshot })
     await first.membership.remove('m2', { snapshot })
-    await expect(removeMembers(second, (id) => id === 'm1', { snapshot })).rejects.toThrowCode('MEMBER_UNKNOWN')
+    await expect(removeLogMembers(second, (id) => id === 'm1', { snapshot })).rejects.toThrowCode('MEMBER_UNKNOWN')
   })
 })

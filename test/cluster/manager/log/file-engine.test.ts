@@ -26,7 +26,7 @@ import {
 import { describe, expect, it } from 'vitest'
 import { createManagerKeys } from '../../../../packages/cluster/src/manager/keys/manager-keys.ts'
 import { createFileEngine } from '../../../../packages/cluster/src/manager/log/engine.ts'
-import type { BackgroundDependencies } from '../../../../packages/cluster/src/manager/ports/engine.ts'
+import type { LeaderJobDependencies } from '../../../../packages/cluster/src/manager/ports/engine.ts'
 import { createNewCluster } from '../../../../packages/cluster/src/manager/startup/genesis.ts'
 import type { ClusterStore } from '../../../../packages/cluster/src/manager/state/store.ts'
 import { tempDir } from '../../../support/temp-dir.ts'
@@ -57,15 +57,15 @@ async function setting(files?: LogFiles) {
 /** What the background needs, and the codes that it announces. */
 function work(store: ClusterStore) {
   const codes: unknown[] = []
-  const announce: BackgroundDependencies['announce'] = (event) => {
+  const announce: LeaderJobDependencies['announce'] = (event) => {
     codes.push('code' in event ? event.code : null)
   }
   const issuing = {
     issueAll: async () => {
       await Promise.resolve()
     },
-  } as unknown as BackgroundDependencies['issuing']
-  return { codes, work: { store, announce, issuing, now: () => 0 } satisfies BackgroundDependencies }
+  } as unknown as LeaderJobDependencies['issuing']
+  return { codes, work: { store, announce, issuing, now: () => 0 } satisfies LeaderJobDependencies }
 }
 
 /** Everything that a log holds, as text. */

@@ -9,7 +9,7 @@ import { createManagerKeys, type ManagerKeys } from '../../../../packages/cluste
 import { logMemberIdOf } from '../../../../packages/cluster/src/manager/log/etcd/member-id.ts'
 import { LOG_ID, openLogAsMember } from '../../../../packages/cluster/src/manager/log/etcd/open-member.ts'
 import {
-  encodeMembership,
+  encodeLogMembership,
   MEMBERSHIP_ENTRY_NAME,
 } from '../../../../packages/cluster/src/manager/log/etcd/own-membership.ts'
 import type { LogEngine } from '../../../../packages/cluster/src/manager/ports/engine.ts'
@@ -37,7 +37,7 @@ async function setting() {
   const member = { id: logMemberIdOf(nodeId, 1), key }
   const log = await createEtcdLog({ etcd: etcd.connect(), clusterId, logId: LOG_ID, member }, call)
   const own = { number: 1, secretKey: key.secretKey, pin: log.membership.pin, head: log.head }
-  const companion = { [MEMBERSHIP_ENTRY_NAME]: await encodeMembership(own, clearWrapper) }
+  const companion = { [MEMBERSHIP_ENTRY_NAME]: await encodeLogMembership(own, clearWrapper) }
   await log.close()
   const path = join(tempDir(), 'node.key')
   const keys: ManagerKeys = createManagerKeys({

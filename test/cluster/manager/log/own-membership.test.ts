@@ -2,7 +2,10 @@ import { clearWrapper, unlockKeyWrapper } from '@leastwise/raftlog'
 import { systemRandom } from '@leastwise/raftlog/node'
 import { describe, expect, it } from 'vitest'
 import { isLogMemberIdOfNode, logMemberIdOf } from '../../../../packages/cluster/src/manager/log/etcd/member-id.ts'
-import { decodeMembership, encodeMembership } from '../../../../packages/cluster/src/manager/log/etcd/own-membership.ts'
+import {
+  decodeLogMembership,
+  encodeLogMembership,
+} from '../../../../packages/cluster/src/manager/log/etcd/own-membership.ts'
 import { encodePlainData } from '../../../../packages/cluster/src/storage/plain-data.ts'
 
 const full = {
@@ -21,17 +24,17 @@ describe("a manager's stored membership in the shared log", () => {
     'the membership record is unchanged after encoding and decoding',
     async (own) => {
       for (const wrapper of [clearWrapper, lock])
-        expect(await decodeMembership(await encodeMembership(own, wrapper), wrapper)).toEqual(own)
+        expect(await decodeLogMembership(await encodeLogMembership(own, wrapper), wrapper)).toEqual(own)
     },
   )
 
   it('the secret key in the membership record can be decrypted only with the unlock key', async () => {
-    const bytes = await encodeMembership(full, lock)
+    const bytes = await encodeLogMembership(full, lock)
     const secret = Buffer.from(full.secretKey)
     for (const form of ['base64', 'hex', 'latin1'] as const)
       expect(Buffer.from(bytes).toString('latin1')).not.toContain(secret.toString(form).slice(0, 12))
     const other = unlockKeyWrapper(new Uint8Array(32).fill(2), systemRandom)
-    await expect(decodeMembership(bytes, other)).rejects.toThrowCode('JOURNAL_UNREADABLE')
+    await expect(decodeLogMembership(bytes, other)).rejects.toThrowCode('JOURNAL_UNREADABLE')
   })
 
   it('refuses a malformed membership record', async () => {
@@ -44,10 +47,12 @@ describe("a manager's stored membership in the shared log", () => {
       { number: 1, wrappedKey: full.secretKey },
     ]
     for (const value of wrong)
-      await expect(decodeMembership(encodePlainData(value), clearWrapper)).rejects.toThrowCode('JOURNAL_UNREADABLE')
-    const bytes = await encodeMembership(full, clearWrapper)
+      await expect(decodeLogMembership(encodePlainData(value), clearWrapper)).rejects.toThrowCode('JOURNAL_UNREADABLE')
+    const bytes = await encodeLogMembership(full, clearWrapper)
     for (let length = 0; length < bytes.length; length += 1)
-      await expect(decodeMembership(bytes.subarray(0, length), clearWrapper)).rejects.toThrowCode('JOURNAL_UNREADABLE')
+      await expect(decodeLogMembership(bytes.subarray(0, length), clearWrapper)).rejects.toThrowCode(
+        'JOURNAL_UNREADABLE',
+      )
   })
 })
 

@@ -8,7 +8,7 @@ import { expect, it, onTestFinished } from 'vitest'
 import { demoteNode } from '../../../../packages/cluster/src/contract/operations/nodes.ts'
 import { createCertificateIssuing } from '../../../../packages/cluster/src/manager/ca/issuing/issuing.ts'
 import type { ManagerKeys } from '../../../../packages/cluster/src/manager/keys/manager-keys.ts'
-import { admitManagers, askForAdmission } from '../../../../packages/cluster/src/manager/log/etcd/admission.ts'
+import { admitManagers, requestAdmission } from '../../../../packages/cluster/src/manager/log/etcd/admission.ts'
 import { createEtcdEngine } from '../../../../packages/cluster/src/manager/log/etcd/etcd-engine.ts'
 import { openSharedStore } from '../../../../packages/cluster/src/manager/log/etcd/shared-store.ts'
 import type { OperationContext } from '../../../../packages/cluster/src/manager/operations/operation-context.ts'
@@ -48,7 +48,7 @@ it('a demoted manager loses access to the shared log, and is not readmitted with
   const enter = async (number: number, waitMs: number) => {
     const boxKey = createMemberKey(systemRandom).publicKey
     const request = { clusterId, nodeId: other, memberId: `${other}.${number}`, boxKey, at }
-    return await askForAdmission({ etcd: cluster.etcd.connect(), identity: own, request, now, waitMs, signal })
+    return await requestAdmission({ etcd: cluster.etcd.connect(), identity: own, request, now, waitMs, signal })
   }
   const members = (): readonly string[] => log.membership.members.map(({ id }) => id)
   await enter(1, 60_000)

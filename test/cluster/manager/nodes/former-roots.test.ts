@@ -2,10 +2,10 @@ import { DEFAULT_ROTATION_POLICY, listNodes } from '@leastwise/identity'
 import { memoryLog } from '@leastwise/raftlog'
 import { expect, it } from 'vitest'
 import {
-  exposedRootRotationCommands,
+  planExposedRootRotation,
   shouldDrainOldRootConnections,
 } from '../../../../packages/cluster/src/manager/ca/root/exposed-root.ts'
-import { startRotation } from '../../../../packages/cluster/src/manager/ca/root/start-rotation.ts'
+import { startRootRotation } from '../../../../packages/cluster/src/manager/ca/root/start-rotation.ts'
 import { createNewCluster } from '../../../../packages/cluster/src/manager/startup/genesis.ts'
 import { requireFoundedAuthority } from '../../../../packages/cluster/src/manager/state/founded-cluster.ts'
 import { openStore } from '../../../../packages/cluster/src/manager/state/store.ts'
@@ -37,10 +37,14 @@ it.each<[readonly Step[], boolean]>([
       ])
     else if (step === 'remove a manager')
       await store.commit((state) =>
-        exposedRootRotationCommands(state, listNodes(state.membership)[0]!.nodeId, { kind: 'etcd' }, now),
+        planExposedRootRotation(state, listNodes(state.membership)[0]!.nodeId, { kind: 'etcd' }, now),
       )
     // Release 0.2.0 plans without `drains`.
     else
-      await startRotation(null, { ...DEFAULT_ROTATION_POLICY, ...(step === 'planned' ? { drains: true } : {}) }, parts)
+      await startRootRotation(
+        null,
+        { ...DEFAULT_ROTATION_POLICY, ...(step === 'planned' ? { drains: true } : {}) },
+        parts,
+      )
   expect(shouldDrainOldRootConnections(requireFoundedAuthority(store.state()))).toBe(drains)
 })

@@ -3,7 +3,7 @@ import { type NodeOptions, openManager, openNode } from '@leastwise/cluster'
 import { openKeyFile, systemClock, systemRandom } from '@leastwise/identity/node'
 import { createPendingKey, joinCluster } from '@leastwise/swarm/node'
 import { expect, it } from 'vitest'
-import { tokenOfPublicHalf } from '../../../../packages/cluster/src/contract/joining/rule-join.ts'
+import { createTokenWithoutSecret } from '../../../../packages/cluster/src/contract/joining/rule-join.ts'
 import { saveRecoveryKey } from '../../../../packages/cluster/src/system/credentials.ts'
 import { tempDir } from '../../../support/temp-dir.ts'
 import { createJwtSigner, jobClaims } from '../../support/jwt-issuer.ts'
@@ -19,7 +19,7 @@ it('a worker that is killed before storing its certificate gets the same node id
   await saveRecoveryKey(await openKeyFile(join(directory, 'joining.key')), pendingKey)
   const { nodeId } = await joinCluster({
     addresses: [manager.address],
-    token: tokenOfPublicHalf(cluster),
+    token: createTokenWithoutSecret(cluster),
     byRule: { rule: 'builds', jwt: async () => await Promise.resolve(sign({})) },
     pendingKey,
     clock: systemClock,

@@ -3,10 +3,10 @@ import type { ManagerEvent, NewJoinRule, NodeEvent, RuleJoinOptions } from '@lea
 import { createTestbed, type Testbed } from '@leastwise/cluster/testing'
 import { describe, expect, it } from 'vitest'
 import {
-  countRuleNodes,
+  countJoinRuleNodes,
   type JoinRuleEvent,
-  joinRulesPart,
-  withoutRuleNode,
+  joinRulesStatePart,
+  withoutJoinRuleNode,
 } from '../../../../packages/cluster/src/manager/state/parts/identity/join-rules.ts'
 import { createJwtSigner, jobClaims, podClaims } from '../../support/jwt-issuer.ts'
 
@@ -269,13 +269,13 @@ describe('a join rule', () => {
   it('stored join rule events can be replayed, and the record of a pod or job expires only if it has no node and is not banned', () => {
     const sample = new URL('../../../vectors/cluster/join-rules.json', import.meta.url)
     const { events } = JSON.parse(readFileSync(sample, 'utf8')) as { readonly events: readonly JoinRuleEvent[] }
-    const { initial, evolve, decide, history } = joinRulesPart
+    const { initial, evolve, decide, history } = joinRulesStatePart
     const state = events.reduce(evolve, initial)
-    expect([state.rules.size, countRuleNodes(state, 'pods'), state.instances.size]).toEqual([1, 1, 2])
+    expect([state.rules.size, countJoinRuleNodes(state, 'pods'), state.instances.size]).toEqual([1, 1, 2])
     expect([...history([...history(state)].reduce(evolve, initial))]).toEqual([...history(state)])
     const forget = { type: 'forget-ended', now: Date.UTC(2030, 0) } as const
     expect(decide(state, forget)).toEqual([])
-    const left = withoutRuleNode(state, 'n1')
+    const left = withoutJoinRuleNode(state, 'n1')
     expect(decide(left, { ...forget, now: 1_798_000_000_000 + 24 * HOUR_MS })).toEqual([])
     expect(decide(left, forget).reduce(evolve, left).instances.size).toBe(1)
   })

@@ -3,7 +3,7 @@ import { memoryLog } from '@leastwise/raftlog'
 import type { SecretReport } from '@leastwise/swarm'
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { ClusterError } from '../../../../packages/cluster/src/errors.ts'
-import { createConditionBoard } from '../../../../packages/cluster/src/manager/operations/health/condition-board.ts'
+import { createHealthConditionTracker } from '../../../../packages/cluster/src/manager/operations/health/condition-board.ts'
 import { refusedSecretConditions } from '../../../../packages/cluster/src/manager/operations/health/find-conditions.ts'
 import type { LogEngine } from '../../../../packages/cluster/src/manager/ports/engine.ts'
 import type { StaleSecret } from '../../../../packages/cluster/src/manager/secrets/sources/staleness.ts'
@@ -27,7 +27,7 @@ async function scene(kind: LogEngine['kind'] = 'file') {
   const presence = createPresenceTracker(clock.now)
   const outer = { stale: [] as readonly StaleSecret[], upToDate: store.upToDate }
   const events: object[] = []
-  const board = createConditionBoard({
+  const board = createHealthConditionTracker({
     ...{ ...clock, nodeId: cluster.nodeId, presence, engine: { kind } as LogEngine },
     store: {
       ...store,

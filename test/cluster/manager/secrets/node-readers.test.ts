@@ -3,10 +3,10 @@ import { parseNodeId, parseZone } from '@leastwise/identity'
 import { memoryLog } from '@leastwise/raftlog'
 import type { AssignmentSet } from '@leastwise/swarm'
 import { describe, expect, it } from 'vitest'
-import { READER_ID_PREFIX } from '../../../../packages/cluster/src/contract/grantee.ts'
+import { NODE_READER_ID_PREFIX } from '../../../../packages/cluster/src/contract/grantee.ts'
 import {
   answerSecretRequest,
-  prepareEndOfEarlierReaders,
+  prepareStaleNodeReaderCleanup,
 } from '../../../../packages/cluster/src/manager/secrets/node-readers.ts'
 import { secretReportCommands } from '../../../../packages/cluster/src/manager/secrets/take-reports.ts'
 import { followAssignmentSets } from '../../../../packages/cluster/src/manager/server/assignment-sets.ts'
@@ -18,14 +18,14 @@ import {
 } from '../../../../packages/cluster/src/manager/state/cluster-decider.ts'
 import type { ClusterCommand } from '../../../../packages/cluster/src/manager/state/cluster-state.ts'
 import { evictionCommands } from '../../../../packages/cluster/src/manager/state/eviction-commands.ts'
-import { activeReadersOf, findGrant } from '../../../../packages/cluster/src/manager/state/parts/grant-book.ts'
+import { activeNodeReadersOf, findGrant } from '../../../../packages/cluster/src/manager/state/parts/grant-book.ts'
 import { encodeClusterSnapshot, openStore } from '../../../../packages/cluster/src/manager/state/store.ts'
 import { applyEntry, decodeClusterSnapshot } from '../../../../packages/cluster/src/manager/state/validate-events.ts'
 import { encodePlainData } from '../../../../packages/cluster/src/storage/plain-data.ts'
 import { createSecretWithId, nodeId } from '../../support/cluster-support.ts'
 
 const NOW = 1_800_000_000_000
-const READER = `${READER_ID_PREFIX}one`
+const READER = `${NODE_READER_ID_PREFIX}one`
 const ZONE = { zone: parseZone('agents') }
 const GRANT: ClusterCommand = { part: 'grants', command: { type: 'secret-granted', secretId: 's1', to: ZONE } }
 const REVOKE: ClusterCommand = {
@@ -58,9 +58,9 @@ describe('nodes that read a granted secret', () => {
     expect(await ask(nodeId(3))).toEqual(['SECRET_NOT_GRANTED'])
     expect(await firstSet(nodeId(1))).toMatchObject([{ item: { secret: { id: `${READER}.s1`, name: 'db' } } }])
     expect(await firstSet(nodeId(2))).toEqual([])
-    expect(prepareEndOfEarlierReaders(parts, nodeId(1), READER)).toBeNull()
+    expect(prepareStaleNodeReaderCleanup(parts, nodeId(1), READER)).toBeNull()
     // A worker of an earlier release and a Docker engine name no reader.
-    await prepareEndOfEarlierReaders(parts, nodeId(1), undefined)?.()
+    await prepareStaleNodeReaderCleanup(parts, nodeId(1), undefined)?.()
     expect(await firstSet(nodeId(1))).toEqual([])
   })
 
@@ -84,7 +84,7 @@ describe('nodes that read a granted secret', () => {
     const restored = decodeClusterSnapshot((await encodeClusterSnapshot(state, 1n, 1n)).data)
     expect([restored.grants, restored.storedBytes]).toEqual([state.grants, state.storedBytes])
     await store.commit((latest) => evictionCommands(latest, nodeId(1), 'removed', NOW))
-    expect(activeReadersOf(store.state().grants, 's1')).toMatchObject([{ nodeId: nodeId(2) }])
+    expect(activeNodeReadersOf(store.state().grants, 's1')).toMatchObject([{ nodeId: nodeId(2) }])
     const { grants, storedBytes } = await store.commit(() => [
       REVOKE,
       { part: 'secrets', command: { type: 'remove', id: 's1' } },
@@ -102,18 +102,18 @@ describe('nodes that read a granted secret', () => {
       expect(findGrant(grants, 's1', ZONE)).toEqual({ secretId: 's1', to: ZONE })
       expect(findGrant(grants, 's2', ZONE)).toBeNull()
       expect(findGrant(grants, 's1', { nodeId: nodeId(2) })).toBeNull()
-      expect(activeReadersOf(grants, 's1')).toMatchObject([{ nodeId: nodeId(1), readerId: READER, first: 1 }])
-      expect(activeReadersOf(grants, 's2')).toEqual([])
+      expect(activeNodeReadersOf(grants, 's1')).toMatchObject([{ nodeId: nodeId(1), readerId: READER, first: 1 }])
+      expect(activeNodeReadersOf(grants, 's2')).toEqual([])
     }
   })
 
   it('revoking a grant writes one small entry to the state log, even for a zone of 2,000 nodes', async () => {
     const { store, ids, ask } = await zoneOf(2000)
     await Promise.all(ids.map(async (id) => await ask(id)))
-    expect(activeReadersOf(store.state().grants, 's1')).toHaveLength(2000)
+    expect(activeNodeReadersOf(store.state().grants, 's1')).toHaveLength(2000)
     const events = decideCluster(store.state(), [REVOKE])
     expect(encodePlainData(events).length).toBeLessThan(200)
-    expect(activeReadersOf(events.reduce(evolveCluster, store.state()).grants, 's1')).toEqual([])
+    expect(activeNodeReadersOf(events.reduce(evolveCluster, store.state()).grants, 's1')).toEqual([])
   })
 
   it('while a manager runs an older release, creating a grant is refused but revoking a grant succeeds', async () => {

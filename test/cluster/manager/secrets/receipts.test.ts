@@ -3,7 +3,7 @@ import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { checkReceipts, signedReceiptLines } from '../../../../packages/cluster/src/manager/secrets/receipts-file.ts'
 import {
-  expandAllSecretsReports,
+  expandReportsAboutAllSecrets,
   secretReportCommands,
 } from '../../../../packages/cluster/src/manager/secrets/take-reports.ts'
 import { createNewCluster } from '../../../../packages/cluster/src/manager/startup/genesis.ts'
@@ -18,7 +18,7 @@ import { decodeEvents } from '../../../../packages/cluster/src/manager/state/eve
 import {
   listStoredReceipts,
   MAX_RECEIPTS,
-  receiptsPart,
+  receiptsStatePart,
 } from '../../../../packages/cluster/src/manager/state/parts/receipt-book.ts'
 import { encodePlainData } from '../../../../packages/cluster/src/storage/plain-data.ts'
 import { createSecretWithId, nodeId, runTask } from '../../support/cluster-support.ts'
@@ -78,7 +78,7 @@ describe('delivery receipts for secrets', () => {
   it('a report that all secrets of a task were wiped creates one receipt per secret, even after the task is removed', () => {
     const held = told(running, [reportOf('held'), reportOf('held', { secretId: 's1.t1' })])
     for (const state of [held, after(held, { part: 'tasks', command: { type: 'remove', id: 't1' } })]) {
-      const reports = expandAllSecretsReports(state, [reportOf('wiped', { secretId: 'all' })])
+      const reports = expandReportsAboutAllSecrets(state, [reportOf('wiped', { secretId: 'all' })])
       expect(linesOf(told(state, reports)).slice(3)).toEqual(['wiped t1 1', 'wiped t1 1'])
       expect(linesOf(told(state, reports, nodeId(2)))).toHaveLength(3)
     }
@@ -170,11 +170,11 @@ describe('an exported receipts file', async () => {
         type: 'receipt-noted',
         receipt: { at: number, state: 'granted', secretId: 's', secret: 'db', version: 1 },
       }) as const
-    const two = [0, 1].map(note).reduce(receiptsPart.evolve, receiptsPart.initial)
+    const two = [0, 1].map(note).reduce(receiptsStatePart.evolve, receiptsStatePart.initial)
     const { hash } = await checkReceipts(fileOf({ receipts: two }), identity.trustBundle)
     // As if all numbers up to the limit had been used.
     const full = { ...two, next: MAX_RECEIPTS + 1 }
-    const later = [2, 3].map(note).reduce(receiptsPart.evolve, full)
+    const later = [2, 3].map(note).reduce(receiptsStatePart.evolve, full)
     expect(later).toMatchObject({ first: 3, next: MAX_RECEIPTS + 3, before: hash })
     expect(later.receipts.size).toBe(2)
   })

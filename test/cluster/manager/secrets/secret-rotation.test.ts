@@ -4,9 +4,9 @@ import type { SecretReport } from '@leastwise/swarm'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import type { OperationContext } from '../../../../packages/cluster/src/manager/operations/operation-context.ts'
 import { listSecretReaders } from '../../../../packages/cluster/src/manager/operations/reach/explain-secret.ts'
-import { rotationOperations } from '../../../../packages/cluster/src/manager/operations/rotation-operations.ts'
+import { secretRotationOperations } from '../../../../packages/cluster/src/manager/operations/rotation-operations.ts'
 import { secretOperations } from '../../../../packages/cluster/src/manager/operations/secret-operations.ts'
-import type { ManagerParts } from '../../../../packages/cluster/src/manager/ports/parts.ts'
+import type { ManagerComponents } from '../../../../packages/cluster/src/manager/ports/parts.ts'
 import { findSecret } from '../../../../packages/cluster/src/manager/secrets/find-secret.ts'
 import {
   listVersionHolders,
@@ -16,10 +16,10 @@ import { secretReportCommands } from '../../../../packages/cluster/src/manager/s
 import type { ClusterCommand } from '../../../../packages/cluster/src/manager/state/cluster-state.ts'
 import { openStore } from '../../../../packages/cluster/src/manager/state/store.ts'
 import {
-  createRotationCalls,
-  type RotateOptions,
-  type RotationCalls,
+  createSecretRotationCalls,
+  type RotateSecretOptions,
   rotateSecret,
+  type SecretRotationCalls,
 } from '../../../../packages/cluster/src/operator/rotate-secret.ts'
 import { manualClock } from '../../../support/manual-clock.ts'
 import { createSecretWithId, nodeId, runTask } from '../../support/cluster-support.ts'
@@ -37,8 +37,8 @@ async function scene(does: { held: boolean; taken: boolean } = { held: true, tak
   const store = await openStore(memoryLog())
   await store.commit(() => [createSecretWithId('s1', 'db'), ...runTask('t1', 's1'), ...runTask('t2', 's1', nodeId(2))])
   const eraser = { erase: async () => undefined }
-  const context = { store, now: Date.now, eraser } as unknown as Pick<ManagerParts, 'sleep'> & OperationContext
-  const calls = createRotationCalls('db', callerOf(secretOperations(context), rotationOperations(context)))
+  const context = { store, now: Date.now, eraser } as unknown as Pick<ManagerComponents, 'sleep'> & OperationContext
+  const calls = createSecretRotationCalls('db', callerOf(secretOperations(context), secretRotationOperations(context)))
   const work = (async () => {
     for await (const { secrets } of store.watch({ signal })) {
       const reports = secretVersions(secrets, 's1').flatMap(({ state, valueVersion: version }) =>
@@ -58,7 +58,9 @@ async function scene(does: { held: boolean; taken: boolean } = { held: true, tak
     value = () => bytes('new'),
     by = calls,
     ...options
-  }: Partial<RotateOptions & { change: () => Promise<void>; value: () => Uint8Array; by: RotationCalls }> = {}) => {
+  }: Partial<
+    RotateSecretOptions & { change: () => Promise<void>; value: () => Uint8Array; by: SecretRotationCalls }
+  > = {}) => {
     const prepare = async () => ({ value: value(), change })
     const news = rotateSecret(by, { prepare, unfinished: null, clock, signal, ...options })
     for (;;) {
@@ -116,7 +118,7 @@ describe('secret rotation', () => {
   it('only one operator at a time can run the rotation of a secret', async () => {
     const { rotate, states, has } = await scene()
     const changed: string[] = []
-    const one = (name: string, unfinished: RotateOptions['unfinished'] = null) =>
+    const one = (name: string, unfinished: RotateSecretOptions['unfinished'] = null) =>
       rotate({ unfinished, value: () => bytes(name), change: async () => void changed.push(name) })
     const both = await Promise.allSettled([one('a'), one('b')])
     expect(both.map(({ status }) => status).toSorted()).toEqual(['fulfilled', 'rejected'])
@@ -196,7 +198,7 @@ describe('secret rotation', () => {
 
   it('an interrupted rollback ends with the old value, whether the operator then chooses "back" or "continue"', async () => {
     const { clock, rotate, states, has } = await scene({ held: true, taken: false })
-    const stops = async (unfinished: RotateOptions['unfinished'], words: string) => {
+    const stops = async (unfinished: RotateSecretOptions['unfinished'], words: string) => {
       const over = expect(rotate({ unfinished })).rejects.toThrow(words)
       await clock.advance(61_000)
       await over
@@ -230,7 +232,7 @@ describe('secret rotation', () => {
     'after crashes at rotation step %s and rollback step %s, the choice "%s" ends the rotation with the %s value',
     async (first, second, unfinished, value) => {
       const { calls, rotate, states, has } = await scene()
-      const killedAfter = (name: keyof RotationCalls): RotationCalls => ({
+      const killedAfter = (name: keyof SecretRotationCalls): SecretRotationCalls => ({
         ...calls,
         [name]: async (...given: never[]) => {
           await (calls[name] as (...all: never[]) => Promise<unknown>)(...given)

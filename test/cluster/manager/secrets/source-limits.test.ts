@@ -3,7 +3,7 @@ import { join } from 'node:path'
 import { directorySource } from '@leastwise/cluster/sources'
 import { createTestbed } from '@leastwise/cluster/testing'
 import { describe, expect, it, onTestFinished } from 'vitest'
-import { parseSourcedReference } from '../../../../packages/cluster/src/manager/secrets/sources/sourced-reference.ts'
+import { parseExternalSecretReference } from '../../../../packages/cluster/src/manager/secrets/sources/sourced-reference.ts'
 import { kubeletVolume } from '../../../support/kubelet-volume.ts'
 import { leasingSource } from '../../../support/leasing-source.ts'
 import { tempDir } from '../../../support/temp-dir.ts'
@@ -103,7 +103,7 @@ describe('zone and service restrictions on a secret from an external source', ()
     await store.commit(() => [{ part: 'secrets', command: { type: 'create', ...limited, labels } }])
     const manager = start({ first: { ...first, locate: async () => await Promise.reject(new Error('down')) }, second })
     const take = async (from: string) => {
-      const references = [parseSourcedReference(`source=${from},target=db`)]
+      const references = [parseExternalSecretReference(`source=${from},target=db`)]
       await manager.takeForTask(
         references,
         { id: 'task', place: () => 'node' },

@@ -11,7 +11,10 @@ import {
   emptyCluster,
   evolveCluster,
 } from '../../../../packages/cluster/src/manager/state/cluster-decider.ts'
-import { listCopies, servicesOfSecret } from '../../../../packages/cluster/src/manager/state/parts/service-list.ts'
+import {
+  listServiceCopies,
+  listServicesUsingSecret,
+} from '../../../../packages/cluster/src/manager/state/parts/service-list.ts'
 import { listTasks } from '../../../../packages/cluster/src/manager/state/parts/task-list.ts'
 import { applyEntry, decodeClusterSnapshot } from '../../../../packages/cluster/src/manager/state/validate-events.ts'
 
@@ -31,12 +34,12 @@ describe('stored services', () => {
         former: [{ number: 1, work: { command: ['shop', '1'] } }],
         update: { state: 'stopped', reason: 'exit code 1' },
       })
-      expect(listCopies(shop)).toMatchObject([
+      expect(listServiceCopies(shop)).toMatchObject([
         { revision: 2, taskId: null, endedTaskIds: ['t1', 't4'], failedOn: ['n1'] },
         { revision: 1, taskId: 't2' },
       ])
       expect(listTasks(state.tasks).find(({ id }) => id === 't2')).toMatchObject({ slot: 2, isUnwanted: true })
-      expect(servicesOfSecret(state.services, 's1')).toEqual(['shop'])
+      expect(listServicesUsingSecret(state.services, 's1')).toEqual(['shop'])
       expect(serviceDefinitionCommands(state, same, 0)).toEqual([])
       const { storedBytes, services } = decideCluster(state, serviceRemovalCommands(state, 'shop')).reduce(
         evolveCluster,

@@ -3,11 +3,11 @@ import { systemClock } from '@leastwise/identity/node'
 import { memoryLog, type SealedLog } from '@leastwise/raftlog'
 import { secretVersions } from '@leastwise/secrets'
 import { describe, expect, it } from 'vitest'
-import { followRotation } from '../../../../packages/cluster/src/contract/operations/secret-rotation.ts'
+import { followSecretRotation } from '../../../../packages/cluster/src/contract/operations/secret-rotation.ts'
 import { createTaskCalls } from '../../../../packages/cluster/src/contract/operations/tasks.ts'
 import type { ManagerKeys } from '../../../../packages/cluster/src/manager/keys/manager-keys.ts'
 import { createFileEngine } from '../../../../packages/cluster/src/manager/log/engine.ts'
-import { rotationOperations } from '../../../../packages/cluster/src/manager/operations/rotation-operations.ts'
+import { secretRotationOperations } from '../../../../packages/cluster/src/manager/operations/rotation-operations.ts'
 import { taskOperations } from '../../../../packages/cluster/src/manager/operations/task-operations.ts'
 import { secretReportCommands } from '../../../../packages/cluster/src/manager/secrets/take-reports.ts'
 import type { ClusterCommand } from '../../../../packages/cluster/src/manager/state/cluster-state.ts'
@@ -61,7 +61,7 @@ describe('a cluster with many tasks', () => {
     const { secrets } = await store.commit(() => [next])
     const version = secretVersions(secrets, 's1')[0]!.valueVersion
     const context = { store, ...systemClock }
-    const progress = callerOf(rotationOperations(context)).follow(followRotation, { secret: 'db' })
+    const progress = callerOf(secretRotationOperations(context)).follow(followSecretRotation, { secret: 'db' })
     const following = (async () => {
       let looks = 0
       for await (const now of progress) {

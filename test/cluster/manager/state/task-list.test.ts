@@ -7,11 +7,11 @@ import {
   listTasks,
   type TaskCommand,
   type TaskList,
-  type TaskSecret,
-  tasksPart,
+  type TaskSecretReference,
+  tasksStatePart,
 } from '../../../../packages/cluster/src/manager/state/parts/task-list.ts'
 
-const secret = (target: string): TaskSecret => ({
+const secret = (target: string): TaskSecretReference => ({
   secretId: 's1',
   name: 'db',
   target,
@@ -29,7 +29,7 @@ const runOf = (id: string, more: Partial<Extract<TaskCommand, { type: 'run' }>> 
   ...more,
 })
 const after = (tasks: TaskList, ...commands: readonly TaskCommand[]): TaskList =>
-  commands.reduce((state, command) => tasksPart.decide(state, command).reduce(tasksPart.evolve, state), tasks)
+  commands.reduce((state, command) => tasksStatePart.decide(state, command).reduce(tasksStatePart.evolve, state), tasks)
 const report = (id: string, more: Partial<Extract<TaskCommand, { type: 'report' }>> = {}): TaskCommand => ({
   type: 'report',
   id,
@@ -43,7 +43,7 @@ const report = (id: string, more: Partial<Extract<TaskCommand, { type: 'report' 
 
 describe('the task list', () => {
   it('stores a new task with the requested fields, in the state "assigned"', () => {
-    const tasks = after(tasksPart.initial, runOf('t1', { secrets: [secret('a'), secret('b')] }))
+    const tasks = after(tasksStatePart.initial, runOf('t1', { secrets: [secret('a'), secret('b')] }))
     expect(listTasks(tasks)).toEqual([
       {
         id: 't1',
@@ -65,44 +65,49 @@ describe('the task list', () => {
     ['more than 64 KiB', ['sh', 'x'.repeat(64 * 1024)]],
     ['more than 64 KiB of wide characters', ['sh', 'é'.repeat(32 * 1024)]],
   ])('refuses a task with an invalid command line: %s', (_what, command) => {
-    expect(() => tasksPart.decide(tasksPart.initial, runOf('t1', { command }))).toThrowCode('TASK_INVALID')
+    expect(() => tasksStatePart.decide(tasksStatePart.initial, runOf('t1', { command }))).toThrowCode('TASK_INVALID')
   })
 
   it('accepts a command line of exactly 64 KiB, and empty arguments', () => {
-    expect(after(tasksPart.initial, runOf('t1', { command: ['sh', 'x'.repeat(64 * 1024 - 4)] })).byId.size).toBe(1)
-    expect(after(tasksPart.initial, runOf('t1', { command: ['sh', '', ''] })).byId.size).toBe(1)
+    expect(after(tasksStatePart.initial, runOf('t1', { command: ['sh', 'x'.repeat(64 * 1024 - 4)] })).byId.size).toBe(1)
+    expect(after(tasksStatePart.initial, runOf('t1', { command: ['sh', '', ''] })).byId.size).toBe(1)
   })
 
   it('refuses a task with two secrets for the same file name, or with an id that is already used', () => {
-    expect(() => tasksPart.decide(tasksPart.initial, runOf('t1', { secrets: [secret('a'), secret('a')] }))).toThrowCode(
+    expect(() =>
+      tasksStatePart.decide(tasksStatePart.initial, runOf('t1', { secrets: [secret('a'), secret('a')] })),
+    ).toThrowCode('TASK_INVALID')
+    expect(() => tasksStatePart.decide(after(tasksStatePart.initial, runOf('t1')), runOf('t1'))).toThrowCode(
       'TASK_INVALID',
     )
-    expect(() => tasksPart.decide(after(tasksPart.initial, runOf('t1')), runOf('t1'))).toThrowCode('TASK_INVALID')
   })
 
   it('accepts at most 50,000 tasks for one node, without limiting other nodes', () => {
-    let tasks = tasksPart.initial
+    let tasks = tasksStatePart.initial
     const task = { ...findTask(after(tasks, runOf('t')), 't')! }
     for (let at = 1; at < 50_000; at += 1)
-      tasks = tasksPart.evolve(tasks, { type: 'task-created', task: { ...task, id: `t${at}` } })
+      tasks = tasksStatePart.evolve(tasks, { type: 'task-created', task: { ...task, id: `t${at}` } })
     const full = after(tasks, runOf('last'))
-    expect(() => tasksPart.decide(full, runOf('more'))).toThrowCode('NODE_FULL')
-    expect(tasksPart.decide(full, runOf('more', { nodeId: 'node-b' }))).toHaveLength(1)
-    expect(tasksPart.decide(after(full, { type: 'remove', id: 't7' }), runOf('more'))).toHaveLength(1)
+    expect(() => tasksStatePart.decide(full, runOf('more'))).toThrowCode('NODE_FULL')
+    expect(tasksStatePart.decide(full, runOf('more', { nodeId: 'node-b' }))).toHaveLength(1)
+    expect(tasksStatePart.decide(after(full, { type: 'remove', id: 't7' }), runOf('more'))).toHaveLength(1)
   })
 
   it('refuses to remove an unknown task', () => {
-    expect(() => tasksPart.decide(tasksPart.initial, { type: 'remove', id: 't1' })).toThrowCode('NOT_FOUND')
+    expect(() => tasksStatePart.decide(tasksStatePart.initial, { type: 'remove', id: 't1' })).toThrowCode('NOT_FOUND')
   })
 
   it('records the start and end time of a task, and counts the unfinished tasks of each node', () => {
     const tasks = after(
-      tasksPart.initial,
+      tasksStatePart.initial,
       ...[runOf('t1'), runOf('t2'), runOf('t3', { nodeId: 'node-b' }), runOf('t4')],
       ...[report('t1', { state: 'starting', now: 9 }), report('t1', { now: 10 })],
       ...[report('t1', { state: 'failed', now: 11 }), report('t2', { state: 'rejected', now: 12 })],
     )
-    for (const state of [tasks, [...tasksPart.history(tasks)].reduce(tasksPart.evolve, tasksPart.initial)]) {
+    for (const state of [
+      tasks,
+      [...tasksStatePart.history(tasks)].reduce(tasksStatePart.evolve, tasksStatePart.initial),
+    ]) {
       expect(findTask(state, 't1')).toMatchObject({ startedAt: 9, endedAt: 11 })
       expect(findTask(state, 't2')).toMatchObject({ endedAt: 12 })
       expect(findTask(state, 't2')).not.toHaveProperty('startedAt')
@@ -118,43 +123,47 @@ describe('the task list', () => {
   })
 
   it('accepts a status report only from the node that the task is assigned to', () => {
-    const tasks = after(tasksPart.initial, runOf('t1'))
-    expect(tasksPart.decide(tasks, report('t1', { nodeId: 'node-b' }))).toEqual([])
-    expect(tasksPart.decide(tasks, report('t2'))).toEqual([])
+    const tasks = after(tasksStatePart.initial, runOf('t1'))
+    expect(tasksStatePart.decide(tasks, report('t1', { nodeId: 'node-b' }))).toEqual([])
+    expect(tasksStatePart.decide(tasks, report('t2'))).toEqual([])
   })
 
   it.each(['complete', 'shutdown', 'failed', 'rejected', 'remove', 'orphaned'] as const)(
     'a task that is %s never becomes active again',
     (state) => {
-      const ended = after(tasksPart.initial, runOf('t1'), report('t1', { state, exitCode: 1 }))
+      const ended = after(tasksStatePart.initial, runOf('t1'), report('t1', { state, exitCode: 1 }))
       expect(hasTaskEnded(findTask(ended, 't1')!)).toBe(true)
-      expect(tasksPart.decide(ended, report('t1', { state: 'running' }))).toEqual([])
+      expect(tasksStatePart.decide(ended, report('t1', { state: 'running' }))).toEqual([])
     },
   )
 
   it('writes no event for a report that changes nothing', () => {
-    const tasks = after(tasksPart.initial, runOf('t1'), report('t1'))
-    expect(tasksPart.decide(tasks, report('t1', { message: 'again' }))).toEqual([])
-    expect(tasksPart.decide(tasks, report('t1', { state: 'failed', exitCode: 3 }))).toHaveLength(1)
+    const tasks = after(tasksStatePart.initial, runOf('t1'), report('t1'))
+    expect(tasksStatePart.decide(tasks, report('t1', { message: 'again' }))).toEqual([])
+    expect(tasksStatePart.decide(tasks, report('t1', { state: 'failed', exitCode: 3 }))).toHaveLength(1)
   })
 
   it('records each state of a task once, however often the node repeats earlier states', () => {
     const [start, run] = [report('t1', { state: 'starting' }), report('t1')]
-    const tasks = after(tasksPart.initial, runOf('t1'), start, run)
-    expect(tasksPart.decide(tasks, start)).toEqual([])
-    expect(tasksPart.decide(tasks, report('t1', { exitCode: 1 }))).toEqual([])
+    const tasks = after(tasksStatePart.initial, runOf('t1'), start, run)
+    expect(tasksStatePart.decide(tasks, start)).toEqual([])
+    expect(tasksStatePart.decide(tasks, report('t1', { exitCode: 1 }))).toEqual([])
     expect(findTask(tasks, 't1')?.state).toBe('running')
     expect(findTask(after(tasks, report('t1', { state: 'failed' })), 't1')?.state).toBe('failed')
   })
 
   it("truncates the message in a node's status report to 512 characters", () => {
-    const tasks = after(tasksPart.initial, runOf('t1'), report('t1', { state: 'failed', message: 'x'.repeat(5_000) }))
+    const tasks = after(
+      tasksStatePart.initial,
+      runOf('t1'),
+      report('t1', { state: 'failed', message: 'x'.repeat(5_000) }),
+    )
     expect(findTask(tasks, 't1')?.message).toBe('x'.repeat(512))
   })
 
   describe('the tasks of a removed node', () => {
     const before = after(
-      tasksPart.initial,
+      tasksStatePart.initial,
       ...[runOf('t1'), runOf('t2'), runOf('t3'), runOf('t4', { nodeId: 'node-b' })],
       ...[report('t1', { state: 'complete', message: 'paid' }), report('t2', { state: 'running' })],
     )
@@ -171,22 +180,22 @@ describe('the task list', () => {
     })
 
     it('a node removal that an earlier release wrote to the state log deletes all tasks of that node', () => {
-      const tasks = tasksPart.evolve(before, { type: 'node-forgotten', nodeId: 'node-a' })
+      const tasks = tasksStatePart.evolve(before, { type: 'node-forgotten', nodeId: 'node-a' })
       expect(listTasks(tasks).map(({ id }) => id)).toEqual(['t4'])
     })
   })
 
   it('a repeated status report with the message "the worker stops" is recorded only once for a running task', () => {
     const stops = report('t1', { state: 'running', message: 'the worker stops' })
-    const tasks = after(tasksPart.initial, runOf('t1'), report('t1', { state: 'running' }), stops)
+    const tasks = after(tasksStatePart.initial, runOf('t1'), report('t1', { state: 'running' }), stops)
     expect(findTask(tasks, 't1')).toMatchObject({ state: 'running', message: 'the worker stops' })
-    expect(tasksPart.decide(tasks, stops)).toEqual([])
+    expect(tasksStatePart.decide(tasks, stops)).toEqual([])
   })
 
   it('keeps the most recently finished tasks, up to the history limit', () => {
     const ids = Array.from({ length: 6 }, (_, at) => `t${at}`)
     const ends = (id: string): TaskCommand => report(id, { state: 'complete' })
-    const all = after(tasksPart.initial, { type: 'set-history', limit: 3 }, ...ids.map((id) => runOf(id)))
+    const all = after(tasksStatePart.initial, { type: 'set-history', limit: 3 }, ...ids.map((id) => runOf(id)))
     // The order in which they ended counts, and a living one stays.
     const three = after(all, ends('t5'), ends('t1'), ends('t0'))
     expect(listTasks(three)).toHaveLength(6)
@@ -196,11 +205,14 @@ describe('the task list', () => {
 
   it('the history limit must be between 1 and 100,000, and finished tasks above the limit are dropped in batches of 100', () => {
     for (const limit of [0, 100_001, 1.5])
-      expect(() => tasksPart.decide(tasksPart.initial, { type: 'set-history', limit })).toThrowCode('USAGE')
-    expect(after(tasksPart.initial, { type: 'set-history', limit: 100_000 }).history).toBe(100_000)
+      expect(() => tasksStatePart.decide(tasksStatePart.initial, { type: 'set-history', limit })).toThrowCode('USAGE')
+    expect(after(tasksStatePart.initial, { type: 'set-history', limit: 100_000 }).history).toBe(100_000)
     const ids = Array.from({ length: 252 }, (_, at) => `t${at}`)
     const ended = ids.slice(2).map((id) => report(id, { state: 'failed' }))
-    const many = after(tasksPart.initial, ...ids.map((id) => runOf(id)), ...ended, { type: 'set-history', limit: 1 })
+    const many = after(tasksStatePart.initial, ...ids.map((id) => runOf(id)), ...ended, {
+      type: 'set-history',
+      limit: 1,
+    })
     expect(many.byId.size).toBe(252)
     const fewer = after(many, report('t0', { state: 'complete' }))
     expect(fewer.byId.size).toBe(152)
@@ -210,12 +222,12 @@ describe('the task list', () => {
   it('a task list that was restored from a snapshot drops the same finished tasks as the original', () => {
     const ids = ['t1', 't2', 't3', 't4']
     const [limit, ends] = [{ type: 'set-history', limit: 2 } as const, ids.slice(1).reverse()]
-    const state = after(tasksPart.initial, limit, ...ids.map((id) => runOf(id)))
+    const state = after(tasksStatePart.initial, limit, ...ids.map((id) => runOf(id)))
     const some = after(state, ...ends.slice(0, 2).map((id) => report(id, { state: 'complete' })))
-    const restored = [...tasksPart.history(some)].reduce(tasksPart.evolve, tasksPart.initial)
+    const restored = [...tasksStatePart.history(some)].reduce(tasksStatePart.evolve, tasksStatePart.initial)
     const next = report('t2', { state: 'complete' })
-    expect(tasksPart.decide(restored, next)).toEqual(tasksPart.decide(some, next))
-    expect(tasksPart.decide(some, next)).toContainEqual({ type: 'ended-forgotten', ids: ['t4'] })
+    expect(tasksStatePart.decide(restored, next)).toEqual(tasksStatePart.decide(some, next))
+    expect(tasksStatePart.decide(some, next)).toContainEqual({ type: 'ended-forgotten', ids: ['t4'] })
   })
 
   it('replaying the events gives the same task list, and mutates no earlier state', () => {
@@ -237,22 +249,22 @@ describe('the task list', () => {
     )
     fc.assert(
       fc.property(fc.array(command, { maxLength: 30 }), (commands) => {
-        let state = tasksPart.initial
+        let state = tasksStatePart.initial
         const journal = []
         const seen: { readonly state: TaskList; readonly then: string }[] = []
         for (const one of commands) {
           seen.push({ state, then: JSON.stringify(listTasks(state)) })
           try {
-            const events = tasksPart.decide(state, one)
-            state = events.reduce(tasksPart.evolve, state)
+            const events = tasksStatePart.decide(state, one)
+            state = events.reduce(tasksStatePart.evolve, state)
             journal.push(...events)
           } catch (error) {
             expect(['TASK_INVALID', 'NOT_FOUND']).toContain((error as { code: string }).code)
           }
         }
-        expect(journal.reduce(tasksPart.evolve, tasksPart.initial)).toEqual(state)
-        const restored = [...tasksPart.history(state)].reduce(tasksPart.evolve, tasksPart.initial)
-        expect([...tasksPart.history(restored)]).toEqual([...tasksPart.history(state)])
+        expect(journal.reduce(tasksStatePart.evolve, tasksStatePart.initial)).toEqual(state)
+        const restored = [...tasksStatePart.history(state)].reduce(tasksStatePart.evolve, tasksStatePart.initial)
+        expect([...tasksStatePart.history(restored)]).toEqual([...tasksStatePart.history(state)])
         for (const earlier of seen) expect(JSON.stringify(listTasks(earlier.state))).toBe(earlier.then)
       }),
     )

@@ -12,7 +12,7 @@ import { applyEntry, decodeClusterSnapshot } from '../../../../packages/cluster/
 import { ensureTaskKeys } from '../../../../packages/cluster/src/manager/tasks/identities/change-task-keys.ts'
 import { formatOidcDocuments } from '../../../../packages/cluster/src/manager/tasks/identities/discovery.ts'
 import { createIdentityIssuer } from '../../../../packages/cluster/src/manager/tasks/identities/issue-identity.ts'
-import { requestCredential } from '../../../../packages/cluster/src/worker/identities/identity-requests.ts'
+import { requestIdentityFileContent } from '../../../../packages/cluster/src/worker/identities/identity-requests.ts'
 import past from '../../../vectors/cluster/past-identities.json' with { type: 'json' }
 import stored from '../../../vectors/cluster/task-identities.json' with { type: 'json' }
 import { idOf } from '../../support/fleet-support.ts'
@@ -99,7 +99,7 @@ it('a worker refuses a JWT for the wrong audience, and a task certificate for a 
   const { signal } = new AbortController()
   const request = async (audience: string | null, answer: Awaited<ReturnType<AskForTaskIdentity>>) => {
     const file = { name: 'file', audience, lifetimeMs: 60_000 }
-    return await requestCredential(
+    return await requestIdentityFileContent(
       () => Promise.resolve(answer),
       { taskId: 't1', file },
       { clock: systemClock, signal },

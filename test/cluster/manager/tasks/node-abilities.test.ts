@@ -22,9 +22,9 @@ import { groupNodesByAbilities } from '../../../../packages/cluster/src/manager/
 import { openStore } from '../../../../packages/cluster/src/manager/state/store.ts'
 import { applyEntry, decodeClusterSnapshot } from '../../../../packages/cluster/src/manager/state/validate-events.ts'
 import { checkRequestedNode, chooseNode } from '../../../../packages/cluster/src/manager/tasks/choose-node.ts'
-import { parseTask, taskCreationCommands } from '../../../../packages/cluster/src/manager/tasks/new-task.ts'
+import { buildTaskCreationCommands, parseTask } from '../../../../packages/cluster/src/manager/tasks/new-task.ts'
 import {
-  type FieldsRequiringAbilities,
+  type TaskFieldsNeedingAbilities,
   taskRequirementsOf,
 } from '../../../../packages/cluster/src/manager/tasks/node-fit.ts'
 import { findTaskOfRepeatedRequest, parseTaskKey } from '../../../../packages/cluster/src/manager/tasks/task-key.ts'
@@ -77,9 +77,9 @@ describe('workers of an earlier release', () => {
       presence.set(idOf(at + 1), 'ready')
       presence.described(idOf(at + 1), abilities)
     }
-    const choose = (work: FieldsRequiringAbilities) =>
+    const choose = (work: TaskFieldsNeedingAbilities) =>
       chooseNode(state, taskRequirementsOf(state, { ...work, references: [] }), presence)
-    const name = (number: number, work: FieldsRequiringAbilities) => () => {
+    const name = (number: number, work: TaskFieldsNeedingAbilities) => () => {
       checkRequestedNode(state, presence, idOf(number), work)
     }
     expect([choose({}), choose({ spec: '1' })]).toEqual([idOf(2), idOf(2)])
@@ -132,7 +132,7 @@ describe('workers of an earlier release', () => {
       const store = await storeWithWorkers(1)
       const create = async (id: string, request: Parameters<typeof parseTask>[0]) => {
         const task = { ...(await parseTask(request)), id, nodeId: idOf(1), now: NOW }
-        await store.commit((state) => taskCreationCommands(state, task))
+        await store.commit((state) => buildTaskCreationCommands(state, task))
       }
       await create('new', { ...work, secrets: ['source=db'] })
       await create('plain', { command: ['true'] })

@@ -7,7 +7,7 @@ import {
   type TaskCommand,
   type TaskList,
   type TaskRecord,
-  tasksPart,
+  tasksStatePart,
 } from '../../../../packages/cluster/src/manager/state/parts/task-list.ts'
 import { goingThrough } from '../../support/cluster-support.ts'
 
@@ -34,10 +34,10 @@ const counted = (node: number, number: number): TaskRecord => ({
 let full: TaskList
 let shared: ReadonlySet<unknown>
 beforeAll(() => {
-  full = tasksPart.initial
+  full = tasksStatePart.initial
   for (let node = 0; node < NODES; node += 1)
     for (let number = 0; number < PER_NODE; number += 1)
-      full = tasksPart.evolve(full, { type: 'task-created', task: counted(node, number) })
+      full = tasksStatePart.evolve(full, { type: 'task-created', task: counted(node, number) })
   expect(listTasks(full)).toHaveLength(NODES * PER_NODE)
   shared = partsOf(full)
 })
@@ -72,7 +72,7 @@ function childrenOf(one: unknown): readonly unknown[] {
 }
 
 const decided = (state: TaskList, command: TaskCommand): TaskList =>
-  tasksPart.decide(state, command).reduce(tasksPart.evolve, state)
+  tasksStatePart.decide(state, command).reduce(tasksStatePart.evolve, state)
 
 const report = (state: 'complete' | 'failed'): TaskCommand => ({
   type: 'report',
@@ -135,7 +135,7 @@ describe('a cluster of 10,000 nodes with ten tasks each', () => {
 describe('a node with 10,000 tasks', () => {
   it('the node receives only a small update when one task is added or removed, and no update after a status report', async () => {
     let seen = 0
-    let tasks = tasksPart.initial
+    let tasks = tasksStatePart.initial
     for (let number = 0; number < 10_000; number += 1) {
       const task: TaskRecord = {
         ...{ id: `task-${number}`, nodeId: 'node', command: ['true'], secrets: [], createdAt: number },
@@ -145,7 +145,7 @@ describe('a node with 10,000 tasks', () => {
           return 'assigned' as const
         },
       }
-      tasks = tasksPart.evolve(tasks, { type: 'task-created', task })
+      tasks = tasksStatePart.evolve(tasks, { type: 'task-created', task })
     }
     const steps: readonly TaskCommand[] = [
       { ...run, nodeId: 'node' },

@@ -4,7 +4,7 @@ import type { AssignmentChange, ContainerSpec, Task } from '@leastwise/swarm'
 import { describe, expect, it, onTestFinished } from 'vitest'
 import type { ContainerOptions } from '../../../../packages/cluster/src/worker/containers/container-options.ts'
 import { connectContainerEngine } from '../../../../packages/cluster/src/worker/containers/container-runtime.ts'
-import { openMount } from '../../../../packages/cluster/src/worker/secrets/mount.ts'
+import { openSecretsTmpfs } from '../../../../packages/cluster/src/worker/secrets/mount.ts'
 import { tmpfsMissing } from '../../../secrets/tmpfs-root.ts'
 import { manualClock } from '../../../support/manual-clock.ts'
 import { MockEngine, mockDigestOf } from '../../../support/mock-engine.ts'
@@ -29,7 +29,7 @@ async function startWorker(options: Partial<ContainerOptions> = {}, more: Parame
   engine.registry.set(`${NAME}:1`, DIGEST)
   const clock = manualClock()
   const warnings: string[] = []
-  const outer = openMount(`test-${process.pid}`)
+  const outer = openSecretsTmpfs(`test-${process.pid}`)
   const open = await connectContainerEngine(
     { socket: engine.socket, ...options },
     { announce: (event) => warnings.push(JSON.stringify(event)), clock, signal: new AbortController().signal },

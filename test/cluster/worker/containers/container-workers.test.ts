@@ -4,7 +4,7 @@ import { PassThrough } from 'node:stream'
 import { type NodeOptions, openManager, openNode } from '@leastwise/cluster'
 import { createTestbed } from '@leastwise/cluster/testing'
 import { describe, expect, it, onTestFinished } from 'vitest'
-import { splitOutput } from '../../../../packages/cluster/src/worker/containers/container-output.ts'
+import { splitStdoutAndStderr } from '../../../../packages/cluster/src/worker/containers/container-output.ts'
 import { tmpfsMissing } from '../../../secrets/tmpfs-root.ts'
 import { MockContainer, MockEngine, mockDigestOf } from '../../../support/mock-engine.ts'
 import { tempDir } from '../../../support/temp-dir.ts'
@@ -142,7 +142,7 @@ it('container output is split correctly into stdout and stderr, wherever the chu
   for (let at = 0; at <= frames.length; at += 1) {
     const [stdout, stderr] = [new PassThrough(), new PassThrough()]
     const chunks = PassThrough.from([frames.subarray(0, at), frames.subarray(at)])
-    await splitOutput(chunks, { stdout, stderr }, new AbortController().signal)
+    await splitStdoutAndStderr(chunks, { stdout, stderr }, new AbortController().signal)
     expect([String(stdout.read()), String(stderr.read())]).toEqual(['one!', 'two'])
   }
 })

@@ -1,12 +1,12 @@
 import type { AssignmentChange, AssignmentSet, Worker } from '@leastwise/swarm'
 import { describe, expect, it } from 'vitest'
-import { READER_ID_PREFIX, READER_LABEL } from '../../../../packages/cluster/src/contract/grantee.ts'
+import { NODE_READER_ID_PREFIX, NODE_READER_LABEL } from '../../../../packages/cluster/src/contract/grantee.ts'
 import { createGrantedSecretStore } from '../../../../packages/cluster/src/worker/secrets/granted-values.ts'
 import { createNodeSecretReader } from '../../../../packages/cluster/src/worker/secrets/node-secrets.ts'
 import { createSecretReporter } from '../../../../packages/cluster/src/worker/secrets/secret-reports.ts'
 import { manualClock } from '../../../support/manual-clock.ts'
 
-const READER = `${READER_ID_PREFIX}one`
+const READER = `${NODE_READER_ID_PREFIX}one`
 
 const put = (id: string, version: number, value = Uint8Array.of(version)): AssignmentChange => ({
   action: 'update',
@@ -47,7 +47,7 @@ describe('the granted secret values that a node holds', () => {
     const set = setOf(
       'incremental',
       put(`${READER}.s1`, 1, older),
-      put(`${READER_ID_PREFIX}two.s1`, 3, foreign),
+      put(`${NODE_READER_ID_PREFIX}two.s1`, 3, foreign),
       ofTask,
     )
     expect(values.apply(set).changes).toEqual([ofTask])
@@ -65,6 +65,6 @@ describe('the granted secret values that a node holds', () => {
       return await Promise.resolve(null)
     })
     await expect(waiting).rejects.toMatchObject({ code: 'MANAGER_TOO_OLD' })
-    expect(readers).toEqual([reading.labels[READER_LABEL]])
+    expect(readers).toEqual([reading.labels[NODE_READER_LABEL]])
   })
 })

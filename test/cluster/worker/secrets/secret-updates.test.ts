@@ -7,7 +7,7 @@ import { describe, expect, it, onTestFinished } from 'vitest'
 import type { SecretDeliveryLocation } from '../../../../packages/cluster/src/worker/secrets/delivery-place.ts'
 import {
   NO_ISOLATION_CAPABILITIES,
-  openTaskDirectories,
+  openTaskDirectoriesOnDisk,
 } from '../../../../packages/cluster/src/worker/secrets/disk-mount.ts'
 import { openDeliveryLocation } from '../../../../packages/cluster/src/worker/secrets/mount.ts'
 import { createHandlerRegistry } from '../../../../packages/cluster/src/worker/tasks/handlers/handler-registry.ts'
@@ -28,7 +28,7 @@ const inMemory = async (dataDirectory: string): Promise<SecretDeliveryLocation> 
   })
 const onDisk = async (dataDirectory: string): Promise<SecretDeliveryLocation> =>
   await Promise.resolve({
-    mount: openTaskDirectories(`${dataDirectory}/tasks`, { mayHoldSecrets: true }),
+    mount: openTaskDirectoriesOnDisk(`${dataDirectory}/tasks`, { mayHoldSecrets: true }),
     capabilities: NO_ISOLATION_CAPABILITIES,
   })
 

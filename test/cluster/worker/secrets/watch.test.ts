@@ -1,7 +1,7 @@
 import { setImmediate as turn } from 'node:timers/promises'
 import { describe, expect, it } from 'vitest'
 import { createFollowFunction } from '../../../../packages/cluster/src/storage/follow.ts'
-import { createWaker } from '../../../../packages/cluster/src/system/sleepers.ts'
+import { createBatchedWakeUp } from '../../../../packages/cluster/src/system/sleepers.ts'
 
 type State = Readonly<Record<string, number>>
 
@@ -9,7 +9,7 @@ type State = Readonly<Record<string, number>>
 function counting(names: readonly string[]) {
   let state: State = Object.fromEntries(names.map((name) => [name, 0]))
   const sleepers = new Set<() => void>()
-  const wakeAll = createWaker(sleepers)
+  const wakeAll = createBatchedWakeUp(sleepers)
   const follow = createFollowFunction(() => state, sleepers)
   let asked = 0
   const concerned = (before: State, after: State): readonly string[] | null => {

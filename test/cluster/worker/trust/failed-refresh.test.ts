@@ -4,7 +4,7 @@ import { createTestbed } from '@leastwise/cluster/testing'
 import { clearWrapper } from '@leastwise/identity/node'
 import { createPublisher, directorySource, systemTrust } from '@leastwise/trust/node'
 import { describe, expect, it } from 'vitest'
-import { describeCondition } from '../../../../packages/cluster/src/cli/output/condition-in-words.ts'
+import { describeHealthCondition } from '../../../../packages/cluster/src/cli/output/condition-in-words.ts'
 import { tempDir } from '../../../support/temp-dir.ts'
 import { until } from '../../../support/until.ts'
 
@@ -41,7 +41,7 @@ describe('failed refreshes of signed metadata', () => {
     await until('a change of the conditions', async () => (await conditions()).length > 0)
     const [condition] = await conditions()
     expect(condition).toMatchObject({ kind: 'trust-stale', nodeId: node.id, code: 'SOURCE_UNREACHABLE' })
-    expect(describeCondition(condition!, { instant: String })).toContain(`${node.id} cannot refresh`)
+    expect(describeHealthCondition(condition!, { instant: String })).toContain(`${node.id} cannot refresh`)
     await bed.advance(POLL_MS)
     expect(await conditions()).toEqual([condition])
 

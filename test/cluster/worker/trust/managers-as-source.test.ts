@@ -10,7 +10,7 @@ import { createPublisher, type Publisher, systemTrust } from '@leastwise/trust/n
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { createMetadataPort } from '../../../../packages/cluster/src/manager/server/public-metadata.ts'
 import { openTrustPolicy } from '../../../../packages/cluster/src/trust/node-trust.ts'
-import { openTrustMark } from '../../../../packages/cluster/src/trust/trust-mark.ts'
+import { openTrustMarker } from '../../../../packages/cluster/src/trust/trust-mark.ts'
 import { tmpfsMissing } from '../../../secrets/tmpfs-root.ts'
 import { until } from '../../../support/until.ts'
 
@@ -189,7 +189,7 @@ it('a node starts if one manager serves the signed metadata, even if another man
   const over = new AbortController()
   const policy = await openTrustPolicy(
     { root, ...systemTrust({ file: join(home, 'seen') }) },
-    openTrustMark(home),
+    openTrustMarker(home),
     over.signal,
     {
       credentials: async () => await Promise.resolve({} as NodeCredentials),

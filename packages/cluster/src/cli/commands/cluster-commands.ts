@@ -7,9 +7,9 @@ import { ClusterError } from '../../errors.ts'
 import { formatDuration } from '../../system/duration.ts'
 import type { OperatorCommand, OutputStyle } from '../flags/command.ts'
 import { readUnlockKey } from '../flags/unlock-key.ts'
-import { describeCondition } from '../output/condition-in-words.ts'
+import { describeHealthCondition } from '../output/condition-in-words.ts'
 import { buildRequest, defineCommand } from './define-command.ts'
-import { formatUnpinnedNotice } from './node-commands.ts'
+import { formatPinnedKeyReplacedNotice } from './node-commands.ts'
 
 const ROOT_KEY_LOCATION_TEXTS = {
   elsewhere: 'with another manager',
@@ -61,7 +61,7 @@ export const statusCommand: OperatorCommand = defineCommand(readStatus, {
     if (clusterId === '') return state
     // Scripts read the first words of this line, so the health conditions are added at the end of the line.
     const head = `${state}  cluster ${clusterId}  node ${nodeId}  at ${address}${conditions.length === 0 ? '' : '  degraded'}`
-    return [head, ...conditions.map((condition) => `! ${describeCondition(condition, style)}`)].join('\n')
+    return [head, ...conditions.map((condition) => `! ${describeHealthCondition(condition, style)}`)].join('\n')
   },
 })
 
@@ -135,7 +135,7 @@ export const clusterCommands: readonly OperatorCommand[] = [
       using key = createUnlockKey(systemRandom)
       return buildRequest(mode === 'on' ? startAutolock : rotateAutolock, { unlockKey: formatUnlockKey(key) })
     },
-    notice: formatUnpinnedNotice,
+    notice: formatPinnedKeyReplacedNotice,
     showUnsure: ({ body }, code) => {
       const made =
         body instanceof Uint8Array ? null : ((body as { readonly unlockKey?: string } | undefined)?.unlockKey ?? null)

@@ -6,7 +6,7 @@ import {
   type OperationField,
 } from '../../contract/operation.ts'
 import { encodeRequest } from '../../contract/wire-form.ts'
-import type { AnyCall, OperatorCommand, OutputStyle, ParsedArguments } from '../flags/command.ts'
+import type { AnyCommandCall, OperatorCommand, OutputStyle, ParsedArguments } from '../flags/command.ts'
 import { flagName, isRepeatableField, readFields } from '../flags/field-flags.ts'
 import type { CommandProfile } from '../profile.ts'
 
@@ -27,7 +27,7 @@ export interface CommandDefinition<Input, Answer>
    *
    * @param input - The fields that were parsed from the arguments and flags.
    */
-  readonly ask?: (input: HandlerInput<Input>, line: CommandInput) => AnyCall | Promise<AnyCall>
+  readonly ask?: (input: HandlerInput<Input>, line: CommandInput) => AnyCommandCall | Promise<AnyCommandCall>
   readonly show: ((answer: Answer, style: OutputStyle) => string) | 'json'
   readonly inWords?: (answer: Answer, style: OutputStyle) => string
   readonly pem?: readonly (Answer extends unknown ? keyof Answer & string : never)[]
@@ -41,7 +41,7 @@ export interface CommandDefinition<Input, Answer>
 export function buildRequest<Input>(
   operation: OperationDefinition<Input, unknown>,
   input: HandlerInput<Input>,
-): AnyCall {
+): AnyCommandCall {
   if (operation.form === 'list') return { list: operation.path, filters: (input as ListInput).filters ?? [] }
   const request = encodeRequest(operation, input)
   return operation.form === 'stream' ? { ...request, inParts: true } : request

@@ -21,7 +21,7 @@ const formatRoleChange = ({ id, role, cutSessions }: RoleAnswer): string =>
   `${id}  ${role}  ${cutSessions} connection(s) cut`
 
 /** Tells the operator what to do after a manager's pinned key (a key that renewals keep) was replaced. */
-export const formatUnpinnedNotice = (
+export const formatPinnedKeyReplacedNotice = (
   { unpinned }: UnpinningAnswer,
   { command: called }: CommandProfile,
 ): string | null =>
@@ -89,7 +89,7 @@ export const nodeCommands: readonly OperatorCommand[] = [
   defineCommand(renewNode, {
     name: 'node renew',
     summary: 'ask a node to renew its certificate now, with a new key',
-    notice: formatUnpinnedNotice,
+    notice: formatPinnedKeyReplacedNotice,
     show: (asked) => asked.id,
   }),
   defineCommand(evictNode, {

@@ -4,7 +4,7 @@ import type { NoFields } from '../../contract/operation.ts'
 import { readTaskCa } from '../../contract/operations/ca.ts'
 import { readOidcDocuments, rotateTaskKeys } from '../../contract/operations/oidc.ts'
 import { ClusterError, errorCodeOf } from '../../errors.ts'
-import type { LocallyComputedCall, OperatorCommand } from '../flags/command.ts'
+import type { ClientSideCall, OperatorCommand } from '../flags/command.ts'
 import { defineCommand } from './define-command.ts'
 
 interface ExportedFiles {
@@ -23,7 +23,7 @@ const DOCUMENT_PATHS: readonly (keyof OidcDocuments)[] = ['.well-known/jwks.json
  */
 async function* exportDocuments(
   directory: string,
-  target: Parameters<LocallyComputedCall['parts']>[0],
+  target: Parameters<ClientSideCall['parts']>[0],
 ): AsyncGenerator<ExportedFiles, void, void> {
   if (directory === '') throw new ClusterError('USAGE', 'the directory is empty; see whether a variable is not set')
   const [{ createRemoteCaller }, { mkdir, rename, rm, writeFile }] = await Promise.all([

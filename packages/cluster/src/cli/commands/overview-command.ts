@@ -4,7 +4,7 @@ import { NODE_STATES } from '../../contract/answers/nodes.ts'
 import { readStatus } from '../../contract/operations/health.ts'
 import { formatDuration } from '../../system/duration.ts'
 import type { OperatorCommand, OutputStyle } from '../flags/command.ts'
-import { describeCondition, describeUnreachableLog } from '../output/condition-in-words.ts'
+import { describeHealthCondition, describeUnreachableLog } from '../output/condition-in-words.ts'
 import { describeRootRotation } from '../output/root-in-words.ts'
 import { formatHostName, formatTable } from '../output/table.ts'
 import { buildRequest, defineCommand } from './define-command.ts'
@@ -16,7 +16,7 @@ const MANAGER_STATE_TEXTS: Readonly<Record<StatusAnswer['state'], string>> = {
   starting: 'The manager is starting.',
 }
 
-const pluralize = (count: number, one: string): string => (count === 1 ? `1 ${one}` : `${count} ${one}s`)
+const formatCountWithNoun = (count: number, one: string): string => (count === 1 ? `1 ${one}` : `${count} ${one}s`)
 
 function formatWarning({ kind, count, some, at }: Warning, now: number): string {
   const names = `${some.join(', ')}${count > some.length ? ', ...' : ''}`
@@ -25,19 +25,19 @@ function formatWarning({ kind, count, some, at }: Warning, now: number): string 
     case 'log-unreachable':
       return describeUnreachableLog(some[0] ?? '-')
     case 'signing-delayed':
-      return `${pluralize(count, 'node')} ${count === 1 ? 'waits' : 'wait'} for a certificate, which cannot be signed now${some[0] === undefined ? '' : ` (${some[0]})`}`
+      return `${formatCountWithNoun(count, 'node')} ${count === 1 ? 'waits' : 'wait'} for a certificate, which cannot be signed now${some[0] === undefined ? '' : ` (${some[0]})`}`
     case 'nodes-duplicated':
       return `Two machines use the identity of one node: ${names}. Switch one of them off, then: leastwise node approve NODE`
     case 'root-ending':
       return `The root certificate ${ends}. Bring in a new one: leastwise root rotate`
     case 'certificates-ending':
-      return `${pluralize(count, 'node')} did not renew in time, and the first certificate ${ends}: ${names}`
+      return `${formatCountWithNoun(count, 'node')} did not renew in time, and the first certificate ${ends}: ${names}`
     case 'nodes-waiting':
-      return `${pluralize(count, 'node')} came back too late and wait for you: ${names}. See: leastwise node waiting`
+      return `${formatCountWithNoun(count, 'node')} came back too late and wait for you: ${names}. See: leastwise node waiting`
     case 'secrets-rotating':
-      return `Two values are valid of ${pluralize(count, 'secret')} that ${count === 1 ? 'is' : 'are'} being rotated: ${names}. If that has stopped: leastwise secret rotate NAME --with COMMAND --continue, or leastwise secret rotate NAME --back`
+      return `Two values are valid of ${formatCountWithNoun(count, 'secret')} that ${count === 1 ? 'is' : 'are'} being rotated: ${names}. If that has stopped: leastwise secret rotate NAME --with COMMAND --continue, or leastwise secret rotate NAME --back`
     case 'secrets-unused':
-      return `${pluralize(count, 'secret')} without a task that uses ${count === 1 ? 'it' : 'them'}: ${names}`
+      return `${formatCountWithNoun(count, 'secret')} without a task that uses ${count === 1 ? 'it' : 'them'}: ${names}`
   }
 }
 
@@ -76,7 +76,7 @@ function formatOverview({ state, clusterId, cluster, conditions = [] }: ManagerS
   const isDegraded = state === 'ready' && (isCutOff || others.length > 0)
   const warnings = [
     MANAGER_STATE_TEXTS[state],
-    ...others.map((condition) => describeCondition(condition, style)),
+    ...others.map((condition) => describeHealthCondition(condition, style)),
     // A root rotation is not shown after all nodes have completed it, because the operator has nothing left to do.
     ...(cluster?.rotation && cluster.rotation.phase !== 'finishing'
       ? [formatRootRotationProgress(cluster.rotation, style)]

@@ -8,7 +8,7 @@ import { ClusterError } from '../../errors.ts'
 import { callManager, streamFromManager } from '../../operator/client.ts'
 import { decodeText } from '../../system/typed-text.ts'
 import {
-  type LocallyComputedCall,
+  type ClientSideCall,
   type OperatorCommand,
   type OutputStyle,
   type ParsedArguments,
@@ -24,7 +24,7 @@ const MAX_RECEIPTS_FILE_BYTES = 256 * 1024 * 1024
 async function* verifyReceiptsFile(
   given: ParsedArguments,
   file: string,
-  target: Parameters<LocallyComputedCall['parts']>[0],
+  target: Parameters<ClientSideCall['parts']>[0],
 ) {
   const [{ readPemOption }, { readLimitedFile }, { checkReceipts }] = await Promise.all([
     import('../flags/file-flags.ts'),

@@ -5,7 +5,7 @@ import { printAndFlush, toTerminalSafeJson } from '../../system/print.ts'
 import { describeUsageProblem, type ParsedArguments, readStringOption } from '../flags/command.ts'
 import type { CommandName } from '../profile.ts'
 
-export const requestOptions = { identity: { type: 'string' }, json: { type: 'boolean' } } as const
+export const identityRequestOptions = { identity: { type: 'string' }, json: { type: 'boolean' } } as const
 
 /**
  * Creates an operator's private key on the operator's own machine. Prints the certificate request, which a manager must

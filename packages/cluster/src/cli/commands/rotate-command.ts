@@ -1,13 +1,8 @@
-import { followRotation } from '../../contract/operations/secret-rotation.ts'
+import { followSecretRotation } from '../../contract/operations/secret-rotation.ts'
 import type { RotationEnd, SecretRotation } from '../../contract/rotation-stage.ts'
 import { ClusterError } from '../../errors.ts'
-import type { RotateOptions } from '../../operator/rotate-secret.ts'
-import {
-  type LocallyComputedCall,
-  type OperatorCommand,
-  type ParsedArguments,
-  readStringOption,
-} from '../flags/command.ts'
+import type { RotateSecretOptions } from '../../operator/rotate-secret.ts'
+import { type ClientSideCall, type OperatorCommand, type ParsedArguments, readStringOption } from '../flags/command.ts'
 import { defineCommand } from './define-command.ts'
 
 /** One byte more than the largest secret. A value that is too large then reaches the manager, which refuses it. */
@@ -15,11 +10,11 @@ const MAX_INPUT_BYTES = 512_000
 /** The name of the file that holds the new value for the `--with` command. */
 const NEXT_VALUE_FILE_NAME = 'next'
 
-interface FinishedRotation extends RotationEnd {
+interface FinishedSecretRotation extends RotationEnd {
   readonly secret: string
 }
 
-function readUnfinishedRotationFlag({ options }: ParsedArguments): 'back' | 'continue' | null {
+function readContinueOrBackFlag({ options }: ParsedArguments): 'back' | 'continue' | null {
   const [goesOn, goesBack] = [options['continue'] === true, options['back'] === true]
   if (goesOn && goesBack) throw new ClusterError('USAGE', 'give --continue or --back, not both')
   return goesOn ? 'continue' : goesBack ? 'back' : null
@@ -39,17 +34,17 @@ async function runChangeScript(value: Uint8Array, script: string): Promise<void>
 async function* runSecretRotation(
   given: ParsedArguments,
   readInput: (maxBytes: number) => Promise<Uint8Array>,
-  target: Parameters<LocallyComputedCall['parts']>[0],
-): AsyncGenerator<FinishedRotation | SecretRotation, void, void> {
+  target: Parameters<ClientSideCall['parts']>[0],
+): AsyncGenerator<FinishedSecretRotation | SecretRotation, void, void> {
   const [secret = ''] = given.positionals
-  const [script, unfinished] = [readStringOption(given, 'with'), readUnfinishedRotationFlag(given)]
+  const [script, unfinished] = [readStringOption(given, 'with'), readContinueOrBackFlag(given)]
   if (script?.trim() === '')
     throw new ClusterError('USAGE', 'the command of --with is empty; see whether a variable is not set')
   if (script === undefined && unfinished === null)
     throw new ClusterError('USAGE', '--with is missing; give the command that brings the new value to its source')
   const manager = await target()
   const [
-    { rotateSecret, createRotationCalls },
+    { rotateSecret, createSecretRotationCalls },
     { createRemoteCaller },
     { systemClock },
     { createId },
@@ -62,7 +57,7 @@ async function* runSecretRotation(
     import('@leastwise/tokens/node'),
   ])
   let value: Uint8Array = new Uint8Array()
-  const prepare: RotateOptions['prepare'] = async () => {
+  const prepare: RotateSecretOptions['prepare'] = async () => {
     if (script === undefined)
       throw new ClusterError(
         'USAGE',
@@ -80,7 +75,7 @@ async function* runSecretRotation(
     }
   }
   const { signal } = new AbortController()
-  const calls = createRotationCalls(secret, createRemoteCaller(manager, signal))
+  const calls = createSecretRotationCalls(secret, createRemoteCaller(manager, signal))
   try {
     yield { secret, ...(yield* rotateSecret(calls, { prepare, unfinished, clock: systemClock, signal })) }
   } finally {
@@ -88,14 +83,14 @@ async function* runSecretRotation(
   }
 }
 
-function formatRotationProgress({ step, isBack, waitsFor }: SecretRotation): string {
+function formatSecretRotationProgress({ step, isBack, waitsFor }: SecretRotation): string {
   const work =
     step === 'offered' ? 'get the new value beside the old one' : `take up the ${isBack ? 'former' : 'new'} value`
   const readers = waitsFor.some(({ isNode }) => isNode === true) ? 'task(s) or node(s)' : 'task(s)'
   return `${waitsFor.length} ${readers} have to ${work}\n`
 }
 
-function formatRotationEnd({ secret, value, unconfirmed }: FinishedRotation): string {
+function formatSecretRotationResult({ secret, value, unconfirmed }: FinishedSecretRotation): string {
   const doubt =
     unconfirmed.length === 0 ? '' : `These tasks have it and did not say that they use it: ${unconfirmed.join(', ')}\n`
   return `${secret} has its ${value} value, and the other one is erased\n${doubt}`
@@ -103,8 +98,8 @@ function formatRotationEnd({ secret, value, unconfirmed }: FinishedRotation): st
 
 export const rotateCommand: OperatorCommand = defineCommand<
   { readonly secret: string },
-  FinishedRotation | SecretRotation | null
->(followRotation, {
+  FinishedSecretRotation | SecretRotation | null
+>(followSecretRotation, {
   name: 'secret rotate',
   usage: 'secret rotate NAME|ID --with COMMAND [--continue|--back] [< VALUE]',
   summary: 'change a secret at its source and in every task, while all of them work',
@@ -119,6 +114,7 @@ export const rotateCommand: OperatorCommand = defineCommand<
   ],
   isLocal: true,
   ask: (_input, { given, readInput }) => ({ parts: (target) => runSecretRotation(given, readInput, target) }),
-  show: (news) => (news === null ? '' : 'value' in news ? formatRotationEnd(news) : formatRotationProgress(news)),
+  show: (news) =>
+    news === null ? '' : 'value' in news ? formatSecretRotationResult(news) : formatSecretRotationProgress(news),
   to: () => 'stdout',
 })

@@ -8,13 +8,13 @@ import {
   listSecrets,
   readSecretVersions,
   removeSecret,
-  retireVersion,
+  retireSecretVersion,
   revokeSecret,
   rollBackSecret,
   updateSecret,
 } from '../../contract/operations/secrets.ts'
 import type { OperatorCommand } from '../flags/command.ts'
-import { describeCondition } from '../output/condition-in-words.ts'
+import { describeHealthCondition } from '../output/condition-in-words.ts'
 import { formatFieldList, formatTable } from '../output/table.ts'
 import { buildRequest, defineCommand } from './define-command.ts'
 
@@ -119,7 +119,7 @@ export const secretCommands: readonly OperatorCommand[] = [
     summary: 'give tasks the former value of a secret again, or that of another version; it becomes a new version',
     show: formatSecretVersion,
   }),
-  defineCommand(retireVersion, {
+  defineCommand(retireSecretVersion, {
     name: 'secret retire',
     summary: 'erase the value of a former version for good',
     show: formatSecretVersion,
@@ -165,7 +165,7 @@ export const secretCommands: readonly OperatorCommand[] = [
     ask: ({ secret }) => buildRequest(inspectSecret, { secret, versions: true }),
     show: 'json',
     inWords: (secret, { instant, emphasis }) =>
-      `${(secret.conditions ?? []).map((one) => `${emphasis('warning', '!')} ${describeCondition(one, { instant })}\n`).join('')}${formatFieldList(
+      `${(secret.conditions ?? []).map((one) => `${emphasis('warning', '!')} ${describeHealthCondition(one, { instant })}\n`).join('')}${formatFieldList(
         [
           ['ID', secret.id],
           ['NAME', secret.name],

@@ -5,25 +5,30 @@ import {
   readTaskOutput,
   removeTask,
   runTask,
-  runTaskToItsEnd,
+  runTaskToCompletion,
   type TaskRequest,
 } from '../../contract/operations/tasks.ts'
 import { formatTimeLimit, TIME_LIMIT_ERROR_TEXT, WORKER_STOPPED_ERROR_TEXT } from '../../contract/task-message.ts'
 import { ClusterError } from '../../errors.ts'
 import { formatDuration } from '../../system/duration.ts'
 import type { OperatorCommand, OutputStyle } from '../flags/command.ts'
-import { readRequiredWorkFromFlags } from '../flags/work-flags.ts'
+import { completeRunnableTaskInput } from '../flags/work-flags.ts'
 import { formatFieldList, formatHostName } from '../output/table.ts'
-import { describeTaskState, describeWaitForNode, formatCommandOrSpec, formatIdentity } from '../output/task-in-words.ts'
+import {
+  describeTaskState,
+  describeWaitForNode,
+  formatCommandOrSpec,
+  formatTaskIdentity,
+} from '../output/task-in-words.ts'
 import { formatTasks } from '../output/task-table.ts'
 import type { CommandName } from '../profile.ts'
 import { buildRequest, defineCommand } from './define-command.ts'
 
-const formatOutputLine = ({ text, missed }: TaskLine): string =>
+const formatTaskOutputLine = ({ text, missed }: TaskLine): string =>
   `${missed === true ? '-- some of what the task has printed is missing here --\n' : ''}${text}`
 
 /** Tells the user that a task waits for its node, and how to cancel the task. */
-function formatWaitingNotice(task: TaskWithNodeState, called: CommandName): string | null {
+function formatTaskWaitingNotice(task: TaskWithNodeState, called: CommandName): string | null {
   const wait = describeWaitForNode(task)
   return wait === null ? null : `the task ${task.id} ${wait}. To give it up: ${called} task rm ${task.id}`
 }
@@ -40,7 +45,7 @@ const describeTaskEnd = (task: TaskWithNodeState): string | null =>
 
 const joinOrDash = (words: readonly string[]): string => words.join(',') || '-'
 
-function workColumnHeading({ handler, image, spec }: TaskDetails): string {
+function commandColumnHeading({ handler, image, spec }: TaskDetails): string {
   if (handler !== undefined) return 'HANDLER'
   if (image !== undefined) return 'IMAGE'
   return spec === undefined ? 'COMMAND' : 'SPEC'
@@ -61,7 +66,7 @@ function formatTaskDetails(task: TaskDetails, { command: called, instant, isForS
     ['MESSAGE', describeTaskState(task)],
     ['SECRETS', joinOrDash(task.secrets.map(({ name, target }) => (name === target ? name : `${name} as ${target}`)))],
     ...(task.templates === undefined ? [] : [['FILES', joinOrDash(task.templates)] as const]),
-    ...(task.identity === undefined ? [] : [['IDENTITY', formatIdentity(task.identity)] as const]),
+    ...(task.identity === undefined ? [] : [['IDENTITY', formatTaskIdentity(task.identity)] as const]),
     ...(task.env === undefined ? [] : [['ENV', joinOrDash(task.env)] as const]),
     ...(task.stopGraceMs === undefined ? [] : [['GRACE', formatDuration(task.stopGraceMs)] as const]),
     ...(task.timeoutMs === undefined ? [] : [['TIMEOUT', formatTimeLimit(task.timeoutMs)] as const]),
@@ -69,7 +74,7 @@ function formatTaskDetails(task: TaskDetails, { command: called, instant, isForS
     ['CREATED', instant(task.createdAt)],
     ['STARTED', instant(task.startedAt)],
     ['ENDED', instant(task.endedAt)],
-    [workColumnHeading(task), formatCommandOrSpec(task)],
+    [commandColumnHeading(task), formatCommandOrSpec(task)],
   ])
   const hasBegun = task.state !== 'rejected' && task.state !== 'orphaned' && (task.startedAt ?? task.endedAt) !== null
   return !hasBegun ? shown : `${shown}\n\nWhat it has printed: ${called} task logs ${task.id}`
@@ -86,18 +91,18 @@ export const taskCommands: readonly OperatorCommand[] = [
     ask: async (input, { given }) => {
       if (input.nodeId !== undefined && input.zone !== undefined)
         throw new ClusterError('USAGE', 'name the node with --node, or its zone with --zone, not both')
-      const operation = given.options['wait'] === true ? runTaskToItsEnd : runTask
-      return buildRequest<TaskRequest>(operation, await readRequiredWorkFromFlags(input, given))
+      const operation = given.options['wait'] === true ? runTaskToCompletion : runTask
+      return buildRequest<TaskRequest>(operation, await completeRunnableTaskInput(input, given))
     },
     pem: ['text'],
     show: (answer) =>
-      'text' in answer ? formatOutputLine(answer) : 'task' in answer ? '' : `${answer.id}  on ${answer.nodeId}\n`,
+      'text' in answer ? formatTaskOutputLine(answer) : 'task' in answer ? '' : `${answer.id}  on ${answer.nodeId}\n`,
     to: (answer) => ('text' in answer ? answer.stream : 'stdout'),
     notice: (answer, { command: called, givesHints }) => {
       if ('text' in answer) return null
-      if (!('task' in answer)) return givesHints ? formatWaitingNotice(answer, called) : null
+      if (!('task' in answer)) return givesHints ? formatTaskWaitingNotice(answer, called) : null
       if (answer.isBack === true) return 'the node is back'
-      return answer.hasEnded ? describeTaskEnd(answer.task) : formatWaitingNotice(answer.task, called)
+      return answer.hasEnded ? describeTaskEnd(answer.task) : formatTaskWaitingNotice(answer.task, called)
     },
     showUnsure: (_call, code, hasBegun) =>
       hasBegun && code !== 'NOT_FOUND'
@@ -122,7 +127,7 @@ export const taskCommands: readonly OperatorCommand[] = [
     summary:
       'print what a task has printed, and with --follow what it prints until it ends; with --json one object a line',
     pem: ['text'],
-    show: formatOutputLine,
+    show: formatTaskOutputLine,
     to: ({ stream }) => stream,
   }),
   defineCommand(removeTask, {

@@ -13,19 +13,19 @@ import {
   type PublisherStatus,
 } from '@leastwise/trust/node'
 import { asError, ClusterError } from '../../errors.ts'
-import { describeSystemError } from '../../system/data-directory.ts'
+import { translateFileSystemError } from '../../system/data-directory.ts'
 import { escapeAnswerStrings, printAndFlush, toTerminalSafeJson } from '../../system/print.ts'
 import { readLimitedFile } from '../../system/read-file.ts'
 import { decodeText } from '../../system/typed-text.ts'
 import { readRegistryLogins } from '../../worker/containers/registry-logins.ts'
 import { describeUsageProblem, type OutputStyle, type ParsedArguments, readStringOption } from '../flags/command.ts'
-import { readSecretLineOption } from '../flags/file-flags.ts'
+import { readOneLineSecretFileOption } from '../flags/file-flags.ts'
 import { trustCommandHelp } from '../help/trust-help.ts'
 import { createOutputStyle } from '../output/style.ts'
 import { formatTable } from '../output/table.ts'
 import type { CommandProfile } from '../profile.ts'
 import { lockOperatorDirectory } from '../take-turn.ts'
-import { listFlagsOutsideSignature, readWorkToSign, TASK_RUN_OPTIONS } from '../trust/sign-flags.ts'
+import { listUnsignedTaskFlags, readWorkToSign, TASK_RUN_OPTIONS } from '../trust/sign-flags.ts'
 import { formatSignedWork } from '../trust/work-table.ts'
 
 /** A draft that needs the signatures of other operators; null when everything is published. */
@@ -79,7 +79,7 @@ const TRUST_COMMANDS: Readonly<Record<string, TrustCommand>> = {
     options: { ...roleOption, ...TASK_RUN_OPTIONS, 'registry-auth': { type: 'string' } },
     words: [1, 1],
     takesRest: true,
-    listUnsigned: listFlagsOutsideSignature,
+    listUnsigned: listUnsignedTaskFlags,
     act: async (publisher, [name = ''], given) =>
       await publisher.sign({ [name]: await readWorkToSign(given) }, readStringOption(given, 'role')),
   },
@@ -102,7 +102,7 @@ const TRUST_COMMANDS: Readonly<Record<string, TrustCommand>> = {
   rotate: { words: [1, 1], act: async (publisher, [role = '']) => await publisher.rotate(role) },
 }
 
-const formatWaitingDraft = ({ id, roles }: DraftFacts): string =>
+const formatMissingSignatures = ({ id, roles }: DraftFacts): string =>
   `draft ${id} waits for signatures: ${roles.map(({ role, missing }) => `${role} ${missing}`).join(', ')}`
 
 const formatWarning = (warning: string): string => `warning: ${warning}`
@@ -123,12 +123,12 @@ const formatPublisherStatus = (
       ]),
     ),
     `\nSHA-256 of root.json, for --trust-root: ${root}`,
-    ...(draft === null ? [] : ['', formatWaitingDraft(draft)]),
+    ...(draft === null ? [] : ['', formatMissingSignatures(draft)]),
     ...warnings.map(formatWarning),
   ].join('\n')
 
 function readPublisherOptions(directory: string, given: ParsedArguments): PublisherOptions {
-  const passphrase = readSecretLineOption(given, 'passphrase-file')
+  const passphrase = readOneLineSecretFileOption(given, 'passphrase-file')
   const logins = readStringOption(given, 'registry-auth')
   const credentials =
     logins === undefined ? [] : [...readRegistryLogins(logins)].map(([host, one]) => ({ ...one, host }))
@@ -203,11 +203,11 @@ export async function runTrustCommand(
       await printAndFlush(`not signed, since managers decide that: ${unsigned.join(', ')}`, stdout)
     const notes = { ...(unsigned.length > 0 ? { unsigned } : {}), ...(warnings.length > 0 ? { warnings } : {}) }
     const outcome =
-      waiting === null ? `published in ${escapeAnswerStrings(`${place}/public`)}` : formatWaitingDraft(waiting)
+      waiting === null ? `published in ${escapeAnswerStrings(`${place}/public`)}` : formatMissingSignatures(waiting)
     const lines = [outcome, ...escapeAnswerStrings(warnings).map(formatWarning)]
     await printAndFlush(isJson ? toTerminalSafeJson({ draft: waiting, ...notes }) : lines.join('\n'), stdout)
     return 0
   } catch (error) {
-    throw describeSystemError(error, directory)
+    throw translateFileSystemError(error, directory)
   }
 }

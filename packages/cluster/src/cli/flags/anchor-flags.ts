@@ -9,7 +9,7 @@ import { type ParsedArguments, readStringOption } from './command.ts'
  *
  * @throws {@link ClusterError} `USAGE`
  */
-export function readAcceptedEpoch(given: ParsedArguments): number | null {
+export function readAcceptedRollbackEpoch(given: ParsedArguments): number | null {
   const accepted = readStringOption(given, 'accept-rolled-back-log')
   if (accepted === undefined) return null
   if (/^[1-9]\d{0,8}$/.test(accepted)) return Number(accepted)
@@ -21,9 +21,9 @@ export function readAcceptedEpoch(given: ParsedArguments): number | null {
  *
  * @throws {@link ClusterError} `USAGE`
  */
-export function readAnchorFlags(given: ParsedArguments): Anchoring | null {
+export function readRollbackAnchorFlags(given: ParsedArguments): Anchoring | null {
   const path = readStringOption(given, 'anchor')
-  const accepted = readAcceptedEpoch(given)
+  const accepted = readAcceptedRollbackEpoch(given)
   if (path === undefined) {
     // With etcd, `--accept-rolled-back-log` is valid without `--anchor`. In that case the parser of the etcd flags
     // reads `--accept-rolled-back-log`.

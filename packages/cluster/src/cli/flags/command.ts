@@ -28,12 +28,12 @@ export interface ParsedArguments {
  * A command that computes its output in this process, and yields the output as a stream. The command may also send
  * requests to the manager.
  */
-export interface LocallyComputedCall {
+export interface ClientSideCall {
   /** @param target - Returns the manager that the command line names. Rejects if the command line names no manager. */
   readonly parts: (target: () => Promise<string | RemoteManager>) => AsyncIterable<unknown>
 }
 
-export type AnyCall = ListCall | LocallyComputedCall | OperatorCall | StreamingCall
+export type AnyCommandCall = ListCall | ClientSideCall | OperatorCall | StreamingCall
 
 /**
  * The definition of one operator command: how to parse its arguments, which request to send to the manager, and how to
@@ -57,7 +57,7 @@ export interface OperatorCommand {
     given: ParsedArguments,
     readInput: (maxBytes: number) => Promise<Uint8Array>,
     profile: CommandProfile,
-  ) => Promise<AnyCall>
+  ) => Promise<AnyCommandCall>
   /**
    * Formats the answer, or each message of a streamed answer, for people. Before that, each string in the answer is
    * escaped so that it fits on one line. The value `json` prints the exact answer as indented JSON.

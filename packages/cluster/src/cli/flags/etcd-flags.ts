@@ -3,7 +3,7 @@ import { ClusterError } from '../../errors.ts'
 import type { EtcdLogOptions } from '../../manager/startup/etcd-log.ts'
 import { formatPrivateKey } from '../../system/private-key.ts'
 import type { CommandName } from '../profile.ts'
-import { readAcceptedEpoch } from './anchor-flags.ts'
+import { readAcceptedRollbackEpoch } from './anchor-flags.ts'
 import { type ParsedArguments, readStringOption } from './command.ts'
 import { readPemOption, readPrivateKeyOption } from './file-flags.ts'
 
@@ -31,7 +31,7 @@ export function readEtcdFlags(given: ParsedArguments, command: CommandName): Etc
     throw new ClusterError('USAGE', `--engine etcd needs --${option} FILE; see ${command} help`)
   }
   const serverName = readStringOption(given, 'etcd-name')
-  const accepted = readAcceptedEpoch(given)
+  const accepted = readAcceptedRollbackEpoch(given)
   return {
     endpoints,
     tls: {

@@ -3,7 +3,7 @@ import { type ClientIdentity, hmacAuthenticator } from '@leastwise/identity/node
 import { ClusterError } from '../../errors.ts'
 import type { ExternalCaSettings } from '../../manager/ports/root-signer.ts'
 import { type ParsedArguments, readStringOption } from './command.ts'
-import { readPemOption, readPrivateKeyOption, readSecretLineOption } from './file-flags.ts'
+import { readOneLineSecretFileOption, readPemOption, readPrivateKeyOption } from './file-flags.ts'
 
 /** The flags of `leastwise manager` that configure an external CA. */
 const EXTERNAL_CA_FLAG_NAMES = [
@@ -16,7 +16,7 @@ const EXTERNAL_CA_FLAG_NAMES = [
 ] as const
 
 /** The flag for an external CA that holds the key of the next root, instead of the key of the current root. */
-const FOR_NEXT_ROOT_FLAG = 'external-ca-for-next-root'
+const EXTERNAL_CA_FOR_NEXT_ROOT_FLAG = 'external-ca-for-next-root'
 
 const usageError = (message: string, options?: ErrorOptions): ClusterError =>
   new ClusterError('USAGE', message, options)
@@ -36,8 +36,8 @@ function parseCfsslUrlFlag(text: string, withToken: boolean): CfsslUrl {
   return url
 }
 
-function readAuthenticatorFlag(given: ParsedArguments): RequestAuthenticator | undefined {
-  const hex = readSecretLineOption(given, 'external-ca-auth-key-file')?.trim()
+function readCfsslAuthKeyFlag(given: ParsedArguments): RequestAuthenticator | undefined {
+  const hex = readOneLineSecretFileOption(given, 'external-ca-auth-key-file')?.trim()
   if (hex === undefined) return undefined
   if (!/^(?:[0-9a-fA-F]{2}){16,64}$/.test(hex))
     throw usageError('--external-ca-auth-key-file names a file with 16 to 64 bytes in hexadecimal and nothing else')
@@ -65,13 +65,13 @@ export function readExternalCaFlags(given: ParsedArguments): ExternalCaSettings 
     if (stray === undefined) return null
     throw usageError(`--${stray} goes with --external-ca https://HOST:PORT[,...]`)
   }
-  const authenticator = readAuthenticatorFlag(given)
+  const authenticator = readCfsslAuthKeyFlag(given)
   return {
     urls: text.split(',').map((url) => parseCfsslUrlFlag(url, authenticator !== undefined)),
     root: readPemOption(given, 'external-ca-root', 'root certificate') ?? undefined,
     serverRoots: readPemOption(given, 'external-ca-server-root', 'root certificate') ?? undefined,
     client: readClientIdentityFlags(given),
     authenticator,
-    forNextRoot: given.options[FOR_NEXT_ROOT_FLAG] === true,
+    forNextRoot: given.options[EXTERNAL_CA_FOR_NEXT_ROOT_FLAG] === true,
   }
 }

@@ -26,7 +26,7 @@ function readSecretOptionFile(given: ParsedArguments, option: string): Uint8Arra
  *
  * @throws ClusterError `USAGE` if the file cannot be read, is too large, or is readable by every user of the machine.
  */
-export function readSecretLineOption(given: ParsedArguments, option: string): string | null {
+export function readOneLineSecretFileOption(given: ParsedArguments, option: string): string | null {
   const path = readStringOption(given, option)
   return path === undefined ? null : readSecretLine(path, describeOptionFile(option), given.warnOfOpenFile)
 }

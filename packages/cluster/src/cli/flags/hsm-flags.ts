@@ -1,7 +1,7 @@
 import { ClusterError } from '../../errors.ts'
 import type { HsmSettings } from '../../manager/ca/root/hsm-signer.ts'
 import { type ParsedArguments, readStringOption } from './command.ts'
-import { readSecretLineOption } from './file-flags.ts'
+import { readOneLineSecretFileOption } from './file-flags.ts'
 
 /** The flags of `leastwise manager` that configure a hardware security module (HSM). */
 const HSM_FLAG_NAMES = ['hsm-library', 'hsm-token', 'hsm-key', 'hsm-pin-file'] as const
@@ -21,7 +21,7 @@ export function readHsmFlags(given: ParsedArguments): HsmSettings | null {
   }
   const [library, token, key] = [need('hsm-library'), need('hsm-token'), need('hsm-key')]
   need('hsm-pin-file')
-  const pin = readSecretLineOption(given, 'hsm-pin-file') ?? ''
+  const pin = readOneLineSecretFileOption(given, 'hsm-pin-file') ?? ''
   if (pin === '') throw new ClusterError('USAGE', 'the file that --hsm-pin-file names holds no pin')
   return { library, token, key, pin }
 }

@@ -1,5 +1,5 @@
 import { ClusterError } from '../../errors.ts'
-import type { OwnCa } from '../../manager/ca/root/new-root.ts'
+import type { SuppliedCa } from '../../manager/ca/root/new-root.ts'
 import type { ParsedArguments } from './command.ts'
 import { readPemOption, readPrivateKeyOption } from './file-flags.ts'
 
@@ -8,7 +8,7 @@ import { readPemOption, readPrivateKeyOption } from './file-flags.ts'
  *
  * @throws ClusterError `USAGE`.
  */
-export function readOwnCaFlags(given: ParsedArguments): OwnCa | null {
+export function readSuppliedCaFlags(given: ParsedArguments): SuppliedCa | null {
   const certificates = readPemOption(given, 'ca-cert', 'certificate')
   const privateKey = readPrivateKeyOption(given, 'ca-key')
   if (certificates === null && privateKey === null) return null

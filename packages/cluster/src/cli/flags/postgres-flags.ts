@@ -2,7 +2,7 @@ import { ClusterError } from '../../errors.ts'
 import { postgresLog } from '../../manager/startup/replicas/postgres-log.ts'
 import type { ReplicaLog } from '../../manager/startup/replicas/replica-log.ts'
 import { readSecretLine } from '../../system/read-file.ts'
-import { readAcceptedEpoch } from './anchor-flags.ts'
+import { readAcceptedRollbackEpoch } from './anchor-flags.ts'
 import type { ParsedArguments } from './command.ts'
 
 /**
@@ -32,7 +32,7 @@ export function readPostgresFlags(given: ParsedArguments): {
 } {
   const other = FLAGS_CONFLICTING_WITH_POSTGRES.find((flag) => given.options[flag] !== undefined)
   if (other !== undefined) throw new ClusterError('USAGE', `--postgres does not go with --${other}; give one of them`)
-  const acceptRollback = readAcceptedEpoch(given)
+  const acceptRollback = readAcceptedRollbackEpoch(given)
   const connectionString = readCredentialFromEnvironment('LEASTWISE_POSTGRES_URL', given)
   return {
     log: postgresLog({ connectionString, ...(acceptRollback === null ? {} : { acceptRollback }) }),

@@ -12,15 +12,15 @@ const SECRET_SOURCE_FLAG = 'secret-source'
 
 const SERVER_ROOTS_FILE_DESCRIPTION = 'the file of server-roots'
 
-type SourceFlagParts = Readonly<Partial<Record<string, string>>>
+type SourceFlagFields = Readonly<Partial<Record<string, string>>>
 
 const usageError = (message: string): ClusterError => new ClusterError('USAGE', message)
 
 /** Each kind of secret source, with its required and optional settings besides `name`. */
-const SOURCE_KINDS: readonly {
+const SECRET_SOURCE_KINDS: readonly {
   readonly needs: readonly string[]
   readonly takes: readonly string[]
-  readonly open: (parts: SourceFlagParts) => SecretSource
+  readonly open: (parts: SourceFlagFields) => SecretSource
 }[] = [
   { needs: ['directory'], takes: [], open: ({ directory = '' }) => directorySource(directory) },
   {
@@ -50,7 +50,7 @@ const SOURCE_KINDS: readonly {
   },
 ]
 
-function parseSourceFlagParts(text: string): SourceFlagParts {
+function parseSourceFlagFields(text: string): SourceFlagFields {
   const parts = text.split(',').map((part) => /^([a-z-]+)=(.+)$/.exec(part)?.slice(1) as [string, string] | undefined)
   const names = parts.map((part) => part?.[0])
   if (names.includes(undefined) || new Set(names).size < names.length)
@@ -58,10 +58,10 @@ function parseSourceFlagParts(text: string): SourceFlagParts {
   return Object.fromEntries(parts.flatMap((part) => (part === undefined ? [] : [part])))
 }
 
-function parseSourceFlag(text: string): readonly [name: string, source: SecretSource] {
-  const { name, ...parts } = parseSourceFlagParts(text)
+function parseSecretSourceFlag(text: string): readonly [name: string, source: SecretSource] {
+  const { name, ...parts } = parseSourceFlagFields(text)
   const given = Object.keys(parts)
-  const kind = SOURCE_KINDS.find(
+  const kind = SECRET_SOURCE_KINDS.find(
     ({ needs, takes }) =>
       needs.every((part) => given.includes(part)) && given.every((part) => [...needs, ...takes].includes(part)),
   )
@@ -77,9 +77,9 @@ function parseSourceFlag(text: string): readonly [name: string, source: SecretSo
  *
  * @throws ClusterError `USAGE`, or `ADDRESS_INVALID`.
  */
-export function readSourceFlags(given: ParsedArguments): SourcesByName {
+export function readSecretSourceFlags(given: ParsedArguments): SourcesByName {
   try {
-    const sources = readListOption(given, SECRET_SOURCE_FLAG).map(parseSourceFlag)
+    const sources = readListOption(given, SECRET_SOURCE_FLAG).map(parseSecretSourceFlag)
     if (new Set(sources.map(([name]) => name)).size < sources.length)
       throw usageError('two sources have the same name; give each a name of its own')
     const byName = Object.fromEntries(sources)

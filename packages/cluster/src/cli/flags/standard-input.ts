@@ -11,7 +11,7 @@ const WAITING_NOTICE_DELAY_MS = 2_000
  *
  * @returns the timer, if the message is delayed.
  */
-function printWaitingNotice(): NodeJS.Timeout | undefined {
+function printStdinWaitingNotice(): NodeJS.Timeout | undefined {
   if (!process.stdin.isTTY)
     return setTimeout(() => {
       process.stderr.write('Waiting for the end of standard input. Close it, or give none with: < /dev/null\n')
@@ -25,7 +25,7 @@ export async function readStandardInput(
   maxBytes: number,
   from: AsyncIterable<Uint8Array> = process.stdin,
 ): Promise<Uint8Array> {
-  const timer = from === process.stdin ? printWaitingNotice() : undefined
+  const timer = from === process.stdin ? printStdinWaitingNotice() : undefined
   const chunks: Uint8Array[] = []
   let size = 0
   try {

@@ -4,7 +4,7 @@ import { parseAddress } from '../../system/address.ts'
 import { type ParsedArguments, readStringOption } from './command.ts'
 
 /** The options that select the manager to which a command is sent. */
-export const targetOptions = {
+export const targetManagerOptions = {
   data: { type: 'string' },
   manager: { type: 'string' },
   identity: { type: 'string' },
@@ -27,13 +27,16 @@ export async function readTargetManager(given: ParsedArguments): Promise<string 
     const address = parseAddress(manager)
     // These modules load lazily. Most commands go to a local manager, and loading the modules would take longer than
     // such a command.
-    const [{ openIdentity }, { readTrustFlags }] = await Promise.all([
+    const [{ openOperatorIdentity }, { readTrustFlags }] = await Promise.all([
       import('../../operator/signed-identity.ts'),
       import('./trust-flags.ts'),
     ])
     const over = new AbortController()
     try {
-      return { address, identity: await openIdentity(identity, readTrustFlags(given, over.signal), over.signal) }
+      return {
+        address,
+        identity: await openOperatorIdentity(identity, readTrustFlags(given, over.signal), over.signal),
+      }
     } finally {
       // Stops the periodic refresh of the signed metadata, because a command runs only for a short time.
       over.abort()

@@ -9,7 +9,7 @@ import { type ParsedArguments, readStringOption } from './command.ts'
 const MAX_TOKEN_FILE_BYTES = 64 * 1024
 
 /** Returns the option `join` from `--rule`, `--cluster` and `--jwt-file`. */
-export function readRuleJoinFlags(given: ParsedArguments): Pick<NodeOptions, 'join'> {
+export function readJoinRuleFlags(given: ParsedArguments): Pick<NodeOptions, 'join'> {
   const [rule, cluster, jwtFile] = ['rule', 'cluster', 'jwt-file'].map((flag) => readStringOption(given, flag))
   if ((rule ?? cluster ?? jwtFile) === undefined) return {}
   if (rule === undefined || cluster === undefined || jwtFile === undefined || jwtFile === '')

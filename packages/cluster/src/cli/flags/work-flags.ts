@@ -1,6 +1,6 @@
 import { basename } from 'node:path'
 import type { TemplateSource } from '../../contract/field-kinds.ts'
-import type { TaskWorkRequest } from '../../contract/operations/tasks.ts'
+import type { TaskDefinitionRequest } from '../../contract/operations/tasks.ts'
 import type { TaskIdentity } from '../../contract/tasks/task-identity.ts'
 import { ClusterError } from '../../errors.ts'
 import { parseDuration } from '../../system/duration.ts'
@@ -42,7 +42,7 @@ function parseSpecFlag(text: string): unknown {
 }
 
 /** Parses the flags for a task's identity. Returns null if none of these flags is given. */
-function readIdentityFlags(given: ParsedArguments): TaskIdentity | null {
+function readTaskIdentityFlags(given: ParsedArguments): TaskIdentity | null {
   const [certificate, lifetime, uid] = ['certificate', 'identity-lifetime', 'identity-uid'].map((flag) => {
     const [value, ...more] = readListOption(given, flag)
     if (more.length > 0) throw new ClusterError('USAGE', `--${flag} is given twice; give it once`)
@@ -60,18 +60,18 @@ function readIdentityFlags(given: ParsedArguments): TaskIdentity | null {
 }
 
 /**
- * Completes the fields that were read from the flags of `TASK_WORK_FIELDS`. Adds the command after `--`, the spec, the
- * identity and the templates. Also expands the short form of secrets.
+ * Completes the fields that were read from the flags of `TASK_DEFINITION_FIELDS`. Adds the command after `--`, the
+ * spec, the identity and the templates. Also expands the short form of secrets.
  *
  * @throws ClusterError `USAGE`
  */
-export async function completeWorkFromFlags<Input extends TaskWorkRequest>(
+export async function completeTaskInputFromFlags<Input extends TaskDefinitionRequest>(
   input: Input,
   given: ParsedArguments,
-): Promise<Input & Required<Pick<TaskWorkRequest, 'command' | 'secrets' | 'templates'>>> {
+): Promise<Input & Required<Pick<TaskDefinitionRequest, 'command' | 'secrets' | 'templates'>>> {
   const spec = readStringOption(given, 'spec')
   const templates = await Promise.all(readListOption(given, 'template').map(readTemplateFlag))
-  const identity = readIdentityFlags(given)
+  const identity = readTaskIdentityFlags(given)
   return {
     ...input,
     ...(identity === null ? {} : { identity }),
@@ -82,9 +82,9 @@ export async function completeWorkFromFlags<Input extends TaskWorkRequest>(
   }
 }
 
-/** Like {@link completeWorkFromFlags}, but throws if the flags do not specify anything to run. */
-export const readRequiredWorkFromFlags: typeof completeWorkFromFlags = async (input, given) => {
+/** Like {@link completeTaskInputFromFlags}, but throws if the flags do not specify anything to run. */
+export const completeRunnableTaskInput: typeof completeTaskInputFromFlags = async (input, given) => {
   if (given.rest.length === 0 && (input.handler ?? input.image ?? readStringOption(given, 'spec')) === undefined)
     throw new ClusterError('USAGE', 'the command is missing; put it after --')
-  return await completeWorkFromFlags(input, given)
+  return await completeTaskInputFromFlags(input, given)
 }

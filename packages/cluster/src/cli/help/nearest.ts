@@ -18,7 +18,7 @@ const MAX_EDIT_DISTANCE = 2
  *
  * @param given - Returns the typed words to compare with this name.
  */
-export function findNearestName(names: readonly string[], given: (name: string) => string): string | null {
+export function findMostSimilarName(names: readonly string[], given: (name: string) => string): string | null {
   const near = names
     .map((name) => ({ name, wrong: editDistance(given(name).toLowerCase(), name) }))
     .filter(({ name, wrong }) => wrong <= MAX_EDIT_DISTANCE && wrong < name.length / 2)

@@ -5,7 +5,7 @@ const quoteForShell = (path: string): string =>
   /^[\w@%+=:,./-]+$/.test(path) ? path : `'${escapeToOneLine(path).replaceAll("'", String.raw`'\''`)}'`
 
 /** Returns the hint that is printed after a cluster was founded. */
-export const hintAfterFounding = (data: string): string => `
+export const formatNewClusterHint = (data: string): string => `
 The cluster is new. In another terminal:
   export LEASTWISE_DATA=${quoteForShell(data)}
   leastwise token create worker       let a machine join
@@ -13,7 +13,7 @@ The cluster is new. In another terminal:
 `
 
 /** Returns the hint that is printed while a manager waits for its unlock key. */
-export const hintWhileLocked = (data: string): string => `
+export const formatLockedManagerHint = (data: string): string => `
 The manager waits for its unlock key:
   leastwise unlock --data ${quoteForShell(data)} < FILE-WITH-THE-KEY
 `
@@ -22,7 +22,7 @@ export const RESTORED_TASK_KEYS_HINT =
   'The keys for tasks are those of the backup: if they were replaced after it, run leastwise oidc rotate --all.'
 
 /** Returns the hint that is printed after a manager was restored from a backup. */
-export const hintAfterRestoring = (data: string): string => `
+export const formatRestoredManagerHint = (data: string): string => `
 Start it with the options that it had, and unlock it with the same key:
   leastwise manager --data ${quoteForShell(data)} --listen HOST:PORT
 Nodes that were removed after the backup are members again: remove them anew.

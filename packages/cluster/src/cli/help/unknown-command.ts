@@ -1,7 +1,7 @@
 import { ClusterError } from '../../errors.ts'
 import { operatorCommands } from '../commands/commands.ts'
 import type { CommandProfile } from '../profile.ts'
-import { findNearestName } from './nearest.ts'
+import { findMostSimilarName } from './nearest.ts'
 import { processCommandHelp } from './processes.ts'
 
 /**
@@ -19,7 +19,7 @@ export function unknownCommandError(profile: CommandProfile, words: readonly str
   const isGroup = names.some((name) => name.startsWith(`${group} `))
   if (isGroup && second === '')
     return new ClusterError('USAGE', `the command ${group} needs a second word; ${see} ${group}`)
-  const near = findNearestName(names, (name) => words.slice(0, name.split(' ').length).join(' '))
+  const near = findMostSimilarName(names, (name) => words.slice(0, name.split(' ').length).join(' '))
   const shown = near?.split(' ').length ?? (isGroup ? 2 : 1)
   const which = words.slice(0, shown)
   return new ClusterError(

@@ -5,7 +5,7 @@ export const describeUnreachableLog = (why: string): string =>
   `The log cannot be reached (${why}): tasks go on, and nothing can be changed. Check etcd or PostgreSQL, and the network.`
 
 /** Describes a health condition in one line: what is affected, the effect, and the remedy. */
-export function describeCondition(condition: Condition, { instant }: Pick<OutputStyle, 'instant'>): string {
+export function describeHealthCondition(condition: Condition, { instant }: Pick<OutputStyle, 'instant'>): string {
   const { kind, secret = '-', version = '-', taskId = '-', nodeId = '-', zone, code, reason } = condition
   const why = [code, reason].filter((part) => part !== undefined && part !== '').join(': ') || '-'
   const since = instant(condition.since)

@@ -8,7 +8,7 @@ const MIN_ZONE_COLUMN_WIDTH = 10
 const COLUMN_GAP = 2
 
 const formatNodeId = ({ id, thisManager }: NodeAnswer): string => (thisManager ? `${id} *` : id)
-const formatState = ({ state, drained }: NodeAnswer): string => (drained === true ? `${state},drained` : state)
+const formatNodeState = ({ state, drained }: NodeAnswer): string => (drained === true ? `${state},drained` : state)
 const maxCellWidth = (cells: readonly string[]): number =>
   cells.reduce((width, { length }) => Math.max(width, length), 0)
 const formatLastHeard = ({ state, heardAt }: NodeAnswer, { instant }: OutputStyle): string =>
@@ -31,7 +31,7 @@ const formatNodesForScripts = (nodes: readonly NodeAnswer[], style: OutputStyle)
 export function formatNodes(nodes: readonly NodeAnswer[], style: OutputStyle): string {
   if (style.isForScripts) return formatNodesForScripts(nodes, style)
   const column = (heading: string, cellOf: (node: NodeAnswer) => string): string[] => [heading, ...nodes.map(cellOf)]
-  const start = [column('ID', formatNodeId), column('ROLE', ({ role }) => role), column('STATE', formatState)]
+  const start = [column('ID', formatNodeId), column('ROLE', ({ role }) => role), column('STATE', formatNodeState)]
   const heard = column('LAST HEARD', (node) => formatLastHeard(node, style))
   const zones = column('ZONE', ({ zone }) => zone ?? '-')
   const hosts = column('HOST', ({ host }) => formatHostName(host, LINE_WIDTH))
@@ -60,7 +60,7 @@ export function formatNodes(nodes: readonly NodeAnswer[], style: OutputStyle): s
   )
 }
 
-function formatAbilities({ runs }: NodeDetails): string {
+function formatWhatNodeCanRun({ runs }: NodeDetails): string {
   if (runs === undefined) return '-'
   const functions = runs.handlers.map((name) => (name === '' ? 'a function without a name' : `function ${name}`))
   const all = [...(runs.programs ? ['programs'] : []), ...(runs.containers ? ['containers'] : []), ...functions]
@@ -72,7 +72,7 @@ export const formatNodeDetails = (node: NodeDetails, style: OutputStyle): string
   formatFieldList([
     ['ID', formatNodeId(node)],
     ['ROLE', node.role],
-    ['STATE', formatState(node)],
+    ['STATE', formatNodeState(node)],
     ['ZONE', node.zone ?? '-'],
     ['HOST', formatHostName(node.host, Infinity)],
     ['HEARD', formatLastHeard(node, style)],
@@ -82,5 +82,5 @@ export const formatNodeDetails = (node: NodeDetails, style: OutputStyle): string
       'TASKS',
       `${node.activeTasks}${node.runs?.maxTasks === undefined ? '' : `, at most ${node.runs.maxTasks} at once`}`,
     ],
-    ['RUNS', formatAbilities(node)],
+    ['RUNS', formatWhatNodeCanRun(node)],
   ])

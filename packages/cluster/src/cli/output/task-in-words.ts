@@ -68,7 +68,7 @@ export const formatCommandOrSpec = ({
 }: Pick<TaskAnswer, 'command' | 'handler' | 'image' | 'spec'>): string =>
   [image ?? handler ?? [], spec === undefined ? command : JSON.stringify(spec)].flat().join(' ')
 
-export const formatIdentity = (identity: TaskIdentity): string =>
+export const formatTaskIdentity = (identity: TaskIdentity): string =>
   listIdentityFiles(identity)
     .map(({ name, audience }) => `${audience === null ? 'certificate' : `JWT for ${audience}`} as ${name}`)
     .join(', ')

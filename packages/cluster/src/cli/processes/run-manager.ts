@@ -2,32 +2,32 @@ import { dangerouslyExposeManagerToTheInternet } from '@leastwise/identity/node'
 import { ClusterError } from '../../errors.ts'
 import { ROOT_KEY_FILE_FLAG } from '../../manager/ca/root/root-key-file.ts'
 import { fileRoot, hsmRoot, type RootPlace } from '../../manager/ca/root/root-place.ts'
-import { connectOrThrowUsage } from '../../manager/log/etcd/etcd-client.ts'
+import { connectOrThrowUsageError } from '../../manager/log/etcd/etcd-client.ts'
 import { etcdLog } from '../../manager/startup/etcd-log.ts'
 import { hasClusterState } from '../../manager/startup/found.ts'
 import { type ManagerSettings, resolveManagerOptions } from '../../manager/startup/manager-settings.ts'
 import { startManager } from '../../manager/startup/start-manager.ts'
 import { parseHostAndPort } from '../../system/address.ts'
-import { readAnchorFlags } from '../flags/anchor-flags.ts'
+import { readRollbackAnchorFlags } from '../flags/anchor-flags.ts'
 import { describeUsageProblem, type ParsedArguments, readListOption, readStringOption } from '../flags/command.ts'
 import { readEtcdFlags } from '../flags/etcd-flags.ts'
 import { readExternalCaFlags } from '../flags/external-ca-flags.ts'
 import { readOptionsFromFlags, toParserOptions } from '../flags/flag-table.ts'
 import { readHsmFlags } from '../flags/hsm-flags.ts'
 import { readIssueFromFlag, readTrustDomainFlag } from '../flags/issuing-flags.ts'
-import { readOwnCaFlags } from '../flags/own-ca-flags.ts'
+import { readSuppliedCaFlags } from '../flags/own-ca-flags.ts'
 import { readPostgresFlags } from '../flags/postgres-flags.ts'
 import { managerFlags } from '../flags/process-flags.ts'
-import { readSourceFlags } from '../flags/source-flags.ts'
+import { readSecretSourceFlags } from '../flags/source-flags.ts'
 import { readJoinToken } from '../flags/token-flags.ts'
-import { hintAfterFounding, hintWhileLocked } from '../help/next-steps.ts'
+import { formatLockedManagerHint, formatNewClusterHint } from '../help/next-steps.ts'
 import { createEventPrinter } from '../output/announce.ts'
 import type { CommandName, CommandProfile } from '../profile.ts'
 
 export const managerOptions = toParserOptions(managerFlags)
 
 /** Reads from the flags where the root key is stored. Null means that the key is in the managers' log. */
-function readRootPlaceFlags(given: ParsedArguments): RootPlace | null {
+function readRootKeyLocationFlags(given: ParsedArguments): RootPlace | null {
   const externalCa = readExternalCaFlags(given)
   const hsm = readHsmFlags(given)
   const file = readStringOption(given, ROOT_KEY_FILE_FLAG) ?? null
@@ -55,11 +55,11 @@ function readManagerSettings(given: ParsedArguments, command: CommandName): Mana
   for (const address of [listen, ...readListOption(given, 'operator-listen')]) parseHostAndPort(address)
   const etcd = readEtcdFlags(given, command)
   const replica = given.options['postgres'] === true ? readPostgresFlags(given) : null
-  const anchoring = replica === null ? readAnchorFlags(given) : null
+  const anchoring = replica === null ? readRollbackAnchorFlags(given) : null
   const issueFrom = readIssueFromFlag(given)
   const trustDomain = readTrustDomainFlag(given)
-  const root = readRootPlaceFlags(given)
-  const sources = readSourceFlags(given)
+  const root = readRootKeyLocationFlags(given)
+  const sources = readSecretSourceFlags(given)
   if (issueFrom === 'intermediate' && root?.kind === 'external-ca')
     throw new ClusterError(
       'USAGE',
@@ -74,14 +74,14 @@ function readManagerSettings(given: ParsedArguments, command: CommandName): Mana
     (given.options['token'] ?? given.options['token-file']) !== undefined
   )
     throw new ClusterError('USAGE', '--join is missing; give the address of a manager, or leave the join token out')
-  const ownCa = readOwnCaFlags(given)
+  const ownCa = readSuppliedCaFlags(given)
   const isElsewhere = root !== null && !(root.kind === 'external-ca' && root.settings.forNextRoot === true)
   if (ownCa !== null && (isElsewhere || hasClusterState(directory) || join !== undefined))
     throw new ClusterError(
       'USAGE',
       '--ca-cert and --ca-key are for a new cluster that keeps its key in the log; for this one, give them to root rotate',
     )
-  const log = etcd === null ? anchoring : connectOrThrowUsage(() => etcdLog(etcd))
+  const log = etcd === null ? anchoring : connectOrThrowUsageError(() => etcdLog(etcd))
   const [first, ...others] = join?.split(',') ?? []
   const isExposed = given.options['dangerously-expose-manager-to-the-internet'] === true
   const settings = resolveManagerOptions({
@@ -135,8 +135,8 @@ export async function runManager(given: ParsedArguments, profile: CommandProfile
     throw error
   })
   if (manager !== null && profile.givesHints && given.options['json'] !== true) {
-    if (manager.serving() === null) process.stdout.write(hintWhileLocked(directory))
-    else if (isNew && settings.join === null) process.stdout.write(hintAfterFounding(directory))
+    if (manager.serving() === null) process.stdout.write(formatLockedManagerHint(directory))
+    else if (isNew && settings.join === null) process.stdout.write(formatNewClusterHint(directory))
   }
   const failure = (await manager?.ended) ?? null
   if (failure !== null) throw failure

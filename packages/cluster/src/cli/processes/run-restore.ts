@@ -9,7 +9,7 @@ import { readPostgresFlags } from '../flags/postgres-flags.ts'
 import { restoreFlags } from '../flags/process-flags.ts'
 import { readStandardInput } from '../flags/standard-input.ts'
 import { readUnlockKey } from '../flags/unlock-key.ts'
-import { hintAfterRestoring, RESTORED_TASK_KEYS_HINT } from '../help/next-steps.ts'
+import { formatRestoredManagerHint, RESTORED_TASK_KEYS_HINT } from '../help/next-steps.ts'
 import type { CommandProfile } from '../profile.ts'
 
 export const restoreOptions = toParserOptions(restoreFlags)
@@ -65,7 +65,7 @@ export async function runRestore(given: ParsedArguments, { command, givesHints }
     ...(digest === undefined ? {} : { digest }),
     ...(etcd === null ? {} : { log: etcdLog(etcd) }),
   })
-  const next = givesHints ? `\n${hintAfterRestoring(data)}` : ''
+  const next = givesHints ? `\n${formatRestoredManagerHint(data)}` : ''
   await printAndFlush(
     given.options['json'] === true ? toTerminalSafeJson(restored) : `${formatRestoredManager(restored)}${next}`,
   )

@@ -8,7 +8,7 @@ import { describeUsageProblem, type ParsedArguments, readStringOption } from '..
 import { readOptionsFromFlags, toParserOptions } from '../flags/flag-table.ts'
 import { workerFlags } from '../flags/process-flags.ts'
 import { readSharedDirectories } from '../flags/shared-directories.ts'
-import { readJoinToken, readRuleJoinFlags } from '../flags/token-flags.ts'
+import { readJoinRuleFlags, readJoinToken } from '../flags/token-flags.ts'
 import { readTrustFlags } from '../flags/trust-flags.ts'
 import { createEventPrinter } from '../output/announce.ts'
 import type { CommandProfile } from '../profile.ts'
@@ -41,7 +41,7 @@ export async function runWorker(given: ParsedArguments, profile: CommandProfile)
   process.on('SIGTERM', halt)
   process.on('SIGINT', halt)
   const leaves = (): boolean => given.options['leave-on-stop'] === true && stop.signal.aborted
-  const byRule = readRuleJoinFlags(given)
+  const byRule = readJoinRuleFlags(given)
   const end = await runNode({
     ...resolveNodeOptions({
       ...readOptionsFromFlags(workerFlags, given),

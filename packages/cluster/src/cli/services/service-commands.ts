@@ -12,8 +12,8 @@ import {
 import { ClusterError } from '../../errors.ts'
 import { buildRequest, defineCommand } from '../commands/define-command.ts'
 import type { OperatorCommand } from '../flags/command.ts'
-import { completeWorkFromFlags, readRequiredWorkFromFlags } from '../flags/work-flags.ts'
-import { formatServiceDetails, formatServices, formatWaitingNotice } from './service-table.ts'
+import { completeRunnableTaskInput, completeTaskInputFromFlags } from '../flags/work-flags.ts'
+import { formatServiceDetails, formatServices, formatServiceWaitingNotice } from './service-table.ts'
 
 const SERVICE_OPTIONS_USAGE =
   '[--replicas N] [--zone ZONE|--node NODE] [--secret source=NAME[,target=FILE] ...] [OPTION ...] [--image NAME|--handler NAME] [-- COMMAND [ARG ...]]'
@@ -34,11 +34,11 @@ export const serviceCommands: readonly OperatorCommand[] = [
       if (given.options['name'] === undefined) throw new ClusterError('USAGE', '--name is missing; name the service')
       return buildRequest(
         given.options['replace'] === true ? applyService : createService,
-        await readRequiredWorkFromFlags(input, given),
+        await completeRunnableTaskInput(input, given),
       )
     },
     show: formatServiceName,
-    notice: formatWaitingNotice,
+    notice: formatServiceWaitingNotice,
   }),
   defineCommand(listServices, {
     name: 'service ls',
@@ -68,9 +68,9 @@ export const serviceCommands: readonly OperatorCommand[] = [
     summary:
       'change what is given, and replace the copies one by one; --secret, --env, --template and --jwt replace all of their kind',
     takesRest: true,
-    ask: async (input, { given }) => buildRequest(updateService, await completeWorkFromFlags(input, given)),
+    ask: async (input, { given }) => buildRequest(updateService, await completeTaskInputFromFlags(input, given)),
     show: formatServiceName,
-    notice: formatWaitingNotice,
+    notice: formatServiceWaitingNotice,
   }),
   {
     ...defineCommand(updateService, {
@@ -84,7 +84,7 @@ export const serviceCommands: readonly OperatorCommand[] = [
         return buildRequest(updateService, { name, replicas: Number(replicas) })
       },
       show: formatServiceName,
-      notice: formatWaitingNotice,
+      notice: formatServiceWaitingNotice,
     }),
     options: {},
     help: [],

@@ -2,13 +2,13 @@ import type { ServiceAnswer, ServiceDetails } from '../../contract/answers/servi
 import { formatDuration } from '../../system/duration.ts'
 import type { OutputStyle } from '../flags/command.ts'
 import { formatFieldList, truncateEnd } from '../output/table.ts'
-import { formatCommandOrSpec, formatIdentity } from '../output/task-in-words.ts'
+import { formatCommandOrSpec, formatTaskIdentity } from '../output/task-in-words.ts'
 import { formatTasks } from '../output/task-table.ts'
 
-const formatRunningReplicaCount = ({ running, replicas }: ServiceAnswer): string => `${running}/${replicas}`
+const formatRunningCopyCount = ({ running, replicas }: ServiceAnswer): string => `${running}/${replicas}`
 
 /** Returns a notice with the reason why a service is in the state `waiting`. Returns null for any other state. */
-export const formatWaitingNotice = ({ state, reason = '' }: ServiceAnswer): string | null =>
+export const formatServiceWaitingNotice = ({ state, reason = '' }: ServiceAnswer): string | null =>
   state === 'waiting' ? `the service waits: ${reason}` : null
 
 /** Formats the answer of `service ls`. Long values are truncated, and `service inspect` shows them in full. */
@@ -16,7 +16,7 @@ export const formatServices = (services: readonly ServiceAnswer[], { list }: Out
   list(
     ['NAME', 'COPIES', 'STATE', 'ZONE', 'SECRETS', 'WORK', 'REASON'],
     services.map((service) => [
-      ...[service.name, formatRunningReplicaCount(service), service.state, service.zone ?? '-'],
+      ...[service.name, formatRunningCopyCount(service), service.state, service.zone ?? '-'],
       truncateEnd(service.secrets.map(({ name }) => name).join(',') || '-', 24),
       ...[truncateEnd(formatCommandOrSpec(service), 32), truncateEnd(service.reason ?? '-', 120)],
     ]),
@@ -29,7 +29,7 @@ export function formatServiceDetails(service: ServiceDetails, style: OutputStyle
   const optional = (name: string, value: string | undefined) => (value === undefined ? [] : [[name, value] as const])
   const fields = formatFieldList([
     ['NAME', service.name],
-    ['COPIES', formatRunningReplicaCount(service)],
+    ['COPIES', formatRunningCopyCount(service)],
     ['STATE', service.state],
     ...optional('REASON', reason),
     nodeId === undefined ? ['ZONE', service.zone ?? '-'] : ['NODE', nodeId],
@@ -37,7 +37,7 @@ export function formatServiceDetails(service: ServiceDetails, style: OutputStyle
     ['SECRETS', secrets.map(({ name, target }) => (name === target ? name : `${name} as ${target}`)).join(',') || '-'],
     ...optional('FILES', templates?.join(',')),
     ...optional('ENV', env?.join(',')),
-    ...optional('IDENTITY', service.identity && formatIdentity(service.identity)),
+    ...optional('IDENTITY', service.identity && formatTaskIdentity(service.identity)),
     ...optional('GRACE', stopGraceMs === undefined ? undefined : formatDuration(stopGraceMs)),
     ...optional('RESTART', service.restartOnSecretChange ? 'when a secret changes' : undefined),
     ['LOST', `after ${formatDuration(service.lostAfterMs)}`],

@@ -2,17 +2,17 @@ import type { WorkToSign } from '@leastwise/trust/node'
 import { listOperationFields } from '../../contract/operation.ts'
 import { runTask, type TaskRequest } from '../../contract/operations/tasks.ts'
 import { ClusterError } from '../../errors.ts'
-import { parseSourcedReference } from '../../manager/secrets/sources/sourced-reference.ts'
+import { parseExternalSecretReference } from '../../manager/secrets/sources/sourced-reference.ts'
 import { parseTask } from '../../manager/tasks/new-task.ts'
 import { type ParsedArguments, readListOption } from '../flags/command.ts'
 import { flagName, isRepeatableField, readFields } from '../flags/field-flags.ts'
-import { readRequiredWorkFromFlags } from '../flags/work-flags.ts'
+import { completeRunnableTaskInput } from '../flags/work-flags.ts'
 
 /**
  * The fields of a task that the manager chooses, and that a signature does not cover. Every other field must be a
  * member of `WorkToSign`. So a new field causes a compile error until it is added here or to `WorkToSign`.
  */
-const FLAGS_OUTSIDE_SIGNATURE: Readonly<Record<Exclude<keyof TaskRequest, keyof WorkToSign>, string>> = {
+const UNSIGNED_TASK_FLAGS: Readonly<Record<Exclude<keyof TaskRequest, keyof WorkToSign>, string>> = {
   nodeId: '--node',
   zone: '--zone',
   key: '--key',
@@ -39,7 +39,7 @@ const isSecretNamePattern = (secret: string): boolean => !/[=,]/.test(secret)
  */
 async function validateWorkToSign(request: TaskRequest, patterns: readonly string[]): Promise<void> {
   const { secrets = [], templates, env, ...rest } = request
-  const files = secrets.map((secret) => parseSourcedReference(secret).target)
+  const files = secrets.map((secret) => parseExternalSecretReference(secret).target)
   const permitted = [...new Set(patterns)].filter((file) => !files.includes(file) && !(file in (templates ?? {})))
   // If a secret pattern has a wildcard, the names of the secret files are unknown. Templates and variables refer to
   // those names, so they are not validated in that case.
@@ -57,18 +57,18 @@ async function validateWorkToSign(request: TaskRequest, patterns: readonly strin
 export async function readWorkToSign(given: ParsedArguments): Promise<WorkToSign> {
   const patterns = readListOption(given, 'secret').filter(isSecretNamePattern)
   const input = readFields(runTask, given, false) as TaskRequest
-  const request = await readRequiredWorkFromFlags(
+  const request = await completeRunnableTaskInput(
     { ...input, secrets: (input.secrets ?? []).filter((one) => !isSecretNamePattern(one)) },
     given,
   )
   if (request.spec !== undefined && request.handler === undefined)
     throw new ClusterError('USAGE', 'only a function with a name can be signed; add --handler NAME')
   await validateWorkToSign(request, patterns)
-  const secrets = request.secrets.map(parseSourcedReference).map(({ source, from, target, uid, gid, mode }) => {
+  const secrets = request.secrets.map(parseExternalSecretReference).map(({ source, from, target, uid, gid, mode }) => {
     const owner = { ...(uid === null ? {} : { uid }), ...(gid === null ? {} : { gid }) }
     return [target, { name: from ?? source, mode, ...owner }] as const
   })
-  const signed = Object.entries(request).filter(([name]) => !Object.hasOwn(FLAGS_OUTSIDE_SIGNATURE, name))
+  const signed = Object.entries(request).filter(([name]) => !Object.hasOwn(UNSIGNED_TASK_FLAGS, name))
   return {
     ...Object.fromEntries(signed),
     secrets: Object.fromEntries(secrets),
@@ -77,7 +77,7 @@ export async function readWorkToSign(given: ParsedArguments): Promise<WorkToSign
 }
 
 /** Returns the flags that were given, and that a signature does not cover. */
-export const listFlagsOutsideSignature = (given: ParsedArguments): readonly string[] => [
-  ...Object.values(FLAGS_OUTSIDE_SIGNATURE).filter((flag) => given.options[flagName(flag)] !== undefined),
+export const listUnsignedTaskFlags = (given: ParsedArguments): readonly string[] => [
+  ...Object.values(UNSIGNED_TASK_FLAGS).filter((flag) => given.options[flagName(flag)] !== undefined),
   ...(readListOption(given, 'secret').some((one) => /(?:^|,)version=/.test(one)) ? ['the version of a secret'] : []),
 ]

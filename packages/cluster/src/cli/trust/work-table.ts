@@ -7,7 +7,7 @@ import type { OutputStyle } from '../flags/command.ts'
  * Formats a signed task definition as the command-line flags that would sign it. Fields that have no flag are appended
  * as a shell comment.
  */
-function formatWork(name: string, { image, files = {}, may = {}, ...fields }: WorkToSign): string {
+function formatWorkAsSignFlags(name: string, { image, files = {}, may = {}, ...fields }: WorkToSign): string {
   const { secrets: patterns, ...otherKinds } = may
   const reference = typeof image === 'object' ? `${name}@sha256:${image.sha256}` : image
   const flags = formatSigningFlags({ ...fields, ...(reference === undefined ? {} : { image: reference }) }, patterns)
@@ -21,9 +21,12 @@ export const formatSignedWork = (all: readonly ListedWork[], { list, instant }: 
   list(
     ['NAME', 'ROLE', 'SIGNED', 'WORK'],
     all.map(({ name, role, signedAt, work }) =>
-      [name, role, instant(signedAt), work === null ? '# this release cannot read it' : formatWork(name, work)].map(
-        escapeToOneLine,
-      ),
+      [
+        name,
+        role,
+        instant(signedAt),
+        work === null ? '# this release cannot read it' : formatWorkAsSignFlags(name, work),
+      ].map(escapeToOneLine),
     ),
     'Nothing is signed.',
   )

@@ -9,7 +9,7 @@ export const JOIN_RULE_NAME_PATTERN = /^[a-z\d][a-z\d-]{0,39}$/
 export const joinAudienceOf = (clusterId: string): string => `leastwise:${clusterId}`
 
 /** Returns the public half of a join token, which is the digest of the cluster's root. */
-export const publicHalfOf = (token: string): string => token.split('-')[2] ?? ''
+export const rootDigestOfToken = (token: string): string => token.split('-')[2] ?? ''
 
 /**
  * Builds a join token that has the cluster's root digest, and zeros in place of the secret. A node uses this token only
@@ -17,7 +17,7 @@ export const publicHalfOf = (token: string): string => token.split('-')[2] ?? ''
  *
  * @throws TokenError `TOKEN_MALFORMED`
  */
-export function tokenOfPublicHalf(cluster: string): string {
+export function createTokenWithoutSecret(cluster: string): string {
   try {
     return parseJoinToken(`SWMTKN-1-${cluster}-${'0'.repeat(25)}`).token
   } catch {

@@ -112,7 +112,9 @@ export interface RootMethods<Where extends Place = 'here'> {
 }
 
 /** Converts the private key in the options to DER. The conversion code loads on demand. */
-async function convertKeyToDer(options: RootRotation): Promise<Parameters<NonNullable<typeof rotateRoot.validate>>[0]> {
+async function convertRootKeyOptionToDer(
+  options: RootRotation,
+): Promise<Parameters<NonNullable<typeof rotateRoot.validate>>[0]> {
   if (!hasExpectedType(options, 'an object') || !('privateKey' in options))
     return options as Omit<RootRotation, 'privateKey'>
   checkArgument('root.rotate', 'privateKey', options.privateKey, 'a string or bytes')
@@ -125,7 +127,7 @@ export const createRootCalls = <Where extends Place>({
   read,
   follow,
 }: OperationCaller<Where>): RootMethods<Where> => ({
-  rotate: async (options = {}) => await call(rotateRoot, {}, await convertKeyToDer(options)),
+  rotate: async (options = {}) => await call(rotateRoot, {}, await convertRootKeyOptionToDer(options)),
   rotated: async (options) => await readFirstPart(follow(awaitRootRotation, {}, options)),
   status: () => read(readRootStatus, {}),
   abort: async () => await call(abortRootRotation, {}),

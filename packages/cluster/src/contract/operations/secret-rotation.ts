@@ -3,28 +3,28 @@ import type { SecretRotation } from '../rotation-stage.ts'
 
 // The operations for the steps of `secrets.rotate`. `operator/rotate-secret.ts` calls these operations in order.
 
-export const followRotation: StreamOperation<{ readonly secret: string }, SecretRotation | null> = {
+export const followSecretRotation: StreamOperation<{ readonly secret: string }, SecretRotation | null> = {
   path: 'secret/rotation',
   form: 'stream',
   method: 'secrets.rotate',
   fields: { secret: { kind: 'name' } },
 }
 
-interface OfferValueInput {
+interface OfferSecretValueInput {
   readonly secret: string
   readonly value: string | Uint8Array
   /** The previously offered version, which the new value replaces. */
   readonly replaced?: number
 }
 
-export const offerValue: CallOperation<OfferValueInput, { readonly version: number }> = {
+export const offerSecretValue: CallOperation<OfferSecretValueInput, { readonly version: number }> = {
   path: 'secret/offer',
   form: 'call',
   method: 'secrets.rotate',
   fields: { secret: { kind: 'name' }, value: { kind: 'bytes' }, replaced: { kind: 'integer', optional: true } },
 }
 
-export const switchValue: CallOperation<{ readonly secret: string; readonly version: number }, NoFields> = {
+export const switchSecretValue: CallOperation<{ readonly secret: string; readonly version: number }, NoFields> = {
   path: 'secret/switch',
   form: 'call',
   method: 'secrets.rotate',

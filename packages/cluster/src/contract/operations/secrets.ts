@@ -207,7 +207,7 @@ export const rollBackSecret: CallOperation<SecretNameInput & { readonly to?: num
   },
 }
 
-export const retireVersion: CallOperation<SecretNameInput & { readonly version: number }, SecretAnswer> = {
+export const retireSecretVersion: CallOperation<SecretNameInput & { readonly version: number }, SecretAnswer> = {
   path: 'secret/retire',
   form: 'call',
   method: 'secrets.retire',
@@ -407,7 +407,7 @@ export const createSecretCalls = <Where extends Place>({
   grant: async (secret, to) => await call(grantSecret, { secret }, to),
   revoke: async (secret, from) => await call(revokeSecret, { secret }, from ?? {}),
   rollback: async (secret, options = {}) => await call(rollBackSecret, { secret }, options),
-  retire: async (secret, version) => await call(retireVersion, { secret, version }),
+  retire: async (secret, version) => await call(retireSecretVersion, { secret, version }),
   versions: (secret) => read(readSecretVersions, { secret }),
   list: (filter) => list(listSecrets, filter),
   inspect: (secret) =>

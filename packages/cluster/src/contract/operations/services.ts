@@ -12,7 +12,7 @@ import {
   type ReadOperation,
   type StreamOperation,
 } from '../operation.ts'
-import { TASK_WORK_FIELDS, type TaskWorkRequest } from './tasks.ts'
+import { TASK_DEFINITION_FIELDS, type TaskDefinitionRequest } from './tasks.ts'
 
 /**
  * A service: a task definition that the manager keeps running. Each copy (replica) of the service is a task with these
@@ -46,7 +46,7 @@ export interface NewService extends Omit<NewTask, 'key' | 'service' | 'timeoutMs
 /** A service definition, in the form that is sent in a request. */
 export interface ServiceRequest
   extends Omit<NewService, 'secrets' | 'templates'>,
-    Pick<TaskWorkRequest, 'secrets' | 'templates'> {}
+    Pick<TaskDefinitionRequest, 'secrets' | 'templates'> {}
 
 /**
  * Selects services. A service must match every given property. If a property is a list, the service must match one of
@@ -64,7 +64,7 @@ export interface ServiceFilter {
 type ServiceNameInput = Pick<NewService, 'name'>
 
 const nameField = { kind: 'name', argument: 'SERVICE' } as const satisfies OperationField
-const { timeoutMs: _, ...WORK_FIELDS } = TASK_WORK_FIELDS
+const { timeoutMs: _, ...WORK_FIELDS } = TASK_DEFINITION_FIELDS
 
 const SERVICE_FIELDS: OperationFields<Omit<ServiceRequest, 'name'>> = {
   replicas: { kind: 'integer', optional: true, flag: '--replicas N', help: 'the number of copies; 1 at first' },

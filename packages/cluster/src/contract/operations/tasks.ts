@@ -50,10 +50,10 @@ interface TaskIdInput {
 const taskIdField = { kind: 'id', wire: 'task', argument: 'TASK' } as const satisfies OperationField
 
 /** The part of a request that says what a task runs. */
-export type TaskWorkRequest = Omit<TaskRequest, 'key' | 'nodeId' | 'service' | 'zone'>
+export type TaskDefinitionRequest = Omit<TaskRequest, 'key' | 'nodeId' | 'service' | 'zone'>
 
 /** The fields and flags that describe what a task runs. */
-export const TASK_WORK_FIELDS: OperationFields<TaskWorkRequest> = {
+export const TASK_DEFINITION_FIELDS: OperationFields<TaskDefinitionRequest> = {
   // Managers of earlier releases require `command` and `secrets`.
   command: { kind: 'strings', optional: true, preset: [] },
   handler: {
@@ -129,7 +129,7 @@ const NEW_TASK_FIELDS: OperationFields<TaskRequest> = {
     flag: '--key KEY',
     help: 'makes the command safe to repeat: if a task has this key, use that task and start no other',
   },
-  ...TASK_WORK_FIELDS,
+  ...TASK_DEFINITION_FIELDS,
 }
 
 export const runTask: CallOperation<TaskRequest, TaskWithNodeState> = {
@@ -140,7 +140,7 @@ export const runTask: CallOperation<TaskRequest, TaskWithNodeState> = {
   fields: NEW_TASK_FIELDS,
 }
 
-export const runTaskToItsEnd: StreamOperation<TaskRequest, TaskLine | TaskProgress> = {
+export const runTaskToCompletion: StreamOperation<TaskRequest, TaskLine | TaskProgress> = {
   path: 'task/run-to-its-end',
   form: 'stream',
   method: { reason: '`tasks.create`, `tasks.output` and `tasks.ended` do the same' },

@@ -63,7 +63,7 @@ const AUDIENCE_PATTERN = /^(?!certificate$)[!-~]{1,512}$/
 const isWholeNumber = (value: unknown, least: number, most: number): value is number =>
   Number.isInteger(value) && Number(value) >= least && Number(value) <= most
 
-const invalidError = (problem: string): ClusterError =>
+const invalidTaskIdentityError = (problem: string): ClusterError =>
   new ClusterError('TASK_INVALID', `the identity of the task ${problem}`)
 
 /**
@@ -73,23 +73,27 @@ const invalidError = (problem: string): ClusterError =>
  * @throws ClusterError `TASK_INVALID`
  */
 export function parseTaskIdentity(given: unknown): TaskIdentity {
-  if (!hasExpectedType(given, 'an object')) throw invalidError('is not an object; give { jwt, certificate }')
+  if (!hasExpectedType(given, 'an object'))
+    throw invalidTaskIdentityError('is not an object; give { jwt, certificate }')
   const { jwt = {}, certificate, lifetimeMs, uid, ...others } = given as Readonly<Record<string, unknown>>
   if (Object.keys(others).length > 0)
-    throw invalidError('has an unknown field; its fields are jwt, certificate, lifetimeMs and uid')
+    throw invalidTaskIdentityError('has an unknown field; its fields are jwt, certificate, lifetimeMs and uid')
   if (!hasExpectedType(jwt, 'strings by names'))
-    throw invalidError("has an invalid jwt; give audiences by files, such as { 'vault.jwt': 'vault' }")
+    throw invalidTaskIdentityError("has an invalid jwt; give audiences by files, such as { 'vault.jwt': 'vault' }")
   const audiences = Object.entries(jwt as Readonly<Record<string, string>>).sort(([a], [b]) => (a < b ? -1 : 1))
-  if (audiences.length > MAX_JWTS) throw invalidError(`has more than ${MAX_JWTS} JWTs; leave some out`)
+  if (audiences.length > MAX_JWTS) throw invalidTaskIdentityError(`has more than ${MAX_JWTS} JWTs; leave some out`)
   if (!audiences.every(([, audience]) => AUDIENCE_PATTERN.test(audience)))
-    throw invalidError('has an invalid audience; give 1 to 512 ASCII characters without spaces, other than certificate')
+    throw invalidTaskIdentityError(
+      'has an invalid audience; give 1 to 512 ASCII characters without spaces, other than certificate',
+    )
   if (certificate !== undefined && typeof certificate !== 'string')
-    throw invalidError("has an invalid certificate; give the name of a file, such as 'svid.pem'")
+    throw invalidTaskIdentityError("has an invalid certificate; give the name of a file, such as 'svid.pem'")
   if (audiences.length === 0 && certificate === undefined)
-    throw invalidError('has no file; give a JWT or a certificate')
+    throw invalidTaskIdentityError('has no file; give a JWT or a certificate')
   if (lifetimeMs !== undefined && !isWholeNumber(lifetimeMs, MINUTE_MS, MAX_LIFETIME_MS))
-    throw invalidError('has an invalid lifetime; give one minute to one day')
-  if (uid !== undefined && !isWholeNumber(uid, 0, MAX_UID)) throw invalidError('has an invalid uid; give a user id')
+    throw invalidTaskIdentityError('has an invalid lifetime; give one minute to one day')
+  if (uid !== undefined && !isWholeNumber(uid, 0, MAX_UID))
+    throw invalidTaskIdentityError('has an invalid uid; give a user id')
   return {
     ...(audiences.length === 0 ? {} : { jwt: Object.fromEntries(audiences) }),
     ...(certificate === undefined ? {} : { certificate }),
@@ -120,7 +124,7 @@ export const identityInVariableError = (file: string): ClusterError =>
   )
 
 /** The content of a task's label `IDENTITY_LABEL`. */
-export interface AssignedIdentity {
+export interface AssignedTaskIdentity {
   readonly identity: TaskIdentity
   /**
    * The id of the current signing keys; empty if there are no keys yet. When the id changes, the manager sends the task
@@ -130,7 +134,7 @@ export interface AssignedIdentity {
 }
 
 /** @throws ClusterError `TASK_INVALID` */
-export function parseAssignedIdentity(label: string): AssignedIdentity {
+export function parseAssignedIdentity(label: string): AssignedTaskIdentity {
   let parsed: unknown = null
   try {
     parsed = JSON.parse(label)

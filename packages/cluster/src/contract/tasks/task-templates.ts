@@ -37,7 +37,7 @@ const isTemplateFormat = (text: unknown): text is TemplateFormat => TEMPLATE_FOR
  * Whether only a shell loads the file in this command, as in `. "$LEASTWISE_SECRETS_DIR/shop.env"`. A file of the same
  * name in another directory does not count.
  */
-function isSourcedOnlyByShell(command: readonly string[], file: string): boolean {
+function isFileLoadedOnlyByShell(command: readonly string[], file: string): boolean {
   const script = command
     .join('\n')
     .replace(/["']/g, '')
@@ -58,7 +58,7 @@ function isSourcedOnlyByShell(command: readonly string[], file: string): boolean
 export function detectTemplateFormat(file: string, command: readonly string[]): TemplateFormat | undefined {
   const format = FORMAT_BY_EXTENSION.get(file.split('.').at(-1)?.toLowerCase() ?? '')
   if (format !== undefined || !ENV_FILE_PATTERN.test(file)) return format
-  return isSourcedOnlyByShell(command, file) ? 'shell' : 'env'
+  return isFileLoadedOnlyByShell(command, file) ? 'shell' : 'env'
 }
 
 /** Parses a template. An error message includes the template's name. */

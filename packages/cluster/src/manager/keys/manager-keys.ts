@@ -90,7 +90,7 @@ export interface ManagerKeysOptions {
 const UNLOCKED_WRAPPER_ID = 'clear'
 // The name prefix of the key file entries that this module encrypts. The key file authenticates its extra entries, but
 // does not encrypt them.
-const SEALED_PREFIX = 'sealed-'
+const SEALED_ENTRY_PREFIX = 'sealed-'
 
 /**
  * Unwraps the values that {@link ManagerKeys.saveSealed} saved.
@@ -103,14 +103,14 @@ export async function unwrapSealedValues(
 ): Promise<ReadonlyMap<string, Uint8Array>> {
   const opened = new Map<string, Uint8Array>()
   for (const [name, wrapped] of Object.entries(companion)) {
-    if (!name.startsWith(SEALED_PREFIX)) continue
+    if (!name.startsWith(SEALED_ENTRY_PREFIX)) continue
     const bytes = await wrapper.unwrap(wrapped)
     if (bytes === null)
       throw new ClusterError(
         'JOURNAL_UNREADABLE',
         'the key file holds something that its own key does not open; restore it from a backup',
       )
-    opened.set(name.slice(SEALED_PREFIX.length), bytes)
+    opened.set(name.slice(SEALED_ENTRY_PREFIX.length), bytes)
   }
   return opened
 }
@@ -124,8 +124,10 @@ async function replaceSealedValues(
   sealed: ReadonlyMap<string, Uint8Array>,
   wrapper: KeyWrapper,
 ): Promise<KeyFileContent['companion']> {
-  const plain = Object.entries(companion).filter(([name]) => !name.startsWith(SEALED_PREFIX))
-  const wrapped = [...sealed].map(async ([name, bytes]) => [SEALED_PREFIX + name, await wrapper.wrap(bytes)] as const)
+  const plain = Object.entries(companion).filter(([name]) => !name.startsWith(SEALED_ENTRY_PREFIX))
+  const wrapped = [...sealed].map(
+    async ([name, bytes]) => [SEALED_ENTRY_PREFIX + name, await wrapper.wrap(bytes)] as const,
+  )
   return Object.fromEntries([...plain, ...(await Promise.all(wrapped))])
 }
 

@@ -2,9 +2,9 @@ import { createSerialQueue } from '@leastwise/base'
 import { clearWrapper, type SealedLog } from '@leastwise/raftlog'
 import { systemClock } from '@leastwise/raftlog/node'
 import { errorCodeOf } from '../../errors.ts'
-import { listUnsignedNodeIds } from '../ca/issuing/unsigned.ts'
+import { listNodeIdsAwaitingSigning } from '../ca/issuing/unsigned.ts'
 import type { ManagerKeys } from '../keys/manager-keys.ts'
-import type { BackgroundDependencies, LogEngine } from '../ports/engine.ts'
+import type { LeaderJobDependencies, LogEngine } from '../ports/engine.ts'
 import { openStore } from '../state/store.ts'
 
 const KEY_CHANGE_RETRY_MS = 1000
@@ -15,7 +15,7 @@ export function createFileEngine(log: SealedLog, keys: ManagerKeys): LogEngine {
   let isUnfinished = log.rotating
   const take = createSerialQueue()
   let next: Promise<void> | null = null
-  const finish = async ({ store, announce }: BackgroundDependencies, signal: AbortSignal): Promise<void> => {
+  const finish = async ({ store, announce }: LeaderJobDependencies, signal: AbortSignal): Promise<void> => {
     for (;;) {
       if (isUnfinished)
         try {
@@ -72,7 +72,7 @@ export function createFileEngine(log: SealedLog, keys: ManagerKeys): LogEngine {
       await Promise.resolve()
     },
     background: async (work, { signal }) => {
-      await Promise.all([finish(work, signal), work.issuing.issueAll(listUnsignedNodeIds(work.store))])
+      await Promise.all([finish(work, signal), work.issuing.issueAll(listNodeIdsAwaitingSigning(work.store))])
     },
     close: async () => {
       await log.close()

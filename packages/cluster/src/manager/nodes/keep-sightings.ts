@@ -2,7 +2,7 @@ import { createSerialQueue } from '@leastwise/base'
 import { listNodes } from '@leastwise/identity'
 import { errorCodeOf } from '../../errors.ts'
 import type { ManagerIdentity, ManagerKeys } from '../keys/manager-keys.ts'
-import type { ManagerParts } from '../ports/parts.ts'
+import type { ManagerComponents } from '../ports/parts.ts'
 import {
   decryptLastSeenRecords,
   encryptLastSeenRecords,
@@ -16,7 +16,7 @@ const SAVE_INTERVAL_MS = 60_000
 const WRITE_DEBOUNCE_MS = 500
 
 export interface LastSeenOptions
-  extends Pick<ManagerParts, 'announce' | 'nodeId' | 'now' | 'presence' | 'sleep' | 'store'> {
+  extends Pick<ManagerComponents, 'announce' | 'nodeId' | 'now' | 'presence' | 'sleep' | 'store'> {
   readonly keys: Pick<ManagerKeys, 'identity'>
   readonly file: LastSeenFile
 }

@@ -2,13 +2,13 @@ import { createRecoveryChallenges, parseClusterId, planRecovery, proveRecovery }
 import { systemDigest, systemRandom, systemVerifier } from '@leastwise/identity/node'
 import { type RecoveryPort, SwarmError } from '@leastwise/swarm'
 import { hashPublicKey } from '@leastwise/tokens'
-import type { ManagerParts } from '../ports/parts.ts'
+import type { ManagerComponents } from '../ports/parts.ts'
 import type { ClusterCommand } from '../state/cluster-state.ts'
 import { requireFoundedAuthority } from '../state/founded-cluster.ts'
-import { ruleNodeOf } from '../state/parts/identity/join-rules.ts'
+import { joinRuleNodeOf } from '../state/parts/identity/join-rules.ts'
 import { checkIdentityNotDuplicated } from './two-holders.ts'
 
-export type RecoveryPortOptions = Pick<ManagerParts, 'issuing' | 'now' | 'store'>
+export type RecoveryPortOptions = Pick<ManagerComponents, 'issuing' | 'now' | 'store'>
 
 /** Restores the identity of a node whose certificate has expired, or makes the node wait for an operator's approval. */
 export function createRecoveryPort({ store, issuing, now }: RecoveryPortOptions): RecoveryPort {
@@ -25,7 +25,7 @@ export function createRecoveryPort({ store, issuing, now }: RecoveryPortOptions)
       const outcome: { refusal: Error | null } = { refusal: null }
       await store.commit((latest): readonly ClusterCommand[] => {
         checkIdentityNotDuplicated(latest, proven.nodeId)
-        if (ruleNodeOf(latest.joinRules, proven.nodeId) !== null)
+        if (joinRuleNodeOf(latest.joinRules, proven.nodeId) !== null)
           throw new SwarmError('JOIN_JWT_REJECTED', 'a node of a join rule cannot recover; let it join again')
         const plan = planRecovery(proven, { ...latest, publicKeyHash, now: now() })
         outcome.refusal = plan.refusal

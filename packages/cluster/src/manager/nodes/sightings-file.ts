@@ -3,7 +3,7 @@ import { replaceAtomically, systemRandom } from '@leastwise/base/node'
 import { nodeCipherSuite } from '@leastwise/raftlog/node'
 import { errorCodeOf } from '../../errors.ts'
 import { decodePlainData, encodePlainData, readTypedFields } from '../../storage/plain-data.ts'
-import type { LastSeen } from '../state/presence-board.ts'
+import type { LastNodeContact } from '../state/presence-board.ts'
 
 // The file is the plain data `[LABEL, boxes]`. Each box is `{ salt, body, tag }`: the host name and time of last
 // contact of every node, encrypted with AES-256-GCM. The AES key is derived by HKDF-SHA256 from the manager's node key
@@ -20,7 +20,7 @@ export interface LastSeenFile {
   readonly write: (bytes: Uint8Array | null) => Promise<void>
 }
 
-export interface NodeLastSeen extends LastSeen {
+export interface NodeLastSeen extends LastNodeContact {
   readonly nodeId: string
 }
 

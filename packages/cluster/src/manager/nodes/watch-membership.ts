@@ -10,12 +10,12 @@ import {
 } from '@leastwise/identity'
 import { systemClock } from '@leastwise/identity/node'
 import { ClusterError } from '../../errors.ts'
-import type { ManagerParts } from '../ports/parts.ts'
+import type { ManagerComponents } from '../ports/parts.ts'
 import type { PeerAuthorization } from './peer-authorization.ts'
 import { watchMembers } from './watch-members.ts'
 
 export interface MembershipWatchOptions
-  extends Pick<ManagerParts, 'nodeId' | 'recheck' | 'store'>,
+  extends Pick<ManagerComponents, 'nodeId' | 'recheck' | 'store'>,
     Pick<PeerAuthorization, 'beginGrace'> {
   readonly signal: AbortSignal
   /** The default is the system's `sleep`. */
@@ -28,16 +28,16 @@ export const SUPERSEDED_GRACE_MS = 30_000
 /** The connections are checked once for all renewals that occur within this many milliseconds. */
 const RECHECK_BATCH_MS = 1000
 
-type LostRight = 'standing' | 'superseded'
+type AuthorizationLoss = 'standing' | 'superseded'
 
-const LOST_RIGHTS_AT_START: ReadonlySet<LostRight> = new Set(['standing'])
+const AUTHORIZATION_LOSSES_AT_START: ReadonlySet<AuthorizationLoss> = new Set(['standing'])
 
 /**
  * Returns the kinds of rights that existing members have lost between two states. A join removes no right. A node that
  * connects with a newer certificate loses only the use of the earlier certificate, which is routine.
  */
-function findLostRights(before: Membership, after: Membership): ReadonlySet<LostRight> {
-  const lost = new Set<LostRight>()
+function findAuthorizationLosses(before: Membership, after: Membership): ReadonlySet<AuthorizationLoss> {
+  const lost = new Set<AuthorizationLoss>()
   for (const nodeId of changedNodes(before, after)) {
     const [had, has] = [nodeOf(before, nodeId), nodeOf(after, nodeId)]
     if (had === null) continue
@@ -85,7 +85,7 @@ export async function watchMembership(options: MembershipWatchOptions): Promise<
   closeSupersededConnections(options, superseded.wake).catch(() => undefined)
   let seen: Membership | null = null
   for await (const { membership } of watchMembers(store, signal)) {
-    const lost = seen === null ? LOST_RIGHTS_AT_START : findLostRights(seen, membership)
+    const lost = seen === null ? AUTHORIZATION_LOSSES_AT_START : findAuthorizationLosses(seen, membership)
     seen = membership
     if (lost.has('superseded')) superseded.request()
     if (!lost.has('standing')) continue

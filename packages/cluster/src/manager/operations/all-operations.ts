@@ -11,7 +11,7 @@ import { operatorOperations } from './operator-operations.ts'
 import { secretAccessOperations } from './reach-operations.ts'
 import { roleOperations } from './role-operations.ts'
 import { rootOperations } from './root-operations.ts'
-import { rotationOperations } from './rotation-operations.ts'
+import { secretRotationOperations } from './rotation-operations.ts'
 import { secretOperations } from './secret-operations.ts'
 import { serviceOperations } from './services/service-operations.ts'
 import { serviceOutputOperations } from './services/service-output.ts'
@@ -36,7 +36,7 @@ const HANDLER_FACTORIES: readonly ((context: OperationContext, signal: AbortSign
     secretAccessOperations,
     roleOperations,
     rootOperations,
-    rotationOperations,
+    secretRotationOperations,
     secretOperations,
     serviceOperations,
     serviceOutputOperations,

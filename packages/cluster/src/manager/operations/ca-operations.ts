@@ -21,7 +21,7 @@ import { answerUnpagedList } from './lists.ts'
 import type { OperationContext } from './operation-context.ts'
 
 /** How often clients should fetch the trust bundle again. This is the default of the SPIFFE standard. */
-const REFRESH_HINT_MS = 300_000
+const BUNDLE_REFRESH_HINT_MS = 300_000
 /** The default validity of a CRL is one day. Clients fetch a new CRL every few hours. */
 const DEFAULT_CRL_LIFETIME_MS = 86_400_000
 /**
@@ -89,7 +89,7 @@ export function caOperations(context: OperationContext): readonly OperationHandl
       const sequence = 2 * authority.aims + (authority.rotation?.target ? 0 : 1) + taskKeys.sequence
       const ofTasks = listTaskKeySets(taskKeys.ring).map(({ caCertificate }) => parseCertificate(caCertificate))
       const bundle = formatSpiffeBundle(
-        { sequence: BigInt(sequence), refreshHintMs: REFRESH_HINT_MS, roots: [...roots, ...ofTasks] },
+        { sequence: BigInt(sequence), refreshHintMs: BUNDLE_REFRESH_HINT_MS, roots: [...roots, ...ofTasks] },
         listJwks({ taskKeys }, 'jwt-svid'),
       )
       return { trustDomain: spiffe, sequence, bundle }

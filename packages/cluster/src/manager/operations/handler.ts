@@ -31,7 +31,7 @@ export const defineHandler = <Input, Answer, Form extends AnyOperation['form']>(
 ): OperationHandler => ({ operation, run })
 
 /** Lets an operation run on the state that this manager already has, without reading the log first. */
-export const withoutLogCatchUp = (handler: OperationHandler): OperationHandler => ({
+export const withoutReadingLogFirst = (handler: OperationHandler): OperationHandler => ({
   ...handler,
   catchUp: () => Promise.resolve(),
 })

@@ -1,7 +1,7 @@
 import type { StatusAnswer } from '../../contract/answers/health.ts'
 import { readMetrics, readOverview, readStatus } from '../../contract/operations/health.ts'
 import { VERSION } from '../../system/version.ts'
-import { defineHandler, type OperationHandler, withoutLogCatchUp } from './handler.ts'
+import { defineHandler, type OperationHandler, withoutReadingLogFirst } from './handler.ts'
 import { formatMetrics } from './health/metrics.ts'
 import { currentOverview } from './health/overview.ts'
 import type { OperationContext } from './operation-context.ts'
@@ -22,7 +22,7 @@ export const toStatusAnswer = ({
 
 export const healthOperations = (context: OperationContext): readonly OperationHandler[] => [
   // The status does not wait for the shared log, since the log or another manager may be the cause of a problem.
-  withoutLogCatchUp(
+  withoutReadingLogFirst(
     defineHandler(readStatus, async ({ cluster = false }) => {
       const overview = cluster ? { version: VERSION, cluster: await currentOverview(context) } : {}
       // Health conditions do not change `state`, because scripts check for `ready` to learn whether this manager

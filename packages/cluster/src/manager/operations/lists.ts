@@ -3,7 +3,7 @@ import type { ListInput } from '../../contract/operation.ts'
 import { ClusterError } from '../../errors.ts'
 
 /** The size of a page in characters. A page exceeds it by at most one item. */
-const PAGE_CHARS = 4 * 1024 * 1024
+const PAGE_SIZE_CHARS = 4 * 1024 * 1024
 /** The number of digits in the latest timestamp that JavaScript supports. */
 const TIMESTAMP_DIGITS = 16
 
@@ -79,7 +79,7 @@ export function answerListRequest<Item, Answer>(
     const answer = answerOf(item)
     answers.push(answer)
     chars += JSON.stringify(answer).length
-    if (chars >= PAGE_CHARS) return { items: answers, next: key }
+    if (chars >= PAGE_SIZE_CHARS) return { items: answers, next: key }
   }
   return { items: answers, next: null }
 }

@@ -5,7 +5,7 @@ import type { AutolockAnswer } from '../../contract/answers/keys.ts'
 import { rotateAutolock, startAutolock, stopAutolock } from '../../contract/operations/keys.ts'
 import { ClusterError } from '../../errors.ts'
 import { createLockWrapper, wrapperFromUnlockKey } from '../../storage/lock-wrapper.ts'
-import { unpinnedAnswerField } from '../ca/issuing/pinned-key.ts'
+import { pinnedKeyReplacedField } from '../ca/issuing/pinned-key.ts'
 import { defineHandler, type OperationHandler } from './handler.ts'
 import type { OperationContext } from './operation-context.ts'
 
@@ -49,7 +49,7 @@ export function lockOperations({
         recheck()
         return { autolock: true, unlockKey, ...(stays === null ? {} : { oldKeyStays: stays }) }
       }
-      const unpinned = unpinnedAnswerField(keys)
+      const unpinned = pinnedKeyReplacedField(keys)
       await own?.expose()
       let oldKeyStays: string | null = null
       await renew(async (next) => {

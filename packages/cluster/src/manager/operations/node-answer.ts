@@ -2,7 +2,7 @@ import type { NodeRecord } from '@leastwise/identity'
 import type { NodeAnswer, NodeDetails } from '../../contract/answers/nodes.ts'
 import { hasDuplicatedIdentity } from '../nodes/two-holders.ts'
 import { isDrained } from '../state/parts/drains.ts'
-import { ruleNodeOf } from '../state/parts/identity/join-rules.ts'
+import { joinRuleNodeOf } from '../state/parts/identity/join-rules.ts'
 import { countActiveTasksOnNode } from '../state/parts/task-list.ts'
 import type { OperationContext } from './operation-context.ts'
 
@@ -16,7 +16,7 @@ export function nodeStateOf({ nodeId: self, presence, store }: NodeAnswerContext
 /** Converts a node's record to its description for operators. */
 export function toNodeAnswer(context: NodeAnswerContext, node: NodeRecord): NodeAnswer {
   const { nodeId, role, status, serial, notAfter, admittedAt, zone, tokenId, removeAfterMs } = node
-  const joined = ruleNodeOf(context.store.state().joinRules, nodeId)
+  const joined = joinRuleNodeOf(context.store.state().joinRules, nodeId)
   return {
     id: nodeId,
     role,

@@ -20,12 +20,12 @@ import {
   undrainNode,
 } from '../../contract/operations/nodes.ts'
 import { ClusterError } from '../../errors.ts'
-import { pinKey, unpinnedAnswerField } from '../ca/issuing/pinned-key.ts'
-import { exposedRootRotationCommands } from '../ca/root/exposed-root.ts'
+import { pinKey, pinnedKeyReplacedField } from '../ca/issuing/pinned-key.ts'
+import { planExposedRootRotation } from '../ca/root/exposed-root.ts'
 import { findNode } from '../nodes/find-node.ts'
 import { hasDuplicatedIdentity } from '../nodes/two-holders.ts'
 import { evictionCommands } from '../state/eviction-commands.ts'
-import { requestRenewalsUnderManager } from '../state/withdraw-intermediates.ts'
+import { requestRenewalOfIssuedCertificates } from '../state/withdraw-intermediates.ts'
 import { defineHandler, type OperationHandler } from './handler.ts'
 import { answerListRequest, answerUnpagedList, timeSortKey } from './lists.ts'
 import { nodeStateOf, toNodeAnswer, toNodeDetails } from './node-answer.ts'
@@ -38,10 +38,10 @@ export async function removeNodeAndDisconnect(
 ): Promise<{ readonly id: string; readonly cutSessions: number }> {
   const { nodeId: id } = findNode(store.state(), given, { presence })
   if (id === self) throw new ClusterError('NODE_IS_THIS_MANAGER', 'a manager cannot remove itself; stop it instead')
-  await requestRenewalsUnderManager(store, id, now())
+  await requestRenewalOfIssuedCertificates(store, id, now())
   const open = connectionsOf(id)
   await store.commit((state) => [
-    ...exposedRootRotationCommands(state, id, engine, now()),
+    ...planExposedRootRotation(state, id, engine, now()),
     { part: 'joinRules', command: { type: 'ban', nodeId: id } },
     ...evictionCommands(state, id, 'removed by the operator', now()),
   ])
@@ -82,7 +82,7 @@ export function nodeOperations(context: OperationContext): readonly OperationHan
     defineHandler(renewNode, async ({ id: given }) => {
       const { nodeId: id } = findNode(store.state(), given, { presence })
       if (id === self) {
-        const unpinned = unpinnedAnswerField(keys)
+        const unpinned = pinnedKeyReplacedField(keys)
         await identity.renew('new')
         return { id, ...unpinned }
       }

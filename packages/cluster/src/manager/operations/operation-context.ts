@@ -1,14 +1,14 @@
 import type { LogBroker } from '@leastwise/swarm'
 import type { ManagerAnnouncement } from '../../contract/events.ts'
 import type { EventStream } from '../../events/event-stream.ts'
-import type { ManagerParts } from '../ports/parts.ts'
+import type { ManagerComponents } from '../ports/parts.ts'
 import type { ExternalCaSettings } from '../ports/root-signer.ts'
 import type { ExternalSources } from '../secrets/sources/external-sources.ts'
 import type { ServiceReconciler } from '../services/service-keeper.ts'
 import type { PresenceTracker } from '../state/presence-board.ts'
 
 /** The dependencies of the operations of an unlocked manager. */
-export interface OperationContext extends Omit<ManagerParts, 'announce' | 'presence'> {
+export interface OperationContext extends Omit<ManagerComponents, 'announce' | 'presence'> {
   /** The settings of the external CA; null when the log has the root key. */
   readonly externalCa: ExternalCaSettings | null
   readonly presence: Pick<PresenceTracker, 'abilitiesOf' | 'get' | 'isCurrent' | 'seen' | 'untilChange' | 'versionOf'>

@@ -2,10 +2,10 @@ import { listNodes, type Role } from '@leastwise/identity'
 import type { RoleAnswer } from '../../contract/answers/nodes.ts'
 import { demoteNode, promoteNode } from '../../contract/operations/nodes.ts'
 import { ClusterError } from '../../errors.ts'
-import { exposedRootRotationCommands } from '../ca/root/exposed-root.ts'
+import { planExposedRootRotation } from '../ca/root/exposed-root.ts'
 import { findNode } from '../nodes/find-node.ts'
 import type { ClusterCommand, ClusterState } from '../state/cluster-state.ts'
-import { requestRenewalsUnderManager, withdrawIntermediates } from '../state/withdraw-intermediates.ts'
+import { requestRenewalOfIssuedCertificates, withdrawIntermediates } from '../state/withdraw-intermediates.ts'
 import { defineHandler, type OperationHandler } from './handler.ts'
 import type { OperationContext } from './operation-context.ts'
 
@@ -24,11 +24,11 @@ export function roleOperations({
 }: OperationContext): readonly OperationHandler[] {
   const change = async (given: string, role: Role): Promise<RoleAnswer> => {
     const { nodeId } = findNode(store.state(), given, { presence })
-    if (role === 'worker') await requestRenewalsUnderManager(store, nodeId, now())
+    if (role === 'worker') await requestRenewalOfIssuedCertificates(store, nodeId, now())
     const open = connectionsOf(nodeId)
     await store.commit((state) => [
       ...roleChangeCommands(state, { nodeId, role, self, now: now() }),
-      ...(role === 'worker' ? exposedRootRotationCommands(state, nodeId, engine, now()) : []),
+      ...(role === 'worker' ? planExposedRootRotation(state, nodeId, engine, now()) : []),
     ])
     // `recheck` may count too few connections, because the membership watcher may have closed them already.
     const cutSessions = Math.max(open, recheck())

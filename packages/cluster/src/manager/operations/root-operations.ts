@@ -4,7 +4,7 @@ import { abortRootRotation, awaitRootRotation, readRootStatus, rotateRoot } from
 import { ClusterError } from '../../errors.ts'
 import { valuesOfMap } from '../../storage/shared-map.ts'
 import { listRotationMembers } from '../ca/root/rotation-driver.ts'
-import { startRotation } from '../ca/root/start-rotation.ts'
+import { startRootRotation } from '../ca/root/start-rotation.ts'
 import { requireFoundedAuthority } from '../state/founded-cluster.ts'
 import { defineHandler, type OperationHandler } from './handler.ts'
 import type { OperationContext } from './operation-context.ts'
@@ -49,7 +49,7 @@ export function rootOperations(context: OperationContext, signal: AbortSignal): 
       // The cluster may have been founded while the clock was ahead. The new root must use the current time, so that
       // the root is valid immediately.
       context.believeClock()
-      await startRotation(ownCa, policy, { store, rootSigner, now, signal })
+      await startRootRotation(ownCa, policy, { store, rootSigner, now, signal })
       return status()
     }),
     defineHandler(awaitRootRotation, () => {

@@ -1,17 +1,17 @@
 import { SecretsError, secretVersions } from '@leastwise/secrets'
-import { followRotation, offerValue, switchValue } from '../../contract/operations/secret-rotation.ts'
+import { followSecretRotation, offerSecretValue, switchSecretValue } from '../../contract/operations/secret-rotation.ts'
 import { findOriginalVersion } from '../../contract/rotation-stage.ts'
 import { ClusterError } from '../../errors.ts'
 import { findSecret } from '../secrets/find-secret.ts'
 import { secretRotationProgress } from '../secrets/secret-holders.ts'
 import { checkNotFromSource } from '../secrets/sources/sourced-secrets.ts'
 import type { ClusterCommand, ClusterState } from '../state/cluster-state.ts'
-import { activeReadersOf } from '../state/parts/grant-book.ts'
+import { activeNodeReadersOf } from '../state/parts/grant-book.ts'
 import { findTask } from '../state/parts/task-list.ts'
 import { defineHandler, type OperationHandler } from './handler.ts'
 import type { OperationContext } from './operation-context.ts'
 
-type CatalogueCommand = Extract<ClusterCommand, { readonly part: 'secrets' }>['command']
+type SecretsStateCommand = Extract<ClusterCommand, { readonly part: 'secrets' }>['command']
 
 /**
  * The pause between two checks of a rotation is this time multiplied by the number of the secret's tasks. Every report
@@ -42,21 +42,21 @@ function checkNoTaskPinsCurrentVersion(state: ClusterState, id: string): void {
 }
 
 /** The operations that `rotateSecret` calls. */
-export function rotationOperations({
+export function secretRotationOperations({
   store,
   now,
   sleep,
 }: Pick<OperationContext, 'now' | 'sleep' | 'store'>): readonly OperationHandler[] {
-  const change = async (given: string, plan: (id: string, state: ClusterState) => readonly CatalogueCommand[]) => {
+  const change = async (given: string, plan: (id: string, state: ClusterState) => readonly SecretsStateCommand[]) => {
     await store.commit((state) =>
       plan(findSecret(state, given).id, state).map((command) => ({ part: 'secrets', command })),
     )
     return {}
   }
   return [
-    defineHandler(followRotation, ({ secret }) => {
+    defineHandler(followSecretRotation, ({ secret }) => {
       const { id, users } = findSecret(store.state(), secret)
-      const pauseMs = PAUSE_PER_TASK_MS * (users.length + activeReadersOf(store.state().grants, id).length)
+      const pauseMs = PAUSE_PER_TASK_MS * (users.length + activeNodeReadersOf(store.state().grants, id).length)
       return async function* (signal) {
         let said = ''
         for await (const state of store.watch({ signal })) {
@@ -68,7 +68,7 @@ export function rotationOperations({
         }
       }
     }),
-    defineHandler(offerValue, async ({ secret, value, replaced }) => {
+    defineHandler(offerSecretValue, async ({ secret, value, replaced }) => {
       let version = 0
       await change(secret, (id, state) => {
         checkNotFromSource(findSecret(state, id))
@@ -89,7 +89,7 @@ export function rotationOperations({
       return { version }
     }),
     defineHandler(
-      switchValue,
+      switchSecretValue,
       async ({ secret, version: valueVersion }) =>
         await change(secret, (id) => [{ type: 'switch', id, valueVersion, now: now() }]),
     ),

@@ -16,7 +16,7 @@ import {
   listSecrets,
   readSecretVersions,
   removeSecret,
-  retireVersion,
+  retireSecretVersion,
   revokeSecret,
   rollBackSecret,
   signReceipts,
@@ -101,7 +101,7 @@ export function secretOperations(context: OperationContext): readonly OperationH
       async ({ secret, to }) =>
         await change(secret, (id) => ({ type: 'rollback', id, now: now(), ...(to === undefined ? {} : { to }) })),
     ),
-    defineHandler(retireVersion, async ({ secret: given, version: valueVersion }) => {
+    defineHandler(retireSecretVersion, async ({ secret: given, version: valueVersion }) => {
       const secret = await change(given, (id) => ({ type: 'retire', id, valueVersion, now: now() }))
       await eraser.erase()
       return secret

@@ -9,7 +9,7 @@ import {
   readTaskOutput,
   removeTask,
   runTask,
-  runTaskToItsEnd,
+  runTaskToCompletion,
   type TaskRequest,
 } from '../../contract/operations/tasks.ts'
 import { ClusterError } from '../../errors.ts'
@@ -21,14 +21,14 @@ import { findTask, TASK_STATES, type TaskRecord } from '../state/parts/task-list
 import { checkRequestedNode, chooseNode } from '../tasks/choose-node.ts'
 import { findTaskByPrefix } from '../tasks/find-task.ts'
 import { prepareTaskKeys } from '../tasks/identities/change-task-keys.ts'
-import { type ParsedTask, parseTask, taskCreationCommands } from '../tasks/new-task.ts'
+import { buildTaskCreationCommands, type ParsedTask, parseTask } from '../tasks/new-task.ts'
 import { taskRequirementsOf } from '../tasks/node-fit.ts'
 import { findTaskOfRepeatedRequest, parseTaskKey } from '../tasks/task-key.ts'
 import { readTaskLines } from '../tasks/task-lines.ts'
 import { followTaskUntilEnd } from '../tasks/task-to-its-end.ts'
 import { waitForTaskEnd } from '../tasks/wait-for-end.ts'
 import { createHandlerWaiter } from '../tasks/wait-for-functions.ts'
-import { defineHandler, type OperationHandler, withoutLogCatchUp } from './handler.ts'
+import { defineHandler, type OperationHandler, withoutReadingLogFirst } from './handler.ts'
 import { answerListRequest, timeSortKey } from './lists.ts'
 import type { OperationContext } from './operation-context.ts'
 import { toListedTask, toTaskAnswer, toTaskWithNodeState } from './tasks/task-answer.ts'
@@ -69,7 +69,7 @@ export function taskOperations(context: OperationContext): readonly OperationHan
     try {
       await outside.takeForTask(parsed.references, { ...task, place }, async (own) => {
         await store.commit((state) =>
-          taskCreationCommands(state, { ...task, nodeId: place(state, own.checkNode), now: now() }, own),
+          buildTaskCreationCommands(state, { ...task, nodeId: place(state, own.checkNode), now: now() }, own),
         )
       })
     } catch (error) {
@@ -85,11 +85,11 @@ export function taskOperations(context: OperationContext): readonly OperationHan
   }
   return [
     defineHandler(runTask, run),
-    defineHandler(runTaskToItsEnd, async (request) => {
+    defineHandler(runTaskToCompletion, async (request) => {
       const { id } = await run(request)
       return (signal: AbortSignal) => followTaskUntilEnd({ store, logs, now, answerOf: awaited }, id, signal)
     }),
-    withoutLogCatchUp(
+    withoutReadingLogFirst(
       defineHandler(
         awaitTask,
         ({ id, lostAfterMs }) =>

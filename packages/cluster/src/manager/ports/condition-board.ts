@@ -2,7 +2,7 @@ import type { SecretSummary } from '@leastwise/secrets'
 import type { Condition } from '../../contract/condition.ts'
 
 /** Tracks the current health conditions (problems) of a manager. Each change of the list causes one event. */
-export interface ConditionBoard {
+export interface HealthConditionTracker {
   /**
    * The current health conditions, the most severe kind first. The health of the log is the result of the last
    * `checkLog`.

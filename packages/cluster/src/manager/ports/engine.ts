@@ -9,7 +9,7 @@ import type { CertificateIssuing } from './issuing.ts'
 import type { ReplicaFeatures } from './replicas.ts'
 
 /** A manager that shares the log. */
-export interface LogMember {
+export interface SharedLogMember {
   readonly clusterId: string
   readonly nodeId: string
   readonly keys: ManagerKeys
@@ -20,7 +20,7 @@ export interface LogMember {
 }
 
 /** The dependencies of the background jobs that only the leader runs. */
-export interface BackgroundDependencies {
+export interface LeaderJobDependencies {
   readonly announce: Announce
   readonly issuing: CertificateIssuing
   readonly now: () => number
@@ -82,6 +82,6 @@ export interface LogEngine {
   /**
    * Runs the background jobs that only one manager runs for the cluster, until the jobs are done or the signal aborts.
    */
-  readonly background: (work: BackgroundDependencies, options: { readonly signal: AbortSignal }) => Promise<void>
+  readonly background: (work: LeaderJobDependencies, options: { readonly signal: AbortSignal }) => Promise<void>
   readonly close: () => Promise<void>
 }

@@ -24,7 +24,7 @@ export interface CertificateIssuing {
 }
 
 /** The intermediate CA from which this manager issues certificates. */
-export interface OwnIssuer {
+export interface ManagerIssuer {
   /**
    * Returns the authority that signs workers' certificates now.
    *

@@ -17,7 +17,7 @@ export interface IdentityChangeMethods {
 }
 
 /** This manager's own key and certificate. */
-export interface OwnIdentity {
+export interface ManagerIdentityUpdater {
   /**
    * Changes the key and certificate, or the wrapper of the key file. Changes run one at a time. Each change starts from
    * the result of the previous change, so a replaced key or wrapper is never written back.

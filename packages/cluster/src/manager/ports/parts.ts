@@ -3,27 +3,27 @@ import type { Announce } from '../../contract/events.ts'
 import type { ManagerKeys } from '../keys/manager-keys.ts'
 import type { PresenceTracker } from '../state/presence-board.ts'
 import type { ClusterStore } from '../state/store.ts'
-import type { ConditionBoard } from './condition-board.ts'
+import type { HealthConditionTracker } from './condition-board.ts'
 import type { LogEngine } from './engine.ts'
 import type { SecretEraser } from './eraser.ts'
-import type { CertificateIssuing, OwnIssuer } from './issuing.ts'
-import type { OwnIdentity } from './own-identity.ts'
+import type { CertificateIssuing, ManagerIssuer } from './issuing.ts'
+import type { ManagerIdentityUpdater } from './own-identity.ts'
 import type { RootSigner } from './root-signer.ts'
 
 /** The components of a running manager. Each component is created with the other components that it needs. */
-export interface ManagerParts extends Clock {
+export interface ManagerComponents extends Clock {
   readonly nodeId: string
   readonly clusterId: ClusterId
   readonly store: ClusterStore
   readonly engine: LogEngine
   readonly eraser: SecretEraser
-  readonly conditions: ConditionBoard
+  readonly conditions: HealthConditionTracker
   readonly keys: ManagerKeys
   /** This manager's own certificate. */
-  readonly identity: OwnIdentity
+  readonly identity: ManagerIdentityUpdater
   readonly issuing: CertificateIssuing
   /** The intermediate CA of this manager; null if the manager issues only from the root. */
-  readonly own: OwnIssuer | null
+  readonly own: ManagerIssuer | null
   /** Signs with the root key if that key is not in the log; otherwise null. */
   readonly rootSigner: RootSigner | null
   readonly presence: PresenceTracker

@@ -24,7 +24,7 @@ export interface RootSigner {
 export type LocalRootSigner = AsyncDisposable & RootSigner & Required<Pick<RootSigner, 'createSigner' | 'signer'>>
 
 /** The location of the key of the current or next root, when that key is not in the log. */
-export interface ExternalRootKey {
+export interface ExternalRootKeyAccess {
   /** The settings of the external CA; null if there is none. */
   readonly externalCa: ExternalCaSettings | null
   /** The signer for a root key in an HSM or in a file; null if there is none. */
@@ -68,6 +68,6 @@ export interface NewRoot {
 }
 
 /** The root and the signing authority that a cluster is founded on. */
-export interface FoundingAuthority extends Pick<NewRoot, 'discard' | 'root'> {
+export interface NewClusterAuthority extends Pick<NewRoot, 'discard' | 'root'> {
   readonly signing: SigningAuthority
 }

@@ -6,7 +6,7 @@ import { type FindNodeOptions, findNode } from '../nodes/find-node.ts'
 import type { ClusterCommand, ClusterState } from '../state/cluster-state.ts'
 import { findGrant, findGrantForNode } from '../state/parts/grant-book.ts'
 import { newestVersion } from './node-readers.ts'
-import { toSourcedSecret } from './sources/sourced-secrets.ts'
+import { toExternalSecret } from './sources/sourced-secrets.ts'
 
 /** The zone or the node, as a request names it. */
 interface GranteeInput {
@@ -33,7 +33,7 @@ function findGrantee(
 /** Refuses a grant that conflicts with the zone or service restrictions of the secret. */
 function checkGrantRestrictions(secret: SecretSummary, zone: string | undefined): void {
   const { zones, services } = secret
-  if ((toSourcedSecret(secret)?.taskId ?? null) !== null)
+  if ((toExternalSecret(secret)?.taskId ?? null) !== null)
     throw new ClusterError('USAGE', 'this secret was made for one task; create another one from the same source')
   if (services !== undefined)
     throw new SecretsError(

@@ -1,11 +1,11 @@
 import { systemRandom } from '@leastwise/identity/node'
 import { errorCodeOf } from '../../errors.ts'
-import type { ManagerParts } from '../ports/parts.ts'
+import type { ManagerComponents } from '../ports/parts.ts'
 import { isKeyRotationDue, NETWORK_KEY_BYTES } from '../state/parts/network-ring.ts'
 
 const CHECK_INTERVAL_MS = 60_000
 
-async function rotateNetworkKeysIfDue({ store, now }: Pick<ManagerParts, 'now' | 'store'>): Promise<void> {
+async function rotateNetworkKeysIfDue({ store, now }: Pick<ManagerComponents, 'now' | 'store'>): Promise<void> {
   const { networkKeys, evictions } = store.state()
   if (!isKeyRotationDue(networkKeys, { evictions: evictions.sequence, now: now() })) return
   const fresh = Array.from({ length: 3 }, () => systemRandom.bytes(NETWORK_KEY_BYTES))
@@ -27,7 +27,7 @@ export async function keepRotatingNetworkKeys(
     sleep,
     announce,
     isAsked,
-  }: Pick<ManagerParts, 'announce' | 'now' | 'sleep' | 'store'> & { readonly isAsked: boolean },
+  }: Pick<ManagerComponents, 'announce' | 'now' | 'sleep' | 'store'> & { readonly isAsked: boolean },
   signal: AbortSignal,
 ): Promise<void> {
   for (;;) {

@@ -6,12 +6,12 @@ import { systemRandom } from '@leastwise/tokens/node'
 import type { HandlerInput } from '../../contract/operation.ts'
 import type { NewSecret } from '../../contract/operations/secrets.ts'
 import { ClusterError, errorCodeOf } from '../../errors.ts'
-import type { ManagerParts } from '../ports/parts.ts'
+import type { ManagerComponents } from '../ports/parts.ts'
 import type { ClusterState } from '../state/cluster-state.ts'
 import type { ExternalSources } from './sources/external-sources.ts'
-import { buildSourceLabels, toSourcedSecret } from './sources/sourced-secrets.ts'
+import { buildSourceLabels, toExternalSecret } from './sources/sourced-secrets.ts'
 
-interface CreateSecretDependencies extends Pick<ManagerParts, 'eraser' | 'now' | 'store'> {
+interface CreateSecretDependencies extends Pick<ManagerComponents, 'eraser' | 'now' | 'store'> {
   readonly outside: Pick<ExternalSources, 'takeForSecret'>
 }
 
@@ -27,7 +27,7 @@ export interface CreatedSecret {
 
 type CreateSecretRequest = HandlerInput<NewSecret>
 
-const NO_VALUE = new Uint8Array(0)
+const EMPTY_VALUE = new Uint8Array(0)
 
 /** Returns a flat list of names. Each given string may hold several names, separated by commas. */
 const splitNameLists = (given: string | readonly string[] | undefined): readonly string[] | undefined =>
@@ -40,12 +40,12 @@ export const requestedRestrictions = ({ zone, service }: Pick<NewSecret, 'servic
 /** Returns the existing secret if it matches the request exactly; otherwise null. */
 function findIdenticalSecret(
   { secrets }: ClusterState,
-  { name, value = NO_VALUE, from, labels = {}, replace = false }: CreateSecretRequest,
+  { name, value = EMPTY_VALUE, from, labels = {}, replace = false }: CreateSecretRequest,
   reach: Reach,
 ): CreatedSecret | null {
   const there = secretByName(secrets, name)
   if (there?.name !== name) return null
-  const { lease = null, failure = null } = toSourcedSecret(there) ?? {}
+  const { lease = null, failure = null } = toExternalSecret(there) ?? {}
   const expected = from === undefined ? labels : buildSourceLabels(labels, { from, lease, failure, taskId: null })
   const isSame =
     isDeepStrictEqual(reachOf(there), { ...(replace ? reachOf(there) : {}), ...checkReach(reach) }) &&
@@ -56,7 +56,7 @@ function findIdenticalSecret(
 
 async function commitNewSecret(
   { store, eraser, outside, now }: CreateSecretDependencies,
-  { name, value = NO_VALUE, from, labels = {}, replace = false }: CreateSecretRequest,
+  { name, value = EMPTY_VALUE, from, labels = {}, replace = false }: CreateSecretRequest,
   given: Reach,
 ): Promise<CreatedSecret> {
   if (from !== undefined && value.length > 0)

@@ -1,6 +1,6 @@
 import { ClusterError, errorCodeOf } from '../../errors.ts'
 import type { SecretEraser } from '../ports/eraser.ts'
-import type { ManagerParts } from '../ports/parts.ts'
+import type { ManagerComponents } from '../ports/parts.ts'
 
 // Table (erasure of values):
 // - `secret retire db 2`, the end of a rotation | before the command answers
@@ -30,7 +30,7 @@ export function createEraser({
   now,
   sleep,
   announce,
-}: Pick<ManagerParts, 'announce' | 'engine' | 'now' | 'sleep' | 'store'>): SecretEraser {
+}: Pick<ManagerComponents, 'announce' | 'engine' | 'now' | 'sleep' | 'store'>): SecretEraser {
   const log = engine.source
   /** The newest removal whose value has been erased from the log. */
   let erased: object | null = null

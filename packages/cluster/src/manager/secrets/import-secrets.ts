@@ -16,7 +16,7 @@ import { systemRandom } from '@leastwise/tokens/node'
 import type { HandlerInput } from '../../contract/operation.ts'
 import type { ImportedSecrets, SecretImport } from '../../contract/operations/secrets.ts'
 import { ClusterError } from '../../errors.ts'
-import type { ManagerParts } from '../ports/parts.ts'
+import type { ManagerComponents } from '../ports/parts.ts'
 import type { ClusterCommand, ClusterState } from '../state/cluster-state.ts'
 import { requestedRestrictions } from './create-secret.ts'
 import { type EnvEntry, formatShortList, readEnvFile } from './env-file.ts'
@@ -97,7 +97,7 @@ function importCommandFor(
 
 /** Creates or updates a secret for each variable of an .env file, in one commit. */
 export async function importEnvFile(
-  { store, now }: Pick<ManagerParts, 'now' | 'store'>,
+  { store, now }: Pick<ManagerComponents, 'now' | 'store'>,
   { content, ...limits }: HandlerInput<SecretImport & { readonly content: Uint8Array }>,
 ): Promise<ImportedSecrets> {
   const reach = checkReach(requestedRestrictions(limits))

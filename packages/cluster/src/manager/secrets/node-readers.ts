@@ -1,24 +1,24 @@
 import { nodeOf } from '@leastwise/identity'
 import { secretByName, secretVersions } from '@leastwise/secrets'
 import type { SecretReport, SecretRequest } from '@leastwise/swarm'
-import { MAX_SECRETS_READ_WITHOUT_TASK, READER_ID_PREFIX, valueIdForReader } from '../../contract/grantee.ts'
+import { MAX_SECRETS_READ_BY_NODE, NODE_READER_ID_PREFIX, valueIdForNodeReader } from '../../contract/grantee.ts'
 import { errorCodeOf } from '../../errors.ts'
 import { checkIdentityNotDuplicated } from '../nodes/two-holders.ts'
-import type { ManagerParts } from '../ports/parts.ts'
+import type { ManagerComponents } from '../ports/parts.ts'
 import type { ClusterCommand, ClusterState } from '../state/cluster-state.ts'
 import {
   findGrantForNode,
-  findReader,
+  findNodeReader,
   indexEntriesOf,
-  isReaderActive,
+  isNodeReaderActive,
   type NodeReaderRecord,
 } from '../state/parts/grant-book.ts'
 import { applySecretReport, EMPTY_SECRET_STATE, isNewReport } from '../state/parts/holdings.ts'
-import { readerReceiptCommands, readersOnNode, validVersionsSent } from '../state/reader-commands.ts'
+import { buildNodeReceiptCommands, listNodeReaderRecords, validVersionsSentToNode } from '../state/reader-commands.ts'
 
-type NodeReaderDependencies = Pick<ManagerParts, 'now' | 'store'>
+type NodeReaderDependencies = Pick<ManagerComponents, 'now' | 'store'>
 
-const recordReaderCommand = (reader: NodeReaderRecord): ClusterCommand => ({
+const storeNodeReaderCommand = (reader: NodeReaderRecord): ClusterCommand => ({
   part: 'grants',
   command: { type: 'reader-noted', reader },
 })
@@ -27,23 +27,23 @@ export const newestVersion = ({ secrets }: ClusterState, secretId: string): numb
   secretVersions(secrets, secretId)[0]?.valueVersion ?? 0
 
 /** Whether a node still receives values of the secret, or has not yet reported wiping the received values. */
-const canReaderStillHaveValues = (reader: NodeReaderRecord): boolean =>
-  isReaderActive(reader) || reader.holding.held.length > 0
+const canNodeReaderStillHaveValues = (reader: NodeReaderRecord): boolean =>
+  isNodeReaderActive(reader) || reader.holding.held.length > 0
 
 /**
  * Returns the commands that record that a closed or restarted node no longer reads secrets. The node had the values
  * only in memory.
  */
-const endReaderCommands = (
+const endNodeReaderCommands = (
   state: ClusterState,
   readers: readonly NodeReaderRecord[],
   at: number,
 ): readonly ClusterCommand[] =>
   readers.flatMap((reader) => [
     ...reader.holding.held.flatMap(({ version }) =>
-      readerReceiptCommands(state, reader, { at, state: 'wiped', version }),
+      buildNodeReceiptCommands(state, reader, { at, state: 'wiped', version }),
     ),
-    recordReaderCommand({
+    storeNodeReaderCommand({
       ...reader,
       last: reader.last ?? newestVersion(state, reader.secretId),
       holding: { ...reader.holding, held: [] },
@@ -57,18 +57,20 @@ const endReaderCommands = (
  *
  * @param readerId - The id of the node's current process; undefined if that process cannot read secrets without a task.
  */
-export function prepareEndOfEarlierReaders(
+export function prepareStaleNodeReaderCleanup(
   { store, now }: NodeReaderDependencies,
   nodeId: string,
   readerId: string | undefined,
 ): (() => Promise<void>) | null {
   const earlier = (state: ClusterState): readonly NodeReaderRecord[] =>
-    readersOnNode(state, nodeId).filter((reader) => reader.readerId !== readerId && canReaderStillHaveValues(reader))
+    listNodeReaderRecords(state, nodeId).filter(
+      (reader) => reader.readerId !== readerId && canNodeReaderStillHaveValues(reader),
+    )
   if (earlier(store.state()).length === 0) return null
   return async () => {
     // A failed write is ignored, because a manager that cannot write still serves sessions. The node wipes any values
     // that were meant for its previous process.
-    await store.commit((state) => endReaderCommands(state, earlier(state), now())).catch(() => undefined)
+    await store.commit((state) => endNodeReaderCommands(state, earlier(state), now())).catch(() => undefined)
   }
 }
 
@@ -93,27 +95,27 @@ function decideSecretRequest(state: ClusterState, nodeId: string, { readerId, na
   const records = indexEntriesOf(state.grants.readersByNode, nodeId).size
   // The exact count is needed only near the limit.
   const reading =
-    records + names.length <= MAX_SECRETS_READ_WITHOUT_TASK
+    records + names.length <= MAX_SECRETS_READ_BY_NODE
       ? 0
-      : readersOnNode(state, nodeId).filter(isReaderActive).length
+      : listNodeReaderRecords(state, nodeId).filter(isNodeReaderActive).length
   const refusals = names.map((name): string => {
     const secretId = findSecretIdByName(state, name)
     if (node === null || secretId === null || findGrantForNode(state.grants, secretId, node) === null)
       return 'SECRET_NOT_GRANTED'
-    const before = findReader(state.grants, secretId, nodeId)
-    if (started.has(secretId) || (before?.readerId === readerId && isReaderActive(before))) return ''
+    const before = findNodeReader(state.grants, secretId, nodeId)
+    if (started.has(secretId) || (before?.readerId === readerId && isNodeReaderActive(before))) return ''
     const current = secretVersions(state.secrets, secretId).find((one) => one.state === 'current')
     if ((current?.expiresAt ?? Infinity) <= at) return 'SECRET_EXPIRED'
-    if (reading + started.size >= MAX_SECRETS_READ_WITHOUT_TASK) return 'NODE_FULL'
+    if (reading + started.size >= MAX_SECRETS_READ_BY_NODE) return 'NODE_FULL'
     started.add(secretId)
-    const versions = validVersionsSent(state, { secretId, last: null })
+    const versions = validVersionsSentToNode(state, { secretId, last: null })
     const first = Math.max(...versions)
     const starts = before?.first === first ? before.starts + 1 : 1
     const place = { nodeId, ...(node.zone === undefined ? {} : { zone: node.zone }) }
     const reader = { secretId, ...place, readerId, first, starts, last: null, holding: EMPTY_SECRET_STATE }
     commands.push(
-      recordReaderCommand(reader),
-      ...versions.flatMap((version) => readerReceiptCommands(state, reader, { at, state: 'granted', version })),
+      storeNodeReaderCommand(reader),
+      ...versions.flatMap((version) => buildNodeReceiptCommands(state, reader, { at, state: 'granted', version })),
     )
     return ''
   })
@@ -127,13 +129,14 @@ export async function answerSecretRequest(
   request: SecretRequest,
 ): Promise<readonly string[]> {
   const { readerId, names } = request
-  if (!readerId.startsWith(READER_ID_PREFIX) || readerId.length > 2 * READER_ID_PREFIX.length + 16)
+  if (!readerId.startsWith(NODE_READER_ID_PREFIX) || readerId.length > 2 * NODE_READER_ID_PREFIX.length + 16)
     return names.map(() => 'SECRET_NOT_GRANTED')
   // The log is read first, because the grant may just have been made through another manager.
   await store.upToDate()
   if (names.length === 0) {
-    const own = (reader: NodeReaderRecord): boolean => reader.readerId === readerId && canReaderStillHaveValues(reader)
-    await store.commit((state) => endReaderCommands(state, readersOnNode(state, nodeId).filter(own), now()))
+    const own = (reader: NodeReaderRecord): boolean =>
+      reader.readerId === readerId && canNodeReaderStillHaveValues(reader)
+    await store.commit((state) => endNodeReaderCommands(state, listNodeReaderRecords(state, nodeId).filter(own), now()))
     return []
   }
   let plan = decideSecretRequest(store.state(), nodeId, request, now())
@@ -154,7 +157,7 @@ export async function answerSecretRequest(
  * Returns the commands for a node's reports about the secrets that the node reads without a task. Other reports are
  * ignored.
  */
-export function readerReportCommands(
+export function nodeReaderReportCommands(
   state: ClusterState,
   nodeId: string,
   reports: readonly SecretReport[],
@@ -163,15 +166,16 @@ export function readerReportCommands(
   const changed = new Map<string, NodeReaderRecord>()
   const receipts = reports.flatMap(({ taskId, version, state: reached, at: nodeAt }) => {
     const secretId = taskId.slice(taskId.lastIndexOf('.') + 1)
-    const reader = changed.get(secretId) ?? findReader(state.grants, secretId, nodeId)
-    if (reader === null || taskId !== valueIdForReader(reader.readerId, secretId) || reached === 'refused') return []
+    const reader = changed.get(secretId) ?? findNodeReader(state.grants, secretId, nodeId)
+    if (reader === null || taskId !== valueIdForNodeReader(reader.readerId, secretId) || reached === 'refused')
+      return []
     const { holding } = reader
     const isHeld = holding.held.some((one) => one.version === version)
     const isPossible =
-      reached === 'wiped' ? isHeld : isReaderActive(reader) && version <= newestVersion(state, secretId)
+      reached === 'wiped' ? isHeld : isNodeReaderActive(reader) && version <= newestVersion(state, secretId)
     if (!isPossible || !isNewReport(holding, reached, version)) return []
     changed.set(secretId, { ...reader, holding: applySecretReport(holding, reached, { version, at }) })
-    return readerReceiptCommands(state, reader, { at, state: reached, version, nodeAt })
+    return buildNodeReceiptCommands(state, reader, { at, state: reached, version, nodeAt })
   })
-  return [...receipts, ...[...changed.values()].map(recordReaderCommand)]
+  return [...receipts, ...[...changed.values()].map(storeNodeReaderCommand)]
 }

@@ -2,19 +2,19 @@ import { grantOf, inspectSecret, type SecretVersion, secretVersions } from '@lea
 import type { VersionHolders } from '../../contract/answers/secrets.ts'
 import {
   findOriginalVersion,
-  findRotationStage,
+  findSecretRotationStage,
   type SecretRotation,
   type TaskAwaitedByRotation,
 } from '../../contract/rotation-stage.ts'
 import { lookUpEntry } from '../../storage/shared-map.ts'
 import type { ClusterState } from '../state/cluster-state.ts'
-import { activeReadersOf } from '../state/parts/grant-book.ts'
+import { activeNodeReadersOf } from '../state/parts/grant-book.ts'
 import { type HeldVersion, heldSecretStateOf, type Refusal } from '../state/parts/holdings.ts'
 import { heldSecretKey } from '../state/parts/receipt-book.ts'
 import { findTask } from '../state/parts/task-list.ts'
 import { findSecretUses } from './secret-uses.ts'
 
-interface TaskUsingSecret {
+interface SecretConsumer {
   /** The task's id, or the node's id if the node reads the secret without a task. */
   readonly taskId: string
   readonly nodeId: string
@@ -27,7 +27,7 @@ interface TaskUsingSecret {
 }
 
 const createVersionStatusLookup =
-  (held: readonly HeldVersion[]): TaskUsingSecret['has'] =>
+  (held: readonly HeldVersion[]): SecretConsumer['has'] =>
   (version) => {
     const ones = held.filter((one) => one.version === version)
     return ones.length === 0 ? null : ones.some(({ takenAt }) => takenAt !== undefined) ? 'taken' : 'held'
@@ -37,9 +37,9 @@ const createVersionStatusLookup =
  * Returns the tasks and nodes that use a secret now. A node that has a grant but has not asked for the secret is not
  * included.
  */
-function listTasksUsingSecret({ secrets, receipts, grants }: ClusterState, id: string): readonly TaskUsingSecret[] {
-  const nodes = activeReadersOf(grants, id).map(
-    ({ nodeId, holding }): TaskUsingSecret => ({
+function listSecretConsumers({ secrets, receipts, grants }: ClusterState, id: string): readonly SecretConsumer[] {
+  const nodes = activeNodeReadersOf(grants, id).map(
+    ({ nodeId, holding }): SecretConsumer => ({
       taskId: nodeId,
       nodeId,
       isNode: true,
@@ -72,10 +72,10 @@ const VALID_VERSION_STATES: ReadonlySet<SecretVersion['state']> = new Set(['curr
  * tasks that have received it, and the tasks that use it.
  */
 export function listVersionHolders(state: ClusterState, id: string): readonly VersionHolders[] {
-  const users = listTasksUsingSecret(state, id)
+  const users = listSecretConsumers(state, id)
   return secretVersions(state.secrets, id).map((version) => {
     const { valueVersion } = version
-    const idsOf = (isMeant: (user: TaskUsingSecret) => boolean): readonly string[] =>
+    const idsOf = (isMeant: (user: SecretConsumer) => boolean): readonly string[] =>
       users.filter(isMeant).map(({ taskId }) => taskId)
     return {
       ...version,
@@ -94,14 +94,14 @@ export function listVersionHolders(state: ClusterState, id: string): readonly Ve
  */
 export function secretRotationProgress(state: ClusterState, id: string): SecretRotation | null {
   const versions = secretVersions(state.secrets, id)
-  const stage = findRotationStage(versions)
+  const stage = findSecretRotationStage(versions)
   if (stage === null) return null
   const { step, version } = stage
   const origin = findOriginalVersion(versions, version)
   const sameValue = versions.flatMap(({ valueVersion }) =>
     findOriginalVersion(versions, valueVersion) === origin ? valueVersion : [],
   )
-  const waitsFor = listTasksUsingSecret(state, id).flatMap(
+  const waitsFor = listSecretConsumers(state, id).flatMap(
     ({ taskId, nodeId, isNode, follows, has, refusals }): readonly TaskAwaitedByRotation[] => {
       if (!follows) return []
       const waiting = { taskId, nodeId, hasIt: false, ...(isNode === undefined ? {} : { isNode }) }

@@ -3,15 +3,15 @@ import type { SecretReport } from '@leastwise/swarm'
 import { ALL_SECRETS_ID } from '../../contract/labels.ts'
 import { lookUpEntry } from '../../storage/shared-map.ts'
 import type { ClusterCommand, ClusterState } from '../state/cluster-state.ts'
-import { heldSecretKey, type ReportReceiptCommand } from '../state/parts/receipt-book.ts'
+import { heldSecretKey, type NodeReportReceiptCommand } from '../state/parts/receipt-book.ts'
 import { findTask } from '../state/parts/task-list.ts'
-import { readerReportCommands } from './node-readers.ts'
+import { nodeReaderReportCommands } from './node-readers.ts'
 
 /** Parses the id of a secret in an assignment. Returns null if the id cannot belong to this task. */
 function parseAssignedSecretId(
   taskId: string,
   assigned: string,
-): Pick<ReportReceiptCommand, 'pinned' | 'secretId'> | null {
+): Pick<NodeReportReceiptCommand, 'pinned' | 'secretId'> | null {
   const [secretId = '', own, ...more] = assigned.split('.')
   return more.length > 0 || (own ?? taskId) !== taskId ? null : { secretId, pinned: own !== undefined }
 }
@@ -32,7 +32,7 @@ function findSecretNameOfTask(state: ClusterState, taskId: string, secretId: str
 /**
  * Expands each report that covers all secrets of a task into one report for each secret version that the task holds.
  */
-export const expandAllSecretsReports = (
+export const expandReportsAboutAllSecrets = (
   { receipts }: ClusterState,
   reports: readonly SecretReport[],
 ): readonly SecretReport[] =>
@@ -67,5 +67,5 @@ export function secretReportCommands(
       return [{ part: 'receipts', command }]
     },
   )
-  return [...ofTasks, ...readerReportCommands(state, nodeId, reports, now)]
+  return [...ofTasks, ...nodeReaderReportCommands(state, nodeId, reports, now)]
 }

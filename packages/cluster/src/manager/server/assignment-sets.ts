@@ -24,10 +24,10 @@ import { DEFAULT_STOP_GRACE_MS } from '../../contract/stop-grace.ts'
 import type { Follower } from '../../storage/follow.ts'
 import { diffMaps, emptyImmutableMap, type ImmutableMap, lookUpEntry, valuesOfMap } from '../../storage/shared-map.ts'
 import type { ClusterState } from '../state/cluster-state.ts'
-import { activeReadersOf } from '../state/parts/grant-book.ts'
-import { compareByAge, hasTaskEnded, type TaskRecord, tasksOnNode } from '../state/parts/task-list.ts'
+import { activeNodeReadersOf } from '../state/parts/grant-book.ts'
+import { compareTasksByAge, hasTaskEnded, type TaskRecord, tasksOnNode } from '../state/parts/task-list.ts'
 import type { ClusterStore } from '../state/store.ts'
-import { SentValueTracker } from './reader-assignments.ts'
+import { NodeReaderValueTracker } from './reader-assignments.ts'
 
 const isActiveTask = (task: TaskRecord | null): task is TaskRecord => task !== null && !hasTaskEnded(task)
 
@@ -45,7 +45,7 @@ function diffActiveTasks(before: ImmutableMap<TaskRecord>, after: ImmutableMap<T
     if (isActiveTask(one.before)) gone.push(one.before)
     if (isActiveTask(one.after)) come.push(one.after)
   }
-  return { gone: gone.sort(compareByAge), come: come.sort(compareByAge) }
+  return { gone: gone.sort(compareTasksByAge), come: come.sort(compareTasksByAge) }
 }
 
 /**
@@ -227,12 +227,12 @@ const affectedNodeIds = (before: ClusterState, after: ClusterState): readonly st
     ? []
     : [...valuesOfMap(after.tasks.byId)].filter(hasIdentity).map(({ nodeId }) => nodeId)),
   ...findChangedSecrets(before.secrets, after.secrets).secretIds.flatMap((id) =>
-    activeReadersOf(after.grants, id).map(({ nodeId }) => nodeId),
+    activeNodeReadersOf(after.grants, id).map(({ nodeId }) => nodeId),
   ),
 ]
 
 /** Selects the tasks that a node must not get. */
-export interface TaskWithholdingRule {
+export interface WithheldTaskFilter {
   /** The result for a task must not change while the node's assignment stream is open. */
   readonly applies: (task: TaskRecord) => boolean
   /** Called once for each task that is withheld from the node. */
@@ -243,13 +243,13 @@ export interface TaskWithholdingRule {
 class NodeAssignments implements Follower<ClusterState, AssignmentSet> {
   readonly name: string
   readonly #held = new NodeSecretTracker()
-  readonly #read = new SentValueTracker()
-  readonly #withholding: TaskWithholdingRule | undefined
+  readonly #read = new NodeReaderValueTracker()
+  readonly #withholding: WithheldTaskFilter | undefined
   #tasks: ImmutableMap<TaskRecord> = emptyImmutableMap()
   #number = 0
   #keyId = ''
 
-  constructor(nodeId: string, withholding: TaskWithholdingRule | undefined) {
+  constructor(nodeId: string, withholding: WithheldTaskFilter | undefined) {
     this.name = nodeId
     this.#withholding = withholding
   }
@@ -307,6 +307,6 @@ export const followAssignmentSets = (
   store: Pick<ClusterStore, 'follow'>,
   nodeId: string,
   begin?: () => Promise<void>,
-  withholding?: TaskWithholdingRule,
+  withholding?: WithheldTaskFilter,
 ): AsyncIterableIterator<AssignmentSet, void, void> =>
   store.follow(affectedNodeIds, new NodeAssignments(nodeId, withholding), begin)

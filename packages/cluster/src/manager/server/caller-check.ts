@@ -3,13 +3,13 @@ import type { ClusterState } from '../state/cluster-state.ts'
 import type { ClusterStore } from '../state/store.ts'
 
 /** Throws if the caller is not authorized in this state. */
-export type CallerCheck = (state: ClusterState) => void
+export type CallerAuthorizationCheck = (state: ClusterState) => void
 
-const currentCallerCheck = new AsyncLocalStorage<CallerCheck>()
+const currentCallerCheck = new AsyncLocalStorage<CallerAuthorizationCheck>()
 
 /** Runs an operation for a caller who may lose authorization while the operation runs. */
 export const runWithCallerCheck = async <Answer>(
-  judge: CallerCheck,
+  judge: CallerAuthorizationCheck,
   operation: () => Answer,
 ): Promise<Awaited<Answer>> => await currentCallerCheck.run(judge, operation)
 

@@ -25,10 +25,10 @@ import {
 import { systemDigest, systemRandom } from '@leastwise/tokens/node'
 import { checkEvictionListHasRoom } from '../nodes/temporary/departure.ts'
 import { checkIdentityNotDuplicated } from '../nodes/two-holders.ts'
-import type { ManagerParts } from '../ports/parts.ts'
+import type { ManagerComponents } from '../ports/parts.ts'
 import type { ClusterState } from '../state/cluster-state.ts'
 import { requireFoundedAuthority } from '../state/founded-cluster.ts'
-import { ruleNodeOf } from '../state/parts/identity/join-rules.ts'
+import { joinRuleNodeOf } from '../state/parts/identity/join-rules.ts'
 
 const encodeUtf8 = (text: string): Uint8Array => new TextEncoder().encode(text)
 const decodeUtf8 = (bytes: Uint8Array): string => new TextDecoder('utf-8').decode(bytes)
@@ -52,7 +52,7 @@ export function createCertificateCalls({
   store,
   issuing,
   now,
-}: Pick<ManagerParts, 'issuing' | 'now' | 'store'>): Pick<
+}: Pick<ManagerComponents, 'issuing' | 'now' | 'store'>): Pick<
   SwarmManager,
   'certificateStatus' | 'enroll' | 'renew' | 'trustBundle'
 > {
@@ -130,7 +130,7 @@ export function createCertificateCalls({
       const asked = { nodeId: caller.nodeId, csr: csrText, publicKeyHash, by: caller, now: now() }
       await store.commit((state) => {
         checkIdentityNotDuplicated(state, caller.nodeId)
-        if (ruleNodeOf(state.joinRules, caller.nodeId) !== null)
+        if (joinRuleNodeOf(state.joinRules, caller.nodeId) !== null)
           throw new SwarmError('JOIN_JWT_REJECTED', 'a node of a join rule renews only with a JWT; give it one')
         return [{ part: 'membership', command: { type: 'renew', ...asked } }]
       })

@@ -9,7 +9,7 @@ import {
 import type { Announce } from '../../contract/events.ts'
 import { errorCodeOf } from '../../errors.ts'
 import { PROOF_LIFETIME_MS } from '../../node-to-node/proofs/replay-guard.ts'
-import { createRequestVerifier, type ManagedRequestVerifier } from '../../node-to-node/proofs/request-verifier.ts'
+import { createRequestVerifier, type RequestVerifierWithControls } from '../../node-to-node/proofs/request-verifier.ts'
 import type { CurrentTrustProvider } from '../../node-to-node/service-connections.ts'
 import type { LogLagMonitor } from '../nodes/eviction/log-lag.ts'
 import type { PeerIdentifier } from '../nodes/identify.ts'
@@ -60,7 +60,7 @@ async function recordSupersededCertificates(
  * Creates a verifier that checks request proofs against the members in the log. A proof stays valid if the sending node
  * renews its certificate while the request is in transit.
  */
-export function createManagerProofVerifier(options: ManagerProofVerifierOptions): ManagedRequestVerifier {
+export function createManagerProofVerifier(options: ManagerProofVerifierOptions): RequestVerifierWithControls {
   const { origins, store, identifying, standing, logLag, roots, clock, announce } = options
   const startedAt = Promise.resolve(clock.now())
   const isRevokedIssuer = createRevokedIssuerCheck(store.state, clock.now)

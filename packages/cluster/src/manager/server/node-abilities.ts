@@ -5,10 +5,10 @@ import {
   type NodeAbilities,
   parseAbilities,
 } from '../../contract/abilities.ts'
-import type { ManagerParts } from '../ports/parts.ts'
+import type { ManagerComponents } from '../ports/parts.ts'
 import { hasTaskStarted } from '../state/parts/task-list.ts'
 import { DOCKER_ENGINE_LIMITS_TEXT, hasFieldsUnsupportedByNode } from '../tasks/node-fit.ts'
-import type { TaskWithholdingRule } from './assignment-sets.ts'
+import type { WithheldTaskFilter } from './assignment-sets.ts'
 
 export function abilitiesInDescription({ labels, plugins }: NodeDescription): NodeAbilities {
   // Only Docker engines report this network driver. Docker engines reject any task that is not a container.
@@ -25,9 +25,9 @@ const TASK_WITHHELD_MESSAGE =
  * release.
  */
 export function withholdUnsupportedTasks(
-  { store, now }: Pick<ManagerParts, 'now' | 'store'>,
+  { store, now }: Pick<ManagerComponents, 'now' | 'store'>,
   abilities: NodeAbilities,
-): TaskWithholdingRule | undefined {
+): WithheldTaskFilter | undefined {
   if (abilities.kind === 'worker') return undefined
   const isEngine = abilities.kind === 'engine'
   const message = isEngine

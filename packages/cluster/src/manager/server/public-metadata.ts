@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import type { MetadataPort } from '@leastwise/swarm'
 import { ClusterError, errorCodeOf } from '../../errors.ts'
 
-const PART_BYTES = 64 * 1024
+const CHUNK_BYTES = 64 * 1024
 
 /** Matches the file names of published metadata. Nodes must not get any other file, inside or outside the directory. */
 const METADATA_FILE_NAME_PATTERN = /^[\w.!~*'()%-]+\.json$/
@@ -40,8 +40,8 @@ export function createMetadataPort(directory: string): MetadataPort {
       try {
         if (!(await file.stat()).isFile()) return
         for (;;) {
-          const part = new Uint8Array(PART_BYTES)
-          const { bytesRead } = await file.read(part, 0, PART_BYTES, null)
+          const part = new Uint8Array(CHUNK_BYTES)
+          const { bytesRead } = await file.read(part, 0, CHUNK_BYTES, null)
           if (bytesRead === 0) return
           yield part.subarray(0, bytesRead)
         }

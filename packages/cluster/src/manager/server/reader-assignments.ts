@@ -1,13 +1,13 @@
 import { type AssignedSecret, validValuesOf } from '@leastwise/secrets'
-import { valueIdForReader } from '../../contract/grantee.ts'
+import { valueIdForNodeReader } from '../../contract/grantee.ts'
 import { diffMaps, emptyImmutableMap, type ImmutableMap, lookUpEntry } from '../../storage/shared-map.ts'
 import type { ClusterState } from '../state/cluster-state.ts'
-import { indexEntriesOf, isReaderActive, type NodeReaderRecord } from '../state/parts/grant-book.ts'
+import { indexEntriesOf, isNodeReaderActive, type NodeReaderRecord } from '../state/parts/grant-book.ts'
 
 const NO_NODE_READERS = emptyImmutableMap<NodeReaderRecord>()
 
 /** Tracks the values that were sent to a node for the secrets that the node reads without a task. */
-export class SentValueTracker {
+export class NodeReaderValueTracker {
   #readers: ImmutableMap<NodeReaderRecord> = NO_NODE_READERS
   /** For each secret, a map from the id under which a value was sent to the version of that value. */
   readonly #sent = new Map<string, ReadonlyMap<string, number | undefined>>()
@@ -30,9 +30,12 @@ export class SentValueTracker {
     for (const secretId of new Set([...differing, ...changed.filter((id) => this.#sent.has(id))])) {
       const reader = lookUpEntry(readers, secretId)
       const values =
-        reader === null || !isReaderActive(reader)
+        reader === null || !isNodeReaderActive(reader)
           ? []
-          : validValuesOf(secrets, secretId).map((one) => ({ ...one, id: valueIdForReader(reader.readerId, one.id) }))
+          : validValuesOf(secrets, secretId).map((one) => ({
+              ...one,
+              id: valueIdForNodeReader(reader.readerId, one.id),
+            }))
       const before = this.#sent.get(secretId)
       const after = new Map(values.map(({ id, valueVersion }) => [id, valueVersion]))
       // The order is reversed, because a large assignment set is sent in parts. The previous value goes first, so that

@@ -10,17 +10,17 @@ import type {
   Waiting,
 } from '@leastwise/swarm'
 import { OLDER_WORKER_ABILITIES } from '../../contract/abilities.ts'
-import { READER_LABEL } from '../../contract/grantee.ts'
+import { NODE_READER_LABEL } from '../../contract/grantee.ts'
 import { WORKER_STOPPING_MESSAGE } from '../../contract/task-message.ts'
 import type { Follower } from '../../storage/follow.ts'
 import { shouldDrainOldRootConnections } from '../ca/root/exposed-root.ts'
-import { createRuleJoinPort } from '../nodes/join-rules/rule-join-port.ts'
+import { createJoinByRulePort } from '../nodes/join-rules/rule-join-port.ts'
 import { createRecoveryPort } from '../nodes/recovering.ts'
-import { createDepartureHandlers, recordNodeReturn } from '../nodes/temporary/departure.ts'
+import { createDepartureHandlers, recordNodeReconnected } from '../nodes/temporary/departure.ts'
 import { checkIdentityNotDuplicated, duplicatedIdentityCommands, hasDuplicatedIdentity } from '../nodes/two-holders.ts'
-import type { ManagerParts } from '../ports/parts.ts'
-import { answerSecretRequest, prepareEndOfEarlierReaders } from '../secrets/node-readers.ts'
-import { expandAllSecretsReports, secretReportCommands } from '../secrets/take-reports.ts'
+import type { ManagerComponents } from '../ports/parts.ts'
+import { answerSecretRequest, prepareStaleNodeReaderCleanup } from '../secrets/node-readers.ts'
+import { expandReportsAboutAllSecrets, secretReportCommands } from '../secrets/take-reports.ts'
 import type { ClusterState } from '../state/cluster-state.ts'
 import { requireFoundedAuthority } from '../state/founded-cluster.ts'
 import { toWireKeys } from '../state/parts/network-ring.ts'
@@ -36,7 +36,7 @@ import { abilitiesInDescription, withholdUnsupportedTasks } from './node-abiliti
 const MAX_NODE_MOVE_DELAY_MS = 25_000
 const POLL_INTERVAL_MS = 250
 
-export interface SwarmManagerOptions extends Pick<ManagerParts, 'announce' | 'issuing' | 'now' | 'store'> {
+export interface SwarmManagerOptions extends Pick<ManagerComponents, 'announce' | 'issuing' | 'now' | 'store'> {
   /** Returns the manager addresses that are sent to nodes. The list is never empty. */
   readonly managers: () => ManagerList
   readonly presence: Pick<
@@ -146,7 +146,7 @@ export function createSwarmManager(options: SwarmManagerOptions): SwarmManager {
     }
     const before = presence.get(nodeId) ?? 'disconnected'
     presence.set(nodeId, seen, heardAt)
-    if (seen === 'ready') recordNodeReturn(store, nodeId)
+    if (seen === 'ready') recordNodeReconnected(store, nodeId)
     if ((before === 'ready') !== (seen === 'ready'))
       announce({ event: seen === 'ready' ? 'node-connected' : 'node-disconnected', nodeId })
   }
@@ -157,7 +157,7 @@ export function createSwarmManager(options: SwarmManagerOptions): SwarmManager {
       const { hostname, labels } = description
       presence.named(nodeId, hostname)
       presence.described(nodeId, abilitiesInDescription(description))
-      const begin = prepareEndOfEarlierReaders(options, nodeId, labels[READER_LABEL])
+      const begin = prepareStaleNodeReaderCleanup(options, nodeId, labels[NODE_READER_LABEL])
       return store.follow(affectedNodeIds, new SessionUpdateFollower(nodeId, commonNews), begin)
     },
 
@@ -221,7 +221,7 @@ export function createSwarmManager(options: SwarmManagerOptions): SwarmManager {
     },
 
     secretReports: async (nodeId, given) => {
-      const reports = expandAllSecretsReports(store.state(), given)
+      const reports = expandReportsAboutAllSecrets(store.state(), given)
       for (let at = 0; at < reports.length; at += TASK_UPDATES_PER_LOG_ENTRY)
         await store.commit((state) =>
           secretReportCommands(state, nodeId, reports.slice(at, at + TASK_UPDATES_PER_LOG_ENTRY), now()),
@@ -236,7 +236,7 @@ export function createSwarmManager(options: SwarmManagerOptions): SwarmManager {
 
     recovery: createRecoveryPort({ store, issuing, now }),
 
-    ruleJoin: createRuleJoinPort(options),
+    ruleJoin: createJoinByRulePort(options),
 
     departure: createDepartureHandlers({ store, now }),
 

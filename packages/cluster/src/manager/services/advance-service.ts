@@ -1,6 +1,6 @@
 import type { ClusterCommand, ClusterState } from '../state/cluster-state.ts'
 import { findService, type ServiceRecord } from '../state/parts/service-list.ts'
-import { planStepCommands } from './copy-commands.ts'
+import { commandsForServiceStep } from './copy-commands.ts'
 import { needsRestartForSecrets, serviceRestartCommand } from './define-service.ts'
 import { buildServiceView, type ServiceView, type ServiceViewInputs } from './service-view.ts'
 import { type StartCopyDependencies, startServiceCopy } from './start-copy.ts'
@@ -17,7 +17,7 @@ const isTaskReportCommand = ({ part, command }: ClusterCommand): boolean =>
 function nextServiceCommands(state: ClusterState, service: ServiceRecord, view: ServiceView, now: number) {
   if (needsRestartForSecrets(state, service)) return [serviceRestartCommand(state, service, now)]
   const steps = view.plan.steps.slice(0, STEPS_PER_LOG_ENTRY)
-  const commands = steps.flatMap((step) => planStepCommands(state, service, step, now))
+  const commands = steps.flatMap((step) => commandsForServiceStep(state, service, step, now))
   // Task reports come last. A report can drop old tasks from the task history, and a later command to remove those
   // tasks would be refused.
   return [...commands.filter((one) => !isTaskReportCommand(one)), ...commands.filter(isTaskReportCommand)]

@@ -1,11 +1,11 @@
 import { changedNodes, nodeOf } from '@leastwise/identity'
 import { changedSecrets, inspectSecret } from '@leastwise/secrets'
 import { diffMaps, valuesOfMap } from '../../storage/shared-map.ts'
-import type { ManagerParts } from '../ports/parts.ts'
+import type { ManagerComponents } from '../ports/parts.ts'
 import type { ClusterState } from '../state/cluster-state.ts'
-import { servicesOfSecret } from '../state/parts/service-list.ts'
+import { listServicesUsingSecret } from '../state/parts/service-list.ts'
 import { findTask, hasTaskEnded, type TaskRecord, tasksOnNode } from '../state/parts/task-list.ts'
-import type { ConnectionTimes } from './connection-times.ts'
+import type { NodeConnectionTimes } from './connection-times.ts'
 import { listMemberIds } from './service-nodes.ts'
 
 /**
@@ -33,7 +33,7 @@ const servicesOnNode = ({ tasks }: ClusterState, nodeId: string): readonly strin
   [...valuesOfMap(tasksOnNode(tasks, nodeId))].filter(isActive).flatMap(serviceNamesOfTask)
 
 function servicesWithSecret(state: ClusterState, secretId: string): readonly string[] {
-  const named = servicesOfSecret(state.services, secretId)
+  const named = listServicesUsingSecret(state.services, secretId)
   if (named.length > 0) return named
   // The services are found through the secret's tasks, because a value from a source is stored as a secret of a single
   // task.
@@ -59,7 +59,7 @@ function findChangesAffectingServices(before: ClusterState, after: ClusterState)
 }
 
 interface ServiceChangeListener {
-  readonly times: ConnectionTimes
+  readonly times: NodeConnectionTimes
   /** Returns the services that need an additional node in a zone. The empty string means any zone. */
   readonly lacking: (zone: string) => readonly string[]
   readonly touch: (name: string, hasNewValues?: boolean) => void
@@ -69,7 +69,7 @@ interface ServiceChangeListener {
  * Calls `touch` for each service that is affected by a change in the log, or by a change of a node's connection state.
  */
 export function followServiceChanges(
-  { store, presence }: Pick<ManagerParts, 'presence' | 'store'>,
+  { store, presence }: Pick<ManagerComponents, 'presence' | 'store'>,
   { times, lacking, touch }: ServiceChangeListener,
 ): void {
   const touchAll = (): void => {

@@ -2,7 +2,7 @@ import type { SteadyClock } from '../../system/steady-clock.ts'
 import type { PresenceTracker } from '../state/presence-board.ts'
 
 /** Measures how long each node has been connected or disconnected. A change of the system clock has no effect. */
-export interface ConnectionTimes {
+export interface NodeConnectionTimes {
   /** Call it when a node may have connected or disconnected. */
   readonly note: (nodeId: string) => void
   readonly forget: (nodeId: string) => void
@@ -16,7 +16,10 @@ export interface ConnectionTimes {
   readonly msSinceReset: () => number
 }
 
-export function createConnectionTimes(presence: Pick<PresenceTracker, 'get'>, clock: SteadyClock): ConnectionTimes {
+export function createNodeConnectionTimes(
+  presence: Pick<PresenceTracker, 'get'>,
+  clock: SteadyClock,
+): NodeConnectionTimes {
   const now = clock.isSteady === true ? clock.now : () => performance.now()
   const states = new Map<string, { readonly isReady: boolean; readonly since: number }>()
   let resetAt = now()

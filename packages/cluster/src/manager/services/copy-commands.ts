@@ -1,6 +1,6 @@
 import type { ServiceCopy, ServiceStep } from '../../services/plan-types.ts'
 import type { ClusterCommand, ClusterState } from '../state/cluster-state.ts'
-import { findCopy, type ServiceRecord, type ServiceUpdate } from '../state/parts/service-list.ts'
+import { findServiceCopy, type ServiceRecord, type ServiceUpdate } from '../state/parts/service-list.ts'
 import { findTask, type TaskRecord } from '../state/parts/task-list.ts'
 
 /**
@@ -17,12 +17,17 @@ const TASK_ABANDONED_MESSAGE = 'unknown end: its node was away for too long, and
 export const describeTaskEnd = (task: TaskRecord | null): string =>
   task === null || task.message === '' ? 'it has ended' : task.message.slice(0, MAX_REASON_CHARS)
 
-const toReleaseCommand = (taskId: string): ClusterCommand => ({ part: 'secrets', command: { type: 'release', taskId } })
+const toReleaseSecretsCommand = (taskId: string): ClusterCommand => ({
+  part: 'secrets',
+  command: { type: 'release', taskId },
+})
 
 /** Returns the commands that remove the given tasks. Tasks that no longer exist are skipped. */
 export const taskRemovalCommands = ({ tasks }: ClusterState, ids: readonly string[]): readonly ClusterCommand[] =>
   ids.flatMap((id): readonly ClusterCommand[] =>
-    findTask(tasks, id) === null ? [] : [{ part: 'tasks', command: { type: 'remove', id } }, toReleaseCommand(id)],
+    findTask(tasks, id) === null
+      ? []
+      : [{ part: 'tasks', command: { type: 'remove', id } }, toReleaseSecretsCommand(id)],
   )
 
 /** Returns the commands that store a service copy, either with its new task or without a task. */
@@ -32,7 +37,7 @@ export function storeServiceCopyCommands(
   { state: _state, startedAt: _startedAt, ...copy }: ServiceCopy,
   taskId: string | null,
 ): readonly ClusterCommand[] {
-  const { taskId: lastId = null, endedTaskIds = [] } = findCopy(service, copy.slot) ?? {}
+  const { taskId: lastId = null, endedTaskIds = [] } = findServiceCopy(service, copy.slot) ?? {}
   const ended = lastId === null ? endedTaskIds : [...endedTaskIds, lastId]
   const record = { ...copy, taskId, endedTaskIds: ended.slice(-MAX_ENDED_TASKS_PER_COPY) }
   return [
@@ -45,7 +50,7 @@ export function storeServiceCopyCommands(
  * Returns the commands for one step of a service's plan. A step that starts a copy gets no commands here, because it
  * may need values from a secret source.
  */
-export function planStepCommands(
+export function commandsForServiceStep(
   state: ClusterState,
   service: ServiceRecord,
   step: ServiceStep,
@@ -58,7 +63,7 @@ export function planStepCommands(
   })
   if (step.type === 'end-update') return [setUpdate({ state: 'none' })]
   const { copy } = step
-  const { taskId = null, endedTaskIds = [] } = findCopy(service, copy.slot) ?? {}
+  const { taskId = null, endedTaskIds = [] } = findServiceCopy(service, copy.slot) ?? {}
   const id = taskId ?? ''
   switch (step.type) {
     case 'start':
@@ -77,7 +82,7 @@ export function planStepCommands(
       return [
         ...storeServiceCopyCommands(state, service, copy, null),
         { part: 'tasks', command: { type: 'report', id, nodeId: copy.nodeId, ...end, now } },
-        toReleaseCommand(id),
+        toReleaseSecretsCommand(id),
       ]
     }
     case 'forget':

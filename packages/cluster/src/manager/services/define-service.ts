@@ -8,13 +8,13 @@ import { findSecret } from '../secrets/find-secret.ts'
 import type { ClusterCommand, ClusterState } from '../state/cluster-state.ts'
 import {
   findService,
-  listCopies,
+  listServiceCopies,
   revisionsOf,
   type ServiceDefinition,
   type ServiceRecord,
   type ServiceRevision,
   type ServiceSettings,
-  type ServiceWork,
+  type ServiceTaskTemplate,
   unknownServiceError,
 } from '../state/parts/service-list.ts'
 import { resolveTaskIdentityNames } from '../tasks/identities/task-names.ts'
@@ -31,7 +31,7 @@ const SERVICE_NAME_PATTERN = /^[a-z](?:[0-9a-z-]{0,38}[0-9a-z])?$/
 
 /** A validated request for a service. */
 export interface ParsedService extends Omit<ServiceDefinition, 'current'> {
-  readonly work: ServiceWork
+  readonly work: ServiceTaskTemplate
 }
 
 /** Validates a service request without reading the cluster's state. `nodeId` must be a complete id, not a prefix. */
@@ -100,8 +100,8 @@ export function pickServiceSettings({
  * Compares two definitions of what a service runs. The order of the properties in a spec is ignored. An explicit
  * default value equals an omitted value.
  */
-function isSameWork(a: ServiceWork, b: ServiceWork): boolean {
-  const comparable = (work: ServiceWork): unknown =>
+function isSameTaskTemplate(a: ServiceTaskTemplate, b: ServiceTaskTemplate): boolean {
+  const comparable = (work: ServiceTaskTemplate): unknown =>
     JSON.parse(
       JSON.stringify({
         stopGraceMs: DEFAULT_STOP_GRACE_MS,
@@ -114,19 +114,19 @@ function isSameWork(a: ServiceWork, b: ServiceWork): boolean {
 
 export const isSameService = (service: ServiceRecord, wanted: ParsedService): boolean =>
   isDeepStrictEqual(pickServiceSettings(service), pickServiceSettings(wanted)) &&
-  isSameWork(service.current.work, wanted.work)
+  isSameTaskTemplate(service.current.work, wanted.work)
 
-const namedSecretReferencesOf = ({ references }: ServiceWork) => references.filter(({ from }) => from === null)
+const namedSecretReferencesOf = ({ references }: ServiceTaskTemplate) => references.filter(({ from }) => from === null)
 
 /** Returns the sum of the current version numbers of the unpinned secrets in `work`. */
-export const sumSecretVersions = (state: ClusterState, work: ServiceWork): number =>
+export const sumSecretVersions = (state: ClusterState, work: ServiceTaskTemplate): number =>
   namedSecretReferencesOf(work).reduce(
     (sum, { source, version }) => sum + (version === undefined ? findSecret(state, source).valueVersion : 0),
     0,
   )
 
 /** Returns the ids of the secrets that `work` references. Throws for a secret that no copy of the service could get. */
-function resolveSecretIds(state: ClusterState, service: string, work: ServiceWork): readonly string[] {
+function resolveSecretIds(state: ClusterState, service: string, work: ServiceTaskTemplate): readonly string[] {
   const isPlaced = (work.zone ?? work.nodeId) !== undefined
   const zone = work.nodeId === undefined ? work.zone : nodeOf(state.membership, work.nodeId)?.zone
   const ids = namedSecretReferencesOf(work).map(({ source, target, version }) => {
@@ -168,7 +168,7 @@ export function serviceDefinitionCommands(
   resolveTaskIdentityNames(state, { ...work, service: name })
   // A former revision with the same work is reused. After a stopped update, most copies still run that revision, so
   // those copies keep running.
-  const known = before === null ? undefined : revisionsOf(before).find((one) => isSameWork(one.work, work))
+  const known = before === null ? undefined : revisionsOf(before).find((one) => isSameTaskTemplate(one.work, work))
   const revision = known ?? {
     number: (before?.lastRevision ?? 0) + 1,
     work,
@@ -198,7 +198,7 @@ export function needsRestartForSecrets(state: ClusterState, service: ServiceReco
   // is a new value.
   const hasNewValue = (secretId: string): boolean =>
     !current.secretIds.includes(secretId) && (inspectSecret(state.secrets, secretId)?.valueVersion ?? 1) > 1
-  return listCopies(service).some(
+  return listServiceCopies(service).some(
     ({ revision, taskId }) =>
       revision === current.number &&
       taskId !== null &&
@@ -214,7 +214,7 @@ export function requireService({ services }: ClusterState, name: string): Servic
 
 /** Returns the commands that remove a service with all its tasks. */
 export const serviceRemovalCommands = (state: ClusterState, name: string): readonly ClusterCommand[] => [
-  ...listCopies(requireService(state, name)).flatMap(({ taskId, endedTaskIds }) =>
+  ...listServiceCopies(requireService(state, name)).flatMap(({ taskId, endedTaskIds }) =>
     taskRemovalCommands(state, taskId === null ? endedTaskIds : [taskId, ...endedTaskIds]),
   ),
   { part: 'services', command: { type: 'service-removed', name } },

@@ -2,11 +2,11 @@ import type { Condition } from '../../contract/condition.ts'
 import { toPublicError } from '../../errors.ts'
 import { sleepUntilWoken } from '../../system/sleepers.ts'
 import type { SteadyClock } from '../../system/steady-clock.ts'
-import type { ManagerParts } from '../ports/parts.ts'
+import type { ManagerComponents } from '../ports/parts.ts'
 import { findService, type ServiceRecord } from '../state/parts/service-list.ts'
 import { advanceService } from './advance-service.ts'
 import { followServiceChanges } from './affected-services.ts'
-import { createConnectionTimes } from './connection-times.ts'
+import { createNodeConnectionTimes } from './connection-times.ts'
 import { describeService, findServiceProblem } from './service-status.ts'
 import { buildServiceView, type ServiceView } from './service-view.ts'
 import type { StartCopyDependencies } from './start-copy.ts'
@@ -22,7 +22,7 @@ export interface ServiceReconciler {
   readonly start: (signal: AbortSignal) => void
 }
 
-export interface ServiceReconcilerOptions extends Pick<ManagerParts, 'announce' | 'presence' | 'store'> {
+export interface ServiceReconcilerOptions extends Pick<ManagerComponents, 'announce' | 'presence' | 'store'> {
   readonly clock: SteadyClock
   readonly outside: StartCopyDependencies['outside']
 }
@@ -60,7 +60,7 @@ function createSetMap<Item>() {
 
 export function createServiceReconciler(options: ServiceReconcilerOptions): ServiceReconciler {
   const { store, presence, clock, announce } = options
-  const times = createConnectionTimes(presence, clock)
+  const times = createNodeConnectionTimes(presence, clock)
   const parts = { ...options, times, now: clock.now }
   const watches = new Map<string, ServiceReconcileState>()
   const troubled = new Map<string, Condition>()

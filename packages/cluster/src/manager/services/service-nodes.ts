@@ -6,11 +6,11 @@ import { hasDuplicatedIdentity } from '../nodes/two-holders.ts'
 import type { ExternalSources } from '../secrets/sources/external-sources.ts'
 import type { ClusterState } from '../state/cluster-state.ts'
 import { isDrained } from '../state/parts/drains.ts'
-import { revisionsOf, type ServiceRecord, type ServiceWork } from '../state/parts/service-list.ts'
+import { revisionsOf, type ServiceRecord, type ServiceTaskTemplate } from '../state/parts/service-list.ts'
 import { countActiveTasksOnNode } from '../state/parts/task-list.ts'
 import { checkRequestedNode, chooseNode } from '../tasks/choose-node.ts'
 import {
-  canNodeRunWork,
+  canNodeRunTask,
   findPlacementObstacle,
   hasNoHandlersYet,
   type NodePresenceLookup,
@@ -19,12 +19,17 @@ import {
 } from '../tasks/node-fit.ts'
 
 /** The information outside the log that decides whether a node can run a service copy. */
-export interface NodeSources {
+export interface PlacementInputs {
   readonly presence: NodePresenceLookup
   readonly outside: Pick<ExternalSources, 'reachFor'>
 }
 
-const copyNeedsOf = (state: ClusterState, { outside }: NodeSources, service: string, work: ServiceWork) =>
+const serviceCopyRequirementsOf = (
+  state: ClusterState,
+  { outside }: PlacementInputs,
+  service: string,
+  work: ServiceTaskTemplate,
+) =>
   taskRequirementsOf(state, { ...work, service }, (nodeId) => {
     for (const { from } of work.references) if (from !== null) outside.reachFor(state, from, { nodeId, service })
   })
@@ -43,14 +48,14 @@ export const isNodeReady = (state: ClusterState, presence: NodePresenceLookup, n
  * Creates a function that returns the reason why a node cannot run a service copy with this `work`, or null if the node
  * can run it.
  */
-export function createPlacementObstacleFinder(
+export function createPlacementChecker(
   state: ClusterState,
-  sources: NodeSources,
+  sources: PlacementInputs,
   service: string,
-  work: ServiceWork,
+  work: ServiceTaskTemplate,
 ): (nodeId: string) => PlacementObstacle | null {
   const { presence } = sources
-  const needs = copyNeedsOf(state, sources, service, work)
+  const needs = serviceCopyRequirementsOf(state, sources, service, work)
   return (nodeId) => {
     if ((work.nodeId ?? nodeId) !== nodeId) return 'zone'
     const obstacle = findPlacementObstacle(state, presence, nodeId, needs)
@@ -60,7 +65,7 @@ export function createPlacementObstacleFinder(
       obstacle === 'unable' &&
       work.nodeId === nodeId &&
       abilities?.kind === 'engine' &&
-      canNodeRunWork(abilities, work)
+      canNodeRunTask(abilities, work)
     )
       return isNodeReady(state, presence, nodeId) ? null : 'away'
     // A standalone task can wait on a node until the node registers its function. A service copy waits at the manager
@@ -78,16 +83,16 @@ export const listMemberIds = (state: ClusterState): readonly string[] => [
  * Describes the given nodes for a service's plan, and skips the nodes that are not members. No node is marked as `lost`
  * or as expected here.
  */
-export function describeNodes(
+export function listNodesForServicePlan(
   state: ClusterState,
-  sources: NodeSources,
+  sources: PlacementInputs,
   service: ServiceRecord,
   ids: Iterable<string>,
 ): readonly (ServiceNode & { readonly obstacle: PlacementObstacle | null })[] {
   const { presence } = sources
   const finders = revisionsOf(service).map(({ number, work }) => ({
     number,
-    find: createPlacementObstacleFinder(state, sources, service.name, work),
+    find: createPlacementChecker(state, sources, service.name, work),
   }))
   return [...ids].flatMap((id) => {
     if (nodeOf(state.membership, id) === null) return []
@@ -108,13 +113,13 @@ export function describeNodes(
 /** Returns the reason why no node can run a copy of a service. */
 export function explainWhyNoNodeFits(
   state: ClusterState,
-  sources: NodeSources,
+  sources: PlacementInputs,
   { name, current }: ServiceRecord,
 ): string {
   const { presence } = sources
   const { work } = current
   const { nodeId } = work
-  const needs = copyNeedsOf(state, sources, name, work)
+  const needs = serviceCopyRequirementsOf(state, sources, name, work)
   const named = nodeId === undefined ? null : nodeOf(state.membership, nodeId)
   try {
     if (nodeId === undefined) chooseNode(state, needs, presence)

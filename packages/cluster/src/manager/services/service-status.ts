@@ -1,10 +1,10 @@
 import type { ServiceAnswer } from '../../contract/answers/services.ts'
 import type { ClusterState } from '../state/cluster-state.ts'
-import { findCopy, type ServiceRecord } from '../state/parts/service-list.ts'
+import { findServiceCopy, type ServiceRecord } from '../state/parts/service-list.ts'
 import { findTask } from '../state/parts/task-list.ts'
 import { describeTaskEnd } from './copy-commands.ts'
 import { needsRestartForSecrets } from './define-service.ts'
-import { explainWhyNoNodeFits, isNodeDrained, type NodeSources } from './service-nodes.ts'
+import { explainWhyNoNodeFits, isNodeDrained, type PlacementInputs } from './service-nodes.ts'
 import type { ServiceCopyView, ServiceView } from './service-view.ts'
 
 /**
@@ -36,7 +36,7 @@ export function findServiceProblem(
   return view.copies.some((copy) => isCopyFailing(copy, service, now)) ? 'a copy keeps failing' : null
 }
 
-export interface ServiceStatusInputs extends NodeSources {
+export interface ServiceStatusInputs extends PlacementInputs {
   readonly state: ClusterState
   readonly now: number
   /** The message of the error that prevented the last start of a copy; null if there is none. */
@@ -65,7 +65,7 @@ export function describeService(
       return { running, state: 'waiting', reason: explain(explainWhyNoNodeFits(state, facts, service)) }
     case 'a copy keeps failing': {
       const slot = copies.find((copy) => isCopyFailing(copy, service, now))?.copy.slot ?? 0
-      const lastId = findCopy(service, slot)?.endedTaskIds.at(-1) ?? ''
+      const lastId = findServiceCopy(service, slot)?.endedTaskIds.at(-1) ?? ''
       return {
         running,
         state: 'waiting',

@@ -4,12 +4,18 @@ import { WORKER_STOPPED_ERROR_TEXT } from '../../contract/task-message.ts'
 import { planService } from '../../services/plan-service.ts'
 import type { ServiceCopy, ServiceNode, ServicePlan } from '../../services/plan-types.ts'
 import type { ClusterState } from '../state/cluster-state.ts'
-import { listCopies, type ServiceCopyRecord, type ServiceRecord } from '../state/parts/service-list.ts'
-import { findTask, hasTaskEnded, isBeingStopped, type TaskRecord } from '../state/parts/task-list.ts'
+import { listServiceCopies, type ServiceCopyRecord, type ServiceRecord } from '../state/parts/service-list.ts'
+import { findTask, hasTaskEnded, isStoppingWithWorker, type TaskRecord } from '../state/parts/task-list.ts'
 import type { PresenceTracker } from '../state/presence-board.ts'
 import type { NodePresenceLookup } from '../tasks/node-fit.ts'
-import type { ConnectionTimes } from './connection-times.ts'
-import { describeNodes, isNodeDrained, isNodeReady, listMemberIds, type NodeSources } from './service-nodes.ts'
+import type { NodeConnectionTimes } from './connection-times.ts'
+import {
+  isNodeDrained,
+  isNodeReady,
+  listMemberIds,
+  listNodesForServicePlan,
+  type PlacementInputs,
+} from './service-nodes.ts'
 
 /**
  * The time that nodes get to reconnect. Nodes retry at least every 8 seconds, and need 15 seconds to detect a broken
@@ -24,12 +30,12 @@ const MAX_STOP_NOTICE_DELAY_MS = 1000
  * The interval for checking a service again when restrictions on a secret source may have changed. No event identifies
  * the services that such a change affects.
  */
-const SOURCE_LIMIT_POLL_MS = 5000
+const SOURCE_RESTRICTIONS_POLL_MS = 5000
 
 /** The information that a manager has in addition to the log. */
-export interface ServiceViewInputs extends NodeSources {
+export interface ServiceViewInputs extends PlacementInputs {
   readonly presence: NodePresenceLookup & Pick<PresenceTracker, 'isCurrent'>
-  readonly times: ConnectionTimes
+  readonly times: NodeConnectionTimes
   readonly now: () => number
 }
 
@@ -79,7 +85,7 @@ const isActive = ({ copy: { state } }: ServiceCopyView): boolean =>
  * For each disconnected node with a service copy, returns the time until the node's absence reaches the service's
  * `lostAfterMs`.
  */
-function msUntilLostByNode(
+function timeLeftUntilEachNodeIsLost(
   { lostAfterMs }: ServiceRecord,
   copies: readonly ServiceCopyView[],
   { times, presence }: ServiceViewInputs,
@@ -88,7 +94,7 @@ function msUntilLostByNode(
   for (const { copy, task } of copies.filter((one) => isActive(one) && !one.isReachable)) {
     const awayMs = times.msInState(copy.nodeId)
     // A stopping worker appears as disconnected during the grace period of its tasks.
-    const graceMs = task !== null && isBeingStopped(task) ? (task.stopGraceMs ?? DEFAULT_STOP_GRACE_MS) : 0
+    const graceMs = task !== null && isStoppingWithWorker(task) ? (task.stopGraceMs ?? DEFAULT_STOP_GRACE_MS) : 0
     const leftMs =
       awayMs === null ? Math.max(lostAfterMs, RECONNECT_GRACE_MS) - times.msSinceReset() : lostAfterMs - awayMs
     const knownInMs = presence.isCurrent() ? -Infinity : RECONNECT_GRACE_MS
@@ -120,7 +126,7 @@ function msUntilOutageRuledOut(
 }
 
 /** Returns the remaining time to wait for a newly joined or connected node that cannot run a service copy yet. */
-function remainingArrivalGraceMs(
+function remainingNodeArrivalGraceMs(
   state: ClusterState,
   nodeId: string,
   { presence, times, now }: ServiceViewInputs,
@@ -137,19 +143,21 @@ export function buildServiceView(state: ClusterState, service: ServiceRecord, so
   const { presence, times } = sources
   const { replicas, monitorMs, current, update } = service
   const now = sources.now()
-  const copies = listCopies(service).map((record) => buildServiceCopyView(state, presence, record))
+  const copies = listServiceCopies(service).map((record) => buildServiceCopyView(state, presence, record))
   let validForMs = Infinity
   /** Returns whether a wait has time left. If so, the view is valid only until the wait ends. */
   const lasts = (ms: number): boolean => {
     if (ms > 0) validForMs = Math.min(validForMs, ms)
     return ms > 0
   }
-  const overdue = new Set([...msUntilLostByNode(service, copies, sources)].flatMap(([id, ms]) => (lasts(ms) ? [] : id)))
+  const overdue = new Set(
+    [...timeLeftUntilEachNodeIsLost(service, copies, sources)].flatMap(([id, ms]) => (lasts(ms) ? [] : id)),
+  )
   const isDraining = copies.some((one) => isActive(one) && isNodeDrained(state, one.copy.nodeId))
   const needsNode =
     update.state === 'running' || isDraining || overdue.size > 0 || copies.filter(isActive).length < replicas
   const ids = needsNode ? listMemberIds(state) : new Set(copies.map(({ copy }) => copy.nodeId))
-  const described = describeNodes(state, sources, service, ids).map((node) => ({
+  const described = listNodesForServicePlan(state, sources, service, ids).map((node) => ({
     ...node,
     readySince: now - Math.floor(times.msInState(node.id) ?? times.msSinceReset()),
   }))
@@ -169,13 +177,13 @@ export function buildServiceView(state: ClusterState, service: ServiceRecord, so
       return lasts(msUntilOutageRuledOut(state, id, targets, sources)) ? node : { ...node, state: 'lost' }
     if (departing.has(id)) return { ...node, revisions: [] }
     const mayArrive = needsNode && (obstacle === 'away' || obstacle === 'unable')
-    return mayArrive && lasts(remainingArrivalGraceMs(state, id, sources)) ? { ...node, isExpected: true } : node
+    return mayArrive && lasts(remainingNodeArrivalGraceMs(state, id, sources)) ? { ...node, isExpected: true } : node
   })
   const plan = planService(
     { replicas, monitorMs, revision: current.number },
     { now, update: update.state, copies: copies.map(({ copy }) => copy), nodes },
   )
   if (plan.wakeAt !== null) lasts(plan.wakeAt - now)
-  if (plan.lacksNode && described.some(({ obstacle }) => obstacle === 'secrets')) lasts(SOURCE_LIMIT_POLL_MS)
+  if (plan.lacksNode && described.some(({ obstacle }) => obstacle === 'secrets')) lasts(SOURCE_RESTRICTIONS_POLL_MS)
   return { copies, plan, validForMs, wantsNode: needsNode }
 }

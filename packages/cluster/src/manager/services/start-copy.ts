@@ -1,16 +1,16 @@
 import { createId } from '@leastwise/tokens'
 import { systemRandom } from '@leastwise/tokens/node'
 import type { ServiceCopy } from '../../services/plan-types.ts'
-import type { ManagerParts } from '../ports/parts.ts'
+import type { ManagerComponents } from '../ports/parts.ts'
 import type { ExternalSources } from '../secrets/sources/external-sources.ts'
 import type { ClusterState } from '../state/cluster-state.ts'
-import { findCopy, findService, revisionsOf, type ServiceRecord } from '../state/parts/service-list.ts'
-import { taskCreationCommands } from '../tasks/new-task.ts'
+import { findService, findServiceCopy, revisionsOf, type ServiceRecord } from '../state/parts/service-list.ts'
+import { buildTaskCreationCommands } from '../tasks/new-task.ts'
 import type { NodePresenceLookup } from '../tasks/node-fit.ts'
 import { storeServiceCopyCommands } from './copy-commands.ts'
-import { createPlacementObstacleFinder } from './service-nodes.ts'
+import { createPlacementChecker } from './service-nodes.ts'
 
-export interface StartCopyDependencies extends Pick<ManagerParts, 'now' | 'store'> {
+export interface StartCopyDependencies extends Pick<ManagerComponents, 'now' | 'store'> {
   readonly presence: NodePresenceLookup
   readonly outside: Pick<ExternalSources, 'reachFor' | 'takeForTask'>
 }
@@ -26,7 +26,7 @@ class PlanOutdatedError extends Error {}
  * true only for the first manager.
  */
 function isPlannedStartStillValid(planned: ServiceRecord, service: ServiceRecord, copy: ServiceCopy): boolean {
-  const present = findCopy(service, copy.slot)
+  const present = findServiceCopy(service, copy.slot)
   const isFree =
     present === null
       ? copy.starts === 1 && service.copies.size < service.replicas
@@ -60,7 +60,7 @@ export async function startServiceCopy(
   const confirm = (state: ClusterState): ServiceRecord => {
     const service = findService(state.services, name)
     if (service === null || !isPlannedStartStillValid(planned, service, copy)) throw new PlanOutdatedError()
-    if (createPlacementObstacleFinder(state, parts, name, work)(copy.nodeId) !== null) throw new PlanOutdatedError()
+    if (createPlacementChecker(state, parts, name, work)(copy.nodeId) !== null) throw new PlanOutdatedError()
     return service
   }
   const place = (state: ClusterState): string => {
@@ -71,7 +71,7 @@ export async function startServiceCopy(
     await outside.takeForTask(work.references, { ...task, place }, async (own) => {
       await store.commit((state) => [
         ...storeServiceCopyCommands(state, confirm(state), copy, task.id),
-        ...taskCreationCommands(state, { ...task, now: now() }, own),
+        ...buildTaskCreationCommands(state, { ...task, now: now() }, own),
       ])
     })
   } catch (error) {

@@ -3,7 +3,7 @@ import { followUntilAborted } from '../state/follow-until.ts'
 import type { ManagerListCommand } from '../state/parts/manager-list.ts'
 import type { ClusterStore } from '../state/store.ts'
 
-const followersOfManagerListChange = (before: ClusterState, after: ClusterState): readonly string[] | null =>
+const followersAffectedByManagerList = (before: ClusterState, after: ClusterState): readonly string[] | null =>
   before.managers === after.managers ? [] : null
 
 /**
@@ -20,7 +20,7 @@ export async function repeatGenerationAnnouncement(
 ): Promise<void> {
   let known: ReadonlySet<string> | null = null
   const follower = { name: '', look: ({ managers }: ClusterState) => ({ managers }) }
-  for await (const { managers } of followUntilAborted(store, followersOfManagerListChange, follower, signal)) {
+  for await (const { managers } of followUntilAborted(store, followersAffectedByManagerList, follower, signal)) {
     const current = new Set([...managers].filter(([, { reads }]) => reads > 1).map(([nodeId]) => nodeId))
     const before: ReadonlySet<string> = known ?? current
     const isNew = [...current].some((nodeId) => !before.has(nodeId))

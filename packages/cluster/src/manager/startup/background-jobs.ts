@@ -1,27 +1,27 @@
-import { keepOwnCertificateRenewed } from '../ca/issuing/keep-renewed.ts'
-import { renewOverlongCertificates } from '../ca/issuing/shortening.ts'
-import { signForManagers } from '../ca/issuing/sign-for-managers.ts'
+import { keepManagerCertificateRenewed } from '../ca/issuing/keep-renewed.ts'
+import { renewCertificatesOverMaxLifetime } from '../ca/issuing/shortening.ts'
+import { signRequestsOfOtherManagers } from '../ca/issuing/sign-for-managers.ts'
 import { removeExpiredEntries } from '../nodes/eviction/forgetting.ts'
 import { revokeAtExternalCa } from '../nodes/eviction/revoke-outside.ts'
 import { forgetPresenceOfRemovedNodes } from '../nodes/forget-presence.ts'
 import { removeAbsentNodes } from '../nodes/temporary/remove-absent.ts'
 import { watchMembership } from '../nodes/watch-membership.ts'
-import type { ConditionBoard } from '../ports/condition-board.ts'
+import type { HealthConditionTracker } from '../ports/condition-board.ts'
 import type { SecretEraser } from '../ports/eraser.ts'
 import { keepRotatingNetworkKeys } from '../secrets/change-keys.ts'
 import type { ExternalSources } from '../secrets/sources/external-sources.ts'
 import type { ServiceReconciler } from '../services/service-keeper.ts'
 import { maintainTaskKeys } from '../tasks/identities/change-task-keys.ts'
 import { repeatGenerationAnnouncement } from './announce-again.ts'
-import type { ListenerParts } from './listen-for-nodes.ts'
+import type { ListenerComponents } from './listen-for-nodes.ts'
 import type { ManagerSettings } from './manager-settings.ts'
-import type { LocalManagerParts } from './open-parts.ts'
+import type { LocalManagerComponents } from './open-parts.ts'
 
 /** The manager's components that the background jobs use. */
-export interface BackgroundJobParts extends LocalManagerParts, ListenerParts {
+export interface BackgroundJobComponents extends LocalManagerComponents, ListenerComponents {
   readonly settings: ManagerSettings
   readonly eraser: SecretEraser
-  readonly conditions: ConditionBoard
+  readonly conditions: HealthConditionTracker
   readonly outside: ExternalSources
   readonly keeper: ServiceReconciler
 }
@@ -33,7 +33,7 @@ export interface BackgroundJobParts extends LocalManagerParts, ListenerParts {
  * @returns a promise that resolves when the jobs that use keys have ended. The manager closes its log only then.
  */
 export function runBackgroundJobs(
-  parts: BackgroundJobParts,
+  parts: BackgroundJobComponents,
   signal: AbortSignal,
   fail: (error: unknown) => void,
 ): Promise<void> {
@@ -51,10 +51,10 @@ export function runBackgroundJobs(
   const usingKeys = supervise([
     parts.rotation.run(signal),
     parts.sightings.run(signal),
-    renewOverlongCertificates({ nodeId, store, presence, renewSelf: renewal.request, now, announce }, signal),
-    keepOwnCertificateRenewed({ nodeId, keys, identity, announce, clock, wake: renewal.wake }, signal),
+    renewCertificatesOverMaxLifetime({ nodeId, store, presence, renewSelf: renewal.request, now, announce }, signal),
+    keepManagerCertificateRenewed({ nodeId, keys, identity, announce, clock, wake: renewal.wake }, signal),
     parts.own?.run(signal) ?? Promise.resolve(),
-    signForManagers({ store, rootSigner, issuing, now, announce }, signal),
+    signRequestsOfOtherManagers({ store, rootSigner, issuing, now, announce }, signal),
   ])
   void supervise([
     engine.background({ store, issuing, announce, now }, { signal }),

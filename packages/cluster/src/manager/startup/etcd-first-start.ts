@@ -8,18 +8,18 @@ import { createManagerKeys, type ManagerIdentity } from '../keys/manager-keys.ts
 import { claimCluster, refuseSecondCluster } from '../log/etcd/cluster-claim.ts'
 import { logMemberIdOf } from '../log/etcd/member-id.ts'
 import { LOG_ID } from '../log/etcd/open-member.ts'
-import { encodeMembership, MEMBERSHIP_ENTRY_NAME, type OwnLogMembership } from '../log/etcd/own-membership.ts'
+import { encodeLogMembership, type LocalLogMembership, MEMBERSHIP_ENTRY_NAME } from '../log/etcd/own-membership.ts'
 import { openSharedStore } from '../log/etcd/shared-store.ts'
-import { createStateDirectory, type FoundClusterOptions } from './found.ts'
+import { type CreateClusterOptions, createStateDirectory } from './found.ts'
 import { createNewCluster } from './genesis.ts'
 import type { SharedLog as ManagersLog } from './shared-log.ts'
 
 const FIRST_BOX_KEY_NUMBER = 1
 
-async function saveManagerKeyFile(founding: string, identity: ManagerIdentity, own: OwnLogMembership): Promise<void> {
+async function saveManagerKeyFile(founding: string, identity: ManagerIdentity, own: LocalLogMembership): Promise<void> {
   const file = await openKeyFile(join(founding, 'node.key'))
   const keys = createManagerKeys({ file, wrapper: clearWrapper, content: { ...identity, companion: {} } })
-  await keys.saveCompanion(MEMBERSHIP_ENTRY_NAME, await encodeMembership(own, clearWrapper))
+  await keys.saveCompanion(MEMBERSHIP_ENTRY_NAME, await encodeLogMembership(own, clearWrapper))
 }
 
 /**
@@ -31,7 +31,7 @@ async function saveManagerKeyFile(founding: string, identity: ManagerIdentity, o
 export async function createClusterInEtcd(
   dataDirectory: string,
   etcd: EtcdClient,
-  { now, signal, ...options }: FoundClusterOptions,
+  { now, signal, ...options }: CreateClusterOptions,
 ): Promise<readonly NewTokenAnswer[]> {
   await refuseSecondCluster(etcd, { signal })
   return await createStateDirectory(dataDirectory, async (founding) => {

@@ -3,7 +3,7 @@ import type { EtcdClient } from '@leastwise/raftlog-etcd'
 import { type EtcdClientOptions, etcdClient } from '@leastwise/raftlog-etcd/node'
 import { checkArgument, validateOptions } from '../../system/options.ts'
 import { openLogAsMember } from '../log/etcd/open-member.ts'
-import { decodeMembership, encodeMembership, MEMBERSHIP_ENTRY_NAME } from '../log/etcd/own-membership.ts'
+import { decodeLogMembership, encodeLogMembership, MEMBERSHIP_ENTRY_NAME } from '../log/etcd/own-membership.ts'
 import { createClusterInEtcd, joinAsManager } from './etcd-first-start.ts'
 import type { SharedLog } from './shared-log.ts'
 
@@ -49,7 +49,7 @@ export function createEtcdSharedLog(connect: () => EtcdClient, accepted: number 
       const { keys } = manager
       let { bytes } = manager
       if (wrapper !== null) {
-        bytes = await encodeMembership(await decodeMembership(bytes, wrapper), wrapper)
+        bytes = await encodeLogMembership(await decodeLogMembership(bytes, wrapper), wrapper)
         await keys.saveCompanion(MEMBERSHIP_ENTRY_NAME, bytes)
         wrapper.forget()
       }

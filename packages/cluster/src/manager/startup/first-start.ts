@@ -2,41 +2,42 @@ import { DEFAULT_LIFETIME_MS } from '@leastwise/identity'
 import type { NewTokenAnswer } from '../../contract/answers/tokens.ts'
 import { ClusterError } from '../../errors.ts'
 import { formatAddress } from '../../system/address.ts'
-import { openExternalFoundingAuthority } from '../ca/root/external-ca.ts'
-import { importOwnCa, makeRoot } from '../ca/root/new-root.ts'
-import type { ExternalRootKey, FoundingAuthority } from '../ports/root-signer.ts'
-import { foundCluster } from './found.ts'
-import { toFoundingAuthority } from './genesis.ts'
+import { openExternalCaForNewCluster } from '../ca/root/external-ca.ts'
+import { createRootCa, importSuppliedCa } from '../ca/root/new-root.ts'
+import type { ExternalRootKeyAccess, NewClusterAuthority } from '../ports/root-signer.ts'
+import { createClusterOnDisk } from './found.ts'
+import { toNewClusterAuthority } from './genesis.ts'
 import { EARLIEST_PLAUSIBLE_TIME } from './manager-clock.ts'
 import type { ManagerSettings } from './manager-settings.ts'
 
 /** The options that say where the cluster's state and its root key will be stored. */
 export interface FirstStartOptions
-  extends ExternalRootKey,
+  extends ExternalRootKeyAccess,
     Pick<ManagerSettings, 'anchoring' | 'join' | 'ownCa' | 'shared' | 'signal' | 'tokensFor' | 'waitForManagerMs'> {}
 
 /**
  * Returns the CA that the options specify for a new cluster. Null means that a new root is created, with its key in the
  * log.
  */
-export async function openFoundingAuthority(
+export async function openNewClusterAuthority(
   { externalCa, rootSigner, ownCa, signal }: Pick<FirstStartOptions, 'externalCa' | 'ownCa' | 'rootSigner' | 'signal'>,
   now: number,
-): Promise<FoundingAuthority | null> {
+): Promise<NewClusterAuthority | null> {
   // An external CA that is meant for the next root is not used for founding.
   if (externalCa !== null && externalCa.forNextRoot !== true)
-    return await openExternalFoundingAuthority(externalCa, { now, signal })
-  if (ownCa === null) return rootSigner === null ? null : await toFoundingAuthority(await makeRoot(rootSigner, { now }))
+    return await openExternalCaForNewCluster(externalCa, { now, signal })
+  if (ownCa === null)
+    return rootSigner === null ? null : await toNewClusterAuthority(await createRootCa(rootSigner, { now }))
   const { certificates, privateKey } = ownCa
   if (privateKey === null)
     throw new ClusterError('USAGE', 'the key of your own CA is missing; name its file with --ca-key')
-  return await toFoundingAuthority(
-    await importOwnCa({ certificates, privateKey }, { now, lifetimeMs: DEFAULT_LIFETIME_MS }),
+  return await toNewClusterAuthority(
+    await importSuppliedCa({ certificates, privateKey }, { now, lifetimeMs: DEFAULT_LIFETIME_MS }),
   )
 }
 
 /** @throws ClusterError `CLOCK_WRONG` */
-export function readFoundingTime(): number {
+export function readCurrentTimeIfPlausible(): number {
   const now = Date.now()
   if (now < EARLIEST_PLAUSIBLE_TIME)
     throw new ClusterError(
@@ -51,7 +52,7 @@ export function readFoundingTime(): number {
  *
  * @returns the first join tokens of a new cluster.
  */
-export async function foundOrJoinCluster(
+export async function createOrJoinCluster(
   directory: string,
   options: FirstStartOptions,
 ): Promise<readonly NewTokenAnswer[]> {
@@ -63,10 +64,10 @@ export async function foundOrJoinCluster(
     await shared.join(directory, { addresses: [first, ...rest], token: join.token(), signal, waitForManagerMs })
     return []
   }
-  const now = readFoundingTime()
-  const authority = await openFoundingAuthority(options, now)
+  const now = readCurrentTimeIfPlausible()
+  const authority = await openNewClusterAuthority(options, now)
   try {
-    return await (shared?.found ?? foundCluster)(directory, {
+    return await (shared?.found ?? createClusterOnDisk)(directory, {
       now,
       signal,
       tokensFor,

@@ -53,7 +53,7 @@ export async function createStateDirectory<T>(
 }
 
 /** The options for founding a cluster. */
-export interface FoundClusterOptions extends NewClusterOptions {
+export interface CreateClusterOptions extends NewClusterOptions {
   readonly now: number
   readonly signal: AbortSignal
   /** The rollback anchor, which records the log's position outside the data directory. By default there is none. */
@@ -65,9 +65,9 @@ export interface FoundClusterOptions extends NewClusterOptions {
  *
  * @returns the join tokens. The tokens are not stored, so the caller must show them now.
  */
-export async function foundCluster(
+export async function createClusterOnDisk(
   dataDirectory: string,
-  { now, ...options }: FoundClusterOptions,
+  { now, ...options }: CreateClusterOptions,
 ): Promise<readonly NewTokenAnswer[]> {
   return await createStateDirectory(dataDirectory, async (founding) => {
     const { clusterId, nodeId, identity, orders, tokens } = await createNewCluster(now, options)

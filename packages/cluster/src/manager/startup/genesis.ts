@@ -11,11 +11,11 @@ import { createNodeKey, exportPrivateKey, systemDigest, systemRandom } from '@le
 import { createId, hashPublicKey, type Role } from '@leastwise/tokens'
 import type { NewTokenAnswer } from '../../contract/answers/tokens.ts'
 import { certificateFingerprint } from '../ca/issuing/fingerprint.ts'
-import { makeRoot } from '../ca/root/new-root.ts'
+import { createRootCa } from '../ca/root/new-root.ts'
 import { issuingPartsOfRoot, systemCrypto } from '../ca/root/root-at-hand.ts'
 import type { ManagerIdentity } from '../keys/manager-keys.ts'
 import { prepareJoinToken } from '../nodes/tokens.ts'
-import type { FoundingAuthority, NewRoot } from '../ports/root-signer.ts'
+import type { NewClusterAuthority, NewRoot } from '../ports/root-signer.ts'
 import type { ClusterCommand } from '../state/cluster-state.ts'
 
 /** A new cluster. None of its data is stored yet. */
@@ -30,7 +30,7 @@ export interface NewCluster {
 }
 
 /** Opens the CA for a new cluster, from a root whose key this manager can use. */
-export async function toFoundingAuthority({ root, signer, discard }: NewRoot): Promise<FoundingAuthority> {
+export async function toNewClusterAuthority({ root, signer, discard }: NewRoot): Promise<NewClusterAuthority> {
   try {
     const authority = await openAuthority({ ...issuingPartsOfRoot(root), signer }, systemCrypto)
     return { root, signing: localAuthority(authority, systemCrypto), discard }
@@ -43,7 +43,7 @@ export async function toFoundingAuthority({ root, signer, discard }: NewRoot): P
 /** The options for creating a new cluster. */
 export interface NewClusterOptions {
   /** The CA of the cluster. By default a new root is created. */
-  readonly authority?: FoundingAuthority
+  readonly authority?: NewClusterAuthority
   readonly signal?: AbortSignal
   /** A join token that never expires is created for each of these roles. The default is both roles. */
   readonly tokensFor?: readonly Role[]
@@ -54,7 +54,7 @@ export async function createNewCluster(
   now: number,
   { authority, signal, tokensFor = ['worker', 'manager'] }: NewClusterOptions = {},
 ): Promise<NewCluster> {
-  const { root, signing } = authority ?? (await toFoundingAuthority(await makeRoot(null, { now })))
+  const { root, signing } = authority ?? (await toNewClusterAuthority(await createRootCa(null, { now })))
   const clusterId = parseClusterId(createId(systemRandom))
   const nodeId = parseNodeId(createId(systemRandom))
   const key = createNodeKey()

@@ -5,11 +5,11 @@ import { createLogBroker, createSessionRegistry, createSwarmRoutes, type SwarmMa
 import type { TunnelServer } from '@leastwise/swarm/node'
 import { errorCodeOf } from '../../errors.ts'
 import { parseOrigins } from '../../node-to-node/proofs/proof-url.ts'
-import { createOwnIdentity } from '../ca/issuing/own-identity.ts'
+import { createManagerIdentityUpdater } from '../ca/issuing/own-identity.ts'
 import { findPinnedKey } from '../ca/issuing/pinned-key.ts'
-import { renewOwnCertificate } from '../ca/issuing/renew-own.ts'
+import { renewManagerCertificate } from '../ca/issuing/renew-own.ts'
 import { shouldDrainOldRootConnections } from '../ca/root/exposed-root.ts'
-import { createRotationDriver, type RotationDriverOptions } from '../ca/root/rotation-driver.ts'
+import { createRootRotationDriver, type RootRotationDriverOptions } from '../ca/root/rotation-driver.ts'
 import { hasSpiffeId, toTlsIdentity } from '../keys/identity-views.ts'
 import type { ManagerIdentity } from '../keys/manager-keys.ts'
 import { createLogLagMonitor } from '../nodes/eviction/log-lag.ts'
@@ -25,10 +25,12 @@ import { type OpenNodeListener, openNodeListener } from '../server/node-listener
 import { createSwarmManager } from '../server/swarm-manager.ts'
 import { requireFoundedAuthority } from '../state/founded-cluster.ts'
 import type { ManagerSettings } from './manager-settings.ts'
-import type { LocalManagerParts } from './open-parts.ts'
+import type { LocalManagerComponents } from './open-parts.ts'
 
 /** Options of {@link listenForNodes}. */
-export interface ListenOptions extends Pick<SwarmManager, 'metadata'>, Pick<RotationDriverOptions, 'pauseRotation'> {
+export interface ListenOptions
+  extends Pick<SwarmManager, 'metadata'>,
+    Pick<RootRotationDriverOptions, 'pauseRotation'> {
   readonly settings: ManagerSettings
   /** Opens the listener for nodes. The default listens on the network. */
   readonly openListener?: OpenNodeListener
@@ -39,10 +41,10 @@ export interface ListenOptions extends Pick<SwarmManager, 'metadata'>, Pick<Rota
 }
 
 /** The listener for nodes, and the components that depend on the listener's connections or certificate. */
-export type ListenerParts = Awaited<ReturnType<typeof listenForNodes>>
+export type ListenerComponents = Awaited<ReturnType<typeof listenForNodes>>
 
 /** Sets up the manager's certificate, the authorization of peers and the node protocol, and then starts to listen. */
-export async function listenForNodes(parts: LocalManagerParts, { settings, signal, ...ports }: ListenOptions) {
+export async function listenForNodes(parts: LocalManagerComponents, { settings, signal, ...ports }: ListenOptions) {
   const { nodeId, clusterId, store, keys, issuing, presence, clock, now, announce } = parts
   const { listen: where, advertise, url = '' } = settings
   const addressAt = (port: number): AdvertisedAddresses =>
@@ -95,7 +97,7 @@ export async function listenForNodes(parts: LocalManagerParts, { settings, signa
     pushing.adopted()
     void parts.sightings.save()
   }
-  const identity = createOwnIdentity({
+  const identity = createManagerIdentityUpdater({
     nodeId,
     store,
     keys,
@@ -103,7 +105,7 @@ export async function listenForNodes(parts: LocalManagerParts, { settings, signa
     now,
     next: async (key) => {
       const kept = key === 'new' ? null : findPinnedKey(keys)
-      const next = await renewOwnCertificate({
+      const next = await renewManagerCertificate({
         nodeId,
         store,
         issueNow: issuing.issueNow,
@@ -116,7 +118,7 @@ export async function listenForNodes(parts: LocalManagerParts, { settings, signa
     },
   })
   // The rotation driver must exist before the first connection, because the driver is notified of each connection.
-  const rotation = createRotationDriver({
+  const rotation = createRootRotationDriver({
     ...parts,
     identity,
     load: issuing.load,

@@ -8,11 +8,11 @@ import { ClusterError } from '../../errors.ts'
 import { type Address, parseAddress, parseHostAndPort, parseManagerUrl } from '../../system/address.ts'
 import { parsePrivateKeyFile } from '../../system/private-key.ts'
 import { extractCredential } from '../../system/typed-text.ts'
-import type { OwnCa } from '../ca/root/new-root.ts'
+import type { SuppliedCa } from '../ca/root/new-root.ts'
 import type { RootPlace } from '../ca/root/root-place.ts'
 import type { SourcesByName } from '../secrets/sources/external-sources.ts'
 import { parseAdvertisedAddress } from '../server/advertised.ts'
-import { parseIssuer } from '../tasks/identities/discovery.ts'
+import { parseIssuerUrl } from '../tasks/identities/discovery.ts'
 import type { AnyManagerOptions } from './manager-options.ts'
 import { isReplicaLog } from './replicas/replica-log.ts'
 import { type ReplicaSettings, resolveReplicaOptions } from './replicas/replica-settings.ts'
@@ -42,7 +42,7 @@ interface ParsedManagerSettings {
   /** The location of the root key; null if the key is in the log. */
   readonly root: RootPlace | null
   /** The operator's own CA for a new cluster. If null, a new root is created. */
-  readonly ownCa: OwnCa | null
+  readonly ownCa: SuppliedCa | null
   readonly issueFrom: IssueFrom
   /** The external stores of secrets, by name. */
   readonly sources: SourcesByName
@@ -129,7 +129,7 @@ export function resolveManagerOptions(options: AnyManagerOptions): ManagerSettin
           },
     issueFrom: given.issueFrom ?? 'root',
     trustDomain: trustDomain === undefined ? null : parseTrustDomain(trustDomain),
-    ...(given.issuer === undefined ? {} : { issuer: parseIssuer(given.issuer) }),
+    ...(given.issuer === undefined ? {} : { issuer: parseIssuerUrl(given.issuer) }),
     sources: given.sources ?? {},
     join: parseJoinSettings(managers, token),
     tokensFor: [],

@@ -3,23 +3,23 @@ import { type Clock, nodeOf, parseClusterId } from '@leastwise/identity'
 import type { Announce } from '../../contract/events.ts'
 import { errorCodeOf } from '../../errors.ts'
 import { createCertificateIssuing } from '../ca/issuing/issuing.ts'
-import { createOwnIssuer } from '../ca/issuing/own-issuer.ts'
+import { createManagerIssuer } from '../ca/issuing/own-issuer.ts'
 import type { Refusal } from '../ca/issuing/retry-queue.ts'
 import { externalCaClientFactory } from '../ca/root/external-ca.ts'
 import { checkRootSettingsMatchLog } from '../ca/root/fits-log.ts'
 import { certificateValidity, toClientIdentity } from '../keys/identity-views.ts'
 import { loadLastSeenRecords } from '../nodes/keep-sightings.ts'
-import type { ExternalRootKey, RootSigner } from '../ports/root-signer.ts'
+import type { ExternalRootKeyAccess, RootSigner } from '../ports/root-signer.ts'
 import { announceRemovalsAndTaskEnds } from '../state/announce-ends.ts'
 import { currentRootCertificate, requireFoundedAuthority } from '../state/founded-cluster.ts'
 import { createPresenceTracker } from '../state/presence-board.ts'
-import { configureIssuer } from '../tasks/identities/change-task-keys.ts'
+import { configureJwtIssuer } from '../tasks/identities/change-task-keys.ts'
 import { createManagerClock } from './manager-clock.ts'
 import type { ManagerSettings } from './manager-settings.ts'
 import type { UnlockedManager } from './unlocking.ts'
 
-/** Options of {@link openLocalManagerParts}. */
-export interface LocalManagerPartsOptions extends ExternalRootKey {
+/** Options of {@link openLocalManagerComponents}. */
+export interface LocalManagerComponentsOptions extends ExternalRootKeyAccess {
   readonly settings: ManagerSettings
   readonly announce: Announce
   /** Called when the log or the disk has failed, so that no more changes can be stored. */
@@ -31,13 +31,13 @@ export interface LocalManagerPartsOptions extends ExternalRootKey {
 }
 
 /** The components of a manager that need no network. */
-export type LocalManagerParts = Awaited<ReturnType<typeof openLocalManagerParts>>
+export type LocalManagerComponents = Awaited<ReturnType<typeof openLocalManagerComponents>>
 
 /**
  * Opens the store, and validates the settings against the stored state. Then creates the clock and the components that
  * issue certificates.
  */
-export async function openLocalManagerParts(opened: UnlockedManager, options: LocalManagerPartsOptions) {
+export async function openLocalManagerComponents(opened: UnlockedManager, options: LocalManagerComponentsOptions) {
   const { settings, externalCa, rootSigner, announce, fail, signal } = options
   const { issueFrom, trustDomain } = settings
   const { engine, keys, nodeId } = opened
@@ -72,7 +72,7 @@ export async function openLocalManagerParts(opened: UnlockedManager, options: Lo
     await store.commit(() => [{ part: 'managers', command: { type: 'announce', nodeId, address: known.address } }])
   if (trustDomain !== null)
     await store.commit(() => [{ part: 'spiffe', command: { type: 'set-trust-domain', trustDomain } }])
-  if (settings.issuer !== undefined) await configureIssuer({ store, engine, now }, settings.issuer)
+  if (settings.issuer !== undefined) await configureJwtIssuer({ store, engine, now }, settings.issuer)
   checkRootSettingsMatchLog(requireFoundedAuthority(store.state()), { externalCa, rootSigner, issueFrom })
   const outside: RootSigner | null =
     externalCa === null
@@ -84,7 +84,7 @@ export async function openLocalManagerParts(opened: UnlockedManager, options: Lo
   const onPutOff = ({ code, retryable }: Refusal): void => {
     announce({ event: 'signing-delayed', code, retryable })
   }
-  const own = issueFrom === 'intermediate' ? createOwnIssuer({ nodeId, store, keys, now, announce }) : null
+  const own = issueFrom === 'intermediate' ? createManagerIssuer({ nodeId, store, keys, now, announce }) : null
   const issuing = createCertificateIssuing({ store, now, outside, own, signal, onPutOff })
   const presence = createPresenceTracker(now, (id) => nodeOf(store.state().membership, id) !== null)
   presence.named(nodeId, hostname())

@@ -14,9 +14,9 @@ import { resolveDataDirectory } from '../../system/volumes/adopt-directory.ts'
 import { LOG_KEYRING_NAME } from '../keys/manager-keys.ts'
 import { BACKUP_IDENTITY_ENTRY_NAME, decodeManagerIdentity } from '../keys/node-companion.ts'
 import { claimCluster, refuseSecondCluster } from '../log/etcd/cluster-claim.ts'
-import { connectOrThrowUsage } from '../log/etcd/etcd-client.ts'
+import { connectOrThrowUsageError } from '../log/etcd/etcd-client.ts'
 import { moveIntoEtcd } from '../log/etcd/move-into-etcd.ts'
-import { encodeMembership, MEMBERSHIP_ENTRY_NAME } from '../log/etcd/own-membership.ts'
+import { encodeLogMembership, MEMBERSHIP_ENTRY_NAME } from '../log/etcd/own-membership.ts'
 import { skipEvictionNumbers } from '../log/skip-eviction-numbers.ts'
 import { createStateDirectory, hasClusterState } from './found.ts'
 import { isReplicaLog, type ReplicaLog } from './replicas/replica-log.ts'
@@ -130,7 +130,7 @@ async function restoreDirectory(
         'ALREADY_FOUNDED',
         'the data directory holds a manager, or another process is making one there; restore into another directory',
       )
-    await using etcd = shared === undefined ? null : connectOrThrowUsage(shared.connect)
+    await using etcd = shared === undefined ? null : connectOrThrowUsageError(shared.connect)
     if (etcd !== null) await refuseSecondCluster(etcd, { signal })
     const verified = await verifyBackup(readBackupFile(file), {
       suite: nodeCipherSuite,
@@ -177,7 +177,7 @@ async function restoreDirectory(
         return
       }
       rmSync(directory, { recursive: true })
-      await save({ [MEMBERSHIP_ENTRY_NAME]: await encodeMembership(own, wrapper) })
+      await save({ [MEMBERSHIP_ENTRY_NAME]: await encodeLogMembership(own, wrapper) })
       // Registering the cluster in etcd is the last step, as for a new cluster. Data from a crash before this step does
       // not block the next attempt.
       await claimCluster(etcd, clusterId, { signal })

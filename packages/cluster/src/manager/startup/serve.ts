@@ -6,7 +6,7 @@ import { ClusterError } from '../../errors.ts'
 import type { EventStream } from '../../events/event-stream.ts'
 import { formatAddress } from '../../system/address.ts'
 import { createOperations } from '../operations/all-operations.ts'
-import { createConditionBoard } from '../operations/health/condition-board.ts'
+import { createHealthConditionTracker } from '../operations/health/condition-board.ts'
 import { createEraser } from '../secrets/eraser.ts'
 import { createExternalSources } from '../secrets/sources/external-sources.ts'
 import { withCallerChecks } from '../server/caller-check.ts'
@@ -17,13 +17,13 @@ import { createServiceReconciler } from '../services/service-keeper.ts'
 import { createClusterLogReader } from '../tasks/logs-anywhere.ts'
 import { runBackgroundJobs } from './background-jobs.ts'
 import { type ListenOptions, listenForNodes } from './listen-for-nodes.ts'
-import { type LocalManagerPartsOptions, openLocalManagerParts } from './open-parts.ts'
+import { type LocalManagerComponentsOptions, openLocalManagerComponents } from './open-parts.ts'
 import type { ServingManager } from './serving.ts'
 import type { UnlockedManager } from './unlocking.ts'
 
 /** Options of {@link serveCluster}. */
 export interface ServeOptions
-  extends Omit<ListenOptions & LocalManagerPartsOptions, 'announce' | 'signal' | 'tunnels'> {
+  extends Omit<ListenOptions & LocalManagerComponentsOptions, 'announce' | 'signal' | 'tunnels'> {
   readonly events: EventStream<ManagerAnnouncement>
   /** Routes the requests of remote operators. By default the requests go to the manager's operations. */
   readonly find?: (path: string) => RequestResponder | undefined
@@ -38,7 +38,7 @@ export async function serveCluster(opened: UnlockedManager, options: ServeOption
   // Each background job of the manager listens to this signal.
   setMaxListeners(0, signal)
   const tunnels = await createUrlTunnelServer(settings)
-  const parts = await openLocalManagerParts(opened, { ...options, announce, signal })
+  const parts = await openLocalManagerComponents(opened, { ...options, announce, signal })
   const { nodeId, clusterId, engine, keys, store, presence, clock, now, sleep, isReadOnly } = parts
   const listening = await listenForNodes(parts, { ...options, tunnels, signal })
   const { address, swarm, tls, services, identity, recheck } = listening
@@ -50,7 +50,17 @@ export async function serveCluster(opened: UnlockedManager, options: ServeOption
   const outside = createExternalSources(settings.sources, { store, now, sleep, announce }, signal)
   const eraser = createEraser({ store, engine, now, sleep, announce })
   const keeper = createServiceReconciler({ store, presence, clock, announce, outside })
-  const conditions = createConditionBoard({ nodeId, store, engine, presence, outside, keeper, now, sleep, announce })
+  const conditions = createHealthConditionTracker({
+    nodeId,
+    store,
+    engine,
+    presence,
+    outside,
+    keeper,
+    now,
+    sleep,
+    announce,
+  })
   const jobs = runBackgroundJobs(
     { ...parts, ...listening, settings, outside, eraser, conditions, keeper },
     signal,

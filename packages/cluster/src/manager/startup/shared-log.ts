@@ -2,20 +2,20 @@ import type { DerivedKeyWrapper } from '@leastwise/raftlog'
 import type { EtcdClient } from '@leastwise/raftlog-etcd'
 import type { JoinOptions } from '@leastwise/swarm/node'
 import type { NewTokenAnswer } from '../../contract/answers/tokens.ts'
-import type { LogEngine, LogMember } from '../ports/engine.ts'
-import type { FoundClusterOptions } from './found.ts'
+import type { LogEngine, SharedLogMember } from '../ports/engine.ts'
+import type { CreateClusterOptions } from './found.ts'
 
 /** A log that several managers share outside their data directories. The methods give a manager access to that log. */
 export interface SharedLog {
   /** Opens a connection, which the caller closes. */
   readonly connect: () => EtcdClient
   /** Founds a cluster that uses this shared log. */
-  readonly found: (directory: string, options: FoundClusterOptions) => Promise<readonly NewTokenAnswer[]>
+  readonly found: (directory: string, options: CreateClusterOptions) => Promise<readonly NewTokenAnswer[]>
   /** Joins a cluster as an additional manager. */
   readonly join: (
     directory: string,
     options: Pick<JoinOptions, 'addresses' | 'signal' | 'token'> & { readonly waitForManagerMs?: number | undefined },
   ) => Promise<void>
   /** @param manager - Includes the wrapper of the unlock key, or null if the manager is not locked. */
-  readonly open: (manager: LogMember & { readonly wrapper: DerivedKeyWrapper | null }) => Promise<LogEngine>
+  readonly open: (manager: SharedLogMember & { readonly wrapper: DerivedKeyWrapper | null }) => Promise<LogEngine>
 }

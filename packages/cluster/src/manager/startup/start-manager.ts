@@ -6,7 +6,7 @@ import { asError, errorCodeOf } from '../../errors.ts'
 import { createEventStream } from '../../events/event-stream.ts'
 import { wrapperFromUnlockKey } from '../../storage/lock-wrapper.ts'
 import { formatAddress } from '../../system/address.ts'
-import { describeSystemError, prepareDataDirectory } from '../../system/data-directory.ts'
+import { prepareDataDirectory, translateFileSystemError } from '../../system/data-directory.ts'
 import { operatorSocketPath } from '../../system/socket-paths.ts'
 import { resolveDataDirectory } from '../../system/volumes/adopt-directory.ts'
 import { retryUntilDirectoryFree } from '../../system/volumes/wait-for-directory.ts'
@@ -14,7 +14,7 @@ import type { LocalRootSigner } from '../ports/root-signer.ts'
 import { checkAddressesAvailable } from '../server/listen.ts'
 import { serveOperatorSocket } from '../server/operator-server.ts'
 import { createMetadataPort } from '../server/public-metadata.ts'
-import { foundOrJoinCluster } from './first-start.ts'
+import { createOrJoinCluster } from './first-start.ts'
 import { hasClusterState } from './found.ts'
 import type { ManagerJoinSettings, ManagerSettings } from './manager-settings.ts'
 import { routeRequests } from './route-requests.ts'
@@ -86,7 +86,7 @@ async function openManagerDirectory(
   const removeNewDirectory = prepareDataDirectory(directory)
   const giveUp = (error: unknown): unknown => {
     removeNewDirectory()
-    return describeSystemError(error, directory)
+    return translateFileSystemError(error, directory)
   }
   const operator = await serveOperatorSocket(directory, find).catch((error: unknown) => {
     throw giveUp(error)
@@ -152,7 +152,7 @@ async function tryStartManager(settings: ManagerSettings): Promise<RunningManage
       // Validates the unlock key before a cluster is created.
       settings.unlockKey(false)
       await checkAddressesAvailable([listen, operatorListen].filter((address) => address !== null))
-      const tokens = await foundOrJoinCluster(directory, { ...settings, externalCa, rootSigner, signal })
+      const tokens = await createOrJoinCluster(directory, { ...settings, externalCa, rootSigner, signal })
       tokens.forEach(settings.onToken)
     }
     const unlockKey = settings.unlockKey(await isLocked(directory))

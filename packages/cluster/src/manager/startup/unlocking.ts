@@ -10,12 +10,12 @@ import { MEMBERSHIP_ENTRY_NAME } from '../log/etcd/own-membership.ts'
 import { rethrowWithRollbackHint } from '../log/rollback-refusal.ts'
 import { skipEvictionNumbers } from '../log/skip-eviction-numbers.ts'
 import { type LastSeenFile, openLastSeenFile } from '../nodes/sightings-file.ts'
-import type { ManagerParts } from '../ports/parts.ts'
+import type { ManagerComponents } from '../ports/parts.ts'
 import { statePaths } from './found.ts'
 import type { ManagerSettings } from './manager-settings.ts'
 
 /** The log engine, keys and ids that are available after unlocking. */
-export interface UnlockedManager extends Pick<ManagerParts, 'engine' | 'keys' | 'nodeId'> {
+export interface UnlockedManager extends Pick<ManagerComponents, 'engine' | 'keys' | 'nodeId'> {
   readonly clusterId: string
   readonly sightingsFile: LastSeenFile
 }

@@ -9,45 +9,47 @@ import type {
   ClusterState,
   CommandsByPart,
   EventsByPart,
-  PartCommand,
-  PartEvent,
-  PartName,
+  StatePartCommand,
+  StatePartEvent,
+  StatePartName,
   StatesByPart,
 } from './cluster-state.ts'
-import { decideMembership, decideOperators } from './decide-membership.ts'
+import { decideMembershipCommand, decideOperatorCommand } from './decide-membership.ts'
 import { requiredGenerationOf } from './event-kinds.ts'
 import { TEMPORARY_NODES_GENERATION } from './parts/absences.ts'
-import { withoutDrain } from './parts/drains.ts'
+import { withoutDrainedNode } from './parts/drains.ts'
 import { indexEntriesOf } from './parts/grant-book.ts'
-import { JOIN_RULES_GENERATION, withoutRuleNode } from './parts/identity/join-rules.ts'
+import { JOIN_RULES_GENERATION, withoutJoinRuleNode } from './parts/identity/join-rules.ts'
 import type { ListedManager } from './parts/manager-list.ts'
 import { applyTaskEventToReceipts, RECEIPTS_GENERATION } from './parts/receipt-book.ts'
-import { servicesOfSecret } from './parts/service-list.ts'
+import { listServicesUsingSecret } from './parts/service-list.ts'
 import { tasksOnNode } from './parts/task-records.ts'
-import { receiptCommands } from './receipt-commands.ts'
+import { buildReceiptCommands } from './receipt-commands.ts'
 import type { StatePart } from './state-part.ts'
 import { checkStoredSize } from './stored-size.ts'
 
 /** This type lets the compiler match the name of a state part with that part's state, commands and events. */
 const typedStateParts: {
-  readonly [Part in PartName]: StatePart<StatesByPart[Part], CommandsByPart[Part], EventsByPart[Part]>
+  readonly [Part in StatePartName]: StatePart<StatesByPart[Part], CommandsByPart[Part], EventsByPart[Part]>
 } = STATE_PARTS
-const PART_NAMES = Object.keys(STATE_PARTS) as readonly PartName[]
+const STATE_PART_NAMES = Object.keys(STATE_PARTS) as readonly StatePartName[]
 
 export const emptyCluster: ClusterState = {
-  ...(Object.fromEntries(PART_NAMES.map((part) => [part, typedStateParts[part].initial])) as unknown as StatesByPart),
+  ...(Object.fromEntries(
+    STATE_PART_NAMES.map((part) => [part, typedStateParts[part].initial]),
+  ) as unknown as StatesByPart),
   storedBytes: 0,
   lastDrop: null,
 }
 
-const decideStatePart = <Part extends PartName>(
+const decideStatePart = <Part extends StatePartName>(
   state: StatesByPart,
-  { part, command }: PartCommand<Part>,
-): readonly PartEvent<Part>[] =>
-  typedStateParts[part].decide(state[part], command).map((event): PartEvent<Part> => ({ part, event }))
+  { part, command }: StatePartCommand<Part>,
+): readonly StatePartEvent<Part>[] =>
+  typedStateParts[part].decide(state[part], command).map((event): StatePartEvent<Part> => ({ part, event }))
 
 /** Returns a manager that cannot read this generation (format version) of events, or null. */
-const findOlderManager = (
+const findManagerWithOlderFormat = (
   { managers }: Pick<StatesByPart, 'managers'>,
   generation: number,
 ): [string, ListedManager] | null => [...managers].find(([, { reads }]) => reads < generation) ?? null
@@ -57,7 +59,7 @@ const findOlderManager = (
  * deletes the records of the nodes that have read the secret.
  */
 function decideSecretRemoval(state: ClusterState, secretId: string): readonly ClusterEvent[] {
-  const [service] = servicesOfSecret(state.services, secretId)
+  const [service] = listServicesUsingSecret(state.services, secretId)
   if (service !== undefined)
     throw new SecretsError(
       'SECRET_IN_USE',
@@ -71,16 +73,16 @@ function decideSecretRemoval(state: ClusterState, secretId: string): readonly Cl
 function decideSingleCommand(state: ClusterState, input: ClusterCommand): readonly ClusterEvent[] {
   // Release 0.1 cannot read receipts. If the cluster has a manager of that release, receipts are skipped, so that they
   // cause no command to be refused.
-  if (input.part === 'receipts' && findOlderManager(state, RECEIPTS_GENERATION) !== null) return []
+  if (input.part === 'receipts' && findManagerWithOlderFormat(state, RECEIPTS_GENERATION) !== null) return []
   // A manager of an older release may join later, and cannot read the events about absent nodes. Absences are then
   // tracked only in memory, and absent nodes can still be removed.
-  if (input.part === 'absences' && findOlderManager(state, TEMPORARY_NODES_GENERATION) !== null) return []
+  if (input.part === 'absences' && findManagerWithOlderFormat(state, TEMPORARY_NODES_GENERATION) !== null) return []
   // The cleanup of join rules is skipped if a manager of an older release cannot read its events. Otherwise that
   // manager would block the whole hourly cleanup.
   if (input.part === 'joinRules' && input.command.type === 'forget-ended')
-    return findOlderManager(state, JOIN_RULES_GENERATION) === null ? decideStatePart(state, input) : []
-  if (input.part === 'membership') return decideMembership(state, input.command, input.now ?? 0)
-  if (input.part === 'operators') return decideOperators(state, input.command)
+    return findManagerWithOlderFormat(state, JOIN_RULES_GENERATION) === null ? decideStatePart(state, input) : []
+  if (input.part === 'membership') return decideMembershipCommand(state, input.command, input.now ?? 0)
+  if (input.part === 'operators') return decideOperatorCommand(state, input.command)
   if (input.part === 'secrets' && input.command.type === 'remove')
     return [...decideSecretRemoval(state, input.command.id), ...decideStatePart(state, input)]
   if (input.part !== 'secrets' || input.command.type !== 'grant') return decideStatePart(state, input)
@@ -90,7 +92,10 @@ function decideSingleCommand(state: ClusterState, input: ClusterCommand): readon
   return decideStatePart(state, { ...input, command: zone === undefined ? command : { ...command, zone } })
 }
 
-function evolvePart<Part extends PartName>(state: ClusterState, { part, event }: PartEvent<Part>): ClusterState {
+function evolveStatePart<Part extends StatePartName>(
+  state: ClusterState,
+  { part, event }: StatePartEvent<Part>,
+): ClusterState {
   const definition = typedStateParts[part]
   const before = (state as StatesByPart)[part]
   const storedBytes = state.storedBytes + (definition.sizeChange?.(before, event) ?? 0)
@@ -111,14 +116,14 @@ export function evolveCluster(before: ClusterState, change: ClusterEvent): Clust
 /** Applies an event to the state part that owns the event, and to the state parts that depend on that part. */
 function applyEvent(state: ClusterState, change: ClusterEvent): ClusterState {
   if (change.part === 'tokens-kept') return { ...state, tokens: change.state }
-  const after = evolvePart(state, change)
+  const after = evolveStatePart(state, change)
   if (change.event.type === 'secret-removed' || change.event.type === 'version-retired')
     return { ...after, lastDrop: change }
   if (change.part === 'membership' && change.event.type === 'node-evicted')
     return {
       ...after,
-      drains: withoutDrain(after.drains, change.event.nodeId),
-      joinRules: withoutRuleNode(after.joinRules, change.event.nodeId),
+      drains: withoutDrainedNode(after.drains, change.event.nodeId),
+      joinRules: withoutJoinRuleNode(after.joinRules, change.event.nodeId),
     }
   if (change.part !== 'tasks') return after
   const taskIdsOfNode = (): readonly string[] =>
@@ -144,7 +149,7 @@ function applyEvent(state: ClusterState, change: ClusterEvent): ClusterState {
  * @throws {@link ClusterError} `MANAGER_TOO_OLD`
  */
 function checkManagersCanReadEvents(state: ClusterState, events: readonly ClusterEvent[]): void {
-  const older = findOlderManager(
+  const older = findManagerWithOlderFormat(
     state,
     events.reduce((most, event) => Math.max(most, requiredGenerationOf(event)), 1),
   )
@@ -175,7 +180,7 @@ export function decideCluster(state: ClusterState, commands: readonly ClusterCom
   }
   for (const command of commands) {
     const newEvents = apply(command)
-    for (const receipt of receiptCommands(current, newEvents)) apply(receipt)
+    for (const receipt of buildReceiptCommands(current, newEvents)) apply(receipt)
   }
   checkStoredSize(state.storedBytes, current.storedBytes)
   checkManagersCanReadEvents(current, events)
@@ -187,15 +192,15 @@ export function decideCluster(state: ClusterState, commands: readonly ClusterCom
  * the cluster, so a package may change the shape of its state without making old snapshots unreadable.
  */
 export function* snapshotEventsOf(state: ClusterState): Generator<ClusterEvent, void, void> {
-  for (const part of PART_NAMES) {
+  for (const part of STATE_PART_NAMES) {
     if (part === 'tokens') yield { part: 'tokens-kept', state: state.tokens }
-    yield* snapshotEventsOfPart(state, part)
+    yield* snapshotEventsOfStatePart(state, part)
   }
 }
 
-function* snapshotEventsOfPart<Part extends PartName>(
+function* snapshotEventsOfStatePart<Part extends StatePartName>(
   state: StatesByPart,
   part: Part,
-): Generator<PartEvent<Part>, void, void> {
+): Generator<StatePartEvent<Part>, void, void> {
   for (const event of typedStateParts[part].history(state[part])) yield { part, event }
 }

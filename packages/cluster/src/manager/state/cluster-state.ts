@@ -3,10 +3,10 @@ import type { STATE_PARTS } from './all-parts.ts'
 
 type StateParts = typeof STATE_PARTS
 
-export type PartName = keyof StateParts
-export type StatesByPart = { readonly [Part in PartName]: StateParts[Part]['initial'] }
-export type CommandsByPart = { readonly [Part in PartName]: Parameters<StateParts[Part]['decide']>[1] }
-export type EventsByPart = { readonly [Part in PartName]: Parameters<StateParts[Part]['evolve']>[1] }
+export type StatePartName = keyof StateParts
+export type StatesByPart = { readonly [Part in StatePartName]: StateParts[Part]['initial'] }
+export type CommandsByPart = { readonly [Part in StatePartName]: Parameters<StateParts[Part]['decide']>[1] }
+export type EventsByPart = { readonly [Part in StatePartName]: Parameters<StateParts[Part]['evolve']>[1] }
 
 /**
  * The durable state of the cluster. The state is divided into parts, such as membership and secrets, which all come
@@ -19,7 +19,7 @@ export interface ClusterState extends StatesByPart {
   readonly lastDrop: object | null
 }
 
-export type PartCommand<Part extends PartName> = {
+export type StatePartCommand<Part extends StatePartName> = {
   [One in Part]: {
     readonly part: One
     readonly command: CommandsByPart[One]
@@ -27,13 +27,13 @@ export type PartCommand<Part extends PartName> = {
     readonly now?: number
   }
 }[Part]
-export type PartEvent<Part extends PartName> = {
+export type StatePartEvent<Part extends StatePartName> = {
   [One in Part]: { readonly part: One; readonly event: EventsByPart[One] }
 }[Part]
 
-export type ClusterCommand = PartCommand<PartName>
+export type ClusterCommand = StatePartCommand<StatePartName>
 export type ClusterEvent =
-  | PartEvent<PartName>
+  | StatePartEvent<StatePartName>
   /**
    * This event occurs only in snapshots. It can hold the token registry's state directly, because that state is plain
    * data.

@@ -77,7 +77,7 @@ function decideEvictions(
 }
 
 /** Decides a membership command. The resulting evictions go into the same log entry. */
-export function decideMembership(
+export function decideMembershipCommand(
   parts: MembershipStateParts,
   command: MembershipCommand,
   now: number,
@@ -103,7 +103,7 @@ export function decideMembership(
 }
 
 /** Decides a command that changes the operators. The resulting evictions go into the same log entry. */
-export function decideOperators(parts: MembershipStateParts, command: OperatorCommand): readonly ClusterEvent[] {
+export function decideOperatorCommand(parts: MembershipStateParts, command: OperatorCommand): readonly ClusterEvent[] {
   const events = operators.decide(parts.operators, command)
   if (command.type === 'record-certificate' && events.length > 0)
     checkSerialIsUnique(

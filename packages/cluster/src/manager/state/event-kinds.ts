@@ -5,7 +5,7 @@ import type { ClusterEvent } from './cluster-state.ts'
 import type { EventKind } from './state-part.ts'
 
 /** The kinds of events, by the name of the state part and the type of the event. */
-const EVENT_KINDS_BY_PART = new Map<unknown, ReadonlyMap<unknown, unknown>>(
+const EVENT_KINDS_BY_STATE_PART = new Map<unknown, ReadonlyMap<unknown, unknown>>(
   Object.entries(STATE_PARTS).map(([name, { kinds }]) => [name, new Map(Object.entries(kinds))]),
 ) as ReadonlyMap<unknown, ReadonlyMap<unknown, EventKind<unknown>>>
 
@@ -14,7 +14,9 @@ const TOKEN_SNAPSHOT_EVENT_KIND = { effect: 'snapshot-only' } as const
 /** Returns the kind of an event, or null if this release does not know the event. */
 function eventKindOf(change: unknown): EventKind<unknown> | null {
   const { part, event } = (change ?? {}) as { readonly part?: unknown; readonly event?: { readonly type?: unknown } }
-  return part === 'tokens-kept' ? TOKEN_SNAPSHOT_EVENT_KIND : (EVENT_KINDS_BY_PART.get(part)?.get(event?.type) ?? null)
+  return part === 'tokens-kept'
+    ? TOKEN_SNAPSHOT_EVENT_KIND
+    : (EVENT_KINDS_BY_STATE_PART.get(part)?.get(event?.type) ?? null)
 }
 
 /** Returns the generation (format version) that a manager must support to read this event. */

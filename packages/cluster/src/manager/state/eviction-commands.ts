@@ -1,6 +1,6 @@
 import { nodeOf } from '@leastwise/identity'
 import type { ClusterCommand, ClusterState } from './cluster-state.ts'
-import { removeGranteeCommands } from './reader-commands.ts'
+import { buildRemoveGranteeCommands } from './reader-commands.ts'
 import { withdrawIntermediates } from './withdraw-intermediates.ts'
 
 /**
@@ -19,7 +19,7 @@ export function evictionCommands(
     ...withdrawIntermediates(state, nodeId, now),
     { part: 'membership', command: { type: 'evict', nodeId: node.nodeId, reason, now } },
     { part: 'tasks', command: { type: 'forget-node', nodeId, now } },
-    ...removeGranteeCommands(state, nodeId, now),
+    ...buildRemoveGranteeCommands(state, nodeId, now),
     { part: 'managers', command: { type: 'withdraw', nodeId } },
     { part: 'recoveries', command: { type: 'forget-recovery', nodeId } },
     { part: 'absences', command: { type: 'end', nodeId } },

@@ -9,7 +9,7 @@ import { type GroupedNodeAbilities, readGroupedNodeAbilities } from './shared-ab
 const MAX_HOST_CHARS = 253
 
 /** A node's host name and the time of the last contact with it. A field is null if the manager does not know it. */
-export interface LastSeen {
+export interface LastNodeContact {
   /** The host name that the node reported. It is not verified, and may be any string. */
   readonly host: string | null
   /** The time of the last contact with the node; null while the node is connected. */
@@ -30,12 +30,12 @@ export interface PresenceReport {
 export interface PresenceTracker {
   /** Returns the node's connection state; undefined if no manager has seen the node yet. */
   readonly get: (nodeId: string) => NodePresence | undefined
-  readonly seen: (nodeId: string) => LastSeen
+  readonly seen: (nodeId: string) => LastNodeContact
   /**
    * Restores a node's host name and time of last contact from the previous run. The node's connection state stays
    * unknown.
    */
-  readonly recall: (nodeId: string, sighting: LastSeen) => void
+  readonly recall: (nodeId: string, sighting: LastNodeContact) => void
   /**
    * Resolves when a host name or a time of last contact may have changed since the previous call resolved. Only one
    * caller may use this function.
@@ -133,7 +133,7 @@ export function createPresenceTracker(
   }
   const get = (nodeId: string): NodePresence | undefined =>
     own.get(nodeId) === 'ready' || managerOf(nodeId) !== null ? 'ready' : own.get(nodeId)
-  const recall = (nodeId: string, { host, heardAt }: LastSeen): void => {
+  const recall = (nodeId: string, { host, heardAt }: LastNodeContact): void => {
     if (!isMember(nodeId)) return
     if (host !== null) hosts.set(nodeId, host)
     if (heardAt !== null) lastHeard.set(nodeId, heardAt)

@@ -13,7 +13,7 @@ import { indexEntriesOf, type NodeReaderRecord } from './parts/grant-book.ts'
 const MAX_NODE_STARTS_WITH_RECEIPTS = 10
 
 /** The records of all secrets that a node reads or has read. */
-export const readersOnNode = ({ grants }: ClusterState, nodeId: string): readonly NodeReaderRecord[] => [
+export const listNodeReaderRecords = ({ grants }: ClusterState, nodeId: string): readonly NodeReaderRecord[] => [
   ...valuesOfMap(indexEntriesOf(grants.readersByNode, nodeId)),
 ]
 
@@ -21,7 +21,7 @@ export const readersOnNode = ({ grants }: ClusterState, nodeId: string): readonl
  * Returns the command that records a receipt for a node that reads a secret without a task. Returns no command if the
  * node has exceeded the limit on recorded starts.
  */
-export function readerReceiptCommands(
+export function buildNodeReceiptCommands(
   { secrets }: ClusterState,
   { secretId, nodeId, first, starts }: NodeReaderRecord,
   { at, state, version, nodeAt }: Pick<Receipt, 'at' | 'nodeAt' | 'state' | 'version'>,
@@ -33,7 +33,7 @@ export function readerReceiptCommands(
 }
 
 /** Returns the valid versions that the manager may have sent to a node, regardless of the node's reports. */
-export function validVersionsSent(
+export function validVersionsSentToNode(
   { secrets }: ClusterState,
   { secretId, last }: Pick<NodeReaderRecord, 'last' | 'secretId'>,
 ): readonly number[] {
@@ -49,11 +49,15 @@ export function validVersionsSent(
  * Returns the commands that remove a node's grants, and the records of the secrets that the node has read. The commands
  * also add receipts for the versions that were sent to the node and not reported.
  */
-export const removeGranteeCommands = (state: ClusterState, nodeId: string, at: number): readonly ClusterCommand[] => [
-  ...readersOnNode(state, nodeId).flatMap((reader) =>
-    validVersionsSent(state, reader)
+export const buildRemoveGranteeCommands = (
+  state: ClusterState,
+  nodeId: string,
+  at: number,
+): readonly ClusterCommand[] => [
+  ...listNodeReaderRecords(state, nodeId).flatMap((reader) =>
+    validVersionsSentToNode(state, reader)
       .filter((version) => version > Math.max(reader.first, reader.holding.last))
-      .flatMap((version) => readerReceiptCommands(state, reader, { at, state: 'granted', version })),
+      .flatMap((version) => buildNodeReceiptCommands(state, reader, { at, state: 'granted', version })),
   ),
   { part: 'grants', command: { type: 'grantee-forgotten', nodeId } },
 ]

@@ -1,18 +1,18 @@
 import { inspectSecret } from '@leastwise/secrets'
 import type { ClusterCommand, ClusterEvent, ClusterState } from './cluster-state.ts'
 
-type ReceiptsPartCommand = Extract<ClusterCommand, { readonly part: 'receipts' }>
+type ReceiptsStatePartCommand = Extract<ClusterCommand, { readonly part: 'receipts' }>
 
 /**
  * Returns the commands that record a receipt for each event that grants a version of a secret.
  *
  * @param state - The state after the events.
  */
-export const receiptCommands = (
+export const buildReceiptCommands = (
   { secrets }: ClusterState,
   events: readonly ClusterEvent[],
-): readonly ReceiptsPartCommand[] =>
-  events.flatMap((change): readonly ReceiptsPartCommand[] => {
+): readonly ReceiptsStatePartCommand[] =>
+  events.flatMap((change): readonly ReceiptsStatePartCommand[] => {
     if (change.part === 'tasks' && change.event.type === 'task-created') {
       const { id: taskId, nodeId, createdAt: now, secrets: references } = change.event.task
       return references.map(({ secretId, name: secret, version: pinned }) => {

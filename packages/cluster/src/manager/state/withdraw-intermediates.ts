@@ -74,7 +74,7 @@ function isPossibleCertificateIssuer({ membership }: ClusterState, nodeId: strin
  * {@link withdrawIntermediates}. The single log entry of that function then stays small, regardless of the number of
  * nodes.
  */
-export async function requestRenewalsUnderManager(
+export async function requestRenewalOfIssuedCertificates(
   store: ClusterStore,
   managerId: string,
   now: number,

@@ -5,13 +5,13 @@ import type { ClusterState } from '../state/cluster-state.ts'
 import { isDrained } from '../state/parts/drains.ts'
 import { countActiveTasksOnNode } from '../state/parts/task-list.ts'
 import {
-  canNodeRunWork,
+  canNodeRunTask,
   DOCKER_ENGINE_LIMITS_TEXT,
-  type FieldsRequiringAbilities,
   findPlacementObstacle,
   hasNoHandlersYet,
   type NodePresenceLookup,
   type PlacementObstacle,
+  type TaskFieldsNeedingAbilities,
   type TaskRequirements,
 } from './node-fit.ts'
 
@@ -28,7 +28,7 @@ const pickLessLoadedNode = (a: CandidateNode | null, b: CandidateNode): Candidat
 /**
  * Returns the text for an error message: the ability that a task needs from a node, and how to provide that ability.
  */
-function describeWork({ handler, identity, image, spec, timeoutMs }: FieldsRequiringAbilities): string {
+function describeRequiredAbility({ handler, identity, image, spec, timeoutMs }: TaskFieldsNeedingAbilities): string {
   if (image !== undefined) return 'containers; start a worker with --containers'
   if (handler !== undefined) return `the function ${handler}; register it with node.run('${handler}', fn)`
   const work =
@@ -66,7 +66,7 @@ function explainWhyNoNodeFits(
   if (met.has('away')) return noNodeReadyError(`no ${allowed} is ready; look at the list of nodes`)
   if (met.has('drained'))
     return noNodeReadyError(`no ${allowed} is ready, except for drained ones; end a drain with node undrain`)
-  if (met.has('unable')) return noNodeReadyError(`no ${allowed} can run ${describeWork(needs)}`)
+  if (met.has('unable')) return noNodeReadyError(`no ${allowed} can run ${describeRequiredAbility(needs)}`)
   const ready = workers.find((node) => (zone ?? node.zone) === node.zone && presence.get(node.nodeId) === 'ready')
   return (ready && needs.secretRefusalAt(ready)) ?? noNodeReadyError(`no ${worker} is ready; look at the list of nodes`)
 }
@@ -112,18 +112,18 @@ export function checkRequestedNode(
   state: ClusterState,
   presence: NodePresenceLookup,
   nodeId: string,
-  work: FieldsRequiringAbilities,
+  work: TaskFieldsNeedingAbilities,
 ): void {
   if (isDrained(state.drains, nodeId))
     throw noNodeReadyError(`the node ${nodeId} is drained; choose another one, or end the drain with node undrain`)
   const abilities = presence.abilitiesOf(nodeId)
-  if (abilities?.kind === 'engine' && (work.image === undefined || !canNodeRunWork(abilities, work)))
+  if (abilities?.kind === 'engine' && (work.image === undefined || !canNodeRunTask(abilities, work)))
     throw noNodeReadyError(`${DOCKER_ENGINE_LIMITS_TEXT}; change the task, or choose another node`)
   if (abilities === null || (work.handler ?? work.image ?? work.timeoutMs ?? work.identity) === undefined) return
-  if (canNodeRunWork(abilities, work)) return
+  if (canNodeRunTask(abilities, work)) return
   if (abilities.kind === 'older')
     throw noNodeReadyError(
       `the node ${nodeId} runs a release without handlers, images, time limits and identity; update it`,
     )
-  throw noNodeReadyError(`the node ${nodeId} cannot run ${describeWork(work)}`)
+  throw noNodeReadyError(`the node ${nodeId} cannot run ${describeRequiredAbility(work)}`)
 }

@@ -7,16 +7,16 @@ import { listIdentityFiles, parseTaskIdentity } from '../../contract/tasks/task-
 import { parseTaskEnvironment, parseTaskTemplates } from '../../contract/tasks/task-templates.ts'
 import { ClusterError } from '../../errors.ts'
 import { findSecret } from '../secrets/find-secret.ts'
-import { parseSourcedReference, type SourcedSecretReference } from '../secrets/sources/sourced-reference.ts'
+import { type ExternalSecretReference, parseExternalSecretReference } from '../secrets/sources/sourced-reference.ts'
 import type { FetchedTaskSecrets } from '../secrets/sources/take-values.ts'
 import type { ClusterCommand, ClusterState } from '../state/cluster-state.ts'
-import { checkTaskWork, type TaskWork } from '../state/parts/decide-tasks.ts'
+import { checkTaskDefinition, type TaskDefinition } from '../state/parts/decide-tasks.ts'
 import type { TaskRecord } from '../state/parts/task-list.ts'
 import { resolveTaskIdentityNames } from './identities/task-names.ts'
 
 /** A validated task that has no id and no node yet. The object is plain data. */
-export interface ParsedTask extends TaskWork, Pick<TaskRecord, 'service'> {
-  readonly references: readonly SourcedSecretReference[]
+export interface ParsedTask extends TaskDefinition, Pick<TaskRecord, 'service'> {
+  readonly references: readonly ExternalSecretReference[]
 }
 
 /**
@@ -39,7 +39,7 @@ export async function parseTask(request: Omit<TaskRequest, 'key' | 'nodeId' | 'z
       'TASK_INVALID',
       'the image is not a reference; write REGISTRY/NAME:TAG, with NAME in lower case',
     )
-  const references = secrets.map(parseSourcedReference)
+  const references = secrets.map(parseExternalSecretReference)
   const files = references.map(({ target }) => target)
   const identity = request.identity === undefined ? undefined : parseTaskIdentity(request.identity)
   const identityFiles = listIdentityFiles(identity).map(({ name }) => name)
@@ -68,7 +68,7 @@ export async function parseTask(request: Omit<TaskRequest, 'key' | 'nodeId' | 'z
   if (image !== undefined && Object.values(env.env ?? {}).some((value) => filesOf(value).length > 0))
     throw secretInVariableError()
   const task = { ...fields, ...templates, ...env, references }
-  checkTaskWork(task, files)
+  checkTaskDefinition(task, files)
   return task
 }
 
@@ -78,7 +78,7 @@ export async function parseTask(request: Omit<TaskRequest, 'key' | 'nodeId' | 'z
  * @param own - The values that were fetched for the task's references to `SOURCE:PATH`.
  * @throws ClusterError `NOT_FOUND` if a secret does not exist; the errors of `resolveTaskIdentityNames`.
  */
-export function taskCreationCommands(
+export function buildTaskCreationCommands(
   state: ClusterState,
   { references, ...task }: ParsedTask & Pick<TaskRecord, 'id' | 'key' | 'nodeId' | 'slot'> & { readonly now: number },
   own?: FetchedTaskSecrets,

@@ -9,7 +9,7 @@ import type { PresenceTracker } from '../state/presence-board.ts'
 import type { ParsedTask } from './new-task.ts'
 
 /** The fields of a task that decide which abilities its node needs. */
-export type FieldsRequiringAbilities = Pick<
+export type TaskFieldsNeedingAbilities = Pick<
   TaskRecord,
   'handler' | 'identity' | 'image' | 'secretSignal' | 'spec' | 'templates' | 'timeoutMs'
 >
@@ -18,7 +18,7 @@ export type FieldsRequiringAbilities = Pick<
  * The requirements that a task has for its node. They are valid only for the cluster state from which they were
  * computed.
  */
-export interface TaskRequirements extends FieldsRequiringAbilities {
+export interface TaskRequirements extends TaskFieldsNeedingAbilities {
   readonly zone?: string | undefined
   /** Returns the error if the node may not have the task's secrets, and otherwise null. */
   readonly secretRefusalAt: (node: NodeRecord) => SecretsError | null
@@ -39,7 +39,8 @@ export type NodePresenceLookup = Pick<PresenceTracker, 'abilitiesOf' | 'get'>
  */
 export function taskRequirementsOf(
   { secrets }: ClusterState,
-  task: FieldsRequiringAbilities & Pick<ParsedTask, 'references' | 'service'> & { readonly zone?: string | undefined },
+  task: TaskFieldsNeedingAbilities &
+    Pick<ParsedTask, 'references' | 'service'> & { readonly zone?: string | undefined },
   checkSources?: (nodeId: string) => void,
 ): TaskRequirements {
   const limits = task.references.flatMap(({ source, from }) =>
@@ -71,7 +72,7 @@ export function taskRequirementsOf(
  * Whether the task has a field that this kind of node does not support. The node would run the task and ignore that
  * field.
  */
-export function hasFieldsUnsupportedByNode({ kind }: NodeAbilities, work: FieldsRequiringAbilities): boolean {
+export function hasFieldsUnsupportedByNode({ kind }: NodeAbilities, work: TaskFieldsNeedingAbilities): boolean {
   const { handler, image, secretSignal, templates, timeoutMs } = work
   if (kind === 'worker') return false
   if (handler !== undefined || timeoutMs !== undefined || work.identity !== undefined) return true
@@ -89,7 +90,7 @@ export const DOCKER_ENGINE_LIMITS_TEXT =
  * Whether a node can run this work. A node that has no handlers yet accepts a task with only a `spec`, because the node
  * may still register the unnamed handler.
  */
-export function canNodeRunWork(abilities: NodeAbilities, work: FieldsRequiringAbilities): boolean {
+export function canNodeRunTask(abilities: NodeAbilities, work: TaskFieldsNeedingAbilities): boolean {
   const { containers, handlers, programs } = abilities
   if (hasFieldsUnsupportedByNode(abilities, work)) return false
   if (work.image !== undefined) return containers
@@ -117,7 +118,7 @@ export function findPlacementObstacle(
   const isReady = presence.get(nodeId) === 'ready' && !hasDuplicatedIdentity(state, nodeId)
   // A manager of an earlier release does not report the abilities of its nodes.
   const abilities = presence.abilitiesOf(nodeId) ?? (isReady ? OLDER_WORKER_ABILITIES : null)
-  if (abilities !== null && (abilities.kind === 'engine' || !canNodeRunWork(abilities, needs))) return 'unable'
+  if (abilities !== null && (abilities.kind === 'engine' || !canNodeRunTask(abilities, needs))) return 'unable'
   if (!isReady) return 'away'
   return countActiveTasksOnNode(state.tasks, nodeId) >= (abilities?.maxTasks ?? Infinity) ? 'full' : null
 }

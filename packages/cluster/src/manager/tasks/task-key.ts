@@ -1,15 +1,15 @@
 import { createHash } from 'node:crypto'
 import type { TaskRequest } from '../../contract/operations/tasks.ts'
 import { ClusterError } from '../../errors.ts'
-import { keyInUseError } from '../state/parts/decide-tasks.ts'
-import { findTaskByKey, type TaskKey, type TaskList, type TaskRecord } from '../state/parts/task-list.ts'
+import { taskKeyInUseError } from '../state/parts/decide-tasks.ts'
+import { findTaskByKey, type TaskIdempotencyKey, type TaskList, type TaskRecord } from '../state/parts/task-list.ts'
 import type { ParsedTask } from './new-task.ts'
 
 // Limit (Secrets and tasks): `key` of a task | 256 characters | `TASK_INVALID`
 const KEY_PATTERN = /^\P{C}{1,256}$/u
 
 /** Sorts the properties of each object, so that their order does not change the digest. */
-const sortProperties = (_name: string, value: unknown): unknown =>
+const sortedKeysReplacer = (_name: string, value: unknown): unknown =>
   typeof value === 'object' && value !== null && !Array.isArray(value)
     ? Object.fromEntries(Object.entries(value).sort(([a], [b]) => (a < b ? -1 : 1)))
     : value
@@ -18,7 +18,7 @@ const sortProperties = (_name: string, value: unknown): unknown =>
  * Returns the idempotency key of a task request together with a digest of the request; null if the request has no key.
  * Digests are stored, so a later release must compute the same digest for the same request.
  */
-export function parseTaskKey({ key, nodeId, zone }: TaskRequest, task: ParsedTask): TaskKey | null {
+export function parseTaskKey({ key, nodeId, zone }: TaskRequest, task: ParsedTask): TaskIdempotencyKey | null {
   if (key === undefined) return null
   if (!KEY_PATTERN.test(key))
     throw new ClusterError('TASK_INVALID', 'the key of a task has 1 to 256 printable characters; correct it')
@@ -29,7 +29,10 @@ export function parseTaskKey({ key, nodeId, zone }: TaskRequest, task: ParsedTas
     spec: task.spec === undefined ? undefined : (JSON.parse(task.spec) as unknown),
     references: Object.fromEntries(task.references.map((reference) => [reference.target, reference])),
   }
-  return { name: key, digest: createHash('sha256').update(JSON.stringify(content, sortProperties)).digest('base64url') }
+  return {
+    name: key,
+    digest: createHash('sha256').update(JSON.stringify(content, sortedKeysReplacer)).digest('base64url'),
+  }
 }
 
 /**
@@ -37,8 +40,8 @@ export function parseTaskKey({ key, nodeId, zone }: TaskRequest, task: ParsedTas
  *
  * @throws ClusterError `TASK_KEY_IN_USE` if that request differed.
  */
-export function findTaskOfRepeatedRequest(tasks: TaskList, key: TaskKey | null): TaskRecord | null {
+export function findTaskOfRepeatedRequest(tasks: TaskList, key: TaskIdempotencyKey | null): TaskRecord | null {
   const task = key === null ? null : findTaskByKey(tasks, key.name)
-  if (task !== null && task.key?.digest !== key?.digest) throw keyInUseError(task)
+  if (task !== null && task.key?.digest !== key?.digest) throw taskKeyInUseError(task)
   return task
 }

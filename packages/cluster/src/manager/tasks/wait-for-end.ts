@@ -3,13 +3,13 @@ import type { TaskWithNodeState } from '../../contract/answers/tasks.ts'
 import { DEFAULT_STOP_GRACE_MS } from '../../contract/stop-grace.ts'
 import { ClusterError } from '../../errors.ts'
 import { createDeadline } from '../../system/deadline.ts'
-import { findTask, hasTaskEnded, isBeingStopped, type TaskRecord } from '../state/parts/task-list.ts'
+import { findTask, hasTaskEnded, isStoppingWithWorker, type TaskRecord } from '../state/parts/task-list.ts'
 import type { ClusterStore } from '../state/store.ts'
 import { watchTask } from './watch-task.ts'
 
 const POLL_INTERVAL_MS = 250
 
-interface WaitOptions {
+interface WaitForTaskEndOptions {
   readonly store: Pick<ClusterStore, 'follow' | 'state' | 'upToDate'>
   readonly clock: Clock
   /** Returns the task with the state of its node. */
@@ -24,7 +24,7 @@ interface WaitOptions {
  * @throws ClusterError `NODE_LOST` when the wait ends.
  */
 export async function waitUntilNodeLost(
-  { store, clock, inspect }: Omit<WaitOptions, 'store'> & { readonly store: Pick<ClusterStore, 'upToDate'> },
+  { store, clock, inspect }: Omit<WaitForTaskEndOptions, 'store'> & { readonly store: Pick<ClusterStore, 'upToDate'> },
   lostAfterMs: number,
   signal: AbortSignal,
 ): Promise<never> {
@@ -41,7 +41,7 @@ export async function waitUntilNodeLost(
   const isLost = async (): Promise<boolean> => {
     if (!(await staysAway(lostAfterMs))) return false
     const task = inspect()
-    if (isBeingStopped(task) && !(await staysAway(task.stopGraceMs ?? DEFAULT_STOP_GRACE_MS))) return false
+    if (isStoppingWithWorker(task) && !(await staysAway(task.stopGraceMs ?? DEFAULT_STOP_GRACE_MS))) return false
     return await store.upToDate().then(isAway, () => false)
   }
   while (!(await isLost())) await clock.sleep(POLL_INTERVAL_MS, { signal })
@@ -55,7 +55,7 @@ export async function waitUntilNodeLost(
  * `lostAfterMs`.
  */
 export async function waitForTaskEnd(
-  options: WaitOptions,
+  options: WaitForTaskEndOptions,
   { id, lostAfterMs }: { readonly id: string; readonly lostAfterMs: number | undefined },
   signal: AbortSignal,
 ): Promise<TaskRecord> {

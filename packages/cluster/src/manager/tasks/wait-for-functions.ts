@@ -8,12 +8,12 @@ import { hasNoHandlersYet, type NodePresenceLookup } from './node-fit.ts'
  * The longest wait while no ready node has a task handler. Other managers report the state of their nodes twice a
  * second.
  */
-const FIRST_HANDLER_WAIT_MS = 1_000
+const WAIT_FOR_FIRST_HANDLER_MS = 1_000
 /**
  * The longest wait when some ready node already has a task handler. In that case, waiting only helps to spread tasks
  * over more nodes.
  */
-const MORE_HANDLERS_WAIT_MS = 100
+const WAIT_FOR_MORE_HANDLERS_MS = 100
 
 /**
  * Returns a function that waits for nodes to report their first task handler. A program may create a task right after
@@ -38,8 +38,8 @@ export function createHandlerWaiter(
         using deadline = createDeadline(new AbortController().signal, ms, clock)
         while (!isOver() && !deadline.signal.aborted) await presence.untilChange(deadline.signal)
       }
-      if (lacking.length === hosts.length) await waitUntil(() => !lacking.every(lacks), FIRST_HANDLER_WAIT_MS)
-      await waitUntil(() => !awaited.some(lacks), MORE_HANDLERS_WAIT_MS)
+      if (lacking.length === hosts.length) await waitUntil(() => !lacking.every(lacks), WAIT_FOR_FIRST_HANDLER_MS)
+      await waitUntil(() => !awaited.some(lacks), WAIT_FOR_MORE_HANDLERS_MS)
     }
     waitedFor = new Set(hosts.length > 1 ? lacking : [])
   }

@@ -4,8 +4,8 @@ import { ClusterError } from '../../errors.ts'
 import { PROOF_HEADER } from './proof-format.ts'
 import type { RequestVerifier } from './proof-types.ts'
 
-type AnyRequest = Parameters<RequestVerifier['peerOf']>[0]
-type NodeJsRequest = Exclude<AnyRequest, Request>
+type FetchOrNodeJsRequest = Parameters<RequestVerifier['peerOf']>[0]
+type NodeJsRequest = Exclude<FetchOrNodeJsRequest, Request>
 
 /** The parts of a request that a verifier needs, independent of the kind of server. */
 export interface IncomingRequest {
@@ -116,7 +116,7 @@ function fromNodeJsRequest(request: NodeJsRequest): IncomingRequest {
 }
 
 /** @throws TypeError for anything but a request. */
-export function toIncomingRequest(request: AnyRequest): IncomingRequest {
+export function toIncomingRequest(request: FetchOrNodeJsRequest): IncomingRequest {
   if (request instanceof Readable && 'headers' in request) {
     // Adds an error listener, because Node.js removes its own from an upgraded socket. Without a listener, a connection
     // reset during the verification would end the process.

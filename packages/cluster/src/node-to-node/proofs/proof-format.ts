@@ -21,7 +21,7 @@ const KEY_IMPORT_ALGORITHM = { name: 'ECDSA', namedCurve: 'P-256' }
 // Limit (Proofs of requests): characters of a proof | $ | `PROOF_TOO_LARGE`
 const MAX_PROOF_CHARS = 8000
 /** The longest chain in a proof: a leaf, two intermediates and the root. */
-const MAX_CERTIFICATES = 4
+const MAX_PROOF_CHAIN_LENGTH = 4
 
 const COMPACT_JWT_PATTERN = /^eyJ[\w-]+\.[\w-]+\.[\w-]{86}$/
 const PROOF_ID_PATTERN = /^[\w-]{16,64}$/
@@ -127,10 +127,10 @@ function parseObject(json: Uint8Array): Readonly<Record<string, unknown>> {
 }
 
 const isCertificateList = (value: unknown): value is readonly string[] =>
-  Array.isArray(value) && value.length <= MAX_CERTIFICATES && value.every((one) => typeof one === 'string')
+  Array.isArray(value) && value.length <= MAX_PROOF_CHAIN_LENGTH && value.every((one) => typeof one === 'string')
 
 /** Returns the certificate chain from the JWT header of a proof. The chain is not verified yet. */
-export function parseChain(header: string): readonly [Certificate, ...Certificate[]] {
+export function parseChainFromProofHeader(header: string): readonly [Certificate, ...Certificate[]] {
   const { typ, alg, jwk, x5c, ...others } = parseObject(Buffer.from(header, 'base64url'))
   if (typ !== PROOF_JWT_TYPE || alg !== PROOF_ALGORITHM || !isCertificateList(x5c) || Object.keys(others).length > 0)
     throw malformedProofError('has another type, algorithm or header')
@@ -142,7 +142,7 @@ export function parseChain(header: string): readonly [Certificate, ...Certificat
   return [leaf, ...issuers]
 }
 
-export const importKey = async (leaf: Certificate): Promise<webcrypto.CryptoKey> =>
+export const importLeafPublicKey = async (leaf: Certificate): Promise<webcrypto.CryptoKey> =>
   await webcrypto.subtle.importKey('raw', publicKeyPoint(leaf), KEY_IMPORT_ALGORITHM, false, ['verify'])
 
 /** Verifies the signature of a proof, and returns its claims. */

@@ -21,7 +21,7 @@ function normalizeCharacter(found: string): string {
  * segments, double slashes and encoded slashes are not changed. A router treats `/admin/../jobs` as a path below
  * `/admin`, so a proof for `/jobs` must not match that path.
  */
-export function parseTarget(base: string, pathAndQuery: string): ProofTarget {
+export function parseProofTarget(base: string, pathAndQuery: string): ProofTarget {
   const normal = pathAndQuery.replace(CHARACTERS_TO_NORMALIZE, normalizeCharacter)
   const mark = normal.indexOf('?')
   return mark < 0
@@ -40,7 +40,7 @@ function parseHttpUrl(given: URL | string): URL | null {
 export function parseRequestUrl(call: string, given: URL | string): ProofTarget {
   const url = parseHttpUrl(given)
   if (url === null) throw new TypeError(`${call}: url has to be absolute, such as https://app.example/jobs`)
-  return parseTarget(url.origin, url.pathname + url.search)
+  return parseProofTarget(url.origin, url.pathname + url.search)
 }
 
 /**
@@ -54,6 +54,6 @@ export function parseOrigins(call: string, given: readonly string[] | string | u
     const url = parseHttpUrl(text)
     if (url === null || url.href !== url.origin + url.pathname)
       throw new TypeError(`${call}: origin has to be a URL without a query, such as https://app.example`)
-    return parseTarget(url.origin, url.pathname.replace(/\/$/, '')).resource
+    return parseProofTarget(url.origin, url.pathname.replace(/\/$/, '')).resource
   })
 }

@@ -4,7 +4,13 @@ import { asError } from '../../errors.ts'
 import { createSharedAbortController } from '../../system/shared-abort.ts'
 import { LRUCache } from '../bounded-cache.ts'
 import { type CurrentTrustProvider, createConnectionTrustCheck } from '../service-connections.ts'
-import { importKey, type ProofClaims, parseChain, readProofHeader, verifySignature } from './proof-format.ts'
+import {
+  importLeafPublicKey,
+  type ProofClaims,
+  parseChainFromProofHeader,
+  readProofHeader,
+  verifySignature,
+} from './proof-format.ts'
 
 type RootCertificates = readonly Certificate[]
 type CertificateChain = readonly [Certificate, ...Certificate[]]
@@ -61,14 +67,14 @@ export function createVerifiedSignerCache(rules: ProofSignerRules, clock: Clock)
   }
 
   const identify = async (header: string, roots: RootCertificates): Promise<VerifiedSigner> => {
-    const chain = parseChain(header)
+    const chain = parseChainFromProofHeader(header)
     const peer = rules.identify(chain, roots)
     const now = clock.now()
     // Expired certificates are ignored. An expired root or cross-signed root was not part of the verified path.
     const valid = [...chain, ...roots].filter(({ notBefore, notAfter }) => notBefore <= now && now <= notAfter)
     const from = Math.max(peer.notBefore, ...valid.map(({ notBefore }) => notBefore))
     const to = Math.min(peer.notAfter, ...valid.map(({ notAfter }) => notAfter))
-    return { peer, chain, roots, from, to, key: await importKey(chain[0]) }
+    return { peer, chain, roots, from, to, key: await importLeafPublicKey(chain[0]) }
   }
 
   const watch = (name: string, first: VerifiedSigner): AbortSignal => {

@@ -23,7 +23,7 @@ interface ProofIdBucket {
   newest: number
 }
 
-interface UsedProofs {
+interface UsedProofIds {
   older: ProofIdBucket
   recent: ProofIdBucket
   /** The time of the newest proof whose id was dropped. */
@@ -51,7 +51,7 @@ export interface ReplayGuard {
  * proofs to be refused.
  */
 export function createReplayGuard({ share, leastShare, total }: ReplayLimits = DEFAULT_REPLAY_LIMITS): ReplayGuard {
-  const nodes = new Map<string, UsedProofs>()
+  const nodes = new Map<string, UsedProofIds>()
   let size = 0
   let sweptAt = -Infinity
   /**
@@ -60,7 +60,7 @@ export function createReplayGuard({ share, leastShare, total }: ReplayLimits = D
    */
   let forgotten = -Infinity
 
-  const rotate = (used: UsedProofs): void => {
+  const rotate = (used: UsedProofIds): void => {
     size -= used.older.ids.size
     used.forgotten = Math.max(used.forgotten, used.older.newest)
     used.older = used.recent

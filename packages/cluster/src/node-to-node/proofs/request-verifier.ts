@@ -8,7 +8,7 @@ import { toPublicPeer } from '../service-connections.ts'
 import { type IncomingRequest, toIncomingRequest } from './incoming-request.ts'
 import { hashContent, type ProofClaims } from './proof-format.ts'
 import type { PeerOfOptions, RequestPeer, RequestVerifier } from './proof-types.ts'
-import { parseTarget } from './proof-url.ts'
+import { parseProofTarget } from './proof-url.ts'
 import { createVerifiedSignerCache, type ProofSignerRules, type VerifiedSigner } from './proven-signers.ts'
 import { createReplayGuard, PROOF_LIFETIME_MS } from './replay-guard.ts'
 
@@ -49,7 +49,7 @@ export interface RequestVerifierOptions extends ProofSignerRules {
 }
 
 /** A {@link RequestVerifier} with additional internal methods for the node or manager that owns the verifier. */
-export interface ManagedRequestVerifier extends RequestVerifier {
+export interface RequestVerifierWithControls extends RequestVerifier {
   /** Call it when trust, members or evictions change. */
   readonly recheck: () => void
   /** Aborts the signals of all peers, and refuses all further requests. */
@@ -68,7 +68,7 @@ const proofMismatchError = (problem: string): ClusterError =>
   new ClusterError('PROOF_MISMATCH', `the proof is for ${problem}`)
 
 function checkTarget({ htm, htu, qsh }: ProofClaims, request: IncomingRequest, origins: readonly string[]): void {
-  const { resource: path, query } = parseTarget('', request.pathAndQuery)
+  const { resource: path, query } = parseProofTarget('', request.pathAndQuery)
   if (!origins.some((origin) => htu.startsWith(`${origin}/`)))
     throw proofMismatchError(`another origin than ${origins.join(' or ')}; give the public one as the option origin`)
   if (!path.startsWith('/') || !origins.some((origin) => htu === origin + path))
@@ -98,7 +98,7 @@ async function checkBody(accepted: AcceptedRequest, request: IncomingRequest, op
     throw proofMismatchError('another body; see that no proxy or parser changes it')
 }
 
-export function createRequestVerifier(options: RequestVerifierOptions): ManagedRequestVerifier {
+export function createRequestVerifier(options: RequestVerifierOptions): RequestVerifierWithControls {
   const { origins, clock, catchUp, announce } = options
   const over = createSharedAbortController()
   const judge: ProofSignerRules['judge'] = (signer, madeAt) => {

@@ -17,7 +17,7 @@ export interface ReplicaContext {
   readonly failed: WeakMap<StateHistory, unknown>
 }
 
-const REPLAY_AGAIN = Symbol('again')
+const RESTART_REPLAY = Symbol('again')
 
 /**
  * One in-memory copy of an application's state. `evolve` may mutate the copy, so applied events cannot be undone. To
@@ -55,7 +55,7 @@ export class StateReplica {
       )
     try {
       let value = this.#replay(history)
-      while (value === REPLAY_AGAIN) value = this.#replay(history)
+      while (value === RESTART_REPLAY) value = this.#replay(history)
       this.#held = { at: history, value }
       return value
     } catch (error) {
@@ -135,7 +135,7 @@ export class StateReplica {
         // The replay starts again, because `recover` needs the state before the event. The failed `evolve` may have
         // changed a part of that state.
         failed.set(step, error)
-        return REPLAY_AGAIN
+        return RESTART_REPLAY
       }
     }
     return this.#migrate(value, version, rules.current)

@@ -136,7 +136,7 @@ export const noClusterError = (): RaftLogError =>
   new RaftLogError('LOG_MISSING', 'the database holds no cluster; check its address, or restore a backup')
 
 /** Returns the quoted name of the first schema in the search path. */
-async function readFirstSchema(pool: PostgresPool): Promise<string> {
+async function readCurrentSchemaName(pool: PostgresPool): Promise<string> {
   const schema = await selectText(pool, 'quote_ident(current_schema())')
   if (schema !== null) return schema
   throw new EtcdLogError('ETCD_REFUSED', 'the role can use no schema of its search path; create one, or grant its use')
@@ -167,7 +167,7 @@ export function openDatabase(
         ? openPools(target)
         : Promise.resolve({ main: target, leases: target, end: () => Promise.resolve() })
     const pool = (await pools)[name === 'lease' ? 'leases' : 'main']
-    schema ??= await readFirstSchema(pool)
+    schema ??= await readCurrentSchemaName(pool)
     const prefix = `${schema}.leastwise`
     const send = async () => await selectText(pool, `${prefix}_v1_${name}($1::jsonb)`, JSON.stringify(request))
     const isFirst = !hasAnswered

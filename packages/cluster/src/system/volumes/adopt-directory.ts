@@ -20,7 +20,7 @@ export type DirectoryOwnerKind = 'journal' | 'manager' | 'node'
 /**
  * The file names that each kind of program creates in its directory. Other files in the directory are never changed.
  */
-const OWN_FILE_NAME_PATTERNS: Readonly<Record<DirectoryOwnerKind, RegExp>> = {
+const DATA_FILE_PATTERNS_BY_OWNER: Readonly<Record<DirectoryOwnerKind, RegExp>> = {
   journal: /^(log|keys|keys\.tmp|creating)$/,
   manager: /^(state|founding|operator\.sock)$/,
   node: /^(\.?((node|joining|recovery)\.key|evictions|(managers|trust)\.json|tasks\.jsonl|trust-begun)(\..+)?|tasks|worker\.sock)$/,
@@ -38,7 +38,7 @@ const GROUP_AND_OTHERS_BITS = 0o077
 const GROUP_WRITE_BIT = 0o020
 const OTHERS_WRITE_BIT = 0o002
 
-const listRelevantNames = (path: string): readonly string[] =>
+const listNonIgnoredFileNames = (path: string): readonly string[] =>
   readdirSync(path).filter((name) => !IGNORED_NAME_PATTERN.test(name))
 
 /**
@@ -50,12 +50,12 @@ export function resolveDataDirectory(path: string): string {
   const user = process.geteuid?.()
   if (user === undefined || hasStrictFileRules()) return path
   try {
-    const names = listRelevantNames(path)
+    const names = listNonIgnoredFileNames(path)
     const { uid, mode } = statSync(path)
     const isOpenVolume = uid === 0 && user !== 0 && (mode & OTHERS_WRITE_BIT) !== 0 && names.length === 0
     // If the directory already holds state, a subdirectory is never used in its place, because another user may have
     // created that subdirectory.
-    const hasState = names.some((name) => Object.values(OWN_FILE_NAME_PATTERNS).some((own) => own.test(name)))
+    const hasState = names.some((name) => Object.values(DATA_FILE_PATTERNS_BY_OWNER).some((own) => own.test(name)))
     return isOpenVolume || (names.includes(PRIVATE_SUBDIRECTORY_NAME) && !hasState)
       ? join(path, PRIVATE_SUBDIRECTORY_NAME)
       : path
@@ -69,7 +69,7 @@ export function resolveDataDirectory(path: string): string {
  * Refuses a file that belongs to a user other than this user or root. Another user may have created the file while the
  * directory was writable for others.
  */
-function checkOwner(path: string, user: number): void {
+function checkFileOwner(path: string, user: number): void {
   const owner = lstatSync(path, { throwIfNoEntry: false })?.uid ?? user
   if (owner !== user && owner !== 0)
     throw new ClusterError(
@@ -85,11 +85,11 @@ function checkOwner(path: string, user: number): void {
  *
  * @throws ClusterError `DATA_DIRECTORY_OPEN` if the directory is not empty and all users can write to it.
  */
-export function adoptDirectory(path: string, program: DirectoryOwnerKind, user: number): void {
-  const isOwn = (name: string): boolean => OWN_FILE_NAME_PATTERNS[program].test(name)
+export function secureExistingDirectory(path: string, program: DirectoryOwnerKind, user: number): void {
+  const isOwn = (name: string): boolean => DATA_FILE_PATTERNS_BY_OWNER[program].test(name)
   // The names are read before the mode. Another process may restrict the permissions and then add files between the two
   // reads. In the opposite order, the directory would seem both open and not empty.
-  const names = listRelevantNames(path)
+  const names = listNonIgnoredFileNames(path)
   const { uid, mode } = statSync(path)
   if ((mode & OTHERS_WRITE_BIT) !== 0 && (names.length > 0 || uid !== user))
     throw new ClusterError(
@@ -100,14 +100,14 @@ export function adoptDirectory(path: string, program: DirectoryOwnerKind, user: 
   const isTightened = isOpen && uid === user && names.every(isOwn)
   const checkOwners = (): void => {
     if ((mode & (GROUP_WRITE_BIT | OTHERS_WRITE_BIT)) !== 0)
-      for (const name of listRelevantNames(path).filter(isOwn)) checkOwner(join(path, name), user)
+      for (const name of listNonIgnoredFileNames(path).filter(isOwn)) checkFileOwner(join(path, name), user)
   }
   // The owners are checked before and after the `chmod`. The first check ensures that a refused directory is not
   // changed. The second check finds files that were added in between.
   checkOwners()
   if (isTightened) chmodSync(path, mode & OWNER_BITS)
   checkOwners()
-  for (const name of listRelevantNames(path).filter(isOwn)) {
+  for (const name of listNonIgnoredFileNames(path).filter(isOwn)) {
     const entry = join(path, name)
     // The permissions below `tasks` are not changed, because each task has chosen the modes of its files.
     if (name === 'tasks') tightenPermissions(entry)

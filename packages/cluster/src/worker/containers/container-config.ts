@@ -12,7 +12,7 @@ const SECRETS_DIRECTORY = '/run/secrets'
 /**
  * The container labels by which workers find their containers. A task's own labels are never sent to the Docker engine.
  */
-export const OWNER_LABELS = {
+export const CONTAINER_OWNER_LABELS = {
   node: 'leastwise.node',
   /** One run of a worker, from its start to its end. */
   run: 'leastwise.run',
@@ -28,7 +28,7 @@ export const OWNER_LABELS = {
   task: 'leastwise.task',
 } as const
 
-export type ContainerOwner = Readonly<Record<Exclude<keyof typeof OWNER_LABELS, 'task'>, string>>
+export type ContainerOwner = Readonly<Record<Exclude<keyof typeof CONTAINER_OWNER_LABELS, 'task'>, string>>
 
 /**
  * Matches init programs. Each of them either must run as PID 1 of a container, or already does the work of an init
@@ -86,12 +86,12 @@ export function toContainerConfig({ id, container, serviceName }: Task, facts: C
       ...Object.entries(own).map(([name, value]) => `${name}=${value}`),
     ],
     Labels: {
-      [OWNER_LABELS.node]: owner.node,
-      [OWNER_LABELS.run]: owner.run,
-      [OWNER_LABELS.root]: owner.root,
-      [OWNER_LABELS.device]: owner.device,
-      [OWNER_LABELS.boot]: owner.boot,
-      [OWNER_LABELS.task]: id,
+      [CONTAINER_OWNER_LABELS.node]: owner.node,
+      [CONTAINER_OWNER_LABELS.run]: owner.run,
+      [CONTAINER_OWNER_LABELS.root]: owner.root,
+      [CONTAINER_OWNER_LABELS.device]: owner.device,
+      [CONTAINER_OWNER_LABELS.boot]: owner.boot,
+      [CONTAINER_OWNER_LABELS.task]: id,
     },
     AttachStdout: true,
     AttachStderr: true,

@@ -7,7 +7,7 @@ import type { DeliveryMount } from '../secrets/delivery-place.ts'
  * The name of the subdirectory for the secret files of containers. No task id starts with a dot, so the worker's mount
  * does not list this subdirectory as a task.
  */
-const DIRECTORY_NAME = '.containers'
+const CONTAINER_FILES_DIRECTORY_NAME = '.containers'
 
 export interface ContainerFileMounts {
   /** The mount for the secret files of containers. */
@@ -27,7 +27,7 @@ export interface ContainerFileMounts {
  * @throws SecretsError `NOT_TMPFS` if the worker's mount is not in memory.
  */
 export function openContainerFileMounts(outer: DeliveryMount): ContainerFileMounts {
-  const inner = openTmpfsMount(join(outer.root, DIRECTORY_NAME), { reach: 'owner' })
+  const inner = openTmpfsMount(join(outer.root, CONTAINER_FILES_DIRECTORY_NAME), { reach: 'owner' })
   return {
     own: {
       ...inner,

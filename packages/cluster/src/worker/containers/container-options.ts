@@ -67,7 +67,7 @@ export interface ContainerSettings {
 const PORT_PATTERN = /^([\w.-]+)=(?:([\d.]+):|\[([\da-f:.]+)\]:)?([1-9]\d*):([1-9]\d*)(?:\/(tcp|udp))?$/i
 const MAX_PORT = 65_535
 
-function parsePort(text: string): PublishedPort {
+function parsePublishedPort(text: string): PublishedPort {
   const [, service, ipv4, ipv6, hostPort = '', port = '', protocol = 'tcp'] = PORT_PATTERN.exec(text) ?? []
   const hostIp = ipv4 ?? ipv6 ?? ''
   if (service === undefined || (hostIp !== '' && isIP(hostIp) === 0) || Math.max(+hostPort, +port) > MAX_PORT)
@@ -94,7 +94,7 @@ export function parseContainerOptions(given: ContainerOptions | string): Contain
   const path = socket.replace(/^unix:\/\//, '')
   if (/^\w+:\/\//.test(path))
     throw new ClusterError('USAGE', 'the container engine has to run on this machine; give the path of its socket')
-  const published = (ports ?? []).map(parsePort)
+  const published = (ports ?? []).map(parsePublishedPort)
   if (published.length > 0 && (network === 'host' || network === 'none'))
     throw new ClusterError('USAGE', `containers on the network ${network} cannot publish ports; leave the ports out`)
   return {

@@ -6,14 +6,24 @@ import type { AnnounceNodeEvent } from '../../contract/events.ts'
 import { ClusterError, toPublicError } from '../../errors.ts'
 import { createSharedAbortController } from '../../system/shared-abort.ts'
 import type { DeliveryMount } from '../secrets/delivery-place.ts'
-import { containerNameOf, OWNER_LABELS, toContainerConfig, validateContainerTask } from './container-config.ts'
+import {
+  CONTAINER_OWNER_LABELS,
+  containerNameOf,
+  toContainerConfig,
+  validateContainerTask,
+} from './container-config.ts'
 import { openContainerFileMounts } from './container-files.ts'
 import { startContainerCleanupProcess } from './container-keeper.ts'
 import { type ContainerOptions, parseContainerOptions } from './container-options.ts'
 import { createEngineApi } from './engine-api.ts'
 import { pullImage } from './pull-image.ts'
 import { findRegistryLogin, type RegistryLogin, readRegistryLogins } from './registry-logins.ts'
-import { createContainerRemover, createOwnerLabels, isOrphaned, listWorkerContainers } from './remove-containers.ts'
+import {
+  createContainerRemover,
+  createOwnerLabels,
+  isContainerOrphaned,
+  listWorkerContainers,
+} from './remove-containers.ts'
 import { type RunningContainer, runContainer } from './run-container.ts'
 
 /** A container task that is ready to start: its image is present in the engine. */
@@ -78,10 +88,10 @@ export async function connectContainerEngine(
     // The containers are listed again. The node's previous process may have created containers while this process was
     // waiting for the data directory.
     const listed = await listWorkerContainers(api, signal).catch(() => earlier)
-    const leftovers = listed.filter((container) => container.node === nodeId || isOrphaned(container, owner))
+    const leftovers = listed.filter((container) => container.node === nodeId || isContainerOrphaned(container, owner))
     await Promise.all(leftovers.map(remover.remove))
     if (leftovers.length > 0) announce({ event: 'leftover-containers', count: leftovers.length })
-    const keeper = startContainerCleanupProcess(socket, `${OWNER_LABELS.run}=${owner.run}`)
+    const keeper = startContainerCleanupProcess(socket, `${CONTAINER_OWNER_LABELS.run}=${owner.run}`)
     /** The tasks that may have a container whose removal has not begun. */
     const active = new Set<string>()
 

@@ -34,10 +34,11 @@ const ANSWER_TIMEOUT_MS = 30_000
 const MAX_ANSWER_BYTES = 32 * 1024 * 1024
 const MAX_REASON_CHARS = 300
 
-export const isSuccess = (status: number | undefined): boolean => status !== undefined && status >= 200 && status < 300
+export const isSuccessStatus = (status: number | undefined): boolean =>
+  status !== undefined && status >= 200 && status < 300
 
 /** Returns a nested field of parsed JSON, or undefined. */
-export const fieldOf = (value: unknown, ...names: readonly string[]): unknown =>
+export const getNestedField = (value: unknown, ...names: readonly string[]): unknown =>
   names.reduce((inner, name) => (Object(inner) as Readonly<Record<string, unknown>>)[name], value)
 
 export function parseJsonOrNull(text: string): unknown {
@@ -49,17 +50,18 @@ export function parseJsonOrNull(text: string): unknown {
 }
 
 /** Shortens an error message of the engine to one line. The message may contain text from an image registry. */
-export const shortenReason = (message: string): string => message.replace(/\p{C}+/gu, ' ').slice(0, MAX_REASON_CHARS)
+export const shortenEngineMessage = (message: string): string =>
+  message.replace(/\p{C}+/gu, ' ').slice(0, MAX_REASON_CHARS)
 
-export function reasonOf({ status, body }: EngineAnswer): string {
-  const message = fieldOf(body, 'message')
-  return typeof message === 'string' ? shortenReason(message) : `status ${status}`
+export function engineErrorMessageOf({ status, body }: EngineAnswer): string {
+  const message = getNestedField(body, 'message')
+  return typeof message === 'string' ? shortenEngineMessage(message) : `status ${status}`
 }
 
 export const engineRefusedError = (action: string, answer: EngineAnswer): ClusterError =>
   new ClusterError(
     'CONTAINER_REFUSED',
-    `the container engine cannot ${action} (${reasonOf(answer)}); check the image, the command and the worker's options`,
+    `the container engine cannot ${action} (${engineErrorMessageOf(answer)}); check the image, the command and the worker's options`,
   )
 
 export const engineUnreachableError = (why: string): ClusterError =>

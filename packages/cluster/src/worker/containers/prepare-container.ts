@@ -21,7 +21,7 @@ export async function connectEngineIfConfigured(
   return await connectContainerEngine(options, ports)
 }
 
-interface PrepareOptions {
+interface PrepareContainerOptions {
   readonly containers: ContainerRuntime | undefined
   /** The image reference to run. Null if the node uses content trust and no image was verified for the task. */
   readonly image: string | null
@@ -30,7 +30,10 @@ interface PrepareOptions {
 }
 
 /** Pulls the image of a task. Returns null for a task without one. */
-export async function prepareContainer(task: Task, options: PrepareOptions): Promise<PreparedContainer | null> {
+export async function prepareContainer(
+  task: Task,
+  options: PrepareContainerOptions,
+): Promise<PreparedContainer | null> {
   const { containers, image, post, signal } = options
   if (!isContainerTask(task)) return null
   if (containers === undefined)

@@ -5,13 +5,13 @@ import { ClusterError } from '../../errors.ts'
 import { createDeadline } from '../../system/deadline.ts'
 import {
   type EngineApi,
+  engineErrorMessageOf,
   engineUnreachableError,
-  fieldOf,
-  isSuccess,
+  getNestedField,
+  isSuccessStatus,
   parseJsonOrNull,
   readEngineAnswer,
-  reasonOf,
-  shortenReason,
+  shortenEngineMessage,
 } from './engine-api.ts'
 import { type RegistryLogin, registryHostOf } from './registry-logins.ts'
 
@@ -42,7 +42,7 @@ interface PullOptions {
 const PULL_STALL_TIMEOUT_MS = 120_000
 const MAX_LINE_CHARS = 65_536
 
-const unavailableError = (why: string): ClusterError =>
+const imageUnavailableError = (why: string): ClusterError =>
   new ClusterError(
     'IMAGE_UNAVAILABLE',
     `the image cannot be pulled (${why}); check its name, its registry and the login`,
@@ -52,13 +52,13 @@ const stringOrNull = (value: unknown): string | null => (typeof value === 'strin
 
 async function inspectImage(reference: string, { api, signal }: PullOptions) {
   const { status, body } = await api.call({ method: 'GET', path: `/images/${reference}/json`, signal })
-  const id = stringOrNull(fieldOf(body, 'Id'))
-  if (!isSuccess(status) || id === null) return null
+  const id = stringOrNull(getNestedField(body, 'Id'))
+  if (!isSuccessStatus(status) || id === null) return null
   const image: PulledImage = {
     reference,
-    entryPoint: stringOrNull(fieldOf(body, 'Config', 'Entrypoint', '0')),
-    command: stringOrNull(fieldOf(body, 'Config', 'Cmd', '0')),
-    stopSignal: stringOrNull(fieldOf(body, 'Config', 'StopSignal')) ?? 'SIGTERM',
+    entryPoint: stringOrNull(getNestedField(body, 'Config', 'Entrypoint', '0')),
+    command: stringOrNull(getNestedField(body, 'Config', 'Cmd', '0')),
+    stopSignal: stringOrNull(getNestedField(body, 'Config', 'StopSignal')) ?? 'SIGTERM',
   }
   return { id, image }
 }
@@ -106,21 +106,25 @@ async function pullTagOrDigest(name: string, version: string, options: PullOptio
       },
       2 * PULL_STALL_TIMEOUT_MS,
     )
-    if (!isSuccess(response.statusCode)) throw unavailableError(reasonOf(await readEngineAnswer(response)))
+    if (!isSuccessStatus(response.statusCode))
+      throw imageUnavailableError(engineErrorMessageOf(await readEngineAnswer(response)))
     let digest: string | null = null
     for await (const line of readLines(response)) {
       watching[Symbol.dispose]()
       watching = watch()
       const progress = parseJsonOrNull(line)
       // The engine reports a failure in the body, after the status 200.
-      const failure = stringOrNull(fieldOf(progress, 'errorDetail', 'message') ?? fieldOf(progress, 'error'))
-      if (failure !== null) throw unavailableError(shortenReason(failure))
-      digest ??= /^Digest: (sha256:[\da-f]{64})$/.exec(stringOrNull(fieldOf(progress, 'status')) ?? '')?.[1] ?? null
+      const failure = stringOrNull(
+        getNestedField(progress, 'errorDetail', 'message') ?? getNestedField(progress, 'error'),
+      )
+      if (failure !== null) throw imageUnavailableError(shortenEngineMessage(failure))
+      digest ??=
+        /^Digest: (sha256:[\da-f]{64})$/.exec(stringOrNull(getNestedField(progress, 'status')) ?? '')?.[1] ?? null
     }
     return digest
   } catch (error) {
     signal.throwIfAborted()
-    if (stalled.signal.aborted) throw unavailableError('no progress for two minutes')
+    if (stalled.signal.aborted) throw imageUnavailableError('no progress for two minutes')
     throw error instanceof ClusterError ? error : engineUnreachableError('the pull broke off')
   } finally {
     watching[Symbol.dispose]()
@@ -136,7 +140,7 @@ async function pullTagOrDigest(name: string, version: string, options: PullOptio
 export async function pullImage({ name, tag, sha256 }: ImageReference, options: PullOptions): Promise<PulledImage> {
   const findPulled = async (digest: string): Promise<PulledImage> => {
     const found = await inspectImage(`${name}@${digest}`, options)
-    if (found === null) throw unavailableError('the engine lacks its digest after the pull')
+    if (found === null) throw imageUnavailableError('the engine lacks its digest after the pull')
     return found.image
   }
   if (sha256 !== null) {
@@ -152,7 +156,7 @@ export async function pullImage({ name, tag, sha256 }: ImageReference, options: 
   })
   if (typeof pulled === 'string') return await findPulled(pulled)
   const local = await inspectImage(`${name}:${version}`, options)
-  if (local === null) throw pulled ?? unavailableError('the engine lacks its tag after the pull')
+  if (local === null) throw pulled ?? imageUnavailableError('the engine lacks its tag after the pull')
   if (pulled !== null) options.onStale(pulled)
   return { ...local.image, reference: local.id }
 }

@@ -1,7 +1,7 @@
 import { ClusterError } from '../../errors.ts'
 import { readSecretFile } from '../../system/read-file.ts'
 import { decodeText } from '../../system/typed-text.ts'
-import { fieldOf, parseJsonOrNull } from './engine-api.ts'
+import { getNestedField, parseJsonOrNull } from './engine-api.ts'
 
 export interface RegistryLogin {
   readonly username: string
@@ -9,14 +9,14 @@ export interface RegistryLogin {
 }
 
 const LOGINS_FILE_DESCRIPTION = 'the file with the logins for registries'
-const DOCKER_HUB = /^(?:index\.|registry-1\.)?docker\.io$/
+const DOCKER_HUB_HOST_PATTERN = /^(?:index\.|registry-1\.)?docker\.io$/
 
 /** Returns the host of a key such as `https://index.docker.io/v1/`, or of a canonical image name. */
 export const registryHostOf = (text: string): string =>
-  (text.replace(/^https?:\/\//, '').split('/', 1)[0] ?? '').toLowerCase().replace(DOCKER_HUB, 'docker.io')
+  (text.replace(/^https?:\/\//, '').split('/', 1)[0] ?? '').toLowerCase().replace(DOCKER_HUB_HOST_PATTERN, 'docker.io')
 
 function parseLogin(entry: unknown): RegistryLogin | null {
-  const auth = fieldOf(entry, 'auth')
+  const auth = getNestedField(entry, 'auth')
   const pair = typeof auth === 'string' ? Buffer.from(auth, 'base64').toString() : ''
   const [, username, password] = /^([^:]+):(.+)$/s.exec(pair) ?? []
   return username === undefined || password === undefined ? null : { username, password }
@@ -33,8 +33,8 @@ const noPasswordError = (host: string): ClusterError =>
   )
 
 /** Returns the logins by the host of their registry. An entry without a password is null. */
-function readEntries(path: string): ReadonlyMap<string, RegistryLogin | null> {
-  const auths = fieldOf(parseJsonOrNull(decodeText(readSecretFile(path, LOGINS_FILE_DESCRIPTION))), 'auths')
+function readLoginFileEntries(path: string): ReadonlyMap<string, RegistryLogin | null> {
+  const auths = getNestedField(parseJsonOrNull(decodeText(readSecretFile(path, LOGINS_FILE_DESCRIPTION))), 'auths')
   if (typeof auths !== 'object' || auths === null)
     throw new ClusterError(
       'USAGE',
@@ -54,7 +54,7 @@ function readEntries(path: string): ReadonlyMap<string, RegistryLogin | null> {
  * @throws ClusterError `USAGE` if the file is unreadable, open to all users, or has only entries without a password.
  */
 export function readRegistryLogins(path: string): ReadonlyMap<string, RegistryLogin> {
-  const entries = [...readEntries(path)]
+  const entries = [...readLoginFileEntries(path)]
   const logins = new Map(entries.flatMap(([host, login]) => (login === null ? [] : [[host, login] as const])))
   if (logins.size === 0 && entries[0] !== undefined) throw noPasswordError(entries[0][0])
   return logins
@@ -67,7 +67,7 @@ export function readRegistryLogins(path: string): ReadonlyMap<string, RegistryLo
  */
 export function findRegistryLogin(path: string, name: string): RegistryLogin | undefined {
   const host = registryHostOf(name)
-  const login = readEntries(path).get(host)
+  const login = readLoginFileEntries(path).get(host)
   if (login === null) throw noPasswordError(host)
   return login
 }

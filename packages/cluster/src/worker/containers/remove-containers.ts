@@ -4,8 +4,15 @@ import { dirname } from 'node:path'
 import type { Clock } from '@leastwise/identity'
 import type { AnnounceNodeEvent } from '../../contract/events.ts'
 import { toPublicError } from '../../errors.ts'
-import { type ContainerOwner, containerNameOf, OWNER_LABELS } from './container-config.ts'
-import { CONFLICT, type EngineApi, engineRefusedError, fieldOf, isSuccess, NOT_FOUND } from './engine-api.ts'
+import { CONTAINER_OWNER_LABELS, type ContainerOwner, containerNameOf } from './container-config.ts'
+import {
+  CONFLICT,
+  type EngineApi,
+  engineRefusedError,
+  getNestedField,
+  isSuccessStatus,
+  NOT_FOUND,
+} from './engine-api.ts'
 
 /** A container that some worker has created. */
 export interface WorkerContainer extends ContainerOwner {
@@ -27,18 +34,20 @@ export interface ContainerRemover {
 
 const RUN_ID_BYTES = 6
 /** The pause between retries, and the maximum number of retries, while the engine is already removing the container. */
-const BUSY_PAUSE_MS = 50
-const MAX_BUSY_ANSWERS = 100
+const PAUSE_AFTER_CONFLICT_MS = 50
+const MAX_CONFLICT_ANSWERS = 100
 const FIRST_RETRY_PAUSE_MS = 1_000
 const LONGEST_RETRY_PAUSE_MS = 30_000
 
 /** Lists the containers of all workers that use this engine. */
 export async function listWorkerContainers(api: EngineApi, signal: AbortSignal): Promise<readonly WorkerContainer[]> {
-  const query = { all: '1', filters: JSON.stringify({ label: [OWNER_LABELS.run] }) }
+  const query = { all: '1', filters: JSON.stringify({ label: [CONTAINER_OWNER_LABELS.run] }) }
   const answer = await api.call({ method: 'GET', path: '/containers/json', query, signal })
-  if (!isSuccess(answer.status) || !Array.isArray(answer.body)) throw engineRefusedError('list containers', answer)
+  if (!isSuccessStatus(answer.status) || !Array.isArray(answer.body))
+    throw engineRefusedError('list containers', answer)
   return answer.body.flatMap((one: unknown) => {
-    const label = (name: keyof typeof OWNER_LABELS): string => String(fieldOf(one, 'Labels', OWNER_LABELS[name]))
+    const label = (name: keyof typeof CONTAINER_OWNER_LABELS): string =>
+      String(getNestedField(one, 'Labels', CONTAINER_OWNER_LABELS[name]))
     const found = {
       node: label('node'),
       run: label('run'),
@@ -49,9 +58,9 @@ export async function listWorkerContainers(api: EngineApi, signal: AbortSignal):
     }
     // The container's name is checked too. The labels are not enough, because a container also inherits labels from its
     // image.
-    const names = fieldOf(one, 'Names')
+    const names = getNestedField(one, 'Names')
     return Array.isArray(names) && names.includes(`/${containerNameOf(found.task, found.run)}`)
-      ? [{ ...found, state: fieldOf(one, 'State') }]
+      ? [{ ...found, state: getNestedField(one, 'State') }]
       : []
   })
 }
@@ -81,7 +90,7 @@ export const createOwnerLabels = (node: string, root: string): ContainerOwner =>
  * secrets directory no longer exists. (Each worker wipes the directories of dead workers at startup.) The device
  * numbers are compared too, because the current worker cannot see the directory of a worker in another mount namespace.
  */
-export function isOrphaned({ root, device, boot, state }: WorkerContainer, own: ContainerOwner): boolean {
+export function isContainerOrphaned({ root, device, boot, state }: WorkerContainer, own: ContainerOwner): boolean {
   if (boot !== own.boot && boot !== '' && own.boot !== '' && state !== 'running') return true
   try {
     return deviceIdOfParentDirectory(root) === device && statSync(root, { throwIfNoEntry: false }) === undefined
@@ -104,8 +113,9 @@ export function createContainerRemover(
     for (let busy = 0; pending.has(name); busy += 1) {
       const query = { force: '1', v: '1' }
       const answer = await api.call({ method: 'DELETE', path: `/containers/${name}`, query, signal })
-      if (isSuccess(answer.status) || answer.status === NOT_FOUND) pending.delete(name)
-      else if (answer.status === CONFLICT && busy < MAX_BUSY_ANSWERS) await clock.sleep(BUSY_PAUSE_MS, { signal })
+      if (isSuccessStatus(answer.status) || answer.status === NOT_FOUND) pending.delete(name)
+      else if (answer.status === CONFLICT && busy < MAX_CONFLICT_ANSWERS)
+        await clock.sleep(PAUSE_AFTER_CONFLICT_MS, { signal })
       else throw engineRefusedError('remove a container', answer)
     }
   }

@@ -4,15 +4,15 @@ import { PassThrough, type Readable } from 'node:stream'
 import type { Clock } from '@leastwise/identity'
 import type { RunningTask, TaskExit } from '@leastwise/secrets/node'
 import { createSharedAbortController } from '../../system/shared-abort.ts'
-import { splitOutput } from './container-output.ts'
+import { splitStdoutAndStderr } from './container-output.ts'
 import { createContainerReloader, isProcessVisible } from './container-process.ts'
 import {
   CONFLICT,
   type EngineApi,
   engineRefusedError,
   engineUnreachableError,
-  fieldOf,
-  isSuccess,
+  getNestedField,
+  isSuccessStatus,
   NOT_FOUND,
   readEngineAnswer,
 } from './engine-api.ts'
@@ -31,7 +31,7 @@ export interface RunningContainer extends Pick<RunningTask, 'pid' | 'reload' | '
   readonly output: Readonly<Record<'stderr' | 'stdout', Readable>>
 }
 
-interface RunOptions {
+interface RunContainerOptions {
   readonly api: EngineApi
   readonly name: string
   readonly config: object
@@ -51,7 +51,7 @@ interface RunOptions {
 const START_TIMEOUT_MS = 300_000
 const RETRY_PAUSE_MS = 1_000
 // Limit (Secrets and tasks): time that a task outlasts its container engine | 1 minute | the task fails
-const MAX_ENGINE_ABSENCE_MS = 60_000
+const MAX_ENGINE_OUTAGE_MS = 60_000
 const KILLED_EXIT_CODE = 128 + constants.signals.SIGKILL
 /**
  * The longest wait for the remaining output of an ended container. After this time, the code that reads the task's
@@ -64,13 +64,13 @@ const ENDED_DURING_OUTAGE_MESSAGE = 'its container ended while the container eng
 const unknownExit = (why: string): ContainerExit => ({ code: null, signal: null, message: why })
 
 /** The connections to one container. */
-function createContainerConnections({ api, name }: RunOptions, signal: AbortSignal) {
+function createContainerConnections({ api, name }: RunContainerOptions, signal: AbortSignal) {
   const path = `/containers/${name}`
   const output = { stdout: new PassThrough(), stderr: new PassThrough() }
   let copying = Promise.resolve()
   const open = async (action: string, query: Readonly<Record<string, string>>): Promise<IncomingMessage> => {
     const response = await api.stream({ method: 'POST', path: `${path}/${action}`, query, signal })
-    if (isSuccess(response.statusCode)) return response
+    if (isSuccessStatus(response.statusCode)) return response
     throw engineRefusedError('follow the container', await readEngineAnswer(response))
   }
   return {
@@ -91,7 +91,7 @@ function createContainerConnections({ api, name }: RunOptions, signal: AbortSign
         throw error
       })
       copying = copying.then(async () => {
-        await splitOutput(frames, output, signal)
+        await splitStdoutAndStderr(frames, output, signal)
       })
       return exit
     },
@@ -99,13 +99,13 @@ function createContainerConnections({ api, name }: RunOptions, signal: AbortSign
     inspect: async (): Promise<unknown> => {
       const answer = await api.call({ method: 'GET', path: `${path}/json`, signal })
       if (answer.status === NOT_FOUND) return null
-      if (!isSuccess(answer.status)) throw engineRefusedError('inspect the container', answer)
-      return fieldOf(answer.body, 'State')
+      if (!isSuccessStatus(answer.status)) throw engineRefusedError('inspect the container', answer)
+      return getNestedField(answer.body, 'State')
     },
     /** Resolves to whether the signal was delivered, or is no longer needed. */
     send: async (sent: string): Promise<boolean> =>
       await api.call({ method: 'POST', path: `${path}/kill`, query: { signal: sent }, signal }).then(
-        ({ status }) => isSuccess(status) || status === NOT_FOUND || status === CONFLICT,
+        ({ status }) => isSuccessStatus(status) || status === NOT_FOUND || status === CONFLICT,
         () => false,
       ),
   }
@@ -117,7 +117,7 @@ type ContainerConnections = ReturnType<typeof createContainerConnections>
 async function waitForExit(
   link: ContainerConnections,
   first: IncomingMessage,
-  { clock, onEngineLost, signal }: Pick<RunOptions, 'clock' | 'onEngineLost' | 'signal'>,
+  { clock, onEngineLost, signal }: Pick<RunContainerOptions, 'clock' | 'onEngineLost' | 'signal'>,
   isProcessGone: () => boolean,
 ): Promise<ContainerExit> {
   let exit: IncomingMessage | null = first
@@ -126,8 +126,8 @@ async function waitForExit(
     try {
       if (exit === null) {
         const state = await link.inspect()
-        if (fieldOf(state, 'Running') !== true) {
-          const code = fieldOf(state, 'ExitCode')
+        if (getNestedField(state, 'Running') !== true) {
+          const code = getNestedField(state, 'ExitCode')
           // Exit code 0 is reported as null. The engine may have stopped the container during the outage, so 0 does not
           // prove that the task has finished its work.
           return {
@@ -139,7 +139,7 @@ async function waitForExit(
         exit = await link.follow('not-running')
         absentSince = null
       }
-      const code = fieldOf((await readEngineAnswer(exit)).body, 'StatusCode')
+      const code = getNestedField((await readEngineAnswer(exit)).body, 'StatusCode')
       if (typeof code === 'number' && code >= 0) return { code, signal: null, message: '' }
       throw engineUnreachableError('it reports no exit code')
     } catch (error) {
@@ -148,7 +148,7 @@ async function waitForExit(
       if (absentSince === null) onEngineLost(error)
       else if (isProcessGone()) return unknownExit(ENDED_DURING_OUTAGE_MESSAGE)
       absentSince ??= clock.now()
-      if (clock.now() - absentSince >= MAX_ENGINE_ABSENCE_MS)
+      if (clock.now() - absentSince >= MAX_ENGINE_OUTAGE_MS)
         return unknownExit('the container engine was away for a minute')
       await clock.sleep(RETRY_PAUSE_MS, { signal })
     }
@@ -160,7 +160,7 @@ async function waitForExit(
  *
  * @throws ClusterError `CONTAINER_REFUSED` or `CONTAINER_ENGINE_UNREACHABLE`. The container is removed in that case.
  */
-export async function runContainer(options: RunOptions): Promise<RunningContainer> {
+export async function runContainer(options: RunContainerOptions): Promise<RunningContainer> {
   const { api, name, config, stopSignal, remove, clock, signal, closed } = options
   const connected = createSharedAbortController()
   const waiting = createSharedAbortController()
@@ -176,14 +176,14 @@ export async function runContainer(options: RunOptions): Promise<RunningContaine
     // the container after the worker has tried to remove it.
     const creation = { method: 'POST', path: '/containers/create', query: { name }, body: config } as const
     const created = await api.call({ ...creation, signal: closed }, START_TIMEOUT_MS)
-    if (!isSuccess(created.status)) throw engineRefusedError('create the container', created)
+    if (!isSuccessStatus(created.status)) throw engineRefusedError('create the container', created)
     // The worker attaches to the container before starting it, because the container may print output and exit
     // immediately.
     const exit = await link.follow('next-exit')
     const started = await api.call({ method: 'POST', path: `/containers/${name}/start`, signal }, START_TIMEOUT_MS)
-    if (!isSuccess(started.status)) throw engineRefusedError('start the container', started)
-    const pid = fieldOf(await link.inspect().catch(() => null), 'Pid')
-    return { exit, id: String(fieldOf(created.body, 'Id')), pid: typeof pid === 'number' ? pid : 0 }
+    if (!isSuccessStatus(started.status)) throw engineRefusedError('start the container', started)
+    const pid = getNestedField(await link.inspect().catch(() => null), 'Pid')
+    return { exit, id: String(getNestedField(created.body, 'Id')), pid: typeof pid === 'number' ? pid : 0 }
   }
   const { exit, id, pid } = await start().catch(async (error: unknown) => {
     disconnect()

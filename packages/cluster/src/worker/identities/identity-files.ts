@@ -1,22 +1,26 @@
 import { DEFAULT_FILE_MODE, type GrantReference } from '@leastwise/secrets'
 import type { Task } from '@leastwise/swarm'
 import { IDENTITY_LABEL } from '../../contract/labels.ts'
-import { type AssignedIdentity, listIdentityFiles, parseAssignedIdentity } from '../../contract/tasks/task-identity.ts'
+import {
+  type AssignedTaskIdentity,
+  listIdentityFiles,
+  parseAssignedIdentity,
+} from '../../contract/tasks/task-identity.ts'
 
 /**
  * The prefix of the ids of identity files. The worker delivers identity files in the same way as secrets. No cluster
  * secret has an id with this prefix.
  */
-const ID_PREFIX = 'leastwise-identity-'
+const IDENTITY_FILE_ID_PREFIX = 'leastwise-identity-'
 
-export const identityValueId = (position: number): string => `${ID_PREFIX}${position}`
+export const identityFileIdAt = (position: number): string => `${IDENTITY_FILE_ID_PREFIX}${position}`
 
-export const isIdentityValueId = (id: string): boolean => id.startsWith(ID_PREFIX)
+export const isIdentityFileId = (id: string): boolean => id.startsWith(IDENTITY_FILE_ID_PREFIX)
 
 export const hasIdentity = ({ container }: Task): boolean => container.labels[IDENTITY_LABEL] !== undefined
 
 /** @throws ClusterError `TASK_INVALID` */
-export function readAssignedIdentity({ container }: Task): AssignedIdentity | null {
+export function readAssignedIdentity({ container }: Task): AssignedTaskIdentity | null {
   const label = container.labels[IDENTITY_LABEL]
   return label === undefined ? null : parseAssignedIdentity(label)
 }
@@ -25,5 +29,9 @@ export function readAssignedIdentity({ container }: Task): AssignedIdentity | nu
 export function identityReferencesOf(task: Task): readonly GrantReference[] {
   const identity = readAssignedIdentity(task)?.identity
   const access = { uid: identity?.uid ?? null, gid: null, mode: DEFAULT_FILE_MODE }
-  return listIdentityFiles(identity).map(({ name }, at) => ({ secretId: identityValueId(at), target: name, ...access }))
+  return listIdentityFiles(identity).map(({ name }, at) => ({
+    secretId: identityFileIdAt(at),
+    target: name,
+    ...access,
+  }))
 }

@@ -7,8 +7,8 @@ import { errorCodeOf, toPublicError } from '../../errors.ts'
 import { createDeadline } from '../../system/deadline.ts'
 import { createSharedAbortController } from '../../system/shared-abort.ts'
 import { sleepUntilWoken } from '../../system/sleepers.ts'
-import { identityValueId, isIdentityValueId, readAssignedIdentity } from './identity-files.ts'
-import { type Credential, requestCredential, wipeCredential } from './identity-requests.ts'
+import { identityFileIdAt, isIdentityFileId, readAssignedIdentity } from './identity-files.ts'
+import { type IdentityFileContent, requestIdentityFileContent, wipeIdentityFileContent } from './identity-requests.ts'
 
 /** The values that a task's files are made from. */
 export interface TaskFileValues {
@@ -50,7 +50,7 @@ interface TaskIdentityRenewerOptions {
 interface IdentityFileState {
   readonly id: string
   readonly file: IdentityFile
-  credential: Credential | null
+  credential: IdentityFileContent | null
   version: number
   /** The key id that the manager has assigned since the last request; null if the manager has assigned none. */
   wantedKeyId: string | null
@@ -101,7 +101,7 @@ function withIdentityFiles({ reader, versions }: TaskFileValues, files: readonly
     versions: () => new Map([...versions(), ...entries().map(({ id, version }) => [id, version] as const)]),
     reader: {
       read: async (id, options) => {
-        if (!isIdentityValueId(id)) return await reader.read(id, options)
+        if (!isIdentityFileId(id)) return await reader.read(id, options)
         const value = entries().find((entry) => entry.id === id)?.value
         if (value === undefined) throw new SecretsError('SECRET_WIPED', 'the task is over; its identity is wiped')
         return value.expose((bytes) => Secret.copyOf(bytes))
@@ -159,9 +159,9 @@ export function createTaskIdentityRenewer({
       try {
         const credential = await inTurn(async () => {
           signal.throwIfAborted()
-          return await requestCredential(ask, { taskId, file: kept.file }, { clock, signal })
+          return await requestIdentityFileContent(ask, { taskId, file: kept.file }, { clock, signal })
         })
-        wipeCredential(isOver() ? credential : kept.credential)
+        wipeIdentityFileContent(isOver() ? credential : kept.credential)
         if (isOver()) return
         Object.assign(kept, { credential, version: kept.version + 1, failure: null })
         pauseMs = FIRST_RETRY_PAUSE_MS
@@ -196,7 +196,7 @@ export function createTaskIdentityRenewer({
     tasks.delete(taskId)
     kept?.over.abort()
     for (const file of kept?.files ?? []) {
-      wipeCredential(file.credential)
+      wipeIdentityFileContent(file.credential)
       file.credential = null
     }
   }
@@ -212,7 +212,7 @@ export function createTaskIdentityRenewer({
       signal.throwIfAborted()
       const empty = { credential: null, version: 0, wantedKeyId: null, failure: null }
       const files = listIdentityFiles(identity).map(
-        (file, at): IdentityFileState => ({ id: identityValueId(at), file, ...empty }),
+        (file, at): IdentityFileState => ({ id: identityFileIdAt(at), file, ...empty }),
       )
       const kept: TaskIdentityState = {
         files,
@@ -228,7 +228,7 @@ export function createTaskIdentityRenewer({
     whenFresh,
     update: (task) => {
       const kept = tasks.get(task.id)
-      const keyId = kept === undefined ? '' : readKeyId(task)
+      const keyId = kept === undefined ? '' : readKeyIdOrEmpty(task)
       if (kept === undefined || keyId === '') return
       for (const file of kept.files) file.wantedKeyId = keyId
       wakeAll(kept.renewals)
@@ -244,7 +244,7 @@ export function createTaskIdentityRenewer({
  * Returns the key id in a task's identity label, or an empty string. An invalid label does not throw, because one task
  * must not make a whole assignment set fail.
  */
-function readKeyId(task: Task): string {
+function readKeyIdOrEmpty(task: Task): string {
   try {
     return readAssignedIdentity(task)?.keyId ?? ''
   } catch {

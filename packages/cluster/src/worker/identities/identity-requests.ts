@@ -6,7 +6,7 @@ import type { IdentityFile } from '../../contract/tasks/task-identity.ts'
 import { ClusterError } from '../../errors.ts'
 
 /** The content of an identity file. The code that holds this object must wipe the `Secret` values in it. */
-export interface Credential {
+export interface IdentityFileContent {
   readonly content: Secret
   /**
    * The encoded private key that is part of `content`; null for a JWT. It is kept separately because a program may
@@ -21,7 +21,7 @@ export interface Credential {
 const JWT_PATTERN = /^[\w-]{1,512}\.([\w-]{1,8192})\.[\w-]{1,2048}$/
 const PEM_LINE_CHARS = 64
 
-function toRefusalError(code: string): Error {
+function toIdentityRefusalError(code: string): Error {
   if (code === 'IDENTITY_NOT_GRANTED')
     return new ClusterError(code, 'the manager has no such active task for this node; look at the list of tasks')
   if (code === 'IDENTITY_TOO_OFTEN')
@@ -39,7 +39,7 @@ function toRefusalError(code: string): Error {
 const wrongIdentityAnswerError = (): Error =>
   new ClusterError('TASK_INVALID', 'the manager has sent something other than the identity of the task; check it')
 
-function isJwtFor(audience: string, text: string): boolean {
+function isJwtForAudience(audience: string, text: string): boolean {
   try {
     const claims: unknown = JSON.parse(Buffer.from(JWT_PATTERN.exec(text)?.[1] ?? '', 'base64url').toString())
     return Reflect.get(Object(claims) as object, 'aud') === audience
@@ -67,21 +67,21 @@ const toSecret = (text: string): Secret => new Secret(new TextEncoder().encode(t
  * @param ask - Null if the node has had no session yet.
  * @throws ClusterError `TASK_INVALID` if a retry cannot help.
  */
-export async function requestCredential(
+export async function requestIdentityFileContent(
   ask: AskForTaskIdentity | null,
   { taskId, file: { name, audience } }: { readonly taskId: string; readonly file: IdentityFile },
   { clock, signal }: { readonly clock: Clock; readonly signal: AbortSignal },
-): Promise<Credential> {
+): Promise<IdentityFileContent> {
   if (ask === null) throw new SwarmError('MANAGER_UNREACHABLE', 'this node has no session with a manager yet')
   const askedAt = clock.now()
   const send = async (csr: Uint8Array) => {
     const answer = await ask({ taskId, file: name, csr }, { signal })
-    if ('refusal' in answer) throw toRefusalError(answer.refusal)
+    if ('refusal' in answer) throw toIdentityRefusalError(answer.refusal)
     return answer
   }
   if (audience !== null) {
     const { credential, keyId } = await send(new Uint8Array())
-    if (!isJwtFor(audience, credential)) throw wrongIdentityAnswerError()
+    if (!isJwtForAudience(audience, credential)) throw wrongIdentityAnswerError()
     return { content: toSecret(credential), privateKey: null, keyId, askedAt }
   }
   const key = createNodeKey()
@@ -95,7 +95,7 @@ export async function requestCredential(
   return { content, privateKey: toSecret(lines), keyId, askedAt }
 }
 
-export function wipeCredential(credential: Credential | null): void {
+export function wipeIdentityFileContent(credential: IdentityFileContent | null): void {
   credential?.content[Symbol.dispose]()
   credential?.privateKey?.[Symbol.dispose]()
 }

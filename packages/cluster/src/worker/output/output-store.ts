@@ -10,11 +10,11 @@ const OUTPUT_RETENTION_MS = 60 * 60 * 1000
 // Limit (Secrets and tasks): ended tasks of a worker whose output it keeps | $ | the oldest is dropped
 const MAX_ENDED_TASKS = 10_000
 const BLOCK_BYTES = 65_536
-/** The size of one batch. Each piece counts as its data plus `PIECE_OVERHEAD_BYTES` of overhead. */
+/** The size of one batch. Each piece counts as its data plus `OUTPUT_CHUNK_OVERHEAD_BYTES` of overhead. */
 const BATCH_BYTES = 65_536
-const PIECE_OVERHEAD_BYTES = 128
+const OUTPUT_CHUNK_OVERHEAD_BYTES = 128
 /** The header of each piece: its stream, its timestamp in microseconds, and its length. */
-const PIECE_HEADER_BYTES = 13
+const OUTPUT_CHUNK_HEADER_BYTES = 13
 
 /** A buffer that holds consecutive pieces of one task's output. */
 interface OutputBlock {
@@ -49,13 +49,13 @@ export interface OutputStore {
 const toMicroseconds = (ms: number): number => Math.round(ms * 1000)
 
 /** Returns the pieces from the timestamp `since` on, as many as fit into one message. */
-function readBatch(taskId: string, { blocks, droppedAt }: StoredOutput, since: number): readonly TaskOutput[] {
+function readOutputBatch(taskId: string, { blocks, droppedAt }: StoredOutput, since: number): readonly TaskOutput[] {
   const batch: TaskOutput[] = []
   let size = 0
   for (const { bytes, used, lastAt } of blocks) {
     if (lastAt < since) continue
     for (let next = 0; next < used; ) {
-      const [at, from] = [bytes.readDoubleLE(next + 1), next + PIECE_HEADER_BYTES]
+      const [at, from] = [bytes.readDoubleLE(next + 1), next + OUTPUT_CHUNK_HEADER_BYTES]
       const stream = bytes[next] === 0 ? 'stdout' : 'stderr'
       next = from + bytes.readUInt32LE(next + 9)
       if (at < since) continue
@@ -67,21 +67,21 @@ function readBatch(taskId: string, { blocks, droppedAt }: StoredOutput, since: n
         data: bytes.subarray(from, next),
         ...(isAfterGap ? { missed: 'some' as const } : {}),
       })
-      size += PIECE_OVERHEAD_BYTES + next - from
+      size += OUTPUT_CHUNK_OVERHEAD_BYTES + next - from
       if (size >= BATCH_BYTES) return batch
     }
   }
   return batch
 }
 
-async function* readPieces(
+async function* streamOutputBatches(
   taskId: string,
   kept: StoredOutput,
   { since, follow, signal }: OutputRange & { readonly signal: AbortSignal },
 ): AsyncGenerator<readonly TaskOutput[], void, void> {
   let from = toMicroseconds(since)
   while (!signal.aborted) {
-    const batch = readBatch(taskId, kept, from)
+    const batch = readOutputBatch(taskId, kept, from)
     const last = batch.at(-1)
     if (last !== undefined) {
       from = toMicroseconds(last.at) + 1
@@ -157,14 +157,14 @@ export function createOutputStore(now: () => number): OutputStore {
       }
       return {
         write: (stream, data) => {
-          const block = blockWithRoom(kept, PIECE_HEADER_BYTES + data.length)
+          const block = blockWithRoom(kept, OUTPUT_CHUNK_HEADER_BYTES + data.length)
           // Each timestamp is made unique, because clients that read the output use timestamps as their read position.
           kept.lastAt = Math.max(toMicroseconds(now()), kept.lastAt + 1)
           block.bytes[block.used] = stream === 'stdout' ? 0 : 1
           block.bytes.writeDoubleLE(kept.lastAt, block.used + 1)
           block.bytes.writeUInt32LE(data.length, block.used + 9)
-          block.bytes.set(data, block.used + PIECE_HEADER_BYTES)
-          block.used += PIECE_HEADER_BYTES + data.length
+          block.bytes.set(data, block.used + OUTPUT_CHUNK_HEADER_BYTES)
+          block.used += OUTPUT_CHUNK_HEADER_BYTES + data.length
           block.lastAt = kept.lastAt
           wake()
         },
@@ -182,7 +182,7 @@ export function createOutputStore(now: () => number): OutputStore {
       // Null means that the output was dropped. An empty result would mean that the task printed nothing.
       if (kept === undefined || (kept.isOver && kept.size === 0 && kept.droppedAt >= toMicroseconds(options.since)))
         return null
-      return readPieces(taskId, kept, options)
+      return streamOutputBatches(taskId, kept, options)
     },
   }
 }

@@ -20,7 +20,7 @@ const EMPTY_BUFFER = Buffer.alloc(0)
  * is found, the following bytes are masked for as long as they match the secret. So at most this many bytes of output
  * are buffered.
  */
-const MAX_PREFIX_BYTES = 4096
+const MAX_SEARCHED_PREFIX_BYTES = 4096
 /** Whitespace around a secret is ignored, because programs often drop or change its line ending. */
 const WHITESPACE_BYTE_VALUES: ReadonlySet<number | undefined> = new Set([9, 10, 11, 12, 13, 32])
 
@@ -30,7 +30,7 @@ type OnSecretFound = (from: number, to: number) => void
  * Builds the Knuth-Morris-Pratt table: for each prefix, the length of the longest shorter prefix that is also its
  * suffix.
  */
-function buildFallbackTable(word: Uint8Array): Uint16Array {
+function buildKmpFailureTable(word: Uint8Array): Uint16Array {
   const fallbacks = new Uint16Array(word.length)
   for (let at = 1, length = 0; at < word.length; at += 1) {
     while (length > 0 && word[at] !== word[length]) length = fallbacks[length - 1] ?? 0
@@ -41,7 +41,7 @@ function buildFallbackTable(word: Uint8Array): Uint16Array {
 }
 
 /** All tasks with the same secret share one table. A table takes two bytes for each byte of the prefix. */
-const fallbackTableCache = new WeakMap<Secret, Uint16Array>()
+const kmpFailureTableCache = new WeakMap<Secret, Uint16Array>()
 
 /**
  * Returns a function that searches a stream of chunks for one secret. That function returns the number of trailing
@@ -54,11 +54,11 @@ function createSecretFinder(secret: Secret): (bytes: Buffer, found: OnSecretFoun
   ])
   if (from < 0) return () => 0
   const length = to - from
-  const beginning = Math.min(length, MAX_PREFIX_BYTES)
+  const beginning = Math.min(length, MAX_SEARCHED_PREFIX_BYTES)
   const fallbacks =
-    fallbackTableCache.get(secret) ??
-    secret.expose((bytes) => buildFallbackTable(bytes.subarray(from, from + beginning)))
-  fallbackTableCache.set(secret, fallbacks)
+    kmpFailureTableCache.get(secret) ??
+    secret.expose((bytes) => buildKmpFailureTable(bytes.subarray(from, from + beginning)))
+  kmpFailureTableCache.set(secret, fallbacks)
   let matched = 0
   const look = (word: Uint8Array, bytes: Buffer, found: OnSecretFound): number => {
     for (let at = 0; at < bytes.length; at += 1) {

@@ -27,7 +27,7 @@ export interface TaskOutputForwarder {
 }
 
 /** Returns the length of the bytes without an incomplete UTF-8 character at their end. */
-function completeUtf8Length(bytes: Uint8Array): number {
+function lengthOfCompleteUtf8Prefix(bytes: Uint8Array): number {
   const begun = bytes.subarray(-MAX_UTF8_CHARACTER_BYTES).findLastIndex((byte) => byte >= 0xc0)
   if (begun < 0) return bytes.length
   const at = Math.max(0, bytes.length - MAX_UTF8_CHARACTER_BYTES) + begun
@@ -57,7 +57,7 @@ export function createTaskOutputForwarder(
     const keep = (shown: Uint8Array): void => {
       const bytes = Buffer.concat([line, shown])
       const ended = bytes.lastIndexOf(LINE_FEED) + 1
-      const end = bytes.length - ended < MAX_LINE_BYTES ? ended : completeUtf8Length(bytes)
+      const end = bytes.length - ended < MAX_LINE_BYTES ? ended : lengthOfCompleteUtf8Prefix(bytes)
       if (end > 0) writer.write(name, bytes.subarray(0, end))
       line = Uint8Array.from(bytes.subarray(end))
     }

@@ -5,7 +5,7 @@ import { MAX_EVICTION_VIEW_BYTES } from '@leastwise/identity'
 // The size of a frame header. A frame consists of the length of its JSON (4 bytes), the length of its binary data (4
 // bytes), the JSON, and the binary data. Keys and secrets are sent only in the binary data, because a string cannot be
 // wiped.
-const HEAD_BYTES = 8
+const FRAME_HEADER_BYTES = 8
 /** The size limit of a frame. The largest message is the one with a list of evictions. */
 const MAX_FRAME_BYTES = MAX_EVICTION_VIEW_BYTES + 1024 * 1024
 /**
@@ -14,7 +14,7 @@ const MAX_FRAME_BYTES = MAX_EVICTION_VIEW_BYTES + 1024 * 1024
  */
 const MAX_UNSENT_BYTES = 2 * MAX_FRAME_BYTES
 
-function encode(message: object): Buffer {
+function encodeFrame(message: object): Buffer {
   const parts: Uint8Array[] = []
   let size = 0
   const text = JSON.stringify(message, function (this: Readonly<Record<string, unknown>>, key, value: unknown) {
@@ -26,10 +26,10 @@ function encode(message: object): Buffer {
     return { $from: size - original.length, $to: size }
   })
   const textBytes = Buffer.byteLength(text)
-  const frame = Buffer.alloc(HEAD_BYTES + textBytes + size)
+  const frame = Buffer.alloc(FRAME_HEADER_BYTES + textBytes + size)
   frame.writeUInt32BE(textBytes, 0)
   frame.writeUInt32BE(size, 4)
-  let at = HEAD_BYTES + frame.write(text, HEAD_BYTES)
+  let at = FRAME_HEADER_BYTES + frame.write(text, FRAME_HEADER_BYTES)
   for (const part of parts) {
     frame.set(part, at)
     at += part.length
@@ -37,9 +37,9 @@ function encode(message: object): Buffer {
   return frame
 }
 
-function decode(frame: Buffer): unknown {
-  const bytesAt = HEAD_BYTES + frame.readUInt32BE(0)
-  return JSON.parse(frame.toString('utf8', HEAD_BYTES, bytesAt), (_key, value: unknown) => {
+function decodeFrame(frame: Buffer): unknown {
+  const bytesAt = FRAME_HEADER_BYTES + frame.readUInt32BE(0)
+  return JSON.parse(frame.toString('utf8', FRAME_HEADER_BYTES, bytesAt), (_key, value: unknown) => {
     if (typeof value !== 'object' || value === null) return value
     if ('$integer' in value) return BigInt(String(value.$integer))
     if (!('$from' in value && '$to' in value)) return value
@@ -52,7 +52,7 @@ function decode(frame: Buffer): unknown {
  * after use.
  */
 function createFrameReader(onFrame: (frame: Buffer) => void): (chunk: Buffer) => void {
-  let frame = Buffer.alloc(HEAD_BYTES)
+  let frame = Buffer.alloc(FRAME_HEADER_BYTES)
   let filled = 0
   return (chunk) => {
     for (let at = 0; at < chunk.length; ) {
@@ -60,17 +60,17 @@ function createFrameReader(onFrame: (frame: Buffer) => void): (chunk: Buffer) =>
       at += copied
       filled += copied
       if (filled < frame.length) continue
-      if (frame.length === HEAD_BYTES) {
+      if (frame.length === FRAME_HEADER_BYTES) {
         const size = frame.readUInt32BE(0) + frame.readUInt32BE(4)
         if (size === 0 || size > MAX_FRAME_BYTES) throw new RangeError('the frame is empty or too large')
         const head = frame
-        frame = Buffer.alloc(HEAD_BYTES + size)
+        frame = Buffer.alloc(FRAME_HEADER_BYTES + size)
         head.copy(frame)
         continue
       }
       onFrame(frame)
       frame.fill(0)
-      frame = Buffer.alloc(HEAD_BYTES)
+      frame = Buffer.alloc(FRAME_HEADER_BYTES)
       filled = 0
     }
     chunk.fill(0)
@@ -87,7 +87,7 @@ export function openChannel<Messages extends { readonly sent: object; readonly r
   onMessage: (message: Messages['received']) => void,
 ): (message: Messages['sent']) => void {
   const read = createFrameReader((frame) => {
-    if (!socket.destroyed) onMessage(decode(frame) as Messages['received'])
+    if (!socket.destroyed) onMessage(decodeFrame(frame) as Messages['received'])
   })
   // Each error is followed by the event `close`.
   socket.on('error', () => undefined)
@@ -101,7 +101,7 @@ export function openChannel<Messages extends { readonly sent: object; readonly r
   return (message) => {
     if (socket.writableLength > MAX_UNSENT_BYTES) socket.destroy()
     if (!socket.writable) return
-    const frame = encode(message)
+    const frame = encodeFrame(message)
     socket.write(frame, () => frame.fill(0))
   }
 }

@@ -28,14 +28,14 @@ export interface SecretAnswer {
   readonly error?: { readonly name: string; readonly code: string; readonly message: string }
 }
 
-interface Hello {
+interface HelloMessage {
   readonly type: 'hello'
   readonly protocol: number
 }
 
 /** A message from the process that holds the node's session to another process of the node. */
 export type SessionHolderMessage =
-  | Hello
+  | HelloMessage
   | SecretAnswer
   | NodeStateUpdate
   | { readonly type: 'event'; readonly event: NodeAnnouncement }
@@ -49,4 +49,4 @@ export type SecretRequest =
   | { readonly type: 'cancel'; readonly id: number }
 
 /** A message from another process of the node to the process that holds the session. */
-export type FollowerMessage = Hello | SecretRequest
+export type FollowerMessage = HelloMessage | SecretRequest

@@ -30,7 +30,10 @@ export interface NodeMirror extends Pick<SecretClient, 'connect'> {
 }
 
 /** Keeps a copy of the eviction list. The process that holds the session has already verified the list. */
-function mirrorEvictions(credentials: NodeCredentials): { held: HeldEvictions; take: (bytes: Uint8Array) => void } {
+function createEvictionsMirror(credentials: NodeCredentials): {
+  held: HeldEvictions
+  take: (bytes: Uint8Array) => void
+} {
   const clusterId = parseClusterId(credentials.clusterId)
   const empty = holdEvictions({ clusterId, verifier: systemVerifier, digest: systemDigest })
   let view: EvictionView = empty.view
@@ -65,7 +68,7 @@ export function createNodeMirror(settings: NodeSettings): NodeMirror {
 
   const takeIdentity = (credentials: NodeCredentials): void => {
     if (node === null) {
-      const { held: evictions, take } = mirrorEvictions(credentials)
+      const { held: evictions, take } = createEvictionsMirror(credentials)
       const own = createNodeTls(credentials, { evictions, announce, policy: null, origins, time })
       node = { id: credentials.nodeId, own, takeEvictions: take }
       settings.joined?.({ credentials, evictions, secrets: client.secrets, tls: own.tls, http: own.http })

@@ -5,17 +5,17 @@ import { isWindows } from '@leastwise/base/node'
 import type { Clock } from '@leastwise/identity'
 import { systemClock, systemFiles } from '@leastwise/identity/node'
 import { ClusterError, errorCodeOf } from '../../errors.ts'
-import { describeSystemError, prepareDataDirectory } from '../../system/data-directory.ts'
+import { prepareDataDirectory, translateFileSystemError } from '../../system/data-directory.ts'
 import { workerSocketPath } from '../../system/socket-paths.ts'
 import { resolveDataDirectory } from '../../system/volumes/adopt-directory.ts'
 import type { NodeSettings } from '../node-settings.ts'
-import { closedError, evictedError } from '../run-node.ts'
+import { evictedError, nodeClosedError } from '../run-node.ts'
 import { openChannel } from './channel.ts'
 import { runAsSessionHolder } from './hold-session.ts'
 import { type FollowerMessage, PROTOCOL_VERSION, type SessionHolderMessage } from './messages.ts'
 import { createNodeMirror, type NodeMirror } from './node-mirror.ts'
 
-const RETRY_MS = 50
+const RETRY_PAUSE_MS = 50
 /**
  * After this many refused connections, the process that holds the directory is assumed not to allow sharing of its
  * node. One refusal is not enough, because a process that is shutting down also closes connections without an answer.
@@ -28,9 +28,9 @@ const REFUSALS_BEFORE_GIVING_UP = 5
 // Limit (Members): wait of `openNode` with `multiProcess` for the process with the session | $, or `waitForDirectoryMs` | `ALREADY_RUNNING`
 const DEFAULT_ANSWER_WAIT_MS = 30_000
 const MIN_ANSWER_WAIT_MS = 1000
-const WRITABLE_BY_OTHERS = 0o022
+const GROUP_OR_OTHERS_WRITE_BITS = 0o022
 
-type FollowOutcome = 'absent' | 'ended' | 'refused' | 'silent'
+type FollowSessionHolderOutcome = 'absent' | 'ended' | 'refused' | 'silent'
 
 interface FollowOptions extends Pick<NodeSettings, 'announce' | 'signal'> {
   readonly clock: Clock
@@ -54,8 +54,8 @@ async function followSessionHolder(
   path: string,
   mirror: NodeMirror,
   { announce, signal, clock, timeoutMs }: FollowOptions,
-): Promise<FollowOutcome> {
-  let outcome: FollowOutcome = 'absent'
+): Promise<FollowSessionHolderOutcome> {
+  let outcome: FollowSessionHolderOutcome = 'absent'
   const timer = new AbortController()
   const socket = connect(path)
   const send = openChannel<{ sent: FollowerMessage; received: SessionHolderMessage }>(socket, (message) => {
@@ -99,7 +99,7 @@ async function holdOrFollowSession(settings: NodeSettings, mirror: NodeMirror): 
   prepareDataDirectory(directory, 'node')
   // The directory must not be writable for other users. The node's processes trust the process that listens on the
   // socket, so no other user may be able to replace the socket.
-  if ((statSync(directory).mode & WRITABLE_BY_OTHERS) !== 0)
+  if ((statSync(directory).mode & GROUP_OR_OTHERS_WRITE_BITS) !== 0)
     throw new ClusterError(
       'DATA_DIRECTORY_OPEN',
       `other users can write to ${directory}; for the option multiProcess, use a subdirectory of it`,
@@ -141,13 +141,13 @@ async function holdOrFollowSession(settings: NodeSettings, mirror: NodeMirror): 
         // the same result once the backlog of its socket is full.
         if (timeoutMs !== null && clock.now() - silentSince >= answerWaitMs) throw sessionHolderTimeoutError(directory)
       }
-    await clock.sleep(RETRY_MS, { signal }).catch(() => undefined)
+    await clock.sleep(RETRY_PAUSE_MS, { signal }).catch(() => undefined)
   }
   return mirror.evicted.aborted ? 'evicted' : 'stopped'
 }
 
 /** Like `runNode`, for one of several processes that use one identity. */
-export async function runSharedNode(settings: NodeSettings): Promise<'evicted' | 'stopped'> {
+export async function runMultiProcessNode(settings: NodeSettings): Promise<'evicted' | 'stopped'> {
   if (settings.openHome !== undefined)
     throw new TypeError('openNode of a testbed: a testbed has one process; leave out the option multiProcess')
   if (settings.trust !== undefined)
@@ -165,8 +165,8 @@ export async function runSharedNode(settings: NodeSettings): Promise<'evicted' |
     if (end === 'evicted') mirror.close(evictedError(settings))
     return end
   } catch (error) {
-    throw describeSystemError(error, settings.directory)
+    throw translateFileSystemError(error, settings.directory)
   } finally {
-    mirror.close(closedError())
+    mirror.close(nodeClosedError())
   }
 }

@@ -17,14 +17,14 @@ export interface SecretServer {
   readonly close: () => void
 }
 
-interface OpenRequest {
+interface ActiveSecretRequest {
   readonly stop: AbortController
   readonly values: AsyncGenerator<Buffer, void, void> | null
 }
 
 /** @param send - Has to copy the value, which is wiped afterwards. */
 export function createSecretServer(secrets: NodeSecrets, send: (answer: SecretAnswer) => void): SecretServer {
-  const open = new Map<number, OpenRequest>()
+  const open = new Map<number, ActiveSecretRequest>()
   const cancel = (id: number): void => {
     open.get(id)?.stop.abort()
     open

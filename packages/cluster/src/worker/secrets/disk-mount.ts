@@ -26,7 +26,7 @@ export const NO_ISOLATION_CAPABILITIES: IsolationCapabilities = {
   programs: { unshare: null, setpriv: null, mount: null, sh: null },
 }
 
-/** Options of {@link openTaskDirectories}. */
+/** Options of {@link openTaskDirectoriesOnDisk}. */
 export interface DiskMountOptions {
   /** If false, a task that has secrets is refused. */
   readonly mayHoldSecrets: boolean
@@ -36,7 +36,7 @@ export interface DiskMountOptions {
  * Opens task directories on an ordinary disk, for machines without an in-memory file system. The content of `root` is
  * removed.
  */
-export function openTaskDirectories(root: string, { mayHoldSecrets }: DiskMountOptions): DeliveryMount {
+export function openTaskDirectoriesOnDisk(root: string, { mayHoldSecrets }: DiskMountOptions): DeliveryMount {
   const mount = openDiskMount(root)
   /** Leaves no empty directory behind, even if the node is never closed. The next task creates it again. */
   const removeEmpty = (): void => {

@@ -1,7 +1,7 @@
 import { Secret, SecretsError } from '@leastwise/secrets'
 import type { AssignedSecret, AssignmentChange, AssignmentSet } from '@leastwise/swarm'
 import type { AnnounceNodeEvent } from '../../contract/events.ts'
-import { READER_ID_PREFIX } from '../../contract/grantee.ts'
+import { NODE_READER_ID_PREFIX } from '../../contract/grantee.ts'
 import { VERSION_LABEL } from '../../contract/labels.ts'
 import type { SecretReporter } from './secret-reports.ts'
 import { createSecretUseTracker, type SecretUseTracker } from './secret-uptake.ts'
@@ -53,8 +53,8 @@ function changedSecretId(change: AssignmentChange): string {
   return change.item.secret.id
 }
 
-const isChangeForNodeReader = (change: AssignmentChange): boolean =>
-  changedSecretId(change).startsWith(READER_ID_PREFIX)
+const isGrantedSecretChange = (change: AssignmentChange): boolean =>
+  changedSecretId(change).startsWith(NODE_READER_ID_PREFIX)
 
 const versionsOfSecret = ({ values }: Pick<GrantedSecret, 'values'>, only?: string): ReadonlyMap<string, number> =>
   new Map([...values].flatMap(([id, { version }]) => ((only ?? id) === id ? [[id, version] as const] : [])))
@@ -141,7 +141,7 @@ export function createGrantedSecretStore({
 
   return {
     apply: (set) => {
-      const own = set.changes.filter(isChangeForNodeReader)
+      const own = set.changes.filter(isGrantedSecretChange)
       const named = new Set(own.map(changedSecretId))
       const missing = set.kind === 'complete' ? allIds().filter((id) => !named.has(id)) : []
       for (const id of missing) drop(id)
@@ -154,7 +154,7 @@ export function createGrantedSecretStore({
       }
       return own.length === 0
         ? set
-        : { ...set, changes: set.changes.filter((change) => !isChangeForNodeReader(change)) }
+        : { ...set, changes: set.changes.filter((change) => !isGrantedSecretChange(change)) }
     },
     find: (name) => {
       const base = baseSecretId(name)

@@ -4,14 +4,14 @@ import type { ExchangeableMount } from '@leastwise/secrets'
 import { chooseTmpfs, probeIsolation, type TmpfsMount } from '@leastwise/secrets/node'
 import type { AnnounceNodeEvent } from '../../contract/events.ts'
 import type { SecretDeliveryLocation } from './delivery-place.ts'
-import { canVerifyTmpfs, NO_ISOLATION_CAPABILITIES, openTaskDirectories } from './disk-mount.ts'
+import { canVerifyTmpfs, NO_ISOLATION_CAPABILITIES, openTaskDirectoriesOnDisk } from './disk-mount.ts'
 import { wipeFilesOfDeadWorkers } from './leftovers.ts'
 
 /** Options of {@link openDeliveryLocation}. */
 export interface DeliveryLocationOptions {
   readonly nodeId: string
   /** The mount that the operator chose; null lets the node choose one. */
-  readonly chosen: ReturnType<typeof openMount> | null
+  readonly chosen: ReturnType<typeof openSecretsTmpfs> | null
   readonly dataDirectory: string
   /** Writes secrets to the data directory if the system has no in-memory file system. */
   readonly writeToDisk: boolean
@@ -22,7 +22,7 @@ export interface DeliveryLocationOptions {
 /**
  * Opens a verified tmpfs for a node's secrets: the operator's `directory`, or a default one that is named after `name`.
  */
-export function openMount(name: string, directory?: string): ExchangeableMount & TmpfsMount {
+export function openSecretsTmpfs(name: string, directory?: string): ExchangeableMount & TmpfsMount {
   const where = { name, ...(directory === undefined ? {} : { directory }) }
   // If the worker runs as root, its tasks run as separate users. Those users must be able to reach their directories.
   return chooseTmpfs({ ...where, reach: process.geteuid?.() === 0 ? 'tasks' : 'owner' })
@@ -34,11 +34,11 @@ async function openInMemoryDeliveryLocation({
   announce,
   signal,
 }: DeliveryLocationOptions): Promise<SecretDeliveryLocation> {
-  let mount = chosen ?? openMount(nodeId)
+  let mount = chosen ?? openSecretsTmpfs(nodeId)
   const releaseSocket = await wipeFilesOfDeadWorkers(mount.root, announce)
   try {
     // Another worker may have removed the directory as unused, before this worker marked it as in use.
-    if (chosen === null && !existsSync(mount.root)) mount = openMount(nodeId)
+    if (chosen === null && !existsSync(mount.root)) mount = openSecretsTmpfs(nodeId)
     // The mount is removed if the probe fails.
     const capabilities = await probeIsolation(mount, { signal }).catch(async (error: unknown) => {
       await mount.remove()
@@ -61,7 +61,7 @@ async function openInMemoryDeliveryLocation({
 export async function openDeliveryLocation(options: DeliveryLocationOptions): Promise<SecretDeliveryLocation> {
   const { chosen, dataDirectory, writeToDisk, announce } = options
   if (chosen !== null || canVerifyTmpfs()) return await openInMemoryDeliveryLocation(options)
-  const mount = openTaskDirectories(join(dataDirectory, 'tasks'), { mayHoldSecrets: writeToDisk })
+  const mount = openTaskDirectoriesOnDisk(join(dataDirectory, 'tasks'), { mayHoldSecrets: writeToDisk })
   const kind = writeToDisk ? 'disk' : 'none'
   announce({ event: 'delivery', root: mount.root, kind, swappable: writeToDisk, isolation: 'directory' })
   // Tasks cannot be isolated here. So a worker that runs as root accepts tasks only if the user has chosen

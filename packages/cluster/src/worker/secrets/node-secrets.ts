@@ -5,7 +5,7 @@ import { createId } from '@leastwise/tokens'
 import { systemRandom } from '@leastwise/tokens/node'
 import type { Abortable } from '../../contract/caller.ts'
 import type { AnnounceNodeEvent } from '../../contract/events.ts'
-import { READER_ID_PREFIX, READER_LABEL } from '../../contract/grantee.ts'
+import { NODE_READER_ID_PREFIX, NODE_READER_LABEL } from '../../contract/grantee.ts'
 import { createDeadline } from '../../system/deadline.ts'
 import { checkArgument, validateOptions } from '../../system/options.ts'
 import { createSharedAbortController } from '../../system/shared-abort.ts'
@@ -97,7 +97,7 @@ export function createNodeSecretReader(
   worker: Worker,
   { clock, announce }: { readonly clock: Clock; readonly announce: AnnounceNodeEvent },
 ): NodeSecretReader {
-  const readerId = READER_ID_PREFIX + createId(systemRandom)
+  const readerId = NODE_READER_ID_PREFIX + createId(systemRandom)
   const closed = createSharedAbortController()
   const reporter = createSecretReporter(clock.now, worker.secretReports)
   const values = createGrantedSecretStore({ readerId, reporter, announce })
@@ -171,7 +171,7 @@ export function createNodeSecretReader(
       get,
       watch: (name, options = {}) => watch(validateNameArgument('node.secrets.watch', name, options), options),
     },
-    labels: { [READER_LABEL]: readerId },
+    labels: { [NODE_READER_LABEL]: readerId },
     worker: {
       ...worker,
       onSession: (ask, askForIdentity) => {

@@ -1,5 +1,5 @@
 import { type Placeholder, renderTemplate, type Secret, type Template } from '@leastwise/secrets'
-import { isIdentityValueId } from '../identities/identity-files.ts'
+import { isIdentityFileId } from '../identities/identity-files.ts'
 import type { SecretValuePool } from './shared-values.ts'
 import { withoutTrailingLineBreaks } from './task-environment.ts'
 
@@ -94,7 +94,7 @@ export function createMaskedValueStore({
     all,
     add: (secretId, given) => {
       const value = shared.share(secretId, given)
-      if (isIdentityValueId(secretId)) ofIdentity.add(value)
+      if (isIdentityFileId(secretId)) ofIdentity.add(value)
       const known = entries.get(value)
       if (known !== undefined) shared.release(value)
       const forms = known ?? formsOf(secretId, value)

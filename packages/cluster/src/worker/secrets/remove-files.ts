@@ -5,8 +5,8 @@ import type { AnnounceNodeEvent } from '../../contract/events.ts'
 import { toPublicError } from '../../errors.ts'
 import { createSharedAbortController } from '../../system/shared-abort.ts'
 
-const FIRST_PAUSE_MS = 100
-const LONGEST_PAUSE_MS = 60_000
+const FIRST_RETRY_PAUSE_MS = 100
+const MAX_RETRY_PAUSE_MS = 60_000
 
 /**
  * Removes the secret files of tasks, and retries until the removal succeeds. No method rejects. A failure is reported
@@ -49,7 +49,7 @@ export function createFileRemover(
     }
   }
   const retry = async (taskId: string): Promise<void> => {
-    for (let ms = FIRST_PAUSE_MS; due.has(taskId); ms = Math.min(2 * ms, LONGEST_PAUSE_MS)) {
+    for (let ms = FIRST_RETRY_PAUSE_MS; due.has(taskId); ms = Math.min(2 * ms, MAX_RETRY_PAUSE_MS)) {
       await clock.sleep(ms, { signal: leaving.signal })
       // Another call may have succeeded meanwhile, and the task may have new files by now.
       if (due.has(taskId)) await attempt(taskId)

@@ -5,7 +5,7 @@ import {
   type SecretReportState,
 } from '@leastwise/swarm'
 import { ALL_SECRETS_ID } from '../../contract/labels.ts'
-import { isIdentityValueId } from '../identities/identity-files.ts'
+import { isIdentityFileId } from '../identities/identity-files.ts'
 import { baseSecretId } from './task-contents.ts'
 import type { VersionsBySecretId } from './task-secrets.ts'
 
@@ -50,7 +50,7 @@ export function createSecretReporter(
     known.set(taskId, ofTask)
     const reports: SecretReport[] = []
     for (const [id, version] of versions) {
-      if (isIdentityValueId(id)) continue
+      if (isIdentityFileId(id)) continue
       const secretId = baseSecretId(id)
       const before = ofTask.get(`${secretId} ${version}`)
       if (before?.state === state || (before !== undefined && state === 'held')) continue
@@ -61,7 +61,7 @@ export function createSecretReporter(
     if (reports.length > 0) queue.add(reports)
   }
   const refused: SecretReporter['refused'] = (taskId, secretId, version, reason) => {
-    if (!isIdentityValueId(secretId)) queue.add([{ taskId, secretId, version, state: 'refused', at: now(), reason }])
+    if (!isIdentityFileId(secretId)) queue.add([{ taskId, secretId, version, state: 'refused', at: now(), reason }])
   }
   return {
     queue,

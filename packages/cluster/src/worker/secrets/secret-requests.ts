@@ -1,6 +1,6 @@
 import { SecretsError } from '@leastwise/secrets'
 import { type AskForSecrets, MAX_REQUESTED_SECRETS } from '@leastwise/swarm'
-import { MAX_SECRETS_READ_WITHOUT_TASK } from '../../contract/grantee.ts'
+import { MAX_SECRETS_READ_BY_NODE } from '../../contract/grantee.ts'
 import { asError, ClusterError } from '../../errors.ts'
 
 /** The error does not repeat the name, because a secret value may have been passed as the name by mistake. */
@@ -10,13 +10,13 @@ const notGrantedError = (): SecretsError =>
     'no secret of this name is granted to this node; check the name, or grant the secret to the node or its zone',
   )
 
-function toRefusalError(code: string | undefined): Error | null {
+function toSecretRefusalError(code: string | undefined): Error | null {
   if (code === '') return null
   if (code === 'SECRET_EXPIRED') return new SecretsError(code, 'the value of the secret has expired; update it')
   if (code === 'NODE_FULL')
     return new ClusterError(
       code,
-      `a node reads at most ${MAX_SECRETS_READ_WITHOUT_TASK} secrets; merge some, or revoke some`,
+      `a node reads at most ${MAX_SECRETS_READ_BY_NODE} secrets; merge some, or revoke some`,
     )
   if (code === 'CLUSTER_FULL')
     return new ClusterError(code, 'the log has no room to note another reader; remove some secrets or tasks')
@@ -57,7 +57,7 @@ export function createBatchingSecretRequester(
     if (!names.includes(name)) names.push(name)
     try {
       const all = await codes
-      if (all !== null) return { refusal: toRefusalError(all[names.indexOf(name)]) }
+      if (all !== null) return { refusal: toSecretRefusalError(all[names.indexOf(name)]) }
       return { refusal: new ClusterError('MANAGER_TOO_OLD', 'the manager grants no secrets to nodes; update it') }
     } catch (error) {
       return { failure: asError(error) }

@@ -35,7 +35,7 @@ const POLL_INTERVAL_MS = 100
 const SIGNAL_UNHANDLED_AFTER_MS = 2_000
 const SLOW_POLL_MS = 1_000
 
-interface UpdaterOptions {
+interface SecretUpdaterOptions {
   readonly taskId: string
   readonly secrets: TaskSecrets
   readonly uptake: Pick<SecretUseTracker, 'renewed' | 'tell'>
@@ -58,7 +58,7 @@ export interface SecretUpdater {
   readonly tell: () => void
 }
 
-export function createSecretUpdater(options: UpdaterOptions): SecretUpdater {
+export function createSecretUpdater(options: SecretUpdaterOptions): SecretUpdater {
   const { taskId, secrets, uptake, signal, renewed, reporter, announce, clock, over } = options
   const formers = new Set<Promise<boolean>>()
   const isOver = (): boolean => over.aborted

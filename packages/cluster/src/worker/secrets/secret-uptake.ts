@@ -36,19 +36,19 @@ interface SecretUseTrackerOptions {
   readonly taken: (versions: VersionsBySecretId) => void
 }
 
-interface TrackedReader {
+interface TrackedSecretReader {
   versions: VersionsBySecretId
 }
 
-interface TrackedProgram extends TrackedReader, Pick<RunningTask, 'reload'> {
+interface TrackedProgram extends TrackedSecretReader, Pick<RunningTask, 'reload'> {
   /** The program's most recent notification, which may still be in progress. */
   latest?: { readonly versions: VersionsBySecretId; readonly proceed: () => string | null }
 }
 
 export function createSecretUseTracker({ secrets, signal, taken }: SecretUseTrackerOptions): SecretUseTracker {
   /** The last read of each file. */
-  const reads = new Map<string, TrackedReader & { readonly value: Secret | null }>()
-  const watches = new Set<TrackedReader>()
+  const reads = new Map<string, TrackedSecretReader & { readonly value: Secret | null }>()
+  const watches = new Set<TrackedSecretReader>()
   const programs = new Set<TrackedProgram>()
   /**
    * The versions that the most recently started program got. That program may have ended. So `isTaken` uses these
@@ -57,7 +57,7 @@ export function createSecretUseTracker({ secrets, signal, taken }: SecretUseTrac
   let lastStarted: VersionsBySecretId = new Map()
 
   const isTaken = ([id, version]: readonly [string, number]): boolean => {
-    const versionsOf = (readers: Iterable<TrackedReader>): readonly number[] =>
+    const versionsOf = (readers: Iterable<TrackedSecretReader>): readonly number[] =>
       [...readers].flatMap(({ versions }) => versions.get(id) ?? [])
     const watched = versionsOf(watches)
     const all =
@@ -90,7 +90,7 @@ export function createSecretUseTracker({ secrets, signal, taken }: SecretUseTrac
     },
     watch: (name) => {
       // The watch starts at version 0, which is below every real version.
-      const own: TrackedReader = { versions: new Map([...secrets.versions(name).keys()].map((id) => [id, 0])) }
+      const own: TrackedSecretReader = { versions: new Map([...secrets.versions(name).keys()].map((id) => [id, 0])) }
       watches.add(own)
       return {
         took: () => {

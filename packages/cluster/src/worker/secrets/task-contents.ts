@@ -10,7 +10,7 @@ import {
 } from '@leastwise/secrets'
 
 /** One version of a secret. */
-export interface HeldValue {
+export interface VersionedSecretValue {
   readonly value: Secret
   readonly version: number
 }
@@ -18,7 +18,7 @@ export interface HeldValue {
 /**
  * Values by secret id. During a rotation a secret has a second value, whose id has the suffix `.next` or `.previous`.
  */
-export type HeldValues = ReadonlyMap<string, HeldValue>
+export type VersionedValuesBySecretId = ReadonlyMap<string, VersionedSecretValue>
 
 /** A version of a secret that a task does not get, with the reason. */
 export interface RefusedVersion {
@@ -40,17 +40,20 @@ export interface TaskFileContents {
    *
    * @throws SecretsError `TEMPLATE_VALUE_UNFIT` with the name of the template.
    */
-  readonly render: (values: HeldValues) => ReadonlyMap<string, Secret>
+  readonly render: (values: VersionedValuesBySecretId) => ReadonlyMap<string, Secret>
   /** Returns the values that the task can get. A secret keeps its former value if a template refuses the new one. */
   readonly fit: (
-    wanted: HeldValues,
-    former: HeldValues,
-  ) => { readonly values: HeldValues; readonly unfit: RefusedVersion[] }
-  readonly files: (values: HeldValues, rendered: ReadonlyMap<string, Secret>) => ReadonlyMap<string, SecretFile>
+    wanted: VersionedValuesBySecretId,
+    former: VersionedValuesBySecretId,
+  ) => { readonly values: VersionedValuesBySecretId; readonly unfit: RefusedVersion[] }
+  readonly files: (
+    values: VersionedValuesBySecretId,
+    rendered: ReadonlyMap<string, Secret>,
+  ) => ReadonlyMap<string, SecretFile>
 }
 
 /** During a rotation, the second valid value of a secret is in a file with one of these suffixes. */
-const ROTATION_SUFFIXES = ['next', 'previous']
+const ROTATION_FILE_SUFFIXES = ['next', 'previous']
 
 /** Strips the rotation suffix from an id, since both values of a rotation are versions of one secret. */
 export const baseSecretId = (id: string): string => id.replace(/\.(?:next|previous)$/, '')
@@ -62,7 +65,7 @@ export function createTaskFileContents(plan: DeliveryPlan, templates: ReadonlyMa
   // If one of the task's own files has the same name as a rotation file, the task's own file takes precedence.
   const others = own
     .flatMap((file) =>
-      ROTATION_SUFFIXES.map((other) => ({
+      ROTATION_FILE_SUFFIXES.map((other) => ({
         ...file,
         name: `${file.name}.${other}`,
         secretId: `${file.secretId}.${other}`,
@@ -75,7 +78,7 @@ export function createTaskFileContents(plan: DeliveryPlan, templates: ReadonlyMa
     const template = templates.get(name)
     return (template === undefined ? [name] : filesOf(template)).flatMap((file) => idOf.get(file) ?? [])
   }
-  const renderOne = (name: string, template: Template, values: HeldValues): Secret => {
+  const renderOne = (name: string, template: Template, values: VersionedValuesBySecretId): Secret => {
     const byName = filesOf(template).flatMap((file) => {
       const held = values.get(idOf.get(file) ?? '')
       return held === undefined ? [] : [[file, held.value] as const]
@@ -87,7 +90,7 @@ export function createTaskFileContents(plan: DeliveryPlan, templates: ReadonlyMa
     }
   }
   /** Returns the error of a template that uses one of these secrets; null if all such templates render. */
-  const faultOf = (secretIds: readonly string[], values: HeldValues): unknown => {
+  const faultOf = (secretIds: readonly string[], values: VersionedValuesBySecretId): unknown => {
     try {
       for (const [name, template] of templates)
         if (idsIn(name).some((id) => secretIds.includes(id))) renderOne(name, template, values)[Symbol.dispose]()
@@ -113,7 +116,7 @@ export function createTaskFileContents(plan: DeliveryPlan, templates: ReadonlyMa
     fit: (wanted, former) => {
       const values = new Map(wanted)
       const unfit: RefusedVersion[] = []
-      const accepts = (secretId: string, held: HeldValue): boolean => {
+      const accepts = (secretId: string, held: VersionedSecretValue): boolean => {
         const error = faultOf([secretId], new Map(values).set(secretId, held))
         if (error !== null) unfit.push({ secretId, version: held.version, error })
         return error === null

@@ -13,9 +13,9 @@ import { secretValuePoolOf } from './shared-values.ts'
 import {
   baseSecretId,
   createTaskFileContents,
-  type HeldValue,
-  type HeldValues,
   type RefusedVersion,
+  type VersionedSecretValue,
+  type VersionedValuesBySecretId,
 } from './task-contents.ts'
 
 /** Version numbers by secret id. */
@@ -75,7 +75,7 @@ interface TaskSecretsOptions {
 
 /** The values and files that a task has at one time. */
 interface DeliveredSecrets {
-  readonly values: HeldValues
+  readonly values: VersionedValuesBySecretId
   readonly rendered: ReadonlyMap<string, Secret>
   readonly files: ReadonlyMap<string, SecretFile>
 }
@@ -86,7 +86,7 @@ const doNothing = async (): Promise<void> => {
   await Promise.resolve()
 }
 
-const toVersionMap = (values: HeldValues): VersionsBySecretId =>
+const toVersionMap = (values: VersionedValuesBySecretId): VersionsBySecretId =>
   new Map([...values].map(([id, { version }]) => [id, version]))
 
 /**
@@ -94,10 +94,10 @@ const toVersionMap = (values: HeldValues): VersionsBySecretId =>
  * versions that are withheld. Otherwise returns null.
  */
 async function withholdNewValues(
-  wanted: HeldValues,
-  former: HeldValues,
+  wanted: VersionedValuesBySecretId,
+  former: VersionedValuesBySecretId,
   checkRenewal: TaskSecretsOptions['checkRenewal'],
-): Promise<{ readonly values: HeldValues; readonly unfit: readonly RefusedVersion[] } | null> {
+): Promise<{ readonly values: VersionedValuesBySecretId; readonly unfit: readonly RefusedVersion[] } | null> {
   // The values are compared too, because a manager can send a different value with the same version number.
   const fresh = [...wanted].filter(
     ([id, { value, version }]) => former.get(id)?.value !== value || former.get(id)?.version !== version,
@@ -145,11 +145,11 @@ export async function openTaskSecrets(options: TaskSecretsOptions): Promise<Task
     if (isOver) throw new SecretsError('SECRET_WIPED', 'the task is over; its secrets are wiped')
   }
   /** Reads a consistent set of values. The read is repeated if a version has changed meanwhile. */
-  const read = async (): Promise<HeldValues> => {
+  const read = async (): Promise<VersionedValuesBySecretId> => {
     const versions = options.versions()
     const ids = [...new Set([...contents.ids, ...versions.keys()])]
     const results = await Promise.allSettled(ids.map(async (id) => await reader.read(id, { signal })))
-    const values = new Map<string, HeldValue>()
+    const values = new Map<string, VersionedSecretValue>()
     for (const [at, id] of ids.entries()) {
       const result = results[at]
       if (result?.status === 'fulfilled')

@@ -11,7 +11,7 @@ import { createSecretReporter, type SecretReporter } from '../secrets/secret-rep
 import { createStaleAssignmentGuard } from './assignment-check.ts'
 import { desiredActionOf, NOT_STARTED_STATES } from './desired-state.ts'
 import { createHandlerQueue } from './handlers/handler-queue.ts'
-import { createRemovedCopies } from './removed-copies.ts'
+import { createRemovedCopyTracker } from './removed-copies.ts'
 import { createTaskStatusStore } from './status-board.ts'
 import { UNKNOWN_TASK_END } from './task-history.ts'
 import { createTaskRunner, nodeStoppingError, type TaskRunOptions, type Waiting } from './task-runs.ts'
@@ -33,7 +33,7 @@ export interface TaskExecutor {
 /** How long a stopping worker tries to tell its manager how the tasks have ended. */
 const FINAL_REPORT_TIMEOUT_MS = 2_000
 
-interface RefusalParts extends Pick<TaskRunOptions, 'announce'> {
+interface RefuseSecretsDependencies extends Pick<TaskRunOptions, 'announce'> {
   readonly hold: Hold<TaskInSecretStore>
   readonly reporter: SecretReporter
 }
@@ -42,8 +42,8 @@ interface RefusalParts extends Pick<TaskRunOptions, 'announce'> {
  * Reports secrets that the manager should not have sent: older versions, and secrets that no task needs. The node
  * keeps its current values.
  */
-function refuseSecrets(
-  { hold, reporter, announce }: RefusalParts,
+function reportRefusedSecrets(
+  { hold, reporter, announce }: RefuseSecretsDependencies,
   { resultsIn }: AssignmentSet,
   older: readonly RefusedValue[],
 ): void {
@@ -65,7 +65,7 @@ export function createExecutor(options: TaskRunOptions): TaskExecutor {
   const check = createStaleAssignmentGuard(clock)
   const outputs = createOutputStore(clock.now)
   const reporter = createSecretReporter(clock.now)
-  const copies = createRemovedCopies()
+  const copies = createRemovedCopyTracker()
   const onEnded = (taskId: string): void => {
     copies.ended(taskId)
     if (waiting.size > 0) starting = starting.then(startWaiting)
@@ -158,7 +158,7 @@ export function createExecutor(options: TaskRunOptions): TaskExecutor {
     for (const taskId of change.removed) remove(taskId)
     for (const { task } of change.updated) take(task, setNumber)
     for (const { id } of change.renewed ?? []) runs.renew(id)
-    refuseSecrets({ hold, reporter, announce }, set, change.refused ?? [])
+    reportRefusedSecrets({ hold, reporter, announce }, set, change.refused ?? [])
     announce({ event: 'assigned', kind: set.kind, secrets: hold.size(), tasks: hold.tasks().length })
   }
 

@@ -20,7 +20,7 @@ import { type HandlerRegistry, handlerNameOf } from './handlers/handler-registry
 import { runHandler } from './handlers/run-handler.ts'
 import { type PlanOptions, planTask } from './plan-task.ts'
 import type { TaskUser } from './service-users.ts'
-import type { TaskWorkExit } from './task-end.ts'
+import type { ProgramOrHandlerExit } from './task-end.ts'
 import { createContainerStarter, createProgramStarter, type StartTaskProcess } from './task-process.ts'
 import { type TrackedTask, trackTask } from './track-task.ts'
 
@@ -36,7 +36,7 @@ export interface LaunchOptions extends PlanOptions {
 }
 
 /** The callbacks for starting one task. */
-export interface LaunchCallbacks {
+export interface TaskLaunchInputs {
   readonly reader: SecretReader
   /** The operating system user of the task's programs; null if the programs run as the worker's user. */
   readonly user: TaskUser | null
@@ -57,7 +57,7 @@ export interface LaunchCallbacks {
 /** A running task. */
 export interface LaunchedTask {
   readonly running: Pick<RunningTask, 'pid' | 'signal'>
-  readonly exited: Promise<TaskWorkExit>
+  readonly exited: Promise<ProgramOrHandlerExit>
   readonly printer: TaskOutputForwarder
   /** Call it when the task's secrets may have changed. */
   readonly renew: () => void
@@ -74,7 +74,7 @@ const FILES_LOST_MESSAGE =
 export async function launchTask(
   task: Task,
   options: LaunchOptions,
-  { reader, user, prepared, versions, checkRenewal, openOutput, delivered, begin: mayBegin, signal }: LaunchCallbacks,
+  { reader, user, prepared, versions, checkRenewal, openOutput, delivered, begin: mayBegin, signal }: TaskLaunchInputs,
 ): Promise<LaunchedTask> {
   const { id, container } = task
   const { announce, reporter, clock } = options

@@ -7,7 +7,7 @@ import { containerFileMode, isContainerTask } from '../../contract/container-tas
 import { ENV_LABEL, TEMPLATES_LABEL } from '../../contract/labels.ts'
 import { ClusterError } from '../../errors.ts'
 import { identityReferencesOf } from '../identities/identity-files.ts'
-import { checkJwtFileIsPrivate, listJwtDirectories } from '../jwt-file.ts'
+import { checkJwtFileIsPrivate, listJwtDirectoriesToHide } from '../jwt-file.ts'
 import type { DeliveryMount } from '../secrets/delivery-place.ts'
 import { rewriteSecretPaths } from '../secrets/task-environment.ts'
 import type { ProgramCwdAndEnv } from './handlers/handler-programs.ts'
@@ -28,7 +28,7 @@ export interface PlanOptions {
 /** The `PATH` of every task. Tasks inherit no environment variable from the worker. */
 const TASK_PATH_VARIABLE = '/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin'
 
-const parseOwnerId = (text: string): number | null => (text === '' ? null : Number(text))
+const parseUidOrGid = (text: string): number | null => (text === '' ? null : Number(text))
 
 /** Validates a working directory. Without this check, `spawn` would report a missing directory as a missing program. */
 function resolveDirectory(path: string): string {
@@ -67,8 +67,8 @@ export function planTask(task: Task, options: PlanOptions, reader: SecretReader,
   const secretFiles = container.secrets.map(({ secretId, target, uid, gid, mode }) => ({
     secretId,
     target,
-    uid: parseOwnerId(uid),
-    gid: parseOwnerId(gid),
+    uid: parseUidOrGid(uid),
+    gid: parseUidOrGid(gid),
     mode,
   }))
   const templates = readTemplates(container.labels[TEMPLATES_LABEL] ?? '{}')
@@ -98,7 +98,7 @@ export function planTask(task: Task, options: PlanOptions, reader: SecretReader,
       args,
       ...(cwd === undefined ? {} : { cwd: resolveDirectory(cwd) }),
       env: { PATH: TASK_PATH_VARIABLE, HOME: '/', ...env, LEASTWISE_TASK_ID: id, LEASTWISE_NODE_ID: options.nodeId },
-      hide: [home, ...(jwtFile === undefined ? [] : listJwtDirectories(jwtFile, options.share, home))],
+      hide: [home, ...(jwtFile === undefined ? [] : listJwtDirectoriesToHide(jwtFile, options.share, home))],
       share: options.share,
       ...(user === null ? {} : { user, sharesUser: runsAs?.isShared === true }),
     }

@@ -32,9 +32,9 @@ const USERS_FILE_VERSION = 1
 const MAX_SERVICES = 10_000
 const MAX_KEY_CHARS = 512
 /** The lowest user id for tasks. No person and no system program has this id or a higher one. */
-const FIRST_TASK_USER = TASK_USER_RANGE.first
+const FIRST_TASK_UID = TASK_USER_RANGE.first
 
-const unreadableError = (): ClusterError =>
+const unreadableUsersFileError = (): ClusterError =>
   new ClusterError(
     'JOURNAL_UNREADABLE',
     `${USERS_FILE_NAME} in the data directory of this worker is damaged, or a later version wrote it; restore it, or remove it: services then get new users`,
@@ -45,13 +45,13 @@ function parseUsers(text: string): ReadonlyMap<string, number> {
     const { version, users } = JSON.parse(text) as { readonly version?: unknown; readonly users: object }
     const entries = Object.entries(users) as [string, number][]
     const isValid =
-      entries.every(([, uid]) => Number.isSafeInteger(uid) && uid >= FIRST_TASK_USER && uid < 2 ** 31) &&
+      entries.every(([, uid]) => Number.isSafeInteger(uid) && uid >= FIRST_TASK_UID && uid < 2 ** 31) &&
       new Set(Object.values(users)).size === entries.length
     if (version === USERS_FILE_VERSION && isValid) return new Map(entries)
   } catch {
     // A file that cannot be parsed causes the error below.
   }
-  throw unreadableError()
+  throw unreadableUsersFileError()
 }
 
 export function createTaskUidAllocator(dataDirectory: string, draw: () => number = drawTaskUser): TaskUidAllocator {

@@ -3,7 +3,7 @@ import { formatTimeLimit, TIME_LIMIT_ERROR_TEXT, WORKER_STOPPED_ERROR_TEXT } fro
 import type { TaskEnd } from './task-history.ts'
 
 /** How the program or the function of a task ended. */
-export interface TaskWorkExit extends TaskExit {
+export interface ProgramOrHandlerExit extends TaskExit {
   /** The result message or the error message of a task's function. Secrets in the text are not masked yet. */
   readonly message: string
   /** Whether a stop request interrupted the task's work. */
@@ -20,7 +20,7 @@ export type StopReason = 'unwanted' | 'worker'
 /** Whether the exit code fits the protocol, which carries it as a signed 32-bit integer. */
 export const isInt32ExitCode = (code: number | null): code is number => code !== null && code === (code | 0)
 
-function describeExit({ code, signal, isAbortOnly = false, isAbandoned = false }: TaskWorkExit): string {
+function describeExit({ code, signal, isAbortOnly = false, isAbandoned = false }: ProgramOrHandlerExit): string {
   if (signal === null) return `exit code ${code ?? '?'}`
   return isAbandoned ? 'abandoned' : isAbortOnly ? 'aborted' : `ended by ${signal}`
 }
@@ -31,7 +31,7 @@ function describeExit({ code, signal, isAbortOnly = false, isAbandoned = false }
  *
  * @param exit - Secrets in `exit.message` must be masked already.
  */
-export function toTimedOutEnd(exit: TaskWorkExit, timeoutMs: number): TaskEnd {
+export function toTimedOutTaskEnd(exit: ProgramOrHandlerExit, timeoutMs: number): TaskEnd {
   const { code, message } = exit
   const why = `${describeExit(exit)} ${TIME_LIMIT_ERROR_TEXT} of ${formatTimeLimit(timeoutMs)}`
   const exitCode = code !== 0 && isInt32ExitCode(code) ? code : null
@@ -43,7 +43,7 @@ export function toTimedOutEnd(exit: TaskWorkExit, timeoutMs: number): TaskEnd {
  *
  * @param exit - Secrets in `exit.message` must be masked already.
  */
-export function toTaskEnd(exit: TaskWorkExit, stop: StopReason | null): TaskEnd {
+export function toTaskEnd(exit: ProgramOrHandlerExit, stop: StopReason | null): TaskEnd {
   const { code, signal, message, isInterrupted } = exit
   if (code === 0 && !isInterrupted)
     return { state: 'complete', exitCode: 0, error: '', ...(message === '' ? {} : { message }) }

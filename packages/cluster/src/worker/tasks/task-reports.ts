@@ -1,7 +1,7 @@
 import type { TaskState } from '@leastwise/swarm'
 import { WORKER_STOPPING_MESSAGE } from '../../contract/task-message.ts'
 import { toPublicError } from '../../errors.ts'
-import { describeSystemError } from '../../system/data-directory.ts'
+import { translateFileSystemError } from '../../system/data-directory.ts'
 import { UnsignedWorkError } from '../trust/refusal.ts'
 import type { LaunchOptions } from './launch-task.ts'
 import type { TaskStatusStore } from './status-board.ts'
@@ -15,7 +15,7 @@ export type PostTaskStatus = (
   facts?: Partial<TaskEnd> & { readonly pid?: number },
 ) => void
 
-interface ReportOptions extends Pick<LaunchOptions, 'announce' | 'clock' | 'dataDirectory'> {
+interface TaskStatusReporterOptions extends Pick<LaunchOptions, 'announce' | 'clock' | 'dataDirectory'> {
   readonly history: TaskHistory
   readonly board: TaskStatusStore
   /** Whether the worker is stopping all its tasks. */
@@ -30,7 +30,7 @@ export function createTaskStatusReporter({
   dataDirectory,
   announce,
   clock,
-}: ReportOptions) {
+}: TaskStatusReporterOptions) {
   const post: PostTaskStatus = (taskId, state, facts = {}) => {
     const { exitCode = null, error = '', pid = 0, message = state } = facts
     // A task history that an earlier release wrote may hold an exit code that does not fit into 32 bits.
@@ -46,7 +46,7 @@ export function createTaskStatusReporter({
       announce({
         event: 'task-history-failed',
         taskId,
-        ...toPublicError(describeSystemError(error, dataDirectory)),
+        ...toPublicError(translateFileSystemError(error, dataDirectory)),
       })
     })
   }

@@ -3,7 +3,7 @@ import type { Hold } from '@leastwise/secrets'
 import type { Task } from '@leastwise/swarm'
 import { MAX_STOP_GRACE_MS, stopGracefully } from '../../contract/stop-grace.ts'
 import { WORKER_STOPPING_MESSAGE } from '../../contract/task-message.ts'
-import { describeSystemError } from '../../system/data-directory.ts'
+import { translateFileSystemError } from '../../system/data-directory.ts'
 import { createDeadline } from '../../system/deadline.ts'
 import { sleepUntilWoken } from '../../system/sleepers.ts'
 import type { ContainerRuntime } from '../containers/container-runtime.ts'
@@ -20,7 +20,7 @@ import type { StaleAssignmentGuard } from './assignment-check.ts'
 import { type LaunchedTask, type LaunchOptions, launchTask } from './launch-task.ts'
 import { chooseTaskUser, createTaskUidAllocator } from './service-users.ts'
 import type { TaskStatusStore } from './status-board.ts'
-import { type StopReason, toTaskEnd, toTimedOutEnd } from './task-end.ts'
+import { type StopReason, toTaskEnd, toTimedOutTaskEnd } from './task-end.ts'
 import type { TaskHistory } from './task-history.ts'
 import { createTaskStatusReporter, type PostTaskStatus } from './task-reports.ts'
 import { timeLimitOf, timesOutBeforeExit } from './time-limit.ts'
@@ -38,7 +38,7 @@ export interface TaskRunOptions extends Omit<LaunchOptions, 'reporter'> {
 }
 
 /** The worker components that this module shares with the executor. */
-interface WorkerParts {
+interface TaskRunnerDependencies {
   readonly hold: Hold<TaskInSecretStore>
   readonly board: TaskStatusStore
   readonly check: StaleAssignmentGuard
@@ -101,9 +101,9 @@ const KILL_WAIT_TIMEOUT_MS = 10_000
 export const nodeStoppingError = (): Error => new Error('this node is stopping its tasks')
 
 /** Returns the function that admits a task, records the start in the task history, and launches the task. */
-function createLauncher(
+function createTaskLauncher(
   options: TaskRunOptions,
-  { hold, check, outputs, reporter, identities }: WorkerParts,
+  { hold, check, outputs, reporter, identities }: TaskRunnerDependencies,
   {
     files,
     fileWatch,
@@ -145,7 +145,7 @@ function createLauncher(
           await check.confirmed(setNumber, signal)
           signal.throwIfAborted()
           await history.begin(id).catch((error: unknown) => {
-            throw describeSystemError(error, options.dataDirectory)
+            throw translateFileSystemError(error, options.dataDirectory)
           })
           try {
             // The assignment is confirmed again. This sends a second request only if writing to the disk took a long
@@ -166,7 +166,7 @@ function createLauncher(
   }
 }
 
-export function createTaskRunner(options: TaskRunOptions, parts: WorkerParts): TaskRunner {
+export function createTaskRunner(options: TaskRunOptions, parts: TaskRunnerDependencies): TaskRunner {
   const { hold, board, reporter } = parts
   const { mount, history, announce, clock } = options
   const files = createFileRemover(mount, announce, clock)
@@ -176,7 +176,7 @@ export function createTaskRunner(options: TaskRunOptions, parts: WorkerParts): T
   const ready = files.removeAll()
   let isStopping = false
   const { post, store, report, reject } = createTaskStatusReporter({ ...options, board, isStopping: () => isStopping })
-  const launch = createLauncher(options, parts, { files, fileWatch, post })
+  const launch = createTaskLauncher(options, parts, { files, fileWatch, post })
 
   const wipeTask = async (taskId: string): Promise<void> => {
     fileWatch.remove(taskId)
@@ -222,7 +222,7 @@ export function createTaskRunner(options: TaskRunOptions, parts: WorkerParts): T
     const exit = await exited
     run.launched = null
     const masked = { ...exit, message: printer.mask(exit.message) }
-    const end = isLate ? toTimedOutEnd(masked, limitMs) : toTaskEnd(masked, run.stopReason)
+    const end = isLate ? toTimedOutTaskEnd(masked, limitMs) : toTaskEnd(masked, run.stopReason)
     await Promise.all([store(run.id, end), wipeTask(run.id).then(printer.end)])
     report(run.id, end)
     announce({ event: 'task-ended', taskId: run.id, exitCode: exit.code, signal: exit.signal })

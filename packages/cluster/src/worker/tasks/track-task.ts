@@ -25,7 +25,7 @@ export interface TrackedTask extends Pick<SecretUseTracker, 'read' | 'watch'> {
   readonly end: () => void
 }
 
-interface TrackOptions {
+interface TrackTaskOptions {
   readonly taskId: string
   readonly secrets: TaskSecrets
   /** The signal that notifies programs of new values; null for none. */
@@ -42,7 +42,7 @@ interface TrackOptions {
  * Starts to track a task. Call this function when the task has started. The task's initial secret values are reported
  * as in use.
  */
-export function trackTask(options: TrackOptions): TrackedTask {
+export function trackTask(options: TrackTaskOptions): TrackedTask {
   const { taskId, secrets, signal, graceMs, reporter, clock } = options
   const over = new AbortController()
   /**

@@ -6,7 +6,7 @@ import type { SignedPolicy } from '../../trust/node-trust.ts'
 import { hashFiles } from './file-digests.ts'
 import { formatReasons, toUntrustedTaskError } from './refusal.ts'
 import { describeTaskForSignatureCheck } from './signed-texts.ts'
-import { readTaskWork, type TaskWork } from './task-fields.ts'
+import { readTaskFieldsToVerify, type TaskFieldsToVerify } from './task-fields.ts'
 
 /** A task that the operators have signed. */
 export interface AdmittedTask {
@@ -61,7 +61,7 @@ const VERDICT_VALID_MS = 1_000
 /**
  * The timeout for resolving a tag at the registry. After the timeout, the node runs the image with the signed digest.
  */
-const RESOLVE_TIMEOUT_MS = 5_000
+const TAG_RESOLUTION_TIMEOUT_MS = 5_000
 
 /** The registry client is imported on demand, because its code is large and most nodes run no images. */
 const importImagesModule = async () => await import('@leastwise/trust/node/images')
@@ -106,7 +106,7 @@ export function createSignedTaskAdmission(policy: SignedPolicy, loginFor?: Regis
    * Fetches the signed metadata again, and the image signatures that are stored outside the metadata. If a server is
    * unreachable, the known data is kept.
    */
-  const update = async ({ image }: TaskWork, facts: AdmissionInputs): Promise<void> => {
+  const update = async ({ image }: TaskFieldsToVerify, facts: AdmissionInputs): Promise<void> => {
     await refresh()
     const known = facts.signatures
     if (image === undefined || known === undefined) return
@@ -117,7 +117,7 @@ export function createSignedTaskAdmission(policy: SignedPolicy, loginFor?: Regis
 
   /** Returns the admission decision for a task. Inputs that the decision needs are fetched and added to `facts`. */
   const judge = async (
-    work: TaskWork,
+    work: TaskFieldsToVerify,
     facts: AdmissionInputs,
     state: Pick<SignedTask, 'isRunning'> = {},
   ): Promise<Verdict> => {
@@ -144,7 +144,7 @@ export function createSignedTaskAdmission(policy: SignedPolicy, loginFor?: Regis
   }
 
   /** Throws unless the task is signed. Returns the digest of the task's image, or null for a task without an image. */
-  const requireSignature = async (work: TaskWork, facts: AdmissionInputs): Promise<string | null> => {
+  const requireSignature = async (work: TaskFieldsToVerify, facts: AdmissionInputs): Promise<string | null> => {
     const verdict = await judge(work, facts)
     if (verdict.allowed) return verdict.sha256
     throw toUntrustedTaskError(work, verdict.reasons, policy.failure())
@@ -154,12 +154,12 @@ export function createSignedTaskAdmission(policy: SignedPolicy, loginFor?: Regis
    * Pins an admitted image to a digest. The tag is resolved only after admission, so an unsigned image name causes no
    * request to the registry.
    */
-  const pinImage = async (work: TaskWork, signed: string, facts: AdmissionInputs) => {
+  const pinImage = async (work: TaskFieldsToVerify, signed: string, facts: AdmissionInputs) => {
     const { image = '' } = work
     const { name = '', tag = null, sha256: given } = parseImage(image) ?? {}
     const resolve = async (): Promise<string> => {
       const { resolveImage } = await importImagesModule()
-      return (await resolveImage(image, { ...accessTo(image, facts), timeoutMs: RESOLVE_TIMEOUT_MS })).sha256
+      return (await resolveImage(image, { ...accessTo(image, facts), timeoutMs: TAG_RESOLUTION_TIMEOUT_MS })).sha256
     }
     // If the registry does not answer, the node uses the signed digest, which is safe to run. The container engine may
     // already have that image.
@@ -174,13 +174,17 @@ export function createSignedTaskAdmission(policy: SignedPolicy, loginFor?: Regis
    * Whether a new task would run an image with another digest. `facts.signatures` is left out, because those signatures
    * belong to the running digest.
    */
-  const isReplaced = async (asked: TaskWork, running: string | null, { signatures: _, ...facts }: AdmissionInputs) => {
+  const isReplaced = async (
+    asked: TaskFieldsToVerify,
+    running: string | null,
+    { signatures: _, ...facts }: AdmissionInputs,
+  ) => {
     const verdict = running === null ? null : await judge(asked, facts).catch(() => null)
     return verdict?.allowed === true && running?.endsWith(`@sha256:${verdict.sha256}`) === false
   }
 
   return async (task, signal) => {
-    const asked = readTaskWork(task)
+    const asked = readTaskFieldsToVerify(task)
     await refresh()
     const facts: AdmissionInputs = { files: {}, ...(signal === undefined ? {} : { signal }) }
     const digest = await requireSignature(asked, facts)

@@ -5,7 +5,7 @@ import { detectTemplateFormat } from '../../contract/tasks/task-templates.ts'
 import { ClusterError } from '../../errors.ts'
 import { formatSigningFlags, quoteForShell } from '../../trust/signing-flags.ts'
 import { formatVariableValue } from './signed-texts.ts'
-import type { TaskWork } from './task-fields.ts'
+import type { TaskFieldsToVerify } from './task-fields.ts'
 
 /** One reason why a task is refused. */
 export interface RefusalReason extends Omit<Denial, 'code'> {
@@ -49,13 +49,13 @@ const CODES_FIXABLE_BY_SIGNING: ReadonlySet<RefusalReason['code']> = new Set([
 ])
 
 const MAX_SUBJECTS = 4
-const KEY_END_CHARS = 12
+const SHOWN_KEY_SUFFIX_CHARS = 12
 /**
  * The number of characters of a refusal message that a manager keeps, not counting the error code before the message.
  */
 const MAX_REFUSAL_MESSAGE_CHARS = MAX_MESSAGE_CHARS - 'TASK_UNTRUSTED: '.length
 
-function describeUnsignedWork({ handler, image }: TaskWork): string {
+function describeUnsignedTask({ handler, image }: TaskFieldsToVerify): string {
   if (handler !== undefined) return 'this function'
   return image === undefined ? 'this command with these arguments' : 'this image with this command'
 }
@@ -64,16 +64,18 @@ function describeUnsignedWork({ handler, image }: TaskWork): string {
  * Drops the general reasons `NOT_SIGNED` and `NO_RULE` if there is a more specific reason. The general reasons come
  * from signed names that do not match the task at all.
  */
-function selectSpecific(reasons: readonly RefusalReason[]): readonly RefusalReason[] {
+function selectSpecificReasons(reasons: readonly RefusalReason[]): readonly RefusalReason[] {
   const specific = reasons.filter(({ code }) => code !== 'NOT_SIGNED' && code !== 'NO_RULE')
   return specific.length > 0 ? specific : reasons
 }
 
-const isKey = (signer: string): boolean => signer.includes('-----BEGIN ')
+const isPemKey = (signer: string): boolean => signer.includes('-----BEGIN ')
 
 /** Formats a signer. A key is identified by the last characters of its PEM text. */
 const formatSigner = (signer: string): string =>
-  isKey(signer) ? `the key that ends in ${signer.replaceAll(/-----[^-]*-----|\s/g, '').slice(-KEY_END_CHARS)}` : signer
+  isPemKey(signer)
+    ? `the key that ends in ${signer.replaceAll(/-----[^-]*-----|\s/g, '').slice(-SHOWN_KEY_SUFFIX_CHARS)}`
+    : signer
 
 const listMissingSigners = (reasons: readonly RefusalReason[]): readonly string[] => [
   ...new Set(reasons.flatMap(({ missing = [] }) => missing)),
@@ -83,13 +85,13 @@ const listMissingSigners = (reasons: readonly RefusalReason[]): readonly string[
  * Formats the reasons for a refusal. Each code appears once, with the first few items that it concerns. The missing
  * signers follow.
  */
-export function formatReasons(all: readonly RefusalReason[], work: TaskWork): string {
-  const reasons = selectSpecific(all)
+export function formatReasons(all: readonly RefusalReason[], work: TaskFieldsToVerify): string {
+  const reasons = selectSpecificReasons(all)
   const format = (code: RefusalReason['code']): string => {
     const subjects = [...new Set(reasons.flatMap((one) => (one.code === code ? (one.subject ?? []) : [])))]
     const shown = subjects.length > MAX_SUBJECTS ? [...subjects.slice(0, MAX_SUBJECTS), 'and more'] : subjects
     const text =
-      code === 'NOT_SIGNED' ? `the operators have not signed ${describeUnsignedWork(work)}` : REASON_TEXTS[code]
+      code === 'NOT_SIGNED' ? `the operators have not signed ${describeUnsignedTask(work)}` : REASON_TEXTS[code]
     return `${code}: ${text ?? 'the signed metadata is not valid now'}${shown.map((one) => ` (${one})`).join('')}`
   }
   const texts = [...new Set(reasons.map(({ code }) => code))].map(format)
@@ -100,7 +102,7 @@ export function formatReasons(all: readonly RefusalReason[], work: TaskWork): st
 /**
  * Returns the format in which a template was parsed. Returns undefined if the file name already implies that format.
  */
-function inferFormat(file: string, template: Template, command: readonly string[]): string | undefined {
+function inferTemplateFormat(file: string, template: Template, command: readonly string[]): string | undefined {
   const byName = detectTemplateFormat(file, command)
   const places = template.filter((part) => typeof part !== 'string')
   const formats = places.flatMap(({ as, env, orShell, percent }) => {
@@ -116,12 +118,12 @@ function inferFormat(file: string, template: Template, command: readonly string[
 }
 
 /** Returns the command line that signs exactly this task. The operator replaces the placeholders `DIR` and `NAME`. */
-function formatSigningCommand(work: TaskWork, missing: readonly string[]): string {
+function formatSigningCommand(work: TaskFieldsToVerify, missing: readonly string[]): string {
   // `service`, `stopGraceMs` and `timeoutMs` need no signature. The exception is the `service` of a task with an
   // identity, because the service decides under which name the task logs in.
   const { service, stopGraceMs: _grace, timeoutMs: _limit, templates = [], variables = [], ...rest } = work
   const sources = [...templates].map(([file, template]) => {
-    const format = inferFormat(file, template, work.command ?? [])
+    const format = inferTemplateFormat(file, template, work.command ?? [])
     return [file, format === undefined ? '' : { text: '', format }] as const
   })
   const env = [...variables].map(
@@ -134,7 +136,7 @@ function formatSigningCommand(work: TaskWork, missing: readonly string[]): strin
     templates: Object.fromEntries(sources),
     env: Object.fromEntries(env),
   })
-  const role = missing.includes('targets') ? undefined : missing.find((signer) => !isKey(signer))
+  const role = missing.includes('targets') ? undefined : missing.find((signer) => !isPemKey(signer))
   return `leastwise trust sign DIR NAME ${role === undefined ? '' : `${quoteForShell(`--role=${role}`)} `}${flags}`
 }
 
@@ -142,14 +144,14 @@ function formatSigningCommand(work: TaskWork, missing: readonly string[]): strin
  * Whether all template names are plain file names. With a path as the name, the suggested signing command could read
  * and publish any file of the operator.
  */
-const hasPlainFileNames = ({ templates = new Map() }: TaskWork): boolean =>
+const hasPlainFileNames = ({ templates = new Map() }: TaskFieldsToVerify): boolean =>
   [...templates.keys()].every((file: string) => !/[/,]/.test(file))
 
 /**
  * Explains why `trust sign` cannot fix the refusal. Returns an empty string if the refusal reasons already explain
  * that.
  */
-function explainUnsignable(reasons: readonly RefusalReason[], { command = [] }: TaskWork): string {
+function explainWhySigningCannotHelp(reasons: readonly RefusalReason[], { command = [] }: TaskFieldsToVerify): string {
   if (reasons.some(({ code }) => code === 'NOT_PERMITTED')) return `; the policy's rule has to permit it, in "may"`
   if (command.length > 0 && reasons.some(({ missing }) => missing !== undefined))
     return "; the policy's rule needs a key, and a key cannot sign a command"
@@ -163,11 +165,16 @@ function explainUnsignable(reasons: readonly RefusalReason[], { command = [] }: 
  *
  * @param failure - The reason why the metadata may be outdated, or an empty string.
  */
-export function toUntrustedTaskError(work: TaskWork, reasons: readonly RefusalReason[], failure: string): ClusterError {
+export function toUntrustedTaskError(
+  work: TaskFieldsToVerify,
+  reasons: readonly RefusalReason[],
+  failure: string,
+): ClusterError {
   const why = `${formatReasons(reasons, work)}${failure}`
-  const specific = selectSpecific(reasons)
+  const specific = selectSpecificReasons(reasons)
   const unsignable = specific.filter((reason) => reason.unsignable === true)
-  if (unsignable.length > 0) return new ClusterError('TASK_UNTRUSTED', `${why}${explainUnsignable(unsignable, work)}`)
+  if (unsignable.length > 0)
+    return new ClusterError('TASK_UNTRUSTED', `${why}${explainWhySigningCannotHelp(unsignable, work)}`)
   if (!specific.some(({ code }) => CODES_FIXABLE_BY_SIGNING.has(code)) || !hasPlainFileNames(work))
     return new ClusterError('TASK_UNTRUSTED', why)
   const line = formatSigningCommand(work, listMissingSigners(specific))

@@ -2,7 +2,7 @@ import { isDeepStrictEqual } from 'node:util'
 import type { Template } from '@leastwise/secrets'
 import { type ExactFields, type Repository, type Task as SignedTask, signedFieldsFor } from '@leastwise/trust'
 import { parseTemplateSource, parseVariableValue } from '../../contract/tasks/task-templates.ts'
-import type { TaskWork } from './task-fields.ts'
+import type { TaskFieldsToVerify } from './task-fields.ts'
 
 /** The signed templates and variables that can be parsed, by name. */
 interface ParsedSignedTemplates {
@@ -26,7 +26,7 @@ export const formatVariableValue = (value: Template, formatText = (text: string)
     )
     .join('')
 
-async function parseEach<Source>(
+async function parseTemplatesByName<Source>(
   sources: Readonly<Record<string, Source>> | undefined,
   parse: (name: string, source: Source) => Promise<Template>,
 ): Promise<ReadonlyMap<string, Template>> {
@@ -43,8 +43,11 @@ const parseSignedTemplates = async (
   { templates, env }: ExactFields,
   command: readonly string[],
 ): Promise<ParsedSignedTemplates> => ({
-  templates: await parseEach(templates, async (file, source) => await parseTemplateSource(file, source, command)),
-  variables: await parseEach(env, parseVariableValue),
+  templates: await parseTemplatesByName(
+    templates,
+    async (file, source) => await parseTemplateSource(file, source, command),
+  ),
+  variables: await parseTemplatesByName(env, parseVariableValue),
 })
 
 /**
@@ -52,7 +55,7 @@ const parseSignedTemplates = async (
  * text gives the form that the task has.
  */
 function describeTaskWithSignedTexts(
-  work: TaskWork,
+  work: TaskFieldsToVerify,
   signed: ExactFields,
   texts: ParsedSignedTemplates | null,
 ): SignedTask {
@@ -85,7 +88,7 @@ function describeTaskWithSignedTexts(
  */
 export async function describeTaskForSignatureCheck(
   repository: Repository | null,
-  work: TaskWork,
+  work: TaskFieldsToVerify,
 ): Promise<readonly SignedTask[]> {
   const plain = describeTaskWithSignedTexts(work, {}, null)
   const hasTexts = (work.templates?.size ?? 0) + (work.variables?.size ?? 0) > 0

@@ -12,7 +12,7 @@ import { timeLimitOf } from '../tasks/time-limit.ts'
  * The fields of a task that are compared with the task's signature. Templates and variables are in the parsed form that
  * the manager sent.
  */
-export interface TaskWork extends Omit<ExactFields, 'env' | 'templates'> {
+export interface TaskFieldsToVerify extends Omit<ExactFields, 'env' | 'templates'> {
   readonly image?: string
   readonly handler?: string
   readonly command?: readonly string[]
@@ -22,9 +22,9 @@ export interface TaskWork extends Omit<ExactFields, 'env' | 'templates'> {
 
 /**
  * Decides how one field of a task is checked against the signature. A rule returns the values that must be signed. The
- * rules `requireEmptyField`, `ignoreField` and `coveredByOtherRule` return no values.
+ * rules `requireEmptyField`, `ignoreField` and `fieldCoveredByOtherRule` return no values.
  */
-type FieldRule<Value> = (value: Value, task: Task, name: string) => TaskWork
+type FieldRule<Value> = (value: Value, task: Task, name: string) => TaskFieldsToVerify
 
 /** One rule for each field. A new field of a task causes a compile error until this file has a rule for that field. */
 type FieldRules<Fields> = { readonly [Name in keyof Required<Fields>]: FieldRule<Required<Fields>[Name]> }
@@ -41,31 +41,34 @@ const requireEmptyField: FieldRule<string | readonly unknown[]> = (value, _, nam
 }
 
 /** The rule for a field that changes neither the code that runs nor the rights of the task. */
-const ignoreField = (): TaskWork => ({})
+const ignoreField = (): TaskFieldsToVerify => ({})
 
 /** The rule of another field includes this field. */
-const coveredByOtherRule = ignoreField
+const fieldCoveredByOtherRule = ignoreField
 
-function toMap<Value>(entries: readonly (readonly [string, Value])[], what: string): ReadonlyMap<string, Value> {
+function toMapWithUniqueKeys<Value>(
+  entries: readonly (readonly [string, Value])[],
+  what: string,
+): ReadonlyMap<string, Value> {
   const map = new Map(entries)
   if (map.size < entries.length) throw unsignableError(`two ${what} with one name`)
   return map
 }
 
-function readOwner(field: 'gid' | 'uid', text: string): { readonly gid?: number; readonly uid?: number } {
+function readUidOrGid(field: 'gid' | 'uid', text: string): { readonly gid?: number; readonly uid?: number } {
   if (!/^\d{0,10}$/.test(text)) throw unsignableError('an owner that is not a number')
   return text === '' ? {} : { [field]: Number(text) }
 }
 
-function readSecretFile(file: SecretFile) {
+function readSecretFileFields(file: SecretFile) {
   // `secretId` is not signed: the id only selects the secret's value, which a manager can change anyway. All other
   // fields are signed.
   const { target, secretName, mode, uid, gid } = {
     target: file.target,
     secretName: file.secretName,
     mode: file.mode,
-    uid: readOwner('uid', file.uid),
-    gid: readOwner('gid', file.gid),
+    uid: readUidOrGid('uid', file.uid),
+    gid: readUidOrGid('gid', file.gid),
   } satisfies Record<Exclude<keyof SecretFile, 'secretId'>, unknown>
   return [target, { name: secretName, mode, ...uid, ...gid }] as const
 }
@@ -87,7 +90,7 @@ const LABEL_RULES: Readonly<Record<TaskLabelName, FieldRule<string>>> = {
     return {}
   },
   [labels.TEMPLATES_LABEL]: (json) => ({ templates: readTemplates(json) }),
-  [labels.ENV_LABEL]: coveredByOtherRule,
+  [labels.ENV_LABEL]: fieldCoveredByOtherRule,
   // The id of the signing keys is not signed, because that id only decides when the identity files are renewed.
   [labels.IDENTITY_LABEL]: (label) => ({ identity: parseAssignedIdentity(label).identity }),
   [labels.SIGNAL_LABEL]: (signal) => ({ secretSignal: parseSignal(signal) }),
@@ -99,8 +102,8 @@ const LABEL_RULES: Readonly<Record<TaskLabelName, FieldRule<string>>> = {
 }
 
 /** Applies the rule of each field. The task is refused if one of its fields has no rule. */
-function applyFieldRules(fields: object, rules: object, task: Task, kind: string): TaskWork {
-  let work: TaskWork = {}
+function applyFieldRules(fields: object, rules: object, task: Task, kind: string): TaskFieldsToVerify {
+  let work: TaskFieldsToVerify = {}
   for (const [name, value] of Object.entries(fields)) {
     const field = `the ${kind} ${JSON.stringify(name.slice(0, 64))}`
     if (!Object.hasOwn(rules, name)) throw unsignableError(`a task with ${field}`)
@@ -114,12 +117,14 @@ const CONTAINER_RULES: FieldRules<ContainerSpec> = {
   image: (image, task) => (isContainerTask(task) ? { image } : {}),
   labels: (given, task) => applyFieldRules(given, LABEL_RULES, task, 'label'),
   command: (command, { container: { args } }) => ({ command: [...command, ...args] }),
-  args: coveredByOtherRule,
+  args: fieldCoveredByOtherRule,
   env: (env, { container }) => {
     const withSecrets = readTemplates(container.labels[labels.ENV_LABEL] ?? '{}')
-    return { variables: toMap([...env.map(readPlainVariable), ...withSecrets], 'variables') }
+    return { variables: toMapWithUniqueKeys([...env.map(readPlainVariable), ...withSecrets], 'variables') }
   },
-  secrets: (files) => ({ secrets: Object.fromEntries(toMap(files.map(readSecretFile), 'secret files')) }),
+  secrets: (files) => ({
+    secrets: Object.fromEntries(toMapWithUniqueKeys(files.map(readSecretFileFields), 'secret files')),
+  }),
   stopGraceMs: (stopGraceMs) => ({ stopGraceMs }),
   hostname: requireEmptyField,
   dir: requireEmptyField,
@@ -130,7 +135,7 @@ const CONTAINER_RULES: FieldRules<ContainerSpec> = {
 const TASK_RULES: FieldRules<Task> = {
   container: (container, task) => applyFieldRules(container, CONTAINER_RULES, task, 'field'),
   serviceName: (service) => (service === '' ? {} : { service }),
-  serviceId: coveredByOtherRule,
+  serviceId: fieldCoveredByOtherRule,
   // These fields are not signed. The manager decides where, when and how often a signed task runs.
   id: ignoreField,
   nodeId: ignoreField,
@@ -146,4 +151,5 @@ const TASK_RULES: FieldRules<Task> = {
  *
  * @throws ClusterError `TASK_UNTRUSTED` if the task has a part that cannot be signed.
  */
-export const readTaskWork = (task: Task): TaskWork => applyFieldRules(task, TASK_RULES, task, 'field')
+export const readTaskFieldsToVerify = (task: Task): TaskFieldsToVerify =>
+  applyFieldRules(task, TASK_RULES, task, 'field')

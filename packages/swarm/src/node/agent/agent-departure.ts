@@ -1,7 +1,7 @@
 import { randomFraction } from '../../agent/backoff.ts'
 import type { ManagerPool } from '../../agent/manager-pool.ts'
 import { SwarmError } from '../../errors.ts'
-import { isUnimplemented } from '../../wire/answer.ts'
+import { isUnimplementedError } from '../../wire/answer.ts'
 import { type AgentIdentity, isEvictionError } from './agent-identity.ts'
 import { runUnaryCall } from './manager-link.ts'
 import type { RunAgentOptions } from './run-agent-options.ts'
@@ -42,7 +42,7 @@ export function provideDepartureFunctions(
     try {
       await runUnaryCall<unknown>(signal, async (within) => await departure[method]({}, within))
     } catch (error) {
-      if (!isEvictionError(error)) throw isUnimplemented(error) ? leaveUnsupportedError(error) : error
+      if (!isEvictionError(error)) throw isUnimplementedError(error) ? leaveUnsupportedError(error) : error
     }
   }
   onDeparture?.({

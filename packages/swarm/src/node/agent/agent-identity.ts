@@ -9,8 +9,8 @@ import { raceJobs } from '../../agent/first-of.ts'
 import { RESPONSIVE_MANAGER_TIMEOUT_MS } from '../../agent/session-timeout.ts'
 import { buildTlsReport, isSameTlsReport } from '../../agent/tls-report.ts'
 import { SwarmError } from '../../errors.ts'
-import { errorCodeOf, eventCodeOf } from '../../wire/status.ts'
-import { fetchCrossSignedRoots, findOwnCrossSignedRoots, isUntrustedManager } from '../server/bridges.ts'
+import { errorCodeForEvent, errorCodeOf } from '../../wire/status.ts'
+import { fetchCrossSignedRoots, findCrossSignedRootsInChain, isUntrustedManagerError } from '../server/bridges.ts'
 import { obtainCredentials } from './certificate-request.ts'
 import { type ManagerLink, openManagerLink } from './manager-link.ts'
 import { createPendingKeyStore } from './next-key.ts'
@@ -52,14 +52,14 @@ export function createAgentIdentity(options: RunAgentOptions): AgentIdentity {
   // trust bundle whose root signed them.
   let learned: { readonly trustBundle: Uint8Array; readonly bridges: readonly string[] } | null = null
   const bridgesOf = (held: NodeCredentials): readonly string[] => [
-    ...findOwnCrossSignedRoots(held, clock.now()),
+    ...findCrossSignedRootsInChain(held, clock.now()),
     ...(learned !== null && equalBytes(learned.trustBundle, held.trustBundle) ? learned.bridges : []),
   ]
   const evictionOptions = evictions === null ? {} : { evictions }
   const linkTo = (at: string, held: NodeCredentials): ManagerLink =>
     openLink(at, { kind: 'identity', credentials: held, bridges: bridgesOf(held), ...evictionOptions })
   const learnBridges = async (error: unknown, at: string, signal: AbortSignal): Promise<void> => {
-    if (!isUntrustedManager(error)) return
+    if (!isUntrustedManagerError(error)) return
     const { trustBundle, clusterId } = credentials
     const bridges = await fetchCrossSignedRoots({ address: at, trustBundle, clusterId, clock, signal })
     if (bridges.length > 0) learned = { trustBundle, bridges }
@@ -110,7 +110,7 @@ interface RenewalDependencies {
 }
 
 /** The renewals of a node's certificate. */
-export interface AgentRenewal {
+export interface CertificateRenewer {
   readonly renewForever: (signal: AbortSignal) => Promise<void>
   readonly askForRenewal: () => void
   /** True if a manager may already have granted an earlier certificate request. */
@@ -146,10 +146,10 @@ async function waitForHandshake(
  * Renews the node's certificate when the renewal is due or a manager requests it. Also recovers the identity after the
  * certificate has expired.
  */
-export function createRenewal(
+export function createCertificateRenewer(
   options: RunAgentOptions,
   { identity, address, emit, onEvicted }: RenewalDependencies,
-): AgentRenewal {
+): CertificateRenewer {
   const { clock, random } = options
   const { current, expired, linkTo, learnBridges } = identity
   const rotation = createTrigger()
@@ -287,7 +287,7 @@ export function createRenewal(
           emit({ type: 'clock-skew', ...measured, skewed: isSkewed(measured) })
         }
         if (lastError === null) emit({ type: 'renewal-scheduled', at: nextRenewalAt })
-        else emit({ type: 'renewal-failed', code: eventCodeOf(lastError), retryAt: nextRenewalAt })
+        else emit({ type: 'renewal-failed', code: errorCodeForEvent(lastError), retryAt: nextRenewalAt })
       },
     })
     for await (const _renewed of schedule);

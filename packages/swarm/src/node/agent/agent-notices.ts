@@ -4,12 +4,13 @@ import { raceJobs } from '../../agent/first-of.ts'
 import type { ManagerPool } from '../../agent/manager-pool.ts'
 import type { ManagerList } from '../../session-update.ts'
 import type { SessionNotice } from '../../wire/session-message.ts'
-import { errorCodeOf, eventCodeOf } from '../../wire/status.ts'
+import { errorCodeForEvent, errorCodeOf } from '../../wire/status.ts'
 import { createRetryingSaver } from './retrying-saver.ts'
 import type { AgentSessionOptions } from './session/session-options.ts'
 
-/** Options of {@link createNoticeHandler}. */
-export interface NoticeHandlerOptions extends Pick<AgentSessionOptions, 'clock' | 'emit' | 'random' | 'trustBundle'> {
+/** Options of {@link createSessionNoticeHandler}. */
+export interface SessionNoticeHandlerOptions
+  extends Pick<AgentSessionOptions, 'clock' | 'emit' | 'random' | 'trustBundle'> {
   readonly pool: ManagerPool
   /** Validates a trust bundle and saves it. The bundle is used only after that. */
   readonly trust: (pem: Uint8Array) => Promise<NodeCredentials>
@@ -18,18 +19,18 @@ export interface NoticeHandlerOptions extends Pick<AgentSessionOptions, 'clock' 
 }
 
 /** Handles the messages that a manager sends in a session. */
-export interface NoticeHandler {
+export interface SessionNoticeHandler {
   readonly take: (notice: SessionNotice) => Promise<void>
   /** Retries failed saves until the signal aborts. */
   readonly retrySaves: (signal: AbortSignal) => Promise<void>
 }
 
-export function createNoticeHandler(options: NoticeHandlerOptions): NoticeHandler {
+export function createSessionNoticeHandler(options: SessionNoticeHandlerOptions): SessionNoticeHandler {
   const { pool, trustBundle, trust, saveManagers, askForRenewal, emit, clock, random } = options
   const failed =
     (what: 'managers' | 'trust-bundle') =>
     (error: unknown, retryInMs: number): void => {
-      emit({ type: 'save-failed', what, code: eventCodeOf(error), retryInMs })
+      emit({ type: 'save-failed', what, code: errorCodeForEvent(error), retryInMs })
     }
   const trustBundles = createRetryingSaver<Uint8Array>({
     save: async (pem) => {

@@ -10,17 +10,17 @@ import { createSessionTimeout, RESPONSIVE_MANAGER_TIMEOUT_MS } from '../../agent
 import { randomUpTo } from '../../agent/spread.ts'
 import { type PreparedSession, runConsecutiveSessions } from '../../agent/succession.ts'
 import { buildTlsReport } from '../../agent/tls-report.ts'
-import { errorCodeOf, eventCodeOf } from '../../wire/status.ts'
+import { errorCodeForEvent, errorCodeOf } from '../../wire/status.ts'
 import { provideDepartureFunctions } from './agent-departure.ts'
 import {
   type AgentIdentity,
-  type AgentRenewal,
+  type CertificateRenewer,
   createAgentIdentity,
-  createRenewal,
+  createCertificateRenewer,
   isEvictionError,
 } from './agent-identity.ts'
 import { openSessionLinks } from './agent-links.ts'
-import { createNoticeHandler, type NoticeHandler } from './agent-notices.ts'
+import { createSessionNoticeHandler, type SessionNoticeHandler } from './agent-notices.ts'
 import type { ManagerLink } from './manager-link.ts'
 import { RECOVERY_POLL_MS } from './recover.ts'
 import type { RunAgentOptions } from './run-agent-options.ts'
@@ -45,8 +45,8 @@ async function connectWhileOldSessionRuns(link: ManagerLink, formerEnd: Promise<
 interface SessionDependencies {
   readonly pool: ManagerPool
   readonly identity: AgentIdentity
-  readonly renewal: AgentRenewal
-  readonly notices: NoticeHandler
+  readonly renewal: CertificateRenewer
+  readonly notices: SessionNoticeHandler
   readonly emit: (event: AgentEvent) => void
 }
 
@@ -130,7 +130,7 @@ function createSessionLoop(options: RunAgentOptions, { pool, identity, renewal, 
         const retryInMs = expired()
           ? RECOVERY_POLL_MS * (1 - randomFraction(random) / 2)
           : Math.max(backoffMs * randomFraction(random), limitMs)
-        emit({ type: 'disconnected', code: eventCodeOf(error), address, retryInMs })
+        emit({ type: 'disconnected', code: errorCodeForEvent(error), address, retryInMs })
         // The manager no longer accepts the current certificate. That means that an earlier renewal request was
         // granted, so the node fetches the new certificate.
         if (errorCodeOf(error) === 'CALLER_ANONYMOUS' && renewal.wasAsked()) renewal.askForRenewal()
@@ -187,7 +187,7 @@ export async function* runAgent(options: RunAgentOptions): AsyncGenerator<AgentE
   const emit = queue.push
   const pool = createManagerPool(options.managers)
   const identity = createAgentIdentity(options)
-  const renewal = createRenewal(options, {
+  const renewal = createCertificateRenewer(options, {
     identity,
     address: (): string => sessions.address(),
     emit,
@@ -195,7 +195,7 @@ export async function* runAgent(options: RunAgentOptions): AsyncGenerator<AgentE
       scope.abort(error)
     },
   })
-  const notices = createNoticeHandler({
+  const notices = createSessionNoticeHandler({
     pool,
     trustBundle: () => identity.current().trustBundle,
     trust: identity.trust,

@@ -22,7 +22,7 @@ export interface ClientCall {
 }
 
 /** Node's error codes for a closed connection or stream. They do not indicate a protocol fault. */
-const CLOSED_CODES = new Set([
+const CONNECTION_CLOSED_ERROR_CODES = new Set([
   'ECONNRESET',
   'ERR_HTTP2_INVALID_STREAM',
   'ERR_STREAM_DESTROYED',
@@ -32,7 +32,7 @@ const CLOSED_CODES = new Set([
 function toCallError(reason: unknown): ConnectError {
   if (reason instanceof ConnectError) return reason
   const { code = '' } = reason as { readonly code?: string }
-  const failure = ConnectError.from(reason, CLOSED_CODES.has(code) ? Code.Aborted : Code.Internal)
+  const failure = ConnectError.from(reason, CONNECTION_CLOSED_ERROR_CODES.has(code) ? Code.Aborted : Code.Internal)
   failure.cause = reason
   return failure
 }

@@ -7,8 +7,8 @@ import { SwarmError } from '../../errors.ts'
 import type { Availability, NodeRole } from '../../node-description.ts'
 import type { Clock, RandomSource } from '../../ports.ts'
 import { isValidityPeriodError } from '../../wire/answer.ts'
-import { eventCodeOf } from '../../wire/status.ts'
-import { fetchCrossSignedRoots, isUntrustedManager } from '../server/bridges.ts'
+import { errorCodeForEvent } from '../../wire/status.ts'
+import { fetchCrossSignedRoots, isUntrustedManagerError } from '../server/bridges.ts'
 import { createPendingKey, obtainCredentials, type PendingKey, requireRuleJoin } from './certificate-request.ts'
 import { type LinkOptions, type ManagerLink, openManagerLink, runUnaryCall } from './manager-link.ts'
 import { fetchTrustBundle } from './trust-bundle.ts'
@@ -64,7 +64,11 @@ export interface JoinOptions extends LinkOptions {
 }
 
 /** Only these errors are retried. Any other error would occur again. */
-const RETRIED_CODES: ReadonlySet<string> = new Set(['MANAGER_UNREACHABLE', 'REGISTRATION_LIMIT', 'SESSION_UNKNOWN'])
+const RETRYABLE_JOIN_ERROR_CODES: ReadonlySet<string> = new Set([
+  'MANAGER_UNREACHABLE',
+  'REGISTRATION_LIMIT',
+  'SESSION_UNKNOWN',
+])
 
 const formatTime = (at: number): string => new Date(at).toISOString()
 
@@ -115,7 +119,7 @@ export async function joinCluster(options: JoinOptions): Promise<NodeCredentials
           `the certificate of the manager is not valid at ${formatTime(clock.now())}, the time of this machine; compare the clocks of both${describeRootValidity(bundle)}`,
           { cause: error },
         )
-      if (!isUntrustedManager(error)) throw error
+      if (!isUntrustedManagerError(error)) throw error
       // During a root rotation in a Docker cluster, TLS needs the cross-signed root.
       const bridges = await fetchCrossSignedRoots({ address, trustBundle: bundle.pem, clusterId: null, clock, signal })
       if (bridges.length === 0) throw error
@@ -151,8 +155,8 @@ export async function joinCluster(options: JoinOptions): Promise<NodeCredentials
       return await attempt(address)
     } catch (error) {
       signal.throwIfAborted()
-      const code = eventCodeOf(error)
-      if (tries >= Math.max(JOIN_ATTEMPTS, addresses.length) || !RETRIED_CODES.has(code)) throw error
+      const code = errorCodeForEvent(error)
+      if (tries >= Math.max(JOIN_ATTEMPTS, addresses.length) || !RETRYABLE_JOIN_ERROR_CODES.has(code)) throw error
       options.onFailed?.({ code, address, retryInMs: JOIN_PAUSE_MS })
     }
     await clock.sleep(JOIN_PAUSE_MS, { signal })

@@ -122,7 +122,7 @@ const toManagerTrust = (
   ...(authorize === undefined ? {} : { authorize }),
 })
 
-function sessionOptions(trust: LinkTrust): SecureClientSessionOptions {
+function buildHttp2SessionOptions(trust: LinkTrust): SecureClientSessionOptions {
   switch (trust.kind) {
     case 'unverified':
       return { ...patientConnect, minVersion: 'TLSv1.2', ALPNProtocols: ['h2'], rejectUnauthorized: false }
@@ -195,7 +195,7 @@ function createDialer(address: string): (options: ConnectionOptions) => TLSSocke
  */
 export function openManagerLink(address: string, trust: LinkTrust): ManagerLink {
   const dial = createDialer(address)
-  const options = sessionOptions(trust)
+  const options = buildHttp2SessionOptions(trust)
   const gate = createManagerValidityGate(trust)
   const createConnection = (): TLSSocket => {
     const socket = secureWithin(MAX_HANDSHAKE_MS, dial(options))

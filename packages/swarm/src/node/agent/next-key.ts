@@ -37,7 +37,7 @@ export interface PendingKeyStore {
  * The error codes after which a certificate request is not repeated. The request's result is unusable, and the same
  * request would give the same result.
  */
-const FINAL_ERROR_CODES: ReadonlySet<string> = new Set([
+const NON_RETRYABLE_ERROR_CODES: ReadonlySet<string> = new Set([
   'CERTIFICATE_FAILED',
   'CERTIFICATE_UNACCEPTABLE',
   'TRUST_BUNDLE_UNRELATED',
@@ -69,7 +69,7 @@ export function createPendingKeyStore({ kept, save, own }: PendingKeyStoreOption
       held = true
     },
     failed: (error) => {
-      if (!held && FINAL_ERROR_CODES.has(errorCodeOf(error) ?? '')) drop()
+      if (!held && NON_RETRYABLE_ERROR_CODES.has(errorCodeOf(error) ?? '')) drop()
     },
     drop,
   }

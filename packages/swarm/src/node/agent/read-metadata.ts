@@ -1,5 +1,5 @@
 import { SwarmError } from '../../errors.ts'
-import { isUnimplemented } from '../../wire/answer.ts'
+import { isUnimplementedError } from '../../wire/answer.ts'
 import { type ManagerLink, runStreamingCall } from './manager-link.ts'
 
 /** The timeout for reading one file, in milliseconds. */
@@ -37,7 +37,7 @@ export async function readMetadata(
       if (length > maxBytes) break
     }
   } catch (error) {
-    if (!isUnimplemented(error)) throw error
+    if (!isUnimplementedError(error)) throw error
     throw new SwarmError(
       'MANAGER_REFUSED',
       'the manager has no operator-signed metadata; start it with --trust-public, or name another source',

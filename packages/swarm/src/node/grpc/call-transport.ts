@@ -46,7 +46,7 @@ const isPlainSuccessTrailer = (trailer: IncomingHttpHeaders): boolean =>
  * Returns the message of a successful answer that has one uncompressed message and ordinary headers. Returns null for
  * any other answer.
  */
-function decodePlainAnswer<O extends DescMessage>(
+function decodePlainSuccessAnswer<O extends DescMessage>(
   output: O,
   { header, trailer }: ResponseHeadersAndTrailers,
   body: Buffer,
@@ -61,7 +61,7 @@ function decodePlainAnswer<O extends DescMessage>(
 }
 
 /** Creates a Connect transport that parses an answer which has already arrived. */
-const createReplayTransport = (
+const createReceivedAnswerTransport = (
   received: ResponseHeadersAndTrailers,
   body: AsyncIterable<Uint8Array>,
   readMaxBytes: number,
@@ -143,9 +143,9 @@ export function createCallTransport(session: ClientSession, readMaxBytes: number
         })
       })
       const body = Buffer.concat(parts)
-      const message = decodePlainAnswer(method.output, received, body)
+      const message = decodePlainSuccessAnswer(method.output, received, body)
       if (message === null)
-        return await createReplayTransport(received, createAsyncIterable([body]), readMaxBytes).unary(
+        return await createReceivedAnswerTransport(received, createAsyncIterable([body]), readMaxBytes).unary(
           ...([method, undefined, undefined, undefined, input] as const),
         )
       return {
@@ -213,7 +213,7 @@ export function createCallTransport(session: ClientSession, readMaxBytes: number
         try {
           while (received.header[':status'] === undefined && !state.isOver) await waitForChange()
           if (state.failure === null && !isPlainSuccessHeader(received.header)) {
-            const fallback = createReplayTransport(received, parts(), readMaxBytes)
+            const fallback = createReceivedAnswerTransport(received, parts(), readMaxBytes)
             yield* (await fallback.stream(method, undefined, undefined, undefined, createAsyncIterable([]))).message
             return
           }

@@ -14,11 +14,11 @@ import {
   parseTimeout,
   setTrailerStatus,
 } from '@connectrpc/connect/protocol-grpc'
-import { accessCheckOf, callerKey, serverStopsIteratorKey } from '../../access.ts'
+import { accessCheckOf, callerKey, serverStopsIteratorContextKey } from '../../access.ts'
 import { toConnectError } from '../../wire/status.ts'
 import type { CallStream } from '../http2/call-stream.ts'
 import type { RequestMessage } from './request-body.ts'
-import { PIECE_BYTES, type UnreadAnswerCutoff, writeChunk } from './write-answer.ts'
+import { type UnreadAnswerTerminator, WRITE_CHUNK_BYTES, writeChunk } from './write-answer.ts'
 
 /** One gRPC request that the fast path may handle. */
 export interface FastPathCall {
@@ -26,7 +26,7 @@ export interface FastPathCall {
   readonly headers: IncomingHttpHeaders
   readonly url: string
   readonly values: ContextValues
-  readonly cut: UnreadAnswerCutoff
+  readonly cut: UnreadAnswerTerminator
 }
 
 /**
@@ -226,7 +226,7 @@ export function createFastPathMethod(
     const { stream, cut } = call
     if (stream.isOver) return
     stream.respond(toResponseHeaders(metadata))
-    if (piece === undefined || piece.length <= PIECE_BYTES) stream.end(() => toResponseTrailers(metadata), piece)
+    if (piece === undefined || piece.length <= WRITE_CHUNK_BYTES) stream.end(() => toResponseTrailers(metadata), piece)
     else if (await writeChunk(stream, piece, cut)) stream.end(() => toResponseTrailers(metadata))
   }
 
@@ -238,7 +238,7 @@ export function createFastPathMethod(
     stream: CallStream,
     messages: AsyncIterator<MessageInitShape<DescMessage>>,
     metadata: ResponseMetadata,
-    cut: UnreadAnswerCutoff,
+    cut: UnreadAnswerTerminator,
   ): Promise<void> => {
     let hasBegun = false
     try {
@@ -266,7 +266,7 @@ export function createFastPathMethod(
       // Access is checked again. A caller that delays its request message may have lost its rights after it sent the
       // headers.
       checkCaller(call)
-      call.values.set(serverStopsIteratorKey, true)
+      call.values.set(serverStopsIteratorContextKey, true)
       messages = spec.impl(request, new FastPathContext(method, call, metadata))[Symbol.asyncIterator]()
     } catch (thrown) {
       setErrorTrailer(metadata, thrown)

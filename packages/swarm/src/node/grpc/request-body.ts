@@ -126,7 +126,7 @@ export async function readRequestMessage(call: CallStream, reservation: MemoryRe
 }
 
 /** Yields the result of {@link readRequestMessage}. Reading starts at the first iteration. */
-export async function* requestBody(read: () => Promise<RequestMessage>): AsyncGenerator<Uint8Array, void, void> {
+export async function* streamRequestBody(read: () => Promise<RequestMessage>): AsyncGenerator<Uint8Array, void, void> {
   const { bytes, refusal } = await read()
   if (bytes.length > 0) yield bytes
   if (refusal !== null) throw refusal
@@ -136,7 +136,7 @@ export async function* requestBody(read: () => Promise<RequestMessage>): AsyncGe
  * Yields the messages of a streamed request, each in one buffer. While a message is processed, at most one HTTP/2
  * window is read ahead. The timeout applies to each message. The time between two messages is not limited.
  */
-export async function* requestMessages(
+export async function* streamRequestMessages(
   call: CallStream,
   reservation: MemoryReservation,
 ): AsyncGenerator<Uint8Array, void, void> {

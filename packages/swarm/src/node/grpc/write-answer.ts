@@ -11,7 +11,7 @@ export interface GrpcAnswer {
 }
 
 /** Ends an answer that its caller does not read. */
-export class UnreadAnswerCutoff {
+export class UnreadAnswerTerminator {
   readonly #call: CallStream
   #isDone = false
 
@@ -42,13 +42,13 @@ export class UnreadAnswerCutoff {
  * A large answer is written in pieces of this size. The unwritten rest stays outside the HTTP/2 session, because a
  * session that buffers more than its memory limit refuses all new calls, including heartbeats.
  */
-export const PIECE_BYTES = 65_536
+export const WRITE_CHUNK_BYTES = 65_536
 
 /** Writes a chunk of the body in pieces. Returns false if the call has ended. */
-export async function writeChunk(call: CallStream, chunk: Uint8Array, cut: UnreadAnswerCutoff): Promise<boolean> {
-  for (let at = 0; at < chunk.length; at += PIECE_BYTES) {
+export async function writeChunk(call: CallStream, chunk: Uint8Array, cut: UnreadAnswerTerminator): Promise<boolean> {
+  for (let at = 0; at < chunk.length; at += WRITE_CHUNK_BYTES) {
     if (call.isOver) return false
-    call.write(chunk.subarray(at, at + PIECE_BYTES))
+    call.write(chunk.subarray(at, at + WRITE_CHUNK_BYTES))
     if (call.isFull) await cut.drained()
   }
   return !call.isOver
@@ -57,7 +57,7 @@ export async function writeChunk(call: CallStream, chunk: Uint8Array, cut: Unrea
 export async function writeAnswer(
   call: CallStream,
   { header, body, trailer }: GrpcAnswer,
-  cut: UnreadAnswerCutoff,
+  cut: UnreadAnswerTerminator,
 ): Promise<void> {
   let hasBegun = false
   for await (const chunk of body ?? []) {

@@ -13,9 +13,9 @@ import {
   SETTING_ID,
 } from './frames.ts'
 import { type HeaderBlock, HeaderBlockAssembler } from './header-frames.ts'
-import { createHeaderReader, type HeaderReader, MalformedHeaders } from './hpack.ts'
+import { createHeaderReader, type HeaderReader, MalformedHeadersError } from './hpack.ts'
 import { FrameSender } from './sender.ts'
-import { INITIAL_WINDOW_BYTES, ServerCallStream, type StreamConnection } from './stream.ts'
+import { type ConnectionForStream, INITIAL_WINDOW_BYTES, ServerCallStream } from './stream.ts'
 
 /** The limits and callbacks of one connection. */
 export interface Http2ServerConnectionOptions {
@@ -40,10 +40,10 @@ export interface Http2ServerConnectionOptions {
 // Limit (Connections to a manager): replies to pings, settings and refused calls that wait to be sent | $ | the connection is closed
 const MAX_UNSENT_REPLIES = 1024
 const UNREAD_REPLIES_ERROR = new Error('the peer asks for more replies than it reads')
-/** The burst limit for calls that end before their answer. `ABORTED_CALLS_PER_MS` is the sustained rate. */
+/** The burst limit for calls that end before their answer. `ALLOWED_ABORTED_CALLS_PER_MS` is the sustained rate. */
 // Limit (Connections to a manager): calls on a connection that are reset or malformed | $, and 33 more each second | the connection is closed
 const MAX_ABORTED_CALLS = 1000
-const ABORTED_CALLS_PER_MS = 0.033
+const ALLOWED_ABORTED_CALLS_PER_MS = 0.033
 /** How long the peer has to close a connection that has ended, in milliseconds. */
 const CLOSE_GRACE_MS = 1000
 
@@ -51,7 +51,7 @@ const CLOSE_GRACE_MS = 1000
  * The server side of HTTP/2: the part of RFC 9113 that gRPC needs. `node:http2` uses several times the memory and
  * processor time for a mostly idle connection, and a manager has thousands of such connections.
  */
-export class Http2ServerConnection implements StreamConnection {
+export class Http2ServerConnection implements ConnectionForStream {
   readonly #socket: Duplex
   readonly #options: Http2ServerConnectionOptions
   readonly #lists: HeaderBlockAssembler
@@ -283,7 +283,7 @@ export class Http2ServerConnection implements StreamConnection {
     try {
       headers = this.#headers.read(block, open !== undefined)
     } catch (error) {
-      if (!(error instanceof MalformedHeaders)) return ERROR_CODE.compression
+      if (!(error instanceof MalformedHeadersError)) return ERROR_CODE.compression
     }
     if (open !== undefined) {
       if (open.hasEnded) return this.#resetBroken(open, ERROR_CODE.streamClosed)
@@ -362,7 +362,7 @@ export class Http2ServerConnection implements StreamConnection {
     const now = this.#options.now()
     // The clock may have been set back.
     const passedMs = Math.max(0, now - this.#brokenAt)
-    this.#broken = Math.max(0, this.#broken - passedMs * ABORTED_CALLS_PER_MS) + 1
+    this.#broken = Math.max(0, this.#broken - passedMs * ALLOWED_ABORTED_CALLS_PER_MS) + 1
     this.#brokenAt = now
     return this.#broken > MAX_ABORTED_CALLS ? ERROR_CODE.calm : null
   }

@@ -1,10 +1,10 @@
 import {
   createField,
-  type FieldName,
   getCachedField,
   type HeaderField,
   STATIC_FIELDS,
-  validateName,
+  type ValidatedHeaderName,
+  validateHeaderName,
 } from './hpack-field.ts'
 import { readHuffman } from './huffman.ts'
 
@@ -111,9 +111,9 @@ export class HpackDecoder {
     return createField(this.#name(block, 0x0f), block.text(), next >= 0x10)
   }
 
-  #name(block: HeaderBlockReader, mask: number): FieldName {
+  #name(block: HeaderBlockReader, mask: number): ValidatedHeaderName {
     const index = block.number(mask)
-    return index === 0 ? validateName(block.text()) : this.#lookUp(index)
+    return index === 0 ? validateHeaderName(block.text()) : this.#lookUp(index)
   }
 
   #lookUp(index: number): HeaderField {

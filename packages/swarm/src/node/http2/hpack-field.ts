@@ -8,14 +8,14 @@ export const HEADER_KIND = { wrong: -1, plain: 0, method: 1, scheme: 2, path: 4,
  * A validated header name. Each name is validated only once, because a peer can repeat a long name from the HPACK table
  * with a single byte.
  */
-export interface FieldName {
+export interface ValidatedHeaderName {
   readonly name: string
   /** The {@link HEADER_KIND} of a field with this name and a valid value. */
   readonly namePart: number
 }
 
 /** One header field. Equal fields may share one object. */
-export interface HeaderField extends FieldName {
+export interface HeaderField extends ValidatedHeaderName {
   readonly value: string
   /** One of {@link HEADER_KIND}. */
   readonly part: number
@@ -33,18 +33,18 @@ const PSEUDO_HEADERS = new Map<string, number>([
 ])
 const CONNECTION_HEADERS = new Set(['connection', 'keep-alive', 'proxy-connection', 'transfer-encoding', 'upgrade'])
 
-export function validateName(name: string): FieldName {
+export function validateHeaderName(name: string): ValidatedHeaderName {
   const isPlain = HEADER_NAME_PATTERN.test(name) && !CONNECTION_HEADERS.has(name)
   return { name, namePart: isPlain ? HEADER_KIND.plain : (PSEUDO_HEADERS.get(name) ?? HEADER_KIND.wrong) }
 }
 
-function headerKindOf({ name, namePart }: FieldName, value: string): number {
+function headerKindOf({ name, namePart }: ValidatedHeaderName, value: string): number {
   if (!HEADER_VALUE_PATTERN.test(value)) return HEADER_KIND.wrong
   if (namePart !== HEADER_KIND.plain) return value === '' ? HEADER_KIND.wrong : namePart
   return name !== 'te' || value.toLowerCase() === 'trailers' ? HEADER_KIND.plain : HEADER_KIND.wrong
 }
 
-export const createField = (named: FieldName, value: string, isSensitive = false): HeaderField => ({
+export const createField = (named: ValidatedHeaderName, value: string, isSensitive = false): HeaderField => ({
   name: named.name,
   namePart: named.namePart,
   value,
@@ -57,7 +57,7 @@ const MAX_CACHED_FIELD_LENGTH = 256
 const fieldCache = new Map<string, HeaderField>()
 
 /** Returns a field for the table of a connection. Most connections have the same fields, so equal fields are shared. */
-export function getCachedField(named: FieldName, value: string): HeaderField {
+export function getCachedField(named: ValidatedHeaderName, value: string): HeaderField {
   const { name } = named
   if (name.length + value.length > MAX_CACHED_FIELD_LENGTH) return createField(named, value)
   const key = `${name} ${value}`
@@ -83,5 +83,5 @@ refresh|retry-after|server|set-cookie|strict-transport-security|transfer-encodin
   .split(/[|\n]/)
   .map((field) => {
     const [name = '', value = ''] = field.split('=')
-    return createField(validateName(name), value)
+    return createField(validateHeaderName(name), value)
   })

@@ -5,10 +5,10 @@ import { HEADER_KIND, type HeaderField, STATIC_FIELDS } from './hpack-field.ts'
 export { HpackError } from './hpack-decoder.ts'
 
 /** A request has invalid fields (RFC 9113 section 8.1.1). The request fails, but the connection stays open. */
-export class MalformedHeaders extends Error {}
+export class MalformedHeadersError extends Error {}
 
 /** The error is created only once, because creating a stack trace takes much longer than handling the invalid frame. */
-const MALFORMED_HEADERS_ERROR = new MalformedHeaders('a field of the request is invalid, misplaced or missing')
+const MALFORMED_HEADERS_ERROR = new MalformedHeadersError('a field of the request is invalid, misplaced or missing')
 
 /** Reads header blocks of one connection, in their order. */
 export interface HeaderReader {

@@ -5,7 +5,7 @@ import type { CallStream } from './call-stream.ts'
 export const INITIAL_WINDOW_BYTES = 65_535
 
 /** The methods that a stream calls on its connection. */
-export interface StreamConnection {
+export interface ConnectionForStream {
   /** Sends the stream's pending data, as far as flow control allows. */
   send(stream: ServerCallStream): void
   /** Allows the peer to send this many more bytes. */
@@ -16,7 +16,7 @@ export interface StreamConnection {
 /** One call on a {@link Http2ServerConnection}. */
 export class ServerCallStream implements CallStream {
   readonly id: number
-  readonly #carrier: StreamConnection
+  readonly #carrier: ConnectionForStream
   onChange: (() => void) | null = null
   #listeners: readonly (() => void)[] | null = null
   isOver = false
@@ -43,7 +43,7 @@ export class ServerCallStream implements CallStream {
   piece: Uint8Array | null = null
   trailers: (() => OutgoingHttpHeaders) | null = null
 
-  constructor(id: number, room: number, window: number, carrier: StreamConnection) {
+  constructor(id: number, room: number, window: number, carrier: ConnectionForStream) {
     this.id = id
     this.#room = room
     this.#admitted = room

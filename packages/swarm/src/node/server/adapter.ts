@@ -7,16 +7,16 @@ import {
 } from '@connectrpc/connect'
 import { createMethodUrl, type UniversalHandler } from '@connectrpc/connect/protocol'
 import type { PeerIdentity } from '@leastwise/identity'
-import { callerKey, localAddressKey, resetCallKey } from '../../access.ts'
+import { callerKey, localAddressContextKey, resetCallContextKey } from '../../access.ts'
 import { createFastPathMethod, type FastPathCall, type FastPathMethod, toFetchHeaders } from '../grpc/direct-calls.ts'
 import {
   MemoryReservation,
   type RequestMessage,
   readRequestMessage,
-  requestBody,
-  requestMessages,
+  streamRequestBody,
+  streamRequestMessages,
 } from '../grpc/request-body.ts'
-import { UnreadAnswerCutoff, writeAnswer } from '../grpc/write-answer.ts'
+import { UnreadAnswerTerminator, writeAnswer } from '../grpc/write-answer.ts'
 import type { CallStream } from '../http2/call-stream.ts'
 import type { PeerQuota } from './peer-quotas.ts'
 
@@ -108,7 +108,7 @@ export function createCallHandler({ routes, maxCallMs }: CallHandlerOptions): Ca
       header: toFetchHeaders(headers),
       signal: over.signal,
       contextValues: values,
-      body: hasOneRequest ? requestBody(read) : requestMessages(stream, reservation),
+      body: hasOneRequest ? streamRequestBody(read) : streamRequestMessages(stream, reservation),
     })
     const answer = {
       header: () => ({ ':status': status, ...Object.fromEntries(header ?? []) }),
@@ -124,9 +124,12 @@ export function createCallHandler({ routes, maxCallMs }: CallHandlerOptions): Ca
     headers: IncomingHttpHeaders,
     { peer, share, reached }: AuthenticatedCaller,
   ): Promise<void> => {
-    const cut = new UnreadAnswerCutoff(stream)
+    const cut = new UnreadAnswerTerminator(stream)
     const reservation = new MemoryReservation(share)
-    const values = createContextValues().set(callerKey, peer).set(localAddressKey, reached).set(resetCallKey, cut.now)
+    const values = createContextValues()
+      .set(callerKey, peer)
+      .set(localAddressContextKey, reached)
+      .set(resetCallContextKey, cut.now)
     const call = { stream, headers, url, values, cut }
     if (directly === null || headers[':method'] !== 'POST' || !directly.accepts(call)) {
       stream.whenOver(reservation.end)

@@ -13,7 +13,7 @@ const FETCH_TIMEOUT_MS = 5000
  * Returns the cross-signed root from the node's own chain as PEM, if it has Docker's form. TLS needs it in addition to
  * the trust bundle, to verify chains while a Docker cluster rotates its root.
  */
-export function findOwnCrossSignedRoots(
+export function findCrossSignedRootsInChain(
   { certificateChain, trustBundle }: NodeCredentials,
   now: number,
 ): readonly string[] {
@@ -74,4 +74,4 @@ export async function fetchCrossSignedRoots({
 }
 
 /** Whether an error says that TLS does not trust the manager. */
-export const isUntrustedManager = (error: unknown): boolean => errorCodeOf(error) === 'MANAGER_UNTRUSTED'
+export const isUntrustedManagerError = (error: unknown): boolean => errorCodeOf(error) === 'MANAGER_UNTRUSTED'

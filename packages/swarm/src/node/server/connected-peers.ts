@@ -22,7 +22,7 @@ import type { ServedSession, SwarmServerOptions } from './server-options.ts'
 export const MAX_CONNECTIONS_PER_NODE = 16
 
 /** The shortest time between two `CONNECTIONS_TOO_MANY` reports for one address or node, in milliseconds. */
-const REPORT_PAUSE_MS = 60_000
+const MIN_LIMIT_REPORT_INTERVAL_MS = 60_000
 
 /** The peer of a connection, and its resource quota. */
 export interface ConnectedPeer extends ServedSession {
@@ -73,7 +73,7 @@ export function createConnectedPeers(options: SwarmServerOptions, limits: Server
   const { routes, identify, authorize, onRefused } = options
   const served = new Map<Http2Connection, ConnectedPeer>()
   const shares = createPeerQuotas(limits.maxStreamsPerConnection)
-  const shouldReport = createLogRateLimit(REPORT_PAUSE_MS, systemClock.now)
+  const shouldReport = createLogRateLimit(MIN_LIMIT_REPORT_INTERVAL_MS, systemClock.now)
   const slots = createConnectionSlots(
     { ...limits, maxConnectionsPerPeer: MAX_CONNECTIONS_PER_NODE },
     (address, nodeId) => {

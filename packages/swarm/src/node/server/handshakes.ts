@@ -9,7 +9,7 @@ import { connectionKey } from './connection-slots.ts'
 const MAX_CLIENT_HELLO_BYTES = 16_384
 
 /** After this many consecutive new connections, one handshake starts even though more connections are arriving. */
-const MAX_ARRIVALS_BEFORE_HANDSHAKE = 64
+const MAX_ACCEPTS_BEFORE_HANDSHAKE = 64
 
 /**
  * Closes each connection whose handshake is not complete `timeoutMs` after the connection arrived. The
@@ -72,7 +72,7 @@ export function createHandshakeQueue({ greetingMs, whenIdle = setImmediate }: Ha
   let seen = 0
 
   const next = (): void => {
-    if (arrivals > seen && arrivals < MAX_ARRIVALS_BEFORE_HANDSHAKE) {
+    if (arrivals > seen && arrivals < MAX_ACCEPTS_BEFORE_HANDSHAKE) {
       seen = arrivals
       whenIdle(next)
       return

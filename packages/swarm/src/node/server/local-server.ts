@@ -8,7 +8,7 @@ import {
 } from '@connectrpc/connect/protocol'
 import { createTransport } from '@connectrpc/connect/protocol-connect'
 import { type PeerIdentity, parseCertificateChain } from '@leastwise/identity'
-import { callerKey, localAddressKey } from '../../access.ts'
+import { callerKey, localAddressContextKey } from '../../access.ts'
 import { createServiceClients, type LinkTrust, type ManagerLink } from '../agent/manager-link.ts'
 import type { SwarmServer } from './server.ts'
 import type { ServedSession, SwarmServerOptions } from './server-options.ts'
@@ -93,7 +93,7 @@ export function createLocalSwarmServer(
         Object.assign(async (request: UniversalServerRequest) => {
           over.signal.throwIfAborted()
           session ??= openSession(trust, end)
-          const contextValues = createContextValues().set(callerKey, session.peer).set(localAddressKey, address)
+          const contextValues = createContextValues().set(callerKey, session.peer).set(localAddressContextKey, address)
           return await handler({ ...request, contextValues })
         }, handler)
       const send = createUniversalHandlerClient(router.handlers.map(withSession))

@@ -17,7 +17,7 @@ type HttpServer = Server & { shouldUpgradeCallback?: (request: IncomingMessage) 
 const claimsByServer = new WeakMap<Server, Map<string, PathClaim>>()
 
 /** An empty listener. Node emits `upgrade` only if the event has a listener. */
-const enableUpgrades = (): void => undefined
+const emptyUpgradeListener = (): void => undefined
 
 /**
  * Lets the server parse an upgrade request again, as an ordinary request. A server without an `upgrade` listener also
@@ -52,7 +52,8 @@ function interceptServerEvents(server: HttpServer): Map<string, PathClaim> {
     if (event === 'request') claim?.onRequest(values[1] as ServerResponse)
     else claim?.onUpgrade(request, socket, head)
     if (claim !== undefined) return true
-    if (event === 'request' || server.listeners('upgrade').some((listener) => listener !== enableUpgrades)) return false
+    if (event === 'request' || server.listeners('upgrade').some((listener) => listener !== emptyUpgradeListener))
+      return false
     if (shouldUpgrade === undefined) declineUpgrade(server, request, socket, head)
     else socket.destroy()
     return true
@@ -65,11 +66,11 @@ function interceptServerEvents(server: HttpServer): Map<string, PathClaim> {
       if (claims.size === 0) return shouldUpgrade(request)
       // The default callback counts the `upgrade` listeners. This module's listener is removed during the call, so that
       // only the application's listeners are counted.
-      server.off('upgrade', enableUpgrades)
+      server.off('upgrade', emptyUpgradeListener)
       try {
         return claimOf(request) !== undefined || shouldUpgrade(request)
       } finally {
-        server.on('upgrade', enableUpgrades)
+        server.on('upgrade', emptyUpgradeListener)
       }
     }
   claimsByServer.set(server, claims)
@@ -80,10 +81,10 @@ function interceptServerEvents(server: HttpServer): Map<string, PathClaim> {
 export function claimPath(server: Server, claim: PathClaim): (() => void) | null {
   const claims = claimsByServer.get(server) ?? interceptServerEvents(server)
   if (claims.has(claim.path)) return null
-  if (claims.size === 0) server.on('upgrade', enableUpgrades)
+  if (claims.size === 0) server.on('upgrade', emptyUpgradeListener)
   claims.set(claim.path, claim)
   return () => {
     claims.delete(claim.path)
-    if (claims.size === 0) server.off('upgrade', enableUpgrades)
+    if (claims.size === 0) server.off('upgrade', emptyUpgradeListener)
   }
 }

@@ -16,7 +16,7 @@ export interface ForwardProxy {
  * Returns the options that name the target for the proxy agent. Without them, the agent would check the certificate of
  * an IP address against the name `localhost`.
  */
-function targetOptions(url: string): object {
+function proxyTargetOptionsOf(url: string): object {
   const { hostname, protocol } = new URL(url)
   const host = hostname.replace(/^\[|\]$/g, '')
   return {
@@ -80,6 +80,6 @@ export async function forwardProxyFor(url: string, signal: AbortSignal): Promise
   return {
     host: proxy.host,
     agent: new HttpsProxyAgent(proxy.origin, { headers: proxyAuthorizationHeader(proxy), signal }),
-    targetOptions: targetOptions(url),
+    targetOptions: proxyTargetOptionsOf(url),
   }
 }

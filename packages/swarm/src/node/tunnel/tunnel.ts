@@ -33,7 +33,7 @@ const PING_INTERVAL_MS = 20_000
  * A peer counts as disconnected after this many ping periods without a frame. TCP keep-alive cannot detect a lost peer,
  * because its probes reach only the proxy.
  */
-const MAX_SILENT_PERIODS = 3
+const MAX_SILENT_PING_PERIODS = 3
 
 const connectionError = (code: string, message: string): Error => Object.assign(new Error(message), { code })
 
@@ -87,7 +87,8 @@ export class Tunnel extends Duplex {
     this.#pings = setInterval(() => {
       // A paused socket receives no frames, so the time while it is paused does not count as silence of the peer.
       this.#silentPeriods = socket.isPaused ? 0 : this.#silentPeriods + 1
-      if (this.#silentPeriods > MAX_SILENT_PERIODS) this.destroy(connectionError('ETIMEDOUT', 'the peer is silent'))
+      if (this.#silentPeriods > MAX_SILENT_PING_PERIODS)
+        this.destroy(connectionError('ETIMEDOUT', 'the peer is silent'))
       else if (socket.bufferedAmount === 0) socket.ping()
     }, PING_INTERVAL_MS).unref()
     this.#waiting?.(socket)

@@ -50,7 +50,7 @@ export function upgradeRefusedError(url: string, { statusCode: status = 0, heade
 }
 
 const UNTRUSTED_CERTIFICATE_CODE_PATTERN = /CERT|^UNABLE_TO_|^INVALID_(?:CA|PURPOSE)$/
-const OTHER_PROTOCOL_CODE_PATTERN = /^(?:HPE_|ERR_SSL_|EPROTO$)/
+const WRONG_PROTOCOL_CODE_PATTERN = /^(?:HPE_|ERR_SSL_|EPROTO$)/
 
 /** The error for a connection that failed before the WebSocket was open. */
 export function connectionFailedError(url: string, proxy: string | null, error: unknown): TunnelError {
@@ -61,7 +61,7 @@ export function connectionFailedError(url: string, proxy: string | null, error: 
       'UPGRADE_REFUSED',
       `this machine does not trust the HTTPS certificate of ${route} (${code}); check the host name and the clock, or name its CA in NODE_EXTRA_CA_CERTS`,
     )
-  if (OTHER_PROTOCOL_CODE_PATTERN.test(code))
+  if (WRONG_PROTOCOL_CODE_PATTERN.test(code))
     return new TunnelError(
       'UPGRADE_REFUSED',
       `${route} speaks another protocol (${code}); check the scheme and the port`,

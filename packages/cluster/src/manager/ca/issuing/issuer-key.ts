@@ -96,5 +96,5 @@ const areBytesEqual = (a: Uint8Array | null, b: Uint8Array | null): boolean =>
   a !== null && b !== null && Buffer.compare(a, b) === 0
 
 /** Whether `lower` names `upper` as its issuer. The signature is verified later, when the intermediate is opened. */
-export const isIssuerNamedInCertificate = (lower: Certificate, upper: Certificate): boolean =>
+export const namesCertificateAsIssuer = (lower: Certificate, upper: Certificate): boolean =>
   areBytesEqual(lower.issuer.der, upper.subject.der) && areBytesEqual(lower.authorityKeyId, upper.subjectKeyId)

@@ -11,19 +11,22 @@ import {
   type SigningAuthority,
 } from '@leastwise/identity'
 import { systemClock } from '@leastwise/identity/node'
-import { RULE_CERTIFICATE_LIFETIME_MS, TEMPORARY_CERTIFICATE_LIFETIME_MS } from '../../../contract/temporary-nodes.ts'
+import {
+  JOIN_RULE_CERTIFICATE_LIFETIME_MS,
+  TEMPORARY_CERTIFICATE_LIFETIME_MS,
+} from '../../../contract/temporary-nodes.ts'
 import { errorCodeOf } from '../../../errors.ts'
-import type { CertificateIssuing, OwnIssuer } from '../../ports/issuing.ts'
-import type { ManagerParts } from '../../ports/parts.ts'
+import type { CertificateIssuing, ManagerIssuer } from '../../ports/issuing.ts'
+import type { ManagerComponents } from '../../ports/parts.ts'
 import type { RootSigner } from '../../ports/root-signer.ts'
 import { requireFoundedAuthority } from '../../state/founded-cluster.ts'
-import { ruleNodeOf } from '../../state/parts/identity/join-rules.ts'
+import { joinRuleNodeOf } from '../../state/parts/identity/join-rules.ts'
 import { allowsSpiffeIdsOf, spiffeIdOfNode } from '../../state/parts/trust-domain.ts'
 import { createRevokedIssuerCheck } from '../../state/revoked-issuers.ts'
 import { openLocalIssuer, systemCrypto } from '../root/root-at-hand.ts'
 import { certificateFingerprint } from './fingerprint.ts'
-import { createRetryQueue, type Refusal } from './retry-queue.ts'
-import { listUnsignedNodeIds } from './unsigned.ts'
+import { createSigningRetryQueue, type Refusal } from './retry-queue.ts'
+import { listNodeIdsAwaitingSigning } from './unsigned.ts'
 
 // Table (signers of certificates):
 // - a worker | a manager, from its intermediate
@@ -33,15 +36,15 @@ import { listUnsignedNodeIds } from './unsigned.ts'
 
 /** The dependencies for issuing certificates. */
 export interface CertificateIssuingOptions
-  extends Pick<ManagerParts, 'now' | 'store'>,
-    Partial<Pick<ManagerParts, 'sleep'>> {
+  extends Pick<ManagerComponents, 'now' | 'store'>,
+    Partial<Pick<ManagerComponents, 'sleep'>> {
   /** Signs with the root key if that key is not in the log; otherwise null. */
   readonly outside: RootSigner | null
   /**
    * The intermediate that issues the certificates of workers. If null, the root signs the certificates of workers. The
    * root always signs the certificates of managers.
    */
-  readonly own?: OwnIssuer | null
+  readonly own?: ManagerIssuer | null
   readonly signal: AbortSignal
   /** Called for each request that is postponed. */
   readonly onPutOff?: (refusal: Refusal) => void
@@ -88,7 +91,9 @@ export function createCertificateIssuing(options: CertificateIssuingOptions): Ce
     const above = [issuer.certificate, ...authority.intermediates.filter(({ notAfter }) => notAfter > at)]
     const endsAt = Math.min(...above.map(({ notAfter }) => notAfter))
     const temporaryMs =
-      ruleNodeOf(state.joinRules, nodeId) === null ? TEMPORARY_CERTIFICATE_LIFETIME_MS : RULE_CERTIFICATE_LIFETIME_MS
+      joinRuleNodeOf(state.joinRules, nodeId) === null
+        ? TEMPORARY_CERTIFICATE_LIFETIME_MS
+        : JOIN_RULE_CERTIFICATE_LIFETIME_MS
     const longestMs = node.removeAfterMs === undefined ? Infinity : temporaryMs
     const grantedMs = Math.max(MIN_LIFETIME_MS, Math.min(lifetimeMs, longestMs, endsAt - at))
     const grant = {
@@ -146,7 +151,7 @@ export function createCertificateIssuing(options: CertificateIssuingOptions): Ce
       if (errorCodeOf(error) !== 'ROOT_KEY_OUTSIDE') throw error
     }
   }
-  const waiting = createRetryQueue({ issueNow: issueOrLeave, sleep, onPutOff })
+  const waiting = createSigningRetryQueue({ issueNow: issueOrLeave, sleep, onPutOff })
   return {
     issueNow,
     issueOrRetry: async (nodeId, request) => {
@@ -156,7 +161,7 @@ export function createCertificateIssuing(options: CertificateIssuingOptions): Ce
         if (waiting.add(nodeId, error)?.retryable !== true) throw error
       }
     },
-    load: () => ({ issueLatencyMs, queueDepth: listUnsignedNodeIds(store).length }),
+    load: () => ({ issueLatencyMs, queueDepth: listNodeIdsAwaitingSigning(store).length }),
     issueAll: waiting.all,
     putOff: waiting.state,
     run: waiting.run,

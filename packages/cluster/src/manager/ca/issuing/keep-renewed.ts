@@ -2,16 +2,19 @@ import { type Clock, renewals, type Trigger } from '@leastwise/identity'
 import { systemRandom } from '@leastwise/identity/node'
 import { errorCodeOf } from '../../../errors.ts'
 import { certificateValidity } from '../../keys/identity-views.ts'
-import type { ManagerParts } from '../../ports/parts.ts'
+import type { ManagerComponents } from '../../ports/parts.ts'
 
-interface RenewalDependencies
-  extends Pick<ManagerParts, 'announce' | 'identity' | 'keys' | 'nodeId'>,
+interface CertificateRenewalDependencies
+  extends Pick<ManagerComponents, 'announce' | 'identity' | 'keys' | 'nodeId'>,
     Pick<Trigger, 'wake'> {
   readonly clock: Clock
 }
 
 /** Renews this manager's own certificate before it expires, and whenever `wake` resolves. */
-export async function keepOwnCertificateRenewed(parts: RenewalDependencies, signal: AbortSignal): Promise<void> {
+export async function keepManagerCertificateRenewed(
+  parts: CertificateRenewalDependencies,
+  signal: AbortSignal,
+): Promise<void> {
   // The schedule starts again whenever another replica has renewed the certificate.
   for (;;) {
     const replaced = parts.identity.replacedElsewhere?.()
@@ -26,7 +29,7 @@ export async function keepOwnCertificateRenewed(parts: RenewalDependencies, sign
 }
 
 async function renewOnSchedule(
-  { nodeId, keys, identity, announce, clock, wake }: RenewalDependencies,
+  { nodeId, keys, identity, announce, clock, wake }: CertificateRenewalDependencies,
   signal: AbortSignal,
 ): Promise<void> {
   const schedule = renewals(certificateValidity(keys.identity()), {

@@ -2,11 +2,11 @@ import { createSerialQueue } from '@leastwise/base'
 import { nodeOf, parseCertificateChain } from '@leastwise/identity'
 import { errorCodeOf } from '../../../errors.ts'
 import type { ManagerIdentity, ManagerKeys } from '../../keys/manager-keys.ts'
-import type { OwnIdentity } from '../../ports/own-identity.ts'
-import type { ManagerParts } from '../../ports/parts.ts'
+import type { ManagerIdentityUpdater } from '../../ports/own-identity.ts'
+import type { ManagerComponents } from '../../ports/parts.ts'
 import { certificateFingerprint } from './fingerprint.ts'
 
-export interface OwnIdentityOptions extends Pick<ManagerParts, 'nodeId' | 'now' | 'store'> {
+export interface ManagerIdentityUpdaterOptions extends Pick<ManagerComponents, 'nodeId' | 'now' | 'store'> {
   readonly keys: Pick<ManagerKeys, 'identity' | 'saveIdentity' | 'shared'>
   /**
    * Creates the next identity and records it in the log.
@@ -24,7 +24,14 @@ export interface OwnIdentityOptions extends Pick<ManagerParts, 'nodeId' | 'now' 
  */
 const MAX_RENEWAL_ATTEMPTS = 3
 
-export function createOwnIdentity({ nodeId, store, keys, next, adopt, now }: OwnIdentityOptions): OwnIdentity {
+export function createManagerIdentityUpdater({
+  nodeId,
+  store,
+  keys,
+  next,
+  adopt,
+  now,
+}: ManagerIdentityUpdaterOptions): ManagerIdentityUpdater {
   const inTurn = createSerialQueue()
   const { shared } = keys
   const alone = async <T>(task: () => Promise<T>): Promise<T> =>

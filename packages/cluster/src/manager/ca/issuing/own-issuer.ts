@@ -14,26 +14,26 @@ import {
 import { createNodeKey, exportPrivateKey, systemClock } from '@leastwise/identity/node'
 import { ClusterError, errorCodeOf } from '../../../errors.ts'
 import type { ManagerKeys } from '../../keys/manager-keys.ts'
-import type { OwnIssuer } from '../../ports/issuing.ts'
-import type { ManagerParts } from '../../ports/parts.ts'
+import type { ManagerIssuer } from '../../ports/issuing.ts'
+import type { ManagerComponents } from '../../ports/parts.ts'
 import { requireFoundedAuthority } from '../../state/founded-cluster.ts'
 import { allowsSpiffeIdsOf } from '../../state/parts/trust-domain.ts'
-import { requestRenewalsUnderManager, withdrawIntermediates } from '../../state/withdraw-intermediates.ts'
+import { requestRenewalOfIssuedCertificates, withdrawIntermediates } from '../../state/withdraw-intermediates.ts'
 import {
   decodeIssuer,
   encodeIssuer,
   ISSUER_ENTRY_NAME,
-  isIssuerNamedInCertificate,
   type KeyWithCertificate,
+  namesCertificateAsIssuer,
   openIntermediate,
   type StoredIssuer,
   toSigningAuthority,
 } from './issuer-key.ts'
 import { REQUEST_LIFETIME_MS, signIssuerRequest } from './issuer-request.ts'
 
-export interface OwnIssuerOptions
-  extends Pick<ManagerParts, 'announce' | 'nodeId' | 'now' | 'store'>,
-    Partial<Pick<ManagerParts, 'sleep'>> {
+export interface ManagerIssuerOptions
+  extends Pick<ManagerComponents, 'announce' | 'nodeId' | 'now' | 'store'>,
+    Partial<Pick<ManagerComponents, 'sleep'>> {
   readonly keys: Pick<ManagerKeys, 'identity' | 'saveSealed' | 'sealed'>
 }
 
@@ -58,7 +58,7 @@ const intermediateMissingError = (): ClusterError =>
  */
 const renewalTimeOf = ({ notBefore, notAfter }: Certificate): number => (notBefore + notAfter) / 2
 
-export function createOwnIssuer(options: OwnIssuerOptions): OwnIssuer {
+export function createManagerIssuer(options: ManagerIssuerOptions): ManagerIssuer {
   const { nodeId, store, keys, now, sleep = systemClock.sleep, announce } = options
   let kept: StoredIssuer = decodeIssuer(keys.sealed(ISSUER_ENTRY_NAME))
   let opened: {
@@ -81,7 +81,7 @@ export function createOwnIssuer(options: OwnIssuerOptions): OwnIssuer {
     const { current } = kept
     const certificate = current === null ? null : parseCertificate(current.certificate)
     return certificate !== null &&
-      isIssuerNamedInCertificate(certificate, root) &&
+      namesCertificateAsIssuer(certificate, root) &&
       certificate.notAfter - now() > MIN_LIFETIME_MS &&
       !isRevoked(certificate)
       ? current
@@ -146,7 +146,7 @@ export function createOwnIssuer(options: OwnIssuerOptions): OwnIssuer {
   const endExposed = async (): Promise<void> => {
     const serial = inUse()
     if (kept.exposed === null || serial === null || serial === kept.exposed) return
-    await requestRenewalsUnderManager(store, nodeId, now(), serial)
+    await requestRenewalOfIssuedCertificates(store, nodeId, now(), serial)
     await store.commit((state) => withdrawIntermediates(state, nodeId, now(), serial))
     await keep({ ...kept, exposed: null })
   }

@@ -15,7 +15,7 @@ export function findPinnedKey(keys: Pick<ManagerKeys, 'companion' | 'identity'>)
 }
 
 /** Returns the field by which an answer reports that a new key has replaced a pinned key. */
-export const unpinnedAnswerField = (keys: Pick<ManagerKeys, 'companion' | 'identity'>): UnpinningAnswer =>
+export const pinnedKeyReplacedField = (keys: Pick<ManagerKeys, 'companion' | 'identity'>): UnpinningAnswer =>
   findPinnedKey(keys) === null ? {} : { unpinned: true }
 
 /**

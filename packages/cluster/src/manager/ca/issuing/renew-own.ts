@@ -4,15 +4,15 @@ import { hashPublicKey } from '@leastwise/tokens'
 import { ClusterError, errorCodeOf } from '../../../errors.ts'
 import { createDeadline } from '../../../system/deadline.ts'
 import type { ManagerIdentity } from '../../keys/manager-keys.ts'
-import type { ManagerParts } from '../../ports/parts.ts'
+import type { ManagerComponents } from '../../ports/parts.ts'
 import { rootKeyUnavailableError } from '../root/root-at-hand.ts'
 
-export interface OwnCertificateRenewalOptions extends Pick<ManagerParts, 'nodeId' | 'store'> {
+export interface ManagerCertificateRenewalOptions extends Pick<ManagerComponents, 'nodeId' | 'store'> {
   readonly issueNow: (nodeId: string) => Promise<void>
   readonly trustBundle: string
   /** The key to keep. By default a new key is created. */
   readonly kept?: LocalSigner
-  /** Default {@link OWN_RENEWAL_WAIT_MS}. */
+  /** Default {@link MANAGER_RENEWAL_WAIT_MS}. */
   readonly waitMs?: number
   readonly signal: AbortSignal
 }
@@ -21,21 +21,21 @@ export interface OwnCertificateRenewalOptions extends Pick<ManagerParts, 'nodeId
  * How long a manager without the root key waits for another manager to sign its request. After this time, the request
  * is sent again.
  */
-export const OWN_RENEWAL_WAIT_MS = 20_000
+export const MANAGER_RENEWAL_WAIT_MS = 20_000
 
-const supersededError = (): ClusterError =>
+const certificateSupersededError = (): ClusterError =>
   new ClusterError('INTERNAL', 'the certificate was superseded while it was made')
 
 /** Waits until another manager has signed this manager's request. */
 async function waitForOtherManagerToSign(
   csr: string,
-  { nodeId, store, waitMs = OWN_RENEWAL_WAIT_MS, signal }: OwnCertificateRenewalOptions,
+  { nodeId, store, waitMs = MANAGER_RENEWAL_WAIT_MS, signal }: ManagerCertificateRenewalOptions,
 ): Promise<void> {
   using patience = createDeadline(signal, waitMs)
   try {
     for await (const { membership } of store.watch(patience)) {
       const self = nodeOf(membership, nodeId)
-      if (self?.csr !== csr) throw supersededError()
+      if (self?.csr !== csr) throw certificateSupersededError()
       if (self.certificate !== null) return
     }
   } catch (error) {
@@ -49,7 +49,7 @@ async function waitForOtherManagerToSign(
  * Gets a new certificate for the manager itself. The certificate is recorded in the log, but is not yet saved in the
  * key file.
  */
-export async function renewOwnCertificate(options: OwnCertificateRenewalOptions): Promise<ManagerIdentity> {
+export async function renewManagerCertificate(options: ManagerCertificateRenewalOptions): Promise<ManagerIdentity> {
   const { nodeId, store, issueNow, trustBundle, kept } = options
   const key = kept ?? createNodeKey()
   const keepsKey = kept === undefined ? {} : ({ keepsKey: true } as const)
@@ -72,6 +72,6 @@ export async function renewOwnCertificate(options: OwnCertificateRenewalOptions)
     await waitForOtherManagerToSign(csr.pem, options)
   }
   const certificate = nodeOf(store.state().membership, nodeId)?.certificate ?? null
-  if (certificate === null) throw supersededError()
+  if (certificate === null) throw certificateSupersededError()
   return { privateKey: exportPrivateKey(key), certificateChain: certificate, trustBundle }
 }

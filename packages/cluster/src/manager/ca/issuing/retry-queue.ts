@@ -1,7 +1,7 @@
 import { IdentityError } from '@leastwise/identity'
 import { ClusterError } from '../../../errors.ts'
 import { sleepUntilWoken } from '../../../system/sleepers.ts'
-import type { ManagerParts } from '../../ports/parts.ts'
+import type { ManagerComponents } from '../../ports/parts.ts'
 
 /** Why a request could not be signed. */
 export interface Refusal {
@@ -11,7 +11,7 @@ export interface Refusal {
 }
 
 /** A queue that retries certificate requests which could not be signed. */
-export interface RetryQueue {
+export interface SigningRetryQueue {
   /**
    * Signs the requests of all these nodes, and keeps refused requests for a retry. Rejects on any error other than a
    * refusal.
@@ -27,7 +27,7 @@ export interface RetryQueue {
   readonly run: (signal: AbortSignal) => Promise<void>
 }
 
-export interface RetryQueueOptions extends Pick<ManagerParts, 'sleep'> {
+export interface SigningRetryQueueOptions extends Pick<ManagerComponents, 'sleep'> {
   readonly issueNow: (nodeId: string) => Promise<void>
   readonly onPutOff: (refusal: Refusal) => void
 }
@@ -44,7 +44,7 @@ function toSigningRefusal(error: unknown): Refusal | null {
   return null
 }
 
-export function createRetryQueue({ issueNow, sleep, onPutOff }: RetryQueueOptions): RetryQueue {
+export function createSigningRetryQueue({ issueNow, sleep, onPutOff }: SigningRetryQueueOptions): SigningRetryQueue {
   const waiting = new Set<string>()
   const sleepers = new Set<() => void>()
   let code: string | null = null

@@ -1,12 +1,12 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { isOverlong, nextToShorten, nodeOf } from '@leastwise/identity'
 import { errorCodeOf } from '../../../errors.ts'
-import type { ManagerParts } from '../../ports/parts.ts'
+import type { ManagerComponents } from '../../ports/parts.ts'
 import type { ClusterCommand, ClusterState } from '../../state/cluster-state.ts'
 import { requireFoundedAuthority } from '../../state/founded-cluster.ts'
 import type { PresenceTracker } from '../../state/presence-board.ts'
 
-export interface LifetimeShorteningOptions extends Pick<ManagerParts, 'announce' | 'nodeId' | 'now' | 'store'> {
+export interface LifetimeShorteningOptions extends Pick<ManagerComponents, 'announce' | 'nodeId' | 'now' | 'store'> {
   readonly presence: Pick<PresenceTracker, 'get'>
   /** Renews this manager's own certificate. The renewal runs in the same queue as the manager's other renewals. */
   readonly renewSelf: () => void
@@ -19,7 +19,7 @@ const POLL_INTERVAL_MS = 500
  * are asked, a few at a time. The remaining work is derived from the log, so it continues after a restart and includes
  * nodes that reconnect later.
  */
-export async function renewOverlongCertificates(
+export async function renewCertificatesOverMaxLifetime(
   options: LifetimeShorteningOptions,
   signal: AbortSignal,
 ): Promise<void> {

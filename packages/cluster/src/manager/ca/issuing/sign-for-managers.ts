@@ -10,19 +10,22 @@ import {
   unsignedNodes,
 } from '@leastwise/identity'
 import { errorCodeOf } from '../../../errors.ts'
-import type { ManagerParts } from '../../ports/parts.ts'
+import type { ManagerComponents } from '../../ports/parts.ts'
 import { requireFoundedAuthority } from '../../state/founded-cluster.ts'
 import { type IssuerRecord, MAX_LIVE_INTERMEDIATES } from '../../state/parts/issuer-list.ts'
 import type { ClusterTrustDomain } from '../../state/parts/trust-domain.ts'
 import { hasRootKey, openLocalIssuer, systemCrypto } from '../root/root-at-hand.ts'
 import { verifyRequestingManager } from './issuer-request.ts'
 
-export type SignForManagersOptions = Pick<ManagerParts, 'announce' | 'issuing' | 'rootSigner' | 'now' | 'store'> &
-  Partial<Pick<ManagerParts, 'sleep'>>
+export type SignManagerRequestsOptions = Pick<
+  ManagerComponents,
+  'announce' | 'issuing' | 'rootSigner' | 'now' | 'store'
+> &
+  Partial<Pick<ManagerComponents, 'sleep'>>
 
 const POLL_INTERVAL_MS = 250
 /** Sleeps without keeping the process alive. The manager's listening sockets already keep the process alive. */
-const sleepUnreferenced: NonNullable<SignForManagersOptions['sleep']> = async (ms, { signal }) => {
+const sleepWithUnrefTimer: NonNullable<SignManagerRequestsOptions['sleep']> = async (ms, { signal }) => {
   await pause(ms, undefined, { signal, ref: false })
 }
 /** The pause after a failure, for example while the hardware token does not answer. */
@@ -49,8 +52,8 @@ async function signIntermediate(
  *
  * A request without a valid proof stays pending, and costs one check per attempt.
  */
-export async function signForManagers(
-  { store, rootSigner, issuing, now, sleep = sleepUnreferenced, announce }: SignForManagersOptions,
+export async function signRequestsOfOtherManagers(
+  { store, rootSigner, issuing, now, sleep = sleepWithUnrefTimer, announce }: SignManagerRequestsOptions,
   signal: AbortSignal,
 ): Promise<void> {
   let root: { readonly issuerId: string; readonly authority: Authority } | null = null

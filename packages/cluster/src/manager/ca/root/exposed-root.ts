@@ -31,7 +31,7 @@ export const shouldDrainOldRootConnections = (authority: FoundedAuthority): bool
  *
  * Commit these commands together with the commands that remove or demote the manager.
  */
-export function exposedRootRotationCommands(
+export function planExposedRootRotation(
   state: ClusterState,
   nodeId: string,
   { kind }: Pick<LogEngine, 'kind'>,

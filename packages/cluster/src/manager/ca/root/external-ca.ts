@@ -9,7 +9,7 @@ import {
 import { type ClientIdentity, createNodeKey, httpsPost } from '@leastwise/identity/node'
 import { createId } from '@leastwise/tokens'
 import { ClusterError } from '../../../errors.ts'
-import type { ExternalCaSettings, FoundingAuthority } from '../../ports/root-signer.ts'
+import type { ExternalCaSettings, NewClusterAuthority } from '../../ports/root-signer.ts'
 import { doNothing, parseSingleRoot } from './new-root.ts'
 import { systemCrypto } from './root-at-hand.ts'
 
@@ -54,10 +54,10 @@ export async function testExternalCa(
  *
  * @throws ClusterError `USAGE` without a root; also the errors of parsing the root and of the dry run.
  */
-export async function openExternalFoundingAuthority(
+export async function openExternalCaForNewCluster(
   settings: ExternalCaSettings,
   { now, signal }: { readonly now: number; readonly signal: AbortSignal },
-): Promise<FoundingAuthority> {
+): Promise<NewClusterAuthority> {
   const { root: pem = null } = settings
   if (pem === null)
     throw new ClusterError('USAGE', 'the root of the external CA is missing; name its file with --external-ca-root')

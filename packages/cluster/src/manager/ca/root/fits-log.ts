@@ -1,7 +1,7 @@
 import { type FoundedAuthority, parseCertificate } from '@leastwise/identity'
 import type { IssueFrom } from '../../../contract/issue-from.ts'
 import { ClusterError } from '../../../errors.ts'
-import type { ExternalRootKey } from '../../ports/root-signer.ts'
+import type { ExternalRootKeyAccess } from '../../ports/root-signer.ts'
 
 /**
  * Refuses to start a manager whose settings for the root key do not match the log.
@@ -10,7 +10,7 @@ import type { ExternalRootKey } from '../../ports/root-signer.ts'
  */
 export function checkRootSettingsMatchLog(
   { roots: [root] }: FoundedAuthority,
-  { externalCa: settings, rootSigner, issueFrom }: ExternalRootKey & { readonly issueFrom: IssueFrom },
+  { externalCa: settings, rootSigner, issueFrom }: ExternalRootKeyAccess & { readonly issueFrom: IssueFrom },
 ): void {
   if (settings === null) {
     // These settings are accepted. A hardware token may be configured for the next root only. A manager that issues

@@ -19,7 +19,7 @@ export const doNothing = async (): Promise<void> => {
  * Creates a root certificate. If the root signer can create keys, the signer stores the private key. Otherwise the key
  * is stored in the log.
  */
-export async function makeRoot(
+export async function createRootCa(
   rootSigner: RootSigner | null,
   options: { readonly now: number; readonly commonName?: string },
 ): Promise<NewRoot> {
@@ -41,8 +41,8 @@ export async function makeRoot(
  *
  * @throws IdentityError when the certificates or the key are unsuitable, with a code for each cause.
  */
-export async function importOwnCa(
-  { certificates, privateKey }: OwnCa & { readonly privateKey: Uint8Array },
+export async function importSuppliedCa(
+  { certificates, privateKey }: SuppliedCa & { readonly privateKey: Uint8Array },
   { now, lifetimeMs }: { readonly now: number; readonly lifetimeMs: number },
 ): Promise<NewRoot> {
   const chain = parseCertificateChain(certificates).map(({ pem }) => pem)
@@ -65,7 +65,7 @@ export async function parseSingleRoot(pem: string, now: number, refusal: string)
 }
 
 /** A root, or an intermediate and its root, that the operator supplies. */
-export interface OwnCa {
+export interface SuppliedCa {
   /** The certificates, in PEM. */
   readonly certificates: string
   /**

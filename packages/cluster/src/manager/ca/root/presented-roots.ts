@@ -9,7 +9,7 @@ import {
   rotationRootsOf,
 } from '@leastwise/identity'
 import { observePeer, systemVerifier } from '@leastwise/identity/node'
-import type { ManagerParts } from '../../ports/parts.ts'
+import type { ManagerComponents } from '../../ports/parts.ts'
 import { requireFoundedAuthority } from '../../state/founded-cluster.ts'
 
 /**
@@ -24,7 +24,7 @@ export function watchPresentedRoots({
   store,
   keys,
   now,
-}: Pick<ManagerParts, 'clusterId' | 'keys' | 'now' | 'store'>) {
+}: Pick<ManagerComponents, 'clusterId' | 'keys' | 'now' | 'store'>) {
   const open = new Set<TLSSocket>()
   const fresh = new Set<TLSSocket>()
   let aim = 0

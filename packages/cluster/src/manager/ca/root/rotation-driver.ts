@@ -18,28 +18,28 @@ import {
 } from '@leastwise/identity'
 import { errorCodeOf } from '../../../errors.ts'
 import type { LogEngine } from '../../ports/engine.ts'
-import type { OwnIdentity } from '../../ports/own-identity.ts'
-import type { ManagerParts } from '../../ports/parts.ts'
+import type { ManagerIdentityUpdater } from '../../ports/own-identity.ts'
+import type { ManagerComponents } from '../../ports/parts.ts'
 import type { ClusterCommand, ClusterState } from '../../state/cluster-state.ts'
 import { evictionCommands } from '../../state/eviction-commands.ts'
 import { requireFoundedAuthority } from '../../state/founded-cluster.ts'
 import type { PresenceTracker } from '../../state/presence-board.ts'
-import { exposedRootRotationCommands } from './exposed-root.ts'
+import { planExposedRootRotation } from './exposed-root.ts'
 import { watchPresentedRoots } from './presented-roots.ts'
-import { startRotation } from './start-rotation.ts'
+import { startRootRotation } from './start-rotation.ts'
 
 /**
  * The options of the rotation driver, which performs the steps of a root rotation. Any manager can run the driver,
  * because the log records the current phase.
  */
-export interface RotationDriverOptions
+export interface RootRotationDriverOptions
   extends Pick<
-    ManagerParts,
+    ManagerComponents,
     'announce' | 'clusterId' | 'rootSigner' | 'keys' | 'nodeId' | 'now' | 'recheck' | 'store'
   > {
   readonly presence: Pick<PresenceTracker, 'get'>
   readonly load: () => IssuingLoad
-  readonly identity: Pick<OwnIdentity, 'renew' | 'trust'>
+  readonly identity: Pick<ManagerIdentityUpdater, 'renew' | 'trust'>
   readonly engine: Pick<LogEngine, 'isPrivate' | 'kind'>
   /**
    * Waits between two steps of a rotation, and never rejects. Tests can replace this function to end the wait early.
@@ -47,7 +47,7 @@ export interface RotationDriverOptions
   readonly pauseRotation?: ((ms: number, signal: AbortSignal) => Promise<void>) | undefined
 }
 
-export interface RotationDriver {
+export interface RootRotationDriver {
   /** Called for each connection with an authenticated peer. The rotation relies on the chain that the peer presents. */
   readonly saw: (socket: TLSSocket) => void
   /** Performs the steps of root rotations until the signal aborts. */
@@ -82,7 +82,11 @@ export const pauseBetweenSteps = async (ms: number, signal: AbortSignal): Promis
  * Returns the commands that finish a rotation. Each current join token contains the digest of the old root, and stops
  * working after `tokenOverlapMs`. So the commands set the expiry of those tokens to that time.
  */
-function rotationFinishCommands(state: ClusterState, members: RotationMembers, now: number): readonly ClusterCommand[] {
+function finishRootRotationCommands(
+  state: ClusterState,
+  members: RotationMembers,
+  now: number,
+): readonly ClusterCommand[] {
   const { rotation, roots } = requireFoundedAuthority(state)
   const finish: ClusterCommand = { part: 'authority', command: { type: 'finish-rotation', members, now } }
   // The tokens stay valid if the root does not change. This is the case after an abort, and when only an imported
@@ -92,7 +96,7 @@ function rotationFinishCommands(state: ClusterState, members: RotationMembers, n
   return [finish, { part: 'tokens', command: { type: 'retire', now, endsAt: now + rotation.policy.tokenOverlapMs } }]
 }
 
-export function createRotationDriver(options: RotationDriverOptions): RotationDriver {
+export function createRootRotationDriver(options: RootRotationDriverOptions): RootRotationDriver {
   const { pauseRotation = pauseBetweenSteps } = options
   const { nodeId: self, store, keys, presence, load, identity, engine, rootSigner, recheck, now, announce } = options
   const { saw, presented } = watchPresentedRoots(options)
@@ -120,7 +124,7 @@ export function createRotationDriver(options: RotationDriverOptions): RotationDr
     // Every manager tries to start the rotation. After one manager has started the rotation, this check stops the other
     // managers.
     const isWanted = ({ rotation }: FoundedAuthority): boolean => rotation?.policy.isExposed === true
-    await startRotation(null, policy, { store, rootSigner, now, signal, isWanted })
+    await startRootRotation(null, policy, { store, rootSigner, now, signal, isWanted })
     retryAt = 0
     announce({ event: 'root-rotation', phase: requireFoundedAuthority(store.state()).rotation?.phase ?? 'idle' })
   }
@@ -163,14 +167,14 @@ export function createRotationDriver(options: RotationDriverOptions): RotationDr
         due
           .slice(at, at + NODES_PER_LOG_ENTRY)
           .flatMap((nodeId) => [
-            ...exposedRootRotationCommands(state, nodeId, engine, now()),
+            ...planExposedRootRotation(state, nodeId, engine, now()),
             ...evictionCommands(state, nodeId, 'did not come over to the new root in time', now()),
           ]),
       )
     if (due.length > 0) recheck()
     await askNext()
     if (countBehind(requireFoundedAuthority(store.state()), members(store.state()), now()) > 0) return
-    await order((state) => [...rotationFinishCommands(state, members(state), now()), ...stillExposed(state)])
+    await order((state) => [...finishRootRotationCommands(state, members(state), now()), ...stillExposed(state)])
     announce({ event: 'root-rotation', phase: requireFoundedAuthority(store.state()).rotation?.phase ?? 'idle' })
   }
 

@@ -9,7 +9,7 @@ import {
 import { ClusterError } from '../../../errors.ts'
 import type { NewRoot, RootSigner } from '../../ports/root-signer.ts'
 import { testExternalCa } from './external-ca.ts'
-import { doNothing, importOwnCa, makeRoot, type OwnCa, parseSingleRoot } from './new-root.ts'
+import { createRootCa, doNothing, importSuppliedCa, parseSingleRoot, type SuppliedCa } from './new-root.ts'
 import { openCurrentIssuer, ROOT_KEY_MISSING_MESSAGE, systemCrypto } from './root-at-hand.ts'
 
 const SERIAL_BYTES = 20
@@ -43,7 +43,7 @@ const rootKeyUnavailableError = (what: string): ClusterError => new ClusterError
  * the errors of importing and cross-signing.
  */
 export async function prepareRotationTarget(
-  brought: OwnCa | null,
+  brought: SuppliedCa | null,
   options: RotationTargetOptions,
 ): Promise<RotationTarget> {
   const { authority, rootSigner, now } = options
@@ -62,7 +62,7 @@ export async function prepareRotationTarget(
   // old and the new root.
   const commonName = `swarm-ca-${authority.aims + 2}`
   const { root, signer, discard } =
-    brought === null ? await makeRoot(rootSigner, { now, commonName }) : await importTargetRoot(brought, options)
+    brought === null ? await createRootCa(rootSigner, { now, commonName }) : await importTargetRoot(brought, options)
   try {
     const crossSigned = isElsewhere
       ? await crossSignWithExternalCa(parseCertificate(root.certificate), signer, options)
@@ -78,12 +78,12 @@ export async function prepareRotationTarget(
  * Imports a root that the operator supplied. The root's key is stored in the log, unless the external CA has the key.
  */
 async function importTargetRoot(
-  brought: OwnCa,
+  brought: SuppliedCa,
   { authority, rootSigner, now, signal }: RotationTargetOptions,
 ): Promise<Omit<NewRoot, 'signer'> & { readonly signer: Signer | null }> {
   const { certificates, privateKey } = brought
   const { lifetimeMs } = authority
-  if (privateKey !== null) return await importOwnCa({ certificates, privateKey }, { now, lifetimeMs })
+  if (privateKey !== null) return await importSuppliedCa({ certificates, privateKey }, { now, lifetimeMs })
   if (!rootSigner?.ca)
     throw rootKeyUnavailableError(
       'nobody here has the key of the new root; name it with --ca-key, or start the manager with --external-ca for it',

@@ -1,12 +1,12 @@
 import { type FoundedAuthority, IdentityError, type RotationPolicy } from '@leastwise/identity'
-import type { ManagerParts } from '../../ports/parts.ts'
+import type { ManagerComponents } from '../../ports/parts.ts'
 import { requireFoundedAuthority } from '../../state/founded-cluster.ts'
 import { listActiveIssuers } from '../../state/parts/issuer-list.ts'
 import { allowsConnectionDraining } from './exposed-root.ts'
-import type { OwnCa } from './new-root.ts'
+import type { SuppliedCa } from './new-root.ts'
 import { prepareRotationTarget } from './rotation-target.ts'
 
-export interface StartRotationOptions extends Pick<ManagerParts, 'rootSigner' | 'now' | 'store'> {
+export interface StartRootRotationOptions extends Pick<ManagerComponents, 'rootSigner' | 'now' | 'store'> {
   readonly signal: AbortSignal
   /**
    * Decides whether the rotation should still start, based on the newest state. By default the rotation always starts.
@@ -17,10 +17,10 @@ export interface StartRotationOptions extends Pick<ManagerParts, 'rootSigner' | 
 /**
  * Creates or imports the next root, and starts the rotation. Any manager that reads the log can continue the rotation.
  */
-export async function startRotation(
-  brought: OwnCa | null,
+export async function startRootRotation(
+  brought: SuppliedCa | null,
   policy: RotationPolicy,
-  { store, rootSigner, now, signal, isWanted = () => true }: StartRotationOptions,
+  { store, rootSigner, now, signal, isWanted = () => true }: StartRootRotationOptions,
 ): Promise<void> {
   const at = now()
   const authority = requireFoundedAuthority(store.state())

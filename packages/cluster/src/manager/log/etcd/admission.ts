@@ -38,7 +38,7 @@ const isTransientError = (error: unknown): error is EtcdLogError =>
 
 const areBytesEqual = (a: Uint8Array, b: Uint8Array): boolean => Buffer.compare(a, b) === 0
 
-export interface AskForAdmissionOptions {
+export interface RequestAdmissionOptions {
   readonly etcd: EtcdClient
   readonly identity: ManagerIdentity
   readonly request: AdmissionRequest
@@ -54,7 +54,7 @@ export interface AskForAdmissionOptions {
  * @returns the generation and fingerprint of the current data key, which are needed to open the log.
  * @throws {@link ClusterError} `ADMISSION_REFUSED` when no manager answered in time.
  */
-export async function askForAdmission(options: AskForAdmissionOptions): Promise<KeyPin> {
+export async function requestAdmission(options: RequestAdmissionOptions): Promise<KeyPin> {
   const { etcd, identity, request, now, waitMs, signal } = options
   const { clusterId } = request
   const statement = encodeAdmissionRequest(request)
@@ -129,7 +129,7 @@ async function verifyAdmissionAnswer(
   return peer === null ? null : { generation: answer.generation, mark: answer.mark }
 }
 
-export interface AdmitOptions {
+export interface AdmitManagersOptions {
   readonly etcd: EtcdClient
   readonly log: SharedLog
   readonly store: ClusterStore
@@ -143,7 +143,7 @@ export interface AdmitOptions {
  * Answers admission requests until the signal aborts. Encrypts the data key for each requester that is a manager of the
  * cluster.
  */
-export async function admitManagers(options: AdmitOptions): Promise<void> {
+export async function admitManagers(options: AdmitManagersOptions): Promise<void> {
   const { etcd, store, signal } = options
   const range = requestKeyRange(requireFoundedAuthority(store.state()).clusterId)
   const waiting = await etcd.range(range, { signal })
@@ -154,7 +154,7 @@ export async function admitManagers(options: AdmitOptions): Promise<void> {
 
 async function answerAdmissionRequest(
   value: Uint8Array,
-  { etcd, log, store, identity, now, onAdmitted, signal }: AdmitOptions,
+  { etcd, log, store, identity, now, onAdmitted, signal }: AdmitManagersOptions,
 ): Promise<void> {
   const record = decodeSignedStatement(value)
   const request = record === null ? null : decodeAdmissionRequest(record.statement)

@@ -1,7 +1,7 @@
 import { ClusterError } from '../../../errors.ts'
 
 /** Calls `connect`, and turns a failure into a `USAGE` error about the etcd settings. */
-export function connectOrThrowUsage<T>(connect: () => T): T {
+export function connectOrThrowUsageError<T>(connect: () => T): T {
   try {
     return connect()
   } catch (cause) {

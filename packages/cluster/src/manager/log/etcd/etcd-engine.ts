@@ -10,9 +10,9 @@ import type { LogEngine } from '../../ports/engine.ts'
 import { replaceEntriesWithSnapshot } from './drop-entries.ts'
 import { isReadableOnlyByManagers, runJobsWithRestart, runLeaderJobs } from './leading.ts'
 import { isLogMemberIdOfNode, logMemberIdOf } from './member-id.ts'
-import type { EtcdMember } from './open-log.ts'
-import { encodeMembership, MEMBERSHIP_ENTRY_NAME, type OwnLogMembership } from './own-membership.ts'
-import { removeMembers } from './remove-members.ts'
+import type { EtcdLogMember } from './open-log.ts'
+import { encodeLogMembership, type LocalLogMembership, MEMBERSHIP_ENTRY_NAME } from './own-membership.ts'
+import { removeLogMembers } from './remove-members.ts'
 import { publishPresence, receivePresence } from './shared-presence.ts'
 import { openSharedStore } from './shared-store.ts'
 
@@ -23,7 +23,7 @@ const REMOVAL_RETRY_MS = 1000
  * Exchanges the lists of connected nodes with the other managers. The exchange also detects another process that uses
  * this manager's identity.
  */
-function createPresenceSharing({ nodeId, keys, etcd }: EtcdMember): LogEngine['sharePresence'] {
+function createPresenceSharing({ nodeId, keys, etcd }: EtcdLogMember): LogEngine['sharePresence'] {
   return async (work, { signal }) => {
     const { announce, store, presence, manager } = work
     const second = new AbortController()
@@ -48,7 +48,7 @@ function createPresenceSharing({ nodeId, keys, etcd }: EtcdMember): LogEngine['s
 }
 
 /** Creates the log engine for several managers that share a log in etcd. */
-export function createEtcdEngine(member: EtcdMember, own: OwnLogMembership): LogEngine {
+export function createEtcdEngine(member: EtcdLogMember, own: LocalLogMembership): LogEngine {
   const { nodeId, log, keys, etcd } = member
   let membership = own
   const closing = new AbortController()
@@ -58,8 +58,8 @@ export function createEtcdEngine(member: EtcdMember, own: OwnLogMembership): Log
    * (this manager's key for the log).
    */
   const inTurn = createSerialQueue()
-  const keep = async (next: OwnLogMembership, wrapper = keys.wrapper()): Promise<void> => {
-    await keys.saveCompanion(MEMBERSHIP_ENTRY_NAME, await encodeMembership(next, wrapper), wrapper)
+  const keep = async (next: LocalLogMembership, wrapper = keys.wrapper()): Promise<void> => {
+    await keys.saveCompanion(MEMBERSHIP_ENTRY_NAME, await encodeLogMembership(next, wrapper), wrapper)
     membership = next
   }
   /**
@@ -99,7 +99,7 @@ export function createEtcdEngine(member: EtcdMember, own: OwnLogMembership): Log
       await log.membership.become({ id, key }, { signal })
       await log.refresh({ signal })
       const { generation } = log.membership.pin
-      await removeMembers(log, (other) => isLogMemberIdOfNode(other, nodeId) && other !== id, { snapshot, signal })
+      await removeLogMembers(log, (other) => isLogMemberIdOfNode(other, nodeId) && other !== id, { snapshot, signal })
       await keep({ ...membership, pin: log.membership.pin, head: log.head })
       settledUnder = generation
     })
@@ -155,7 +155,7 @@ export function createEtcdEngine(member: EtcdMember, own: OwnLogMembership): Log
         // The removed manager may have added other log members, with ids that contain the node id of the local manager.
         const isGone = (id: string): boolean =>
           isLogMemberIdOfNode(id, expelled) || (isLogMemberIdOfNode(id, nodeId) && id !== own)
-        await removeMembers(log, isGone, { snapshot })
+        await removeLogMembers(log, isGone, { snapshot })
       })
       // This also saves the fingerprint of the new data key. The next start trusts only data keys that descend from
       // that key.

@@ -4,12 +4,12 @@ import { EtcdLogError, type Leadership, type SharedLog } from '@leastwise/raftlo
 import type { Announce } from '../../../contract/events.ts'
 import { errorCodeOf } from '../../../errors.ts'
 import { ENTRIES_PER_SNAPSHOT } from '../../../storage/log-store.ts'
-import { listUnsignedNodeIds } from '../../ca/issuing/unsigned.ts'
-import type { BackgroundDependencies } from '../../ports/engine.ts'
+import { listNodeIdsAwaitingSigning } from '../../ca/issuing/unsigned.ts'
+import type { LeaderJobDependencies } from '../../ports/engine.ts'
 import { admitManagers } from './admission.ts'
 import { isLogMemberIdOfNode } from './member-id.ts'
-import type { EtcdMember } from './open-log.ts'
-import { removeMembers } from './remove-members.ts'
+import type { EtcdLogMember } from './open-log.ts'
+import { removeLogMembers } from './remove-members.ts'
 
 /** A leader that does not respond is replaced after this time. */
 export const LEADERSHIP_TTL_MS = 4000
@@ -37,20 +37,20 @@ const isTransientError = (error: unknown): boolean =>
   error instanceof EtcdLogError && TRANSIENT_ERROR_CODES.has(error.code)
 
 /** A job that only the leader runs, until the signal aborts. */
-type LeaderJob = (member: EtcdMember, work: BackgroundDependencies, signal: AbortSignal) => Promise<void>
+type LeaderJob = (member: EtcdLogMember, work: LeaderJobDependencies, signal: AbortSignal) => Promise<void>
 
 /**
  * Waits until this manager is the leader, and runs the leader's jobs. If the manager loses the leadership, the function
  * waits again.
  */
 export async function runLeaderJobs(
-  member: EtcdMember,
-  work: BackgroundDependencies,
+  member: EtcdLogMember,
+  work: LeaderJobDependencies,
   { signal }: { readonly signal: AbortSignal },
   jobs: readonly LeaderJob[] = [
     signPendingRequests,
     saveSnapshotsPeriodically,
-    expelRemovedManagers,
+    finishManagerRemovals,
     admitJoiningManagers,
   ],
 ): Promise<void> {
@@ -103,8 +103,8 @@ export async function runJobsWithRestart<Args extends readonly unknown[]>(
 
 /** Admits joining managers to the log. */
 async function admitJoiningManagers(
-  { etcd, log, keys }: EtcdMember,
-  { store, now, announce }: BackgroundDependencies,
+  { etcd, log, keys }: EtcdLogMember,
+  { store, now, announce }: LeaderJobDependencies,
   signal: AbortSignal,
 ) {
   const onAdmitted = (memberId: string): void => {
@@ -114,34 +114,34 @@ async function admitJoiningManagers(
 }
 
 export async function signPendingRequests(
-  _: EtcdMember,
-  { store, issuing }: BackgroundDependencies,
+  _: EtcdLogMember,
+  { store, issuing }: LeaderJobDependencies,
   signal: AbortSignal,
 ): Promise<void> {
   for await (const _state of store.watch({ signal })) {
-    const waiting = listUnsignedNodeIds(store)
+    const waiting = listNodeIdsAwaitingSigning(store)
     if (waiting.length === 0) continue
     await systemClock.sleep(LEADER_SIGNING_DELAY_MS, { signal })
     await issuing.issueAll(waiting)
   }
 }
 
-function isManager(members: Membership, memberId: string): boolean {
+function isLogMemberAManager(members: Membership, memberId: string): boolean {
   const node = nodeOf(members, memberId.slice(0, memberId.lastIndexOf('.')))
   return node?.role === 'manager' && isLogMemberIdOfNode(memberId, node.nodeId)
 }
 
 /** Whether every member of the log is a current manager, and no former member knows the current data key. */
 export const isReadableOnlyByManagers = (log: SharedLog, members: Membership): boolean =>
-  !log.rotating && log.membership.members.every(({ id }) => isManager(members, id))
+  !log.rotating && log.membership.members.every(({ id }) => isLogMemberAManager(members, id))
 
 /**
  * Finishes the interrupted removal of a manager. The manager that began the removal may have crashed before it changed
  * the data key, or while data under the old key remained.
  */
-async function expelRemovedManagers(
-  { log }: EtcdMember,
-  { store }: BackgroundDependencies,
+async function finishManagerRemovals(
+  { log }: EtcdLogMember,
+  { store }: LeaderJobDependencies,
   signal: AbortSignal,
 ): Promise<void> {
   for await (const { membership } of store.watch({ signal })) {
@@ -151,15 +151,15 @@ async function expelRemovedManagers(
     // The order matters: the log's members are read first, and the cluster's state second. A node becomes a manager
     // before it is added to the log. So the state already lists every new member as a manager.
     await store.upToDate()
-    const isGone = (id: string): boolean => !isManager(store.state().membership, id)
-    await removeMembers(log, isGone, { snapshot: store.snapshot, signal })
+    const isGone = (id: string): boolean => !isLogMemberAManager(store.state().membership, id)
+    await removeLogMembers(log, isGone, { snapshot: store.snapshot, signal })
     if (log.rotating) await log.rotateDek({ snapshot: store.snapshot, signal })
   }
 }
 
 export async function saveSnapshotsPeriodically(
-  { log }: EtcdMember,
-  { store }: BackgroundDependencies,
+  { log }: EtcdLogMember,
+  { store }: LeaderJobDependencies,
   signal: AbortSignal,
 ): Promise<void> {
   let size = 0

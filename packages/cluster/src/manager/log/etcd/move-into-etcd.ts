@@ -5,7 +5,7 @@ import { createEtcdLog } from '@leastwise/raftlog-etcd/node'
 import { deleteKeysIfEtcdHasNoCluster } from './cluster-claim.ts'
 import { logMemberIdOf } from './member-id.ts'
 import { LOG_ID } from './open-member.ts'
-import type { OwnLogMembership } from './own-membership.ts'
+import type { LocalLogMembership } from './own-membership.ts'
 
 const FIRST_BOX_KEY_NUMBER = 1
 
@@ -26,7 +26,7 @@ export interface MoveIntoEtcdOptions {
 export async function moveIntoEtcd(
   source: SealedLog,
   { etcd, clusterId, nodeId, signal }: MoveIntoEtcdOptions,
-): Promise<OwnLogMembership> {
+): Promise<LocalLogMembership> {
   await deleteKeysIfEtcdHasNoCluster(etcd, `/leastwise/${clusterId}/${LOG_ID}`, { signal })
   const key = createMemberKey(systemRandom)
   const member = { id: logMemberIdOf(nodeId, FIRST_BOX_KEY_NUMBER), key }

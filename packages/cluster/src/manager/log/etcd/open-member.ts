@@ -9,19 +9,19 @@ import {
 import { openEtcdLog } from '@leastwise/raftlog-etcd/node'
 import { errorCodeOf } from '../../../errors.ts'
 import { encodePlainData } from '../../../storage/plain-data.ts'
-import type { LogEngine, LogMember } from '../../ports/engine.ts'
+import type { LogEngine, SharedLogMember } from '../../ports/engine.ts'
 import { prepareLogAfterRollback } from './accept-rollback.ts'
-import { askForAdmission } from './admission.ts'
+import { requestAdmission } from './admission.ts'
 import { createEtcdEngine } from './etcd-engine.ts'
 import { logMemberIdOf } from './member-id.ts'
-import { decodeMembership, decodePin, encodeMembership, MEMBERSHIP_ENTRY_NAME } from './own-membership.ts'
+import { decodeKeyPin, decodeLogMembership, encodeLogMembership, MEMBERSHIP_ENTRY_NAME } from './own-membership.ts'
 
 /** Name of the cluster's one log in etcd. */
 export const LOG_ID = 'cluster'
 /** How long to wait for admission. Another manager must be running and must notice the request. */
 export const ADMISSION_WAIT_MS = 30_000
 
-export interface OpenMemberOptions extends LogMember {
+export interface OpenLogMemberOptions extends SharedLogMember {
   readonly etcd: EtcdClient
   /** The new epoch number with which the operator has accepted a rolled-back log; null if the operator has not. */
   readonly accepted: number | null
@@ -33,13 +33,13 @@ const PENDING_KEY_PIN_NAME = 'etcd-coming-key'
 const hasErrorCode = (error: unknown, ...codes: readonly string[]): boolean => codes.includes(errorCodeOf(error) ?? '')
 
 /** Opens the shared log as this manager. Asks for admission first if this manager is not admitted yet. */
-export async function openLogAsMember(parts: OpenMemberOptions): Promise<LogEngine> {
+export async function openLogAsMember(parts: OpenLogMemberOptions): Promise<LogEngine> {
   const { etcd, clusterId, nodeId, keys, now, signal, accepted } = parts
-  let own = await decodeMembership(parts.bytes, keys.wrapper())
+  let own = await decodeLogMembership(parts.bytes, keys.wrapper())
   const key = openMemberKey(own.secretKey)
   const id = logMemberIdOf(nodeId, own.number)
   const ask = async (): Promise<KeyPin> =>
-    await askForAdmission({
+    await requestAdmission({
       etcd,
       identity: keys.identity(),
       now,
@@ -63,7 +63,7 @@ export async function openLogAsMember(parts: OpenMemberOptions): Promise<LogEngi
     )
   if (own.pin === null) {
     own = { ...own, pin: await ask() }
-    await keys.saveCompanion(MEMBERSHIP_ENTRY_NAME, await encodeMembership(own, keys.wrapper()))
+    await keys.saveCompanion(MEMBERSHIP_ENTRY_NAME, await encodeLogMembership(own, keys.wrapper()))
   }
   // The log must match the data key that another manager has confirmed, and the last position that this manager has
   // seen. So an etcd that was rolled back is refused.
@@ -76,7 +76,7 @@ export async function openLogAsMember(parts: OpenMemberOptions): Promise<LogEngi
    * the newer key just before a crash. Otherwise another manager must confirm the newer key.
    */
   const confirmed = async (): Promise<SharedLog> => {
-    const coming = decodePin(keys.sealed(PENDING_KEY_PIN_NAME))
+    const coming = decodeKeyPin(keys.sealed(PENDING_KEY_PIN_NAME))
     if (coming !== null) {
       const log = await pinned(coming).catch((error: unknown) => {
         if (hasErrorCode(error, 'LOG_UNCONFIRMED', 'LOG_ROLLED_BACK', 'ROSTER_NOT_AUTHENTIC')) return null

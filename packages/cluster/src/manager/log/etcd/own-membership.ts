@@ -7,7 +7,7 @@ import { decodePlainData, encodePlainData, readTypedFields } from '../../../stor
  * A manager's data as a member of the shared log. The data is stored in the key file, where the secret key is encrypted
  * with the unlock key.
  */
-export interface OwnLogMembership {
+export interface LocalLogMembership {
   /**
    * The number of the manager's current box key, from 1. The box key is the key pair with which the manager receives
    * the log's data key.
@@ -36,8 +36,8 @@ export const MEMBERSHIP_ENTRY_NAME = 'etcd-member'
  * Encodes the membership with its secret key encrypted. The key file authenticates its extra entries, but does not
  * encrypt them.
  */
-export async function encodeMembership(
-  { number, secretKey, pin, head, epoch }: OwnLogMembership,
+export async function encodeLogMembership(
+  { number, secretKey, pin, head, epoch }: LocalLogMembership,
   wrapper: KeyWrapper,
 ): Promise<Uint8Array> {
   return encodePlainData({
@@ -55,13 +55,13 @@ const isLogHead = (value: unknown): value is LogHead =>
   readTypedFields(value, { index: 'bigint', term: 'bigint', frames: 'bigint', tag: 'bytes' }) !== null
 
 /** Decodes a data key's fingerprint that was stored separately. Returns null if there is none. */
-export function decodePin(bytes: Uint8Array | null): KeyPin | null {
+export function decodeKeyPin(bytes: Uint8Array | null): KeyPin | null {
   const value = bytes === null ? null : decodePlainData(bytes)
   return isKeyPin(value) ? value : null
 }
 
 /** @throws {@link ClusterError} `JOURNAL_UNREADABLE` */
-export async function decodeMembership(bytes: Uint8Array, wrapper: KeyWrapper): Promise<OwnLogMembership> {
+export async function decodeLogMembership(bytes: Uint8Array, wrapper: KeyWrapper): Promise<LocalLogMembership> {
   const { number, wrappedKey, pin, head, epoch } = Object(decodePlainData(bytes)) as Readonly<Record<string, unknown>>
   const secretKey = wrappedKey instanceof Uint8Array ? await wrapper.unwrap(wrappedKey) : null
   if (

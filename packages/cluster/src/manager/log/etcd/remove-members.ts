@@ -5,7 +5,7 @@ import { EtcdLogError, type SharedLog } from '@leastwise/raftlog-etcd'
  * Removes several members of the log in one step. The call also succeeds if another manager has already removed these
  * members.
  */
-export async function removeMembers(
+export async function removeLogMembers(
   log: SharedLog,
   isGone: (memberId: string) => boolean,
   options: { readonly snapshot: SnapshotSource; readonly signal?: AbortSignal },

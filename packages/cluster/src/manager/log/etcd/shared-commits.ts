@@ -38,7 +38,7 @@ const isConflict = (error: unknown): boolean => error instanceof EtcdLogError &&
  * Returns the `commit` function of a shared store. That function turns batches of commands into events, and appends the
  * events to the log.
  */
-export function createSharedCommit(log: SharedLog, reader: SharedLogReader): ClusterStore['commit'] {
+export function createSharedLogCommitter(log: SharedLog, reader: SharedLogReader): ClusterStore['commit'] {
   const { upToDate, reached, beRemembered } = reader
   const queue: Waiting[] = []
   let working = false

@@ -3,7 +3,7 @@ import type { EtcdClient, KeyRange } from '@leastwise/raftlog-etcd'
 import { VERSION } from '../../../system/version.ts'
 import type { ManagerIdentity } from '../../keys/manager-keys.ts'
 import { signStatement, verifyCurrentManager } from '../../keys/signed-statements.ts'
-import type { ManagerParts } from '../../ports/parts.ts'
+import type { ManagerComponents } from '../../ports/parts.ts'
 import { requireFoundedAuthority } from '../../state/founded-cluster.ts'
 import { groupNodesByAbilities } from '../../state/shared-abilities.ts'
 import { decodeSignedStatement, encodeSignedStatement } from './admission-statement.ts'
@@ -24,7 +24,7 @@ const presenceKeyRange = (clusterId: string): KeyRange => {
   return { key: start, end: `${start.slice(0, -1)}0` }
 }
 
-export interface SharedPresenceOptions extends Pick<ManagerParts, 'nodeId' | 'presence' | 'store'> {
+export interface SharedPresenceOptions extends Pick<ManagerComponents, 'nodeId' | 'presence' | 'store'> {
   readonly etcd: EtcdClient
   readonly identity: () => ManagerIdentity
   readonly clock: Clock

@@ -5,13 +5,13 @@ import type { SharedLog } from '@leastwise/raftlog-etcd'
 import { asError } from '../../../errors.ts'
 import { createFollowFunction } from '../../../storage/follow.ts'
 import type { StateChange } from '../../../storage/log-store.ts'
-import { createWaker, createWatchFunction, sleepUntilWoken } from '../../../system/sleepers.ts'
+import { createBatchedWakeUp, createWatchFunction, sleepUntilWoken } from '../../../system/sleepers.ts'
 import { emptyCluster } from '../../state/cluster-decider.ts'
 import type { ClusterEvent, ClusterState } from '../../state/cluster-state.ts'
 import { hasRevokingEvent } from '../../state/event-kinds.ts'
 import { type ClusterStore, encodeClusterSnapshot } from '../../state/store.ts'
 import { applyEntry, checkRootIsTrusted, decodeClusterSnapshot } from '../../state/validate-events.ts'
-import { createSharedCommit } from './shared-commits.ts'
+import { createSharedLogCommitter } from './shared-commits.ts'
 
 /** The options of a shared store. */
 export interface SharedStoreOptions {
@@ -56,7 +56,7 @@ export async function openSharedStore(
   let durableIndex = 0n
   let broken: Error | null = null
   const sleepers = new Set<() => void>()
-  const wakeAll = createWaker(sleepers)
+  const wakeAll = createBatchedWakeUp(sleepers)
   let isOpen = false
   // The index of the last entry that revoked a right, and the index up to which `remember` has saved the log position.
   let takenAt = 0n
@@ -150,7 +150,7 @@ export async function openSharedStore(
       await reached(atLeast)
       return await encodeClusterSnapshot(durable, durableIndex, log.lastTerm)
     },
-    commit: createSharedCommit(log, {
+    commit: createSharedLogCommitter(log, {
       state: () => durable,
       index: () => durableIndex,
       broken: () => broken,

@@ -17,20 +17,20 @@ import { decideCluster, evolveCluster } from '../../state/cluster-decider.ts'
 import type { ClusterCommand, ClusterState } from '../../state/cluster-state.ts'
 import { encodeClusterSnapshot } from '../../state/store.ts'
 import { LOG_ID } from '../etcd/open-member.ts'
-import { removeMembers } from '../etcd/remove-members.ts'
-import type { AnchorRequirements } from './replica-anchor.ts'
+import { removeLogMembers } from '../etcd/remove-members.ts'
+import type { RollbackAnchorRequirements } from './replica-anchor.ts'
 import type { ReplicaKey } from './replica-key.ts'
 import { decryptRow, encryptRow, type RowsByKey, readRows, replicaKeyRange, replicaRowKey } from './rows.ts'
 import { STOP_MARK_KEY } from './stop-mark.ts'
 
 /** The ids of a cluster and of its one manager. */
-export interface ClusterIds {
+export interface ClusterAndNodeIds {
   readonly clusterId: string
   readonly nodeId: string
 }
 
 /** The shared log, opened with one unlock key. */
-export interface ClaimedLog extends ClusterIds {
+export interface OpenedReplicaLog extends ClusterAndNodeIds {
   readonly client: EtcdClient
   readonly log: SharedLog
   readonly key: ReplicaKey
@@ -41,13 +41,13 @@ const CLUSTER_CLAIM_KEY = replicaRowKey('claim/cluster')
 /** Returns the key of the database row that belongs to an unlock key. A replica reads that row to find the log. */
 const rowKeyForUnlockKey = (id: string): string => replicaRowKey(`claim/keys/${id}`)
 
-export const readClaim = async (client: EtcdClient, signal: AbortSignal): Promise<RowsByKey> =>
+export const readClusterClaim = async (client: EtcdClient, signal: AbortSignal): Promise<RowsByKey> =>
   await readRows(client, replicaKeyRange('claim'), signal)
 
-export const isClaimed = (claim: RowsByKey): boolean => claim.has(CLUSTER_CLAIM_KEY)
+export const hasClusterClaim = (claim: RowsByKey): boolean => claim.has(CLUSTER_CLAIM_KEY)
 
 /** The content of the row of an unlock key. */
-interface UnlockKeyRow extends ClusterIds, KeyPin {
+interface UnlockKeyRow extends ClusterAndNodeIds, KeyPin {
   /**
    * The ids of the retired unlock keys. A replica that still has a retired key must not restore that key's access to
    * the log.
@@ -62,7 +62,7 @@ interface UnlockKeyRow extends ClusterIds, KeyPin {
  */
 export function putUnlockKeyRow(
   { id, rowSecret }: ReplicaKey,
-  { clusterId, nodeId, log }: ClusterIds & { readonly log: SharedLog },
+  { clusterId, nodeId, log }: ClusterAndNodeIds & { readonly log: SharedLog },
   retired: readonly string[],
 ): Operation & { readonly kind: 'put' } {
   const key = rowKeyForUnlockKey(id)
@@ -84,7 +84,7 @@ export function readUnlockKeyRow(claim: RowsByKey, { id, rowSecret }: ReplicaKey
 }
 
 /** A cluster that is about to move into a database. */
-export interface ClusterToStore extends ClusterIds {
+export interface ClusterToStore extends ClusterAndNodeIds {
   readonly state: ClusterState
   /** The index of the last entry that is part of the state. */
   readonly index: bigint
@@ -154,12 +154,12 @@ export const wrongUnlockKeyError = (): RaftLogError =>
  * @param anchored - The position that the rollback anchor requires of the log, or null.
  * @throws RaftLogError `KEYS_WRONG`, `RECORD_NOT_AUTHENTIC`
  */
-export async function openClaimedLog(
+export async function openClaimedReplicaLog(
   client: EtcdClient,
   claim: RowsByKey,
   keys: readonly ReplicaKey[],
-  { anchored, signal }: { readonly anchored: AnchorRequirements | null; readonly signal: AbortSignal },
-): Promise<ClaimedLog> {
+  { anchored, signal }: { readonly anchored: RollbackAnchorRequirements | null; readonly signal: AbortSignal },
+): Promise<OpenedReplicaLog> {
   for (const key of keys) {
     const row = readUnlockKeyRow(claim, key)
     if (row === null) continue
@@ -178,10 +178,14 @@ export async function openClaimedLog(
 }
 
 /** Gives another unlock key access to the log. This replica then uses the new key. The call can be repeated. */
-export async function switchToUnlockKey(claimed: ClaimedLog, key: ReplicaKey, signal: AbortSignal): Promise<void> {
+export async function switchToUnlockKey(
+  claimed: OpenedReplicaLog,
+  key: ReplicaKey,
+  signal: AbortSignal,
+): Promise<void> {
   const { client, log } = claimed
   const retired =
-    readUnlockKeyRow(await readClaim(client, signal), claimed.key)?.retired.filter((id) => id !== key.id) ?? []
+    readUnlockKeyRow(await readClusterClaim(client, signal), claimed.key)?.retired.filter((id) => id !== key.id) ?? []
   await log.membership.admit({ id: key.id, publicKey: key.key.publicKey })
   await client.txn({ compare: [], success: [putUnlockKeyRow(key, claimed, retired)] }, { signal })
   await log.membership.become(key, { signal })
@@ -191,20 +195,22 @@ export async function switchToUnlockKey(claimed: ClaimedLog, key: ReplicaKey, si
  * Removes all other unlock keys. That changes the data key, so the row of the remaining unlock key gets the new data
  * key's fingerprint.
  */
-export async function retireOtherKeys(
-  claimed: ClaimedLog,
+export async function retireOtherUnlockKeys(
+  claimed: OpenedReplicaLog,
   snapshot: SnapshotSource,
   signal: AbortSignal,
 ): Promise<void> {
   const { client, log, key } = claimed
   await log.refresh({ signal })
   const others = log.membership.members.map(({ id }) => id).filter((id) => id !== key.id)
-  const retired = [...new Set([...(readUnlockKeyRow(await readClaim(client, signal), key)?.retired ?? []), ...others])]
+  const retired = [
+    ...new Set([...(readUnlockKeyRow(await readClusterClaim(client, signal), key)?.retired ?? []), ...others]),
+  ]
   const write = async (...more: readonly Operation[]): Promise<void> => {
     await client.txn({ compare: [], success: [putUnlockKeyRow(key, claimed, retired), ...more] }, { signal })
   }
   await write()
-  await removeMembers(log, (id) => others.includes(id), { snapshot, signal })
+  await removeLogMembers(log, (id) => others.includes(id), { snapshot, signal })
   await write(...retired.map((id) => ({ kind: 'delete', key: rowKeyForUnlockKey(id) }) as const))
 }
 

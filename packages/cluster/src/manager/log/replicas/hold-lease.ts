@@ -16,7 +16,7 @@ export interface AutoRenewedLease extends AsyncDisposable {
   readonly signal: AbortSignal
 }
 
-export async function holdLease(client: EtcdClient, given: AbortSignal): Promise<AutoRenewedLease> {
+export async function acquireAutoRenewedLease(client: EtcdClient, given: AbortSignal): Promise<AutoRenewedLease> {
   const { lease: id } = await client.grantLease(PRESENCE_TTL_MS, { signal: given })
   const over = new AbortController()
   const signal = AbortSignal.any([given, over.signal])

@@ -7,8 +7,8 @@ import { errorCodeOf } from '../../../errors.ts'
 import { readTypedFields } from '../../../storage/plain-data.ts'
 import type { PresenceDependencies } from '../../ports/engine.ts'
 import type { ReplicaFeatures } from '../../ports/replicas.ts'
-import { holdLease } from './hold-lease.ts'
-import type { Replica } from './replica-presence.ts'
+import { acquireAutoRenewedLease } from './hold-lease.ts'
+import type { LocalReplica } from './replica-presence.ts'
 import { decryptRow, encryptRow, followRows, replicaKeyRange } from './rows.ts'
 
 // Replicas have no addresses of their own, so task output is relayed through the database. The requesting replica
@@ -57,7 +57,7 @@ const outputUnreachableError = (cause?: unknown): SwarmError =>
 
 /** Answers one request for task output, no faster than the requesting replica reads. */
 async function answerOutputRequest(
-  { client, keys }: Replica,
+  { client, keys }: LocalReplica,
   work: PresenceDependencies,
   key: string,
   row: Uint8Array,
@@ -123,7 +123,7 @@ async function answerOutputRequest(
 
 /** Answers the requests for the output of nodes that are connected here, until the signal fires or the database fails. */
 export async function answerOutputRequests(
-  replica: Replica,
+  replica: LocalReplica,
   work: PresenceDependencies,
   signal: AbortSignal,
 ): Promise<void> {
@@ -151,12 +151,12 @@ export async function answerOutputRequests(
  * error.
  */
 async function* readThroughOtherReplica(
-  { client, keys }: Replica,
+  { client, keys }: LocalReplica,
   otherId: string,
   task: Task,
   { since = 0, follow = false, signal: given }: ReadOptions,
 ): AsyncGenerator<OutputRowContent, void, void> {
-  await using lease = await holdLease(client, given)
+  await using lease = await acquireAutoRenewedLease(client, given)
   const id = createId(systemRandom)
   const key = replicaKeyRange(`asks/${otherId}`).key + id
   const [exchange, token] = [createKeyExchange(), systemRandom.bytes(32)]
@@ -192,7 +192,7 @@ async function* readThroughOtherReplica(
  * moves to another replica.
  */
 export const createOutputReader =
-  (replica: Replica): ReplicaFeatures['outputThrough'] =>
+  (replica: LocalReplica): ReplicaFeatures['outputThrough'] =>
   (here, presence) => ({
     read: async function* (task, options) {
       let { since = 0 } = options

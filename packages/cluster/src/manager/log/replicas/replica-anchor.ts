@@ -12,7 +12,7 @@ const MAX_ADVANCE_ATTEMPTS = 16
 const RACE_ERROR_CODES = ['ANCHOR_CONFLICT', 'RECORD_UNKNOWN_KEY']
 
 /** The data key and the position that the log must have, according to a rollback anchor. */
-export interface AnchorRequirements {
+export interface RollbackAnchorRequirements {
   readonly pin: KeyPin
   readonly remembered: LogHead
 }
@@ -24,7 +24,7 @@ export const toAnchorRequirements = ({
   term,
   tag,
   rings,
-}: AnchorHead): AnchorRequirements => ({
+}: AnchorHead): RollbackAnchorRequirements => ({
   pin: { generation: offset, mark: Buffer.concat(rings).toString('hex') },
   remembered: { frames: sequence, index, term, tag: Uint8Array.from(tag) },
 })
@@ -37,7 +37,7 @@ export const toAnchorRequirements = ({
  */
 async function readHeadAndCheckAnchor(
   log: SharedLog,
-  { pin, remembered }: AnchorRequirements,
+  { pin, remembered }: RollbackAnchorRequirements,
   signal: AbortSignal,
 ): Promise<LogHead> {
   const head = await log.refresh({ signal, remembered })

@@ -4,16 +4,16 @@ import { createId } from '@leastwise/tokens'
 import { ClusterError, errorCodeOf } from '../../../errors.ts'
 import { createDeadline } from '../../../system/deadline.ts'
 import type { LastSeenFile } from '../../nodes/sightings-file.ts'
-import type { BackgroundDependencies, LogEngine } from '../../ports/engine.ts'
-import type { ManagerParts } from '../../ports/parts.ts'
+import type { LeaderJobDependencies, LogEngine } from '../../ports/engine.ts'
+import type { ManagerComponents } from '../../ports/parts.ts'
 import type { ClusterStore } from '../../state/store.ts'
 import { replaceEntriesWithSnapshot } from '../etcd/drop-entries.ts'
 import { runJobsWithRestart, runLeaderJobs, saveSnapshotsPeriodically, signPendingRequests } from '../etcd/leading.ts'
-import type { EtcdMember } from '../etcd/open-log.ts'
+import type { EtcdLogMember } from '../etcd/open-log.ts'
 import { openSharedStore } from '../etcd/shared-store.ts'
 import {
-  type ClaimedLog,
-  retireOtherKeys,
+  type OpenedReplicaLog,
+  retireOtherUnlockKeys,
   rewordErrorForPostgres,
   switchToUnlockKey,
   wrongUnlockKeyError,
@@ -21,7 +21,7 @@ import {
 import { answerOutputRequests, createOutputReader } from './output-relay.ts'
 import { deriveReplicaKey } from './replica-key.ts'
 import { createReplicaKeys, replicasUnsupportedError } from './replica-keys.ts'
-import { countReplicasLackingKey, publishPresence, type Replica, receivePresence } from './replica-presence.ts'
+import { countReplicasLackingKey, type LocalReplica, publishPresence, receivePresence } from './replica-presence.ts'
 import { followRows, readRows, replicaRowKey } from './rows.ts'
 import { rolledBackError, STOP_MARK_KEY, writeStopMark } from './stop-mark.ts'
 
@@ -35,8 +35,8 @@ const SHUTDOWN_TIMEOUT_MS = 3000
 
 /** Drops old versions of rows, and finishes a change of the data key that a crash has interrupted. */
 async function runMaintenance(
-  { etcd, log }: EtcdMember,
-  { store }: BackgroundDependencies,
+  { etcd, log }: EtcdLogMember,
+  { store }: LeaderJobDependencies,
   signal: AbortSignal,
 ): Promise<void> {
   for (;;) {
@@ -84,7 +84,7 @@ function createLatch(): { readonly reached: Promise<void>; readonly reach: () =>
 }
 
 /** The components of a manager that has no disk. */
-export interface ReplicaParts extends Pick<ManagerParts, 'engine' | 'keys'> {
+export interface ReplicaComponents extends Pick<ManagerComponents, 'engine' | 'keys'> {
   readonly sightingsFile: LastSeenFile
 }
 
@@ -97,11 +97,14 @@ export interface ReplicaDependencies {
 }
 
 /** Creates the log engine and the keys for identical replicas of one manager. */
-export function createReplicaParts(claimed: ClaimedLog, { connect, remember }: ReplicaDependencies): ReplicaParts {
+export function createReplicaComponents(
+  claimed: OpenedReplicaLog,
+  { connect, remember }: ReplicaDependencies,
+): ReplicaComponents {
   const { client, log, nodeId } = claimed
   let { key } = claimed
   const keys = createReplicaKeys(log, nodeId, () => key.wrapper)
-  const replica: Replica = { client, keys, replicaId: createId(systemRandom), keyId: () => key.id }
+  const replica: LocalReplica = { client, keys, replicaId: createId(systemRandom), keyId: () => key.id }
   const closing = new AbortController()
   const { signal: closed } = closing
   const [told, heard] = [createLatch(), createLatch()]
@@ -198,7 +201,7 @@ export function createReplicaParts(claimed: ClaimedLog, { connect, remember }: R
           )
         await switchToUnlockKey({ ...claimed, key }, next, closed)
         key = next
-        await retireOtherKeys({ ...claimed, key }, snapshot, closed)
+        await retireOtherUnlockKeys({ ...claimed, key }, snapshot, closed)
         await rememberOrStop()
       },
     },

@@ -13,7 +13,7 @@ import { LEADERSHIP_TTL_MS } from '../etcd/leading.ts'
 export const replicasUnsupportedError = (what: string, remedy: string): ClusterError =>
   new ClusterError('REPLICAS_UNSUPPORTED', `replicas without a disk do not support ${what}; ${remedy}`)
 
-const rejectPinnedKey = (): Promise<never> =>
+const rejectPinnedKeyAsUnsupported = (): Promise<never> =>
   Promise.reject(
     replicasUnsupportedError('a pinned key', 'sign the policy without keys of managers, or use a directory'),
   )
@@ -94,10 +94,10 @@ export function createReplicaKeys(log: SharedLog, nodeId: string, wrapper: () =>
     wrapper,
     companion: () => null,
     sealed: () => null,
-    keyStore: { load: rejectPinnedKey, save: rejectPinnedKey },
-    saveCompanion: rejectPinnedKey,
-    saveSealed: rejectPinnedKey,
-    checkOpens: rejectPinnedKey,
-    withIdentity: rejectPinnedKey,
+    keyStore: { load: rejectPinnedKeyAsUnsupported, save: rejectPinnedKeyAsUnsupported },
+    saveCompanion: rejectPinnedKeyAsUnsupported,
+    saveSealed: rejectPinnedKeyAsUnsupported,
+    checkOpens: rejectPinnedKeyAsUnsupported,
+    withIdentity: rejectPinnedKeyAsUnsupported,
   }
 }

@@ -9,7 +9,7 @@ import type { PresenceReport } from '../../state/presence-board.ts'
 import { groupNodesByAbilities, isGroupedNodeAbilities } from '../../state/shared-abilities.ts'
 import { MAX_PRESENCE_BYTES } from '../etcd/presence-statement.ts'
 import { PRESENCE_TTL_MS } from '../etcd/shared-presence.ts'
-import { holdLease } from './hold-lease.ts'
+import { acquireAutoRenewedLease } from './hold-lease.ts'
 import { decryptRow, encryptRow, followRows, readRows, replicaKeyRange } from './rows.ts'
 
 /** Many nodes often connect at once. Several changes within this time cause one write. */
@@ -17,7 +17,7 @@ const WRITE_DEBOUNCE_MS = 250
 const PRESENCE_KEY_RANGE = replicaKeyRange('present')
 
 /** The replica that runs in this process. */
-export interface Replica {
+export interface LocalReplica {
   readonly client: EtcdClient
   /** A random id of this process. */
   readonly replicaId: string
@@ -27,7 +27,7 @@ export interface Replica {
 }
 
 /** The report that a replica publishes about itself. */
-interface ReplicaStatement extends PresenceReport {
+interface ReplicaPresenceStatement extends PresenceReport {
   readonly keyId: string
   /**
    * The nodes that have disconnected since the previous report. This list gives all replicas the same times of last
@@ -39,7 +39,11 @@ interface ReplicaStatement extends PresenceReport {
 const isStringArray = (value: unknown): value is readonly string[] =>
   Array.isArray(value) && value.every((each) => typeof each === 'string')
 
-function decryptReplicaStatement({ keys }: Replica, key: string, value: Uint8Array): ReplicaStatement | null {
+function decryptReplicaPresence(
+  { keys }: LocalReplica,
+  key: string,
+  value: Uint8Array,
+): ReplicaPresenceStatement | null {
   const said = decryptRow(keys.identity().privateKey, key, value)
   const known = readTypedFields(said, { keyId: 'string', version: 'string' })
   const { abilities, nodes, hosts, left } = Object(said) as Readonly<Record<string, unknown>>
@@ -55,12 +59,12 @@ function decryptReplicaStatement({ keys }: Replica, key: string, value: Uint8Arr
 
 /** Tells the other replicas which nodes are connected here, until the signal fires or the database fails. */
 export async function publishPresence(
-  { client, replicaId, keys, keyId }: Replica,
+  { client, replicaId, keys, keyId }: LocalReplica,
   { presence }: PresenceDependencies,
   signal: AbortSignal,
   onTold: () => void,
 ): Promise<void> {
-  await using lease = await holdLease(client, signal)
+  await using lease = await acquireAutoRenewedLease(client, signal)
   const key = PRESENCE_KEY_RANGE.key + replicaId
   let before: readonly string[] = []
   for await (const nodes of presence.watchHere(lease)) {
@@ -85,7 +89,7 @@ export async function publishPresence(
 
 /** Receives the other replicas' lists of connected nodes, until the signal aborts or the database fails. */
 export async function receivePresence(
-  replica: Replica,
+  replica: LocalReplica,
   { presence, store }: PresenceDependencies,
   signal: AbortSignal,
   onHeard: () => void,
@@ -102,8 +106,8 @@ export async function receivePresence(
         // If decryption fails, the sender may have a newer key, so the log is read and decryption is tried again. A
         // sender with an older key repeats its statement in a moment.
         const statement =
-          decryptReplicaStatement(replica, key, value) ??
-          (await store.upToDate().then(() => decryptReplicaStatement(replica, key, value)))
+          decryptReplicaPresence(replica, key, value) ??
+          (await store.upToDate().then(() => decryptReplicaPresence(replica, key, value)))
         if (statement === null) continue
         presence.elsewhere(idOf(key), statement)
         for (const { nodeId, heardAt } of statement.left) presence.recall(nodeId, { host: null, heardAt })
@@ -120,8 +124,12 @@ export async function receivePresence(
 }
 
 /** Counts the other running replicas that do not report using the unlock key with this id. */
-export async function countReplicasLackingKey(replica: Replica, keyId: string, signal: AbortSignal): Promise<number> {
+export async function countReplicasLackingKey(
+  replica: LocalReplica,
+  keyId: string,
+  signal: AbortSignal,
+): Promise<number> {
   const rows = [...(await readRows(replica.client, PRESENCE_KEY_RANGE, signal))]
   const others = rows.filter(([key]) => key !== PRESENCE_KEY_RANGE.key + replica.replicaId)
-  return others.filter(([key, value]) => decryptReplicaStatement(replica, key, value)?.keyId !== keyId).length
+  return others.filter(([key, value]) => decryptReplicaPresence(replica, key, value)?.keyId !== keyId).length
 }

@@ -1,7 +1,7 @@
 import { evictionsIn, MAX_INTERMEDIATE_LIFETIME_MS } from '@leastwise/identity'
 import { errorCodeOf } from '../../../errors.ts'
 import { type SteadyClock, sleepAndMeasure } from '../../../system/steady-clock.ts'
-import type { ManagerParts } from '../../ports/parts.ts'
+import type { ManagerComponents } from '../../ports/parts.ts'
 import type { ClusterState } from '../../state/cluster-state.ts'
 
 /** The interval between two cleanups. Entries expire only at the start of an hour. */
@@ -13,10 +13,10 @@ export const CLEANUP_INTERVAL_MS = 3_600_000
  */
 const MAX_TRUSTED_CLOCK_LEAD_MS = 43_200_000
 
-export type ExpiryCleanupOptions = Pick<ManagerParts, 'announce' | 'store'> & SteadyClock
+export type ExpiryCleanupOptions = Pick<ManagerComponents, 'announce' | 'store'> & SteadyClock
 
 /** Returns a time that the log proves to be in the past. Returns null if the log has nothing that could expire. */
-function latestTimeProvenByLog({ absences, evictions, issuers }: ClusterState): number | null {
+function latestTimeKnownToHavePassed({ absences, evictions, issuers }: ClusterState): number | null {
   let latest = absences.past
   // Temporary nodes are removed automatically, even while the clock is wrong. So the times of their evictions are not
   // trusted.
@@ -47,7 +47,7 @@ export async function removeExpiredEntries(options: ExpiryCleanupOptions, signal
     signal.throwIfAborted()
     try {
       await store.commit((state) => {
-        log.past ??= latestTimeProvenByLog(state)
+        log.past ??= latestTimeKnownToHavePassed(state)
         const values = { part: 'secrets', command: { type: 'clear-up', now: now() } } as const
         if (log.past === null) return [values]
         const noted = state.absences.past

@@ -1,9 +1,9 @@
 import { type EvictionBook, evictionBook, evictionsSince, IdentityError, type Revocation } from '@leastwise/identity'
 import { FIRST_PAUSE_MS, LONGEST_PAUSE_MS } from '../../ca/issuing/retry-queue.ts'
-import type { ManagerParts } from '../../ports/parts.ts'
+import type { ManagerComponents } from '../../ports/parts.ts'
 import { currentRootCertificate, requireFoundedAuthority } from '../../state/founded-cluster.ts'
 
-export type ExternalRevocationOptions = Pick<ManagerParts, 'announce' | 'rootSigner' | 'sleep' | 'store'>
+export type ExternalRevocationOptions = Pick<ManagerComponents, 'announce' | 'rootSigner' | 'sleep' | 'store'>
 
 /**
  * Reports each evicted certificate to the external CA, so that the CA also lists the certificate as revoked. The

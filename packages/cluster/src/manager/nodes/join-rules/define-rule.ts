@@ -19,7 +19,7 @@ const LOOPBACK_HOST_PATTERN = /^(?:localhost|127(?:\.\d+){3}|\[::1\])$/
  * The claims that identify an account, a repository or a project. All other claims can be matched by any customer of a
  * platform.
  */
-const NAMING_CLAIMS = [
+const OWNER_IDENTIFYING_CLAIMS = [
   'sub',
   'client_id',
   'repository_id',
@@ -61,7 +61,7 @@ function platformClaimOf({ kubernetes, githubRepositoryId, gitlabProjectId, clai
   return [isGitHub ? 'repository_id' : 'project_id', id] as const
 }
 
-function defineClaims(rule: NewJoinRule): JoinRule['claims'] {
+function buildRequiredClaims(rule: NewJoinRule): JoinRule['claims'] {
   const platform = platformClaimOf(rule)
   const claims = [...Object.entries(rule.claims ?? {}), ...(platform === null ? [] : [platform])]
   if (new Set(claims.map(([name]) => name)).size < claims.length)
@@ -71,9 +71,9 @@ function defineClaims(rule: NewJoinRule): JoinRule['claims'] {
     throw usageError('the name and the value of a claim have 1 to 512 printable characters; correct them')
   if (claims.some(([name, value]) => name === 'iss' && value !== rule.issuer))
     throw usageError('the claim iss differs from the issuer, so no JWT can match; leave that claim out')
-  if (!claims.some(([name]) => NAMING_CLAIMS.includes(name)))
+  if (!claims.some(([name]) => OWNER_IDENTIFYING_CLAIMS.includes(name)))
     throw usageError(
-      `the rule would admit every customer of the issuer; name a service account, a repository or a project, or one of the claims ${NAMING_CLAIMS.join(', ')}`,
+      `the rule would admit every customer of the issuer; name a service account, a repository or a project, or one of the claims ${OWNER_IDENTIFYING_CLAIMS.join(', ')}`,
     )
   return Object.fromEntries(claims)
 }
@@ -98,7 +98,7 @@ function normalizeKeys(text: string): string {
  *
  * @throws ClusterError `USAGE`; IdentityError for an invalid zone.
  */
-export function defineJoinRule(rule: NewJoinRule, createdAt: number): JoinRule {
+export function buildJoinRule(rule: NewJoinRule, createdAt: number): JoinRule {
   const { name, issuer, zone, maxNodes = DEFAULT_MAX_NODES, keys, caFile, tokenFile } = rule
   if (!JOIN_RULE_NAME_PATTERN.test(name))
     throw usageError('the name of a rule has 1 to 40 lower-case letters, digits and hyphens; choose another one')
@@ -112,7 +112,7 @@ export function defineJoinRule(rule: NewJoinRule, createdAt: number): JoinRule {
   return {
     name,
     issuer,
-    claims: defineClaims(rule),
+    claims: buildRequiredClaims(rule),
     maxNodes,
     createdAt,
     ...(zone === undefined ? {} : { zone: parseZone(zone) }),

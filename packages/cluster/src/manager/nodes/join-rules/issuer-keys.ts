@@ -24,7 +24,7 @@ const MAX_KEYS_AGE_MS = 3_600_000
 
 const UNTRUSTED_CERTIFICATE_CODE_PATTERN = /CERT|^UNABLE_TO_|^INVALID_(?:CA|PURPOSE)$/
 
-const unavailable = (message: string): JoinRefusal => new JoinRefusal('keys-unavailable', message)
+const keysUnavailableRefusal = (message: string): JoinRefusal => new JoinRefusal('keys-unavailable', message)
 
 /**
  * Reads the bearer token for an issuer. A remote operator chooses the path. So the file must hold a JWT of this issuer,
@@ -33,14 +33,14 @@ const unavailable = (message: string): JoinRefusal => new JoinRefusal('keys-unav
 async function readBearerToken(path: string, issuer: string): Promise<string> {
   const token = (await readCredentialFile(path, "the issuer's token file")).trim()
   if (readUnverifiedClaims(token)?.['iss'] === issuer) return token
-  throw unavailable("the issuer's token file does not hold a JWT of this issuer")
+  throw keysUnavailableRefusal("the issuer's token file does not hold a JWT of this issuer")
 }
 
 /**
  * Fetches the issuer's keys by OIDC discovery. The URLs come only from the join rule and from the issuer's discovery
  * document.
  */
-async function fetchKeys({ issuer, caFile, tokenFile }: JoinRule): Promise<JWTVerifyGetKey> {
+async function fetchIssuerKeys({ issuer, caFile, tokenFile }: JoinRule): Promise<JWTVerifyGetKey> {
   const signal = AbortSignal.timeout(FETCH_TIMEOUT_MS)
   const send = createSizeLimitedRequester(
     caFile === undefined ? undefined : await readCredentialFile(caFile, "the issuer's CA file", readLimitedFile),
@@ -53,32 +53,33 @@ async function fetchKeys({ issuer, caFile, tokenFile }: JoinRule): Promise<JWTVe
     const isTrusted = token !== null && (url.origin === discovery.origin || caFile !== undefined)
     const headers = { connection: 'close', ...(isTrusted ? { authorization: `Bearer ${token}` } : {}) }
     const { status, body } = await send(url, { method: 'GET', headers, maxBytes: MAX_DOCUMENT_BYTES, signal })
-    if (status !== 200) throw unavailable(`the issuer answers the request for its ${what} with status ${status}`)
+    if (status !== 200)
+      throw keysUnavailableRefusal(`the issuer answers the request for its ${what} with status ${status}`)
     return Object(JSON.parse(body.toString())) as Readonly<Record<string, unknown>>
   }
   const { issuer: named, jwks_uri: address } = await get(discovery, 'discovery document')
-  if (named !== issuer) throw unavailable('the discovery document names another issuer')
+  if (named !== issuer) throw keysUnavailableRefusal('the discovery document names another issuer')
   const url = typeof address === 'string' && URL.canParse(address) ? new URL(address) : null
   if (url === null || (url.protocol !== 'https:' && url.origin !== discovery.origin))
-    throw unavailable('the discovery document has no https address of the keys')
+    throw keysUnavailableRefusal('the discovery document has no https address of the keys')
   return createLocalJWKSet((await get(url, 'keys')) as unknown as JSONWebKeySet)
 }
 
 function describeFetchFailure(error: unknown): JoinRefusal {
   if (error instanceof JoinRefusal) return error
-  if (error instanceof ClusterError) return unavailable(error.message)
+  if (error instanceof ClusterError) return keysUnavailableRefusal(error.message)
   if (error instanceof SyntaxError || error instanceof errors.JWKSInvalid)
-    return unavailable('the issuer answers with an invalid document')
+    return keysUnavailableRefusal('the issuer answers with an invalid document')
   const code = errorCodeOf(error) ?? 'timeout'
   if (UNTRUSTED_CERTIFICATE_CODE_PATTERN.test(code))
-    return unavailable(
+    return keysUnavailableRefusal(
       `the issuer's certificate is not trusted (${code}); check its name and dates, and give its root with --issuer-ca-file or caFile`,
     )
-  return unavailable(`the issuer does not answer (${code})`)
+  return keysUnavailableRefusal(`the issuer does not answer (${code})`)
 }
 
 /** Returns a function that finds the public key for verifying a JWT. Concurrent joins share one fetch. */
-export function createKeyFinder(rule: JoinRule, now: () => number): JWTVerifyGetKey {
+export function createJwtKeyResolver(rule: JoinRule, now: () => number): JWTVerifyGetKey {
   if (rule.keys !== undefined) return createLocalJWKSet(JSON.parse(rule.keys) as JSONWebKeySet)
   let held: { readonly find: JWTVerifyGetKey; readonly at: number } | null = null
   let last: { readonly failure: Promise<JoinRefusal | null>; readonly at: number } | null = null
@@ -91,12 +92,12 @@ export function createKeyFinder(rule: JoinRule, now: () => number): JWTVerifyGet
         held = { find, at }
         return null
       }
-      last = { at, failure: fetchKeys(rule).then(keep, describeFetchFailure) }
+      last = { at, failure: fetchIssuerKeys(rule).then(keep, describeFetchFailure) }
     }
     return await last.failure
   }
   const usableKeys = (failure: JoinRefusal | null): JWTVerifyGetKey => {
-    if (held === null || ageOf(held) > MAX_KEYS_AGE_MS) throw failure ?? unavailable('the keys are too old')
+    if (held === null || ageOf(held) > MAX_KEYS_AGE_MS) throw failure ?? keysUnavailableRefusal('the keys are too old')
     return held.find
   }
   return async (header, token) => {

@@ -6,12 +6,12 @@ import { createId, hashPublicKey } from '@leastwise/tokens'
 import { systemDigest, systemRandom } from '@leastwise/tokens/node'
 import { joinAudienceOf } from '../../../contract/joining/rule-join.ts'
 import { lookUpEntry } from '../../../storage/shared-map.ts'
-import type { ManagerParts } from '../../ports/parts.ts'
+import type { ManagerComponents } from '../../ports/parts.ts'
 import type { ClusterState } from '../../state/cluster-state.ts'
 import { requireFoundedAuthority } from '../../state/founded-cluster.ts'
-import { type JoinRule, ruleNodeOf } from '../../state/parts/identity/join-rules.ts'
+import { type JoinRule, joinRuleNodeOf } from '../../state/parts/identity/join-rules.ts'
 import { checkIdentityNotDuplicated } from '../two-holders.ts'
-import { planRuleJoin, useJwtForNode } from './admit-instance.ts'
+import { consumeJwtCommand, planJoinByRule } from './admit-instance.ts'
 import { JoinRefusal } from './refusal.ts'
 import type { createJwtVerifier, VerifiedJwt } from './verify-jwt.ts'
 
@@ -20,7 +20,7 @@ const ANNOUNCE_INTERVAL_MS = 10_000
 // Limit (Join rules): different events `join-refused` in 10 seconds, for each rule and reason | $ | further ones are dropped
 const MAX_ANNOUNCED_REFUSALS = 16
 
-function requireRule({ joinRules }: ClusterState, name: string): JoinRule {
+function requireJoinRule({ joinRules }: ClusterState, name: string): JoinRule {
   const rule = lookUpEntry(joinRules.rules, name)
   if (rule === null) throw new JoinRefusal('rule-unknown', 'the worker names a rule that does not exist')
   return rule
@@ -28,7 +28,7 @@ function requireRule({ joinRules }: ClusterState, name: string): JoinRule {
 
 /** The rule may have been removed or replaced while the JWT was verified. */
 function checkRuleUnchanged(state: ClusterState, rule: JoinRule): void {
-  if (!isDeepStrictEqual(requireRule(state, rule.name), rule))
+  if (!isDeepStrictEqual(requireJoinRule(state, rule.name), rule))
     throw new JoinRefusal('rule-unknown', 'the rule was replaced during the request')
 }
 
@@ -40,12 +40,12 @@ async function readCertificateRequest(bytes: Uint8Array) {
 }
 
 /** Implements the calls by which a worker joins and renews with a JWT of its platform. */
-export function createRuleJoinPort({
+export function createJoinByRulePort({
   store,
   issuing,
   now,
   announce,
-}: Pick<ManagerParts, 'announce' | 'issuing' | 'now' | 'store'>): NonNullable<SwarmManager['ruleJoin']> {
+}: Pick<ManagerComponents, 'announce' | 'issuing' | 'now' | 'store'>): NonNullable<SwarmManager['ruleJoin']> {
   const clusterId = (): string => requireFoundedAuthority(store.state()).clusterId
   let verifier: Promise<ReturnType<typeof createJwtVerifier>> | null = null
   const verify = async (jwt: string, rule: JoinRule): Promise<VerifiedJwt> => {
@@ -83,11 +83,11 @@ export function createRuleJoinPort({
       await announcingRefusal(name, async () => {
         // The log is read first, because another manager may have created the rule, or removed the node of this pod.
         await store.upToDate()
-        const rule = requireRule(store.state(), name)
+        const rule = requireJoinRule(store.state(), name)
         const verified = await verify(jwt, rule)
         await store.commit((state) => {
           checkRuleUnchanged(state, rule)
-          const plan = planRuleJoin(state, rule, verified, { ...key, nodeId: freshId, now: now() })
+          const plan = planJoinByRule(state, rule, verified, { ...key, nodeId: freshId, now: now() })
           nodeId = plan.nodeId
           return plan.commands
         })
@@ -100,10 +100,10 @@ export function createRuleJoinPort({
       const { nodeId } = caller
       const { request, ...key } = await readCertificateRequest(bytes)
       // A node that has joined with a token needs no JWT.
-      const node = ruleNodeOf(store.state().joinRules, nodeId)
+      const node = joinRuleNodeOf(store.state().joinRules, nodeId)
       const renew = async (): Promise<void> => {
-        const rule = node === null ? null : requireRule(store.state(), node.rule)
-        const use = node === null || rule === null ? [] : [useJwtForNode(node, rule, await verify(jwt, rule))]
+        const rule = node === null ? null : requireJoinRule(store.state(), node.rule)
+        const use = node === null || rule === null ? [] : [consumeJwtCommand(node, rule, await verify(jwt, rule))]
         await store.commit((state) => {
           checkIdentityNotDuplicated(state, nodeId)
           if (rule !== null) checkRuleUnchanged(state, rule)

@@ -2,7 +2,7 @@ import { createHash } from 'node:crypto'
 import { errors, type JWTPayload, type JWTVerifyGetKey, type JWTVerifyOptions, jwtVerify } from 'jose'
 import { MAX_JOIN_JWT_BYTES } from '../../../contract/joining/rule-join.ts'
 import { type JoinRule, MAX_JWT_LIFETIME_MS } from '../../state/parts/identity/join-rules.ts'
-import { createKeyFinder } from './issuer-keys.ts'
+import { createJwtKeyResolver } from './issuer-keys.ts'
 import { JoinRefusal } from './refusal.ts'
 
 /** The facts of a verified JWT. */
@@ -21,12 +21,13 @@ export interface VerifiedJwt {
 const MAX_CLOCK_LEAD_MS = 60_000
 const SUBJECT_PATTERN = /^\P{C}{1,1024}$/u
 
-const expired = (): JoinRefusal => new JoinRefusal('expired', 'the JWT has expired')
-const notYetValid = (): JoinRefusal => new JoinRefusal('not-yet-valid', 'the JWT is not valid yet; compare the clocks')
+const jwtExpiredRefusal = (): JoinRefusal => new JoinRefusal('expired', 'the JWT has expired')
+const jwtNotYetValidRefusal = (): JoinRefusal =>
+  new JoinRefusal('not-yet-valid', 'the JWT is not valid yet; compare the clocks')
 
-function toRefusal(error: unknown): JoinRefusal {
+function toJoinRefusal(error: unknown): JoinRefusal {
   if (error instanceof JoinRefusal) return error
-  if (error instanceof errors.JWTExpired) return expired()
+  if (error instanceof errors.JWTExpired) return jwtExpiredRefusal()
   if (error instanceof errors.JOSEAlgNotAllowed)
     return new JoinRefusal('algorithm', 'the JWT is not signed with RS256 or ES256')
   if (error instanceof errors.JWKSNoMatchingKey)
@@ -37,7 +38,7 @@ function toRefusal(error: unknown): JoinRefusal {
     return new JoinRefusal('malformed', 'the JWT or its key is malformed')
   if (error.claim === 'iss') return new JoinRefusal('issuer', 'the JWT has another issuer')
   if (error.claim === 'aud') return new JoinRefusal('audience', 'the JWT has another audience')
-  if (error.claim === 'nbf' && error.reason === 'check_failed') return notYetValid()
+  if (error.claim === 'nbf' && error.reason === 'check_failed') return jwtNotYetValidRefusal()
   return new JoinRefusal('malformed', `the JWT has no valid claim ${error.claim}`)
 }
 
@@ -57,16 +58,16 @@ async function verifyWithAnyKey(jwt: string, find: JWTVerifyGetKey, options: JWT
   }
 }
 
-const memberOf = (value: unknown, name: string): unknown =>
+const readObjectProperty = (value: unknown, name: string): unknown =>
   typeof value === 'object' && value !== null && Object.hasOwn(value, name) ? Reflect.get(value, name) : undefined
 
-const isEqualClaim = (value: unknown, wanted: string): boolean =>
+const claimEquals = (value: unknown, wanted: string): boolean =>
   (typeof value === 'string' || typeof value === 'number' || typeof value === 'boolean') && String(value) === wanted
 
-function identifyInstance(payload: JWTPayload, subject: string): Pick<VerifiedJwt, 'instance' | 'isPod'> {
-  const kubernetes = memberOf(payload, 'kubernetes.io')
+function identifyJoinInstance(payload: JWTPayload, subject: string): Pick<VerifiedJwt, 'instance' | 'isPod'> {
+  const kubernetes = readObjectProperty(payload, 'kubernetes.io')
   const isPod = kubernetes !== undefined || subject.startsWith('system:serviceaccount:')
-  const id = isPod ? memberOf(memberOf(kubernetes, 'pod'), 'uid') : payload.jti
+  const id = isPod ? readObjectProperty(readObjectProperty(kubernetes, 'pod'), 'uid') : payload.jti
   if (typeof id !== 'string' || id === '')
     throw new JoinRefusal('instance-missing', isPod ? 'the JWT is not bound to a pod' : 'the JWT has no claim jti')
   const named = JSON.stringify([payload.iss, isPod, id])
@@ -82,7 +83,7 @@ export function createJwtVerifier(now: () => number) {
   return async (jwt: string, rule: JoinRule, audience: string): Promise<VerifiedJwt> => {
     if (Buffer.byteLength(jwt) > MAX_JOIN_JWT_BYTES)
       throw new JoinRefusal('too-large', `the JWT has more than ${MAX_JOIN_JWT_BYTES} bytes`)
-    const find = finders.get(rule) ?? createKeyFinder(rule, now)
+    const find = finders.get(rule) ?? createJwtKeyResolver(rule, now)
     finders.set(rule, find)
     const payload = await verifyWithAnyKey(jwt, find, {
       issuer: rule.issuer,
@@ -92,18 +93,18 @@ export function createJwtVerifier(now: () => number) {
       currentDate: new Date(now()),
       clockTolerance: MAX_CLOCK_LEAD_MS / 1000,
     }).catch((error: unknown) => {
-      throw toRefusal(error)
+      throw toJoinRefusal(error)
     })
     const { sub: subject, iat = 0, exp = 0 } = payload
     const issuedAt = Math.floor(iat * 1000)
-    if (exp * 1000 <= now()) throw expired()
-    if (issuedAt > now() + MAX_CLOCK_LEAD_MS) throw notYetValid()
+    if (exp * 1000 <= now()) throw jwtExpiredRefusal()
+    if (issuedAt > now() + MAX_CLOCK_LEAD_MS) throw jwtNotYetValidRefusal()
     if (exp * 1000 - issuedAt > MAX_JWT_LIFETIME_MS) throw new JoinRefusal('lifetime', 'the JWT lasts more than a day')
     if (typeof subject !== 'string' || !SUBJECT_PATTERN.test(subject))
       throw new JoinRefusal('malformed', 'the JWT has no valid claim sub')
     for (const [name, wanted] of Object.entries(rule.claims))
-      if (!isEqualClaim(memberOf(payload, name), wanted))
+      if (!claimEquals(readObjectProperty(payload, name), wanted))
         throw new JoinRefusal('claims', `the claim ${name} of the JWT differs from the rule`)
-    return { subject, issuedAt, ...identifyInstance(payload, subject) }
+    return { subject, issuedAt, ...identifyJoinInstance(payload, subject) }
   }
 }

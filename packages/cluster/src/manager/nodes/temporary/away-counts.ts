@@ -3,7 +3,7 @@ import { DEFAULT_STOP_GRACE_MS } from '../../../contract/stop-grace.ts'
 import { valuesOfMap } from '../../../storage/shared-map.ts'
 import type { ClusterState } from '../../state/cluster-state.ts'
 import { type Absence, absenceOf } from '../../state/parts/absences.ts'
-import { isBeingStopped, tasksOnNode } from '../../state/parts/task-records.ts'
+import { isStoppingWithWorker, tasksOnNode } from '../../state/parts/task-records.ts'
 import type { PresenceTracker } from '../../state/presence-board.ts'
 import { isOutageSuspected } from './suspect-outage.ts'
 
@@ -21,13 +21,13 @@ const RECONNECT_GRACE_MS = 600_000
  * How long to wait for a node whose certificate has expired, and which gets no session until it renews. Earlier
  * releases and Docker engines retry a failed renewal up to an hour later.
  */
-const RECOVERY_WAIT_MS = 3_600_000 + RECONNECT_GRACE_MS
+const EXPIRED_NODE_RECOVERY_WAIT_MS = 3_600_000 + RECONNECT_GRACE_MS
 /**
  * A suspected network outage delays the removal of nodes by at most this time. The limit is needed because all nodes
  * may really have stopped.
  */
 // Limit (Members): delay of removals while all nodes seem to be cut off | $ | their time away counts again
-const MAX_OUTAGE_DELAY_MS = 86_400_000
+const MAX_REMOVAL_DELAY_IN_OUTAGE_MS = 86_400_000
 /** A node whose certificate expired in a long outage may wait this long for an operator's approval. */
 const APPROVAL_WAIT_MS = 7 * 86_400_000
 
@@ -80,7 +80,7 @@ export interface AbsenceCounters {
 function longestStopGraceOnNode({ tasks }: ClusterState, nodeId: string): number {
   let graceMs = 0
   for (const task of valuesOfMap(tasksOnNode(tasks, nodeId)))
-    if (isBeingStopped(task)) graceMs = Math.max(graceMs, task.stopGraceMs ?? DEFAULT_STOP_GRACE_MS)
+    if (isStoppingWithWorker(task)) graceMs = Math.max(graceMs, task.stopGraceMs ?? DEFAULT_STOP_GRACE_MS)
   return graceMs
 }
 
@@ -116,7 +116,7 @@ export function createAbsenceCounters(
       Object.assign(count, { awayMs: 0, heardAt, silentMs: 0, isCounting: true })
       return 0
     }
-    if (count.manager === null || count.silentMs >= MAX_OUTAGE_DELAY_MS) return passedMs
+    if (count.manager === null || count.silentMs >= MAX_REMOVAL_DELAY_IN_OUTAGE_MS) return passedMs
     count.silentMs += passedMs
     return 0
   }
@@ -141,7 +141,7 @@ export function createAbsenceCounters(
     count: (state, passedMs, now) => {
       const { absences, recoveries } = state
       const isSuspected = isOutageSuspected({ workers, absences, presence, start, joinedAt, hasUrl })
-      const isHeld = isSuspected && doubtedMs < MAX_OUTAGE_DELAY_MS
+      const isHeld = isSuspected && doubtedMs < MAX_REMOVAL_DELAY_IN_OUTAGE_MS
       doubtedMs = isSuspected ? doubtedMs + passedMs : 0
       undisturbedMs = isHeld ? 0 : undisturbedMs + passedMs
       const findings = { due: [] as string[], toSave: [] as Absence[], returned: [] as string[] }
@@ -161,7 +161,9 @@ export function createAbsenceCounters(
         count.awayMs = Math.max(count.awayMs + countedMs, (saved ?? 0) + (count.awayMs === 0 ? countedMs : 0))
         const { removeAfterMs = Infinity, notAfter = null } = workers.get(nodeId) ?? {}
         const returnMs =
-          notAfter !== null && notAfter < now ? RECOVERY_WAIT_MS : Math.min(removeAfterMs, RECONNECT_GRACE_MS)
+          notAfter !== null && notAfter < now
+            ? EXPIRED_NODE_RECOVERY_WAIT_MS
+            : Math.min(removeAfterMs, RECONNECT_GRACE_MS)
         const limitMs = Math.max(removeAfterMs, recoveryClaimOf(recoveries, nodeId) === null ? 0 : APPROVAL_WAIT_MS)
         // The first comparison avoids reading the tasks of most nodes.
         const isOver = count.awayMs >= limitMs && count.awayMs >= limitMs + longestStopGraceOnNode(state, nodeId)

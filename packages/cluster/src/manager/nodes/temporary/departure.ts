@@ -1,6 +1,6 @@
 import { IdentityError, MAX_EVICTIONS, nodeOf } from '@leastwise/identity'
 import { SwarmError, type SwarmManager } from '@leastwise/swarm'
-import type { ManagerParts } from '../../ports/parts.ts'
+import type { ManagerComponents } from '../../ports/parts.ts'
 import type { ClusterCommand, ClusterState } from '../../state/cluster-state.ts'
 import { evictionCommands } from '../../state/eviction-commands.ts'
 import { absenceOf } from '../../state/parts/absences.ts'
@@ -11,11 +11,11 @@ import type { ClusterStore } from '../../state/store.ts'
  * current members and for evictions by operators, so that no eviction is ever left out.
  */
 // Limit (Members): evictions at which no temporary node can join | $; a removed node usually has two | `MANAGER_REFUSED`
-const MAX_EVICTIONS_FOR_TEMPORARY_JOIN = MAX_EVICTIONS / 4
+const TEMPORARY_JOIN_EVICTION_LIMIT = MAX_EVICTIONS / 4
 
 /** @throws IdentityError `MEMBERSHIP_FULL` if the list of evictions may have no room for another temporary node. */
 export function checkEvictionListHasRoom({ evictions }: Pick<ClusterState, 'evictions'>): void {
-  if (evictions.size < MAX_EVICTIONS_FOR_TEMPORARY_JOIN) return
+  if (evictions.size < TEMPORARY_JOIN_EVICTION_LIMIT) return
   throw new IdentityError('MEMBERSHIP_FULL', 'too many nodes were removed lately; wait until their evictions expire')
 }
 
@@ -37,7 +37,7 @@ export const nodeRemovalCommands = (
  * Ends the recorded absence of a node that has opened a session. If the write fails, `removeAbsentNodes` repeats the
  * write.
  */
-export function recordNodeReturn(store: ClusterStore, nodeId: string): void {
+export function recordNodeReconnected(store: ClusterStore, nodeId: string): void {
   if (absenceOf(store.state().absences, nodeId) === null) return
   store.commit(() => [{ part: 'absences', command: { type: 'end', nodeId } }]).catch(() => undefined)
 }
@@ -46,7 +46,7 @@ export function recordNodeReturn(store: ClusterStore, nodeId: string): void {
 export const createDepartureHandlers = ({
   store,
   now,
-}: Pick<ManagerParts, 'now' | 'store'>): NonNullable<SwarmManager['departure']> => ({
+}: Pick<ManagerComponents, 'now' | 'store'>): NonNullable<SwarmManager['departure']> => ({
   leave: async (nodeId) => {
     await store.commit((state) => {
       // The node may have been promoted since its call was authorized.

@@ -1,10 +1,10 @@
 import { nodeOf } from '@leastwise/identity'
 import { errorCodeOf } from '../../../errors.ts'
 import { type SteadyClock, sleepAndMeasure } from '../../../system/steady-clock.ts'
-import type { ManagerParts } from '../../ports/parts.ts'
+import type { ManagerComponents } from '../../ports/parts.ts'
 import { watchMembers } from '../watch-members.ts'
 import { type AbsenceChanges, type AbsenceCounters, createAbsenceCounters } from './away-counts.ts'
-import { nodeRemovalCommands, recordNodeReturn } from './departure.ts'
+import { nodeRemovalCommands, recordNodeReconnected } from './departure.ts'
 
 /** The pause between two checks of the temporary nodes. */
 export const CHECK_INTERVAL_MS = 5000
@@ -17,7 +17,7 @@ const MAX_CHECK_DELAY_MS = 10_000
 export const REMOVALS_PER_LOG_ENTRY = 100
 const ABSENCES_PER_LOG_ENTRY = 2000
 
-export interface RemoveAbsentOptions extends Pick<ManagerParts, 'announce' | 'presence' | 'store'> {
+export interface RemoveAbsentNodesOptions extends Pick<ManagerComponents, 'announce' | 'presence' | 'store'> {
   readonly clock: SteadyClock
   /** Whether the manager has the option `url`. */
   readonly hasUrl?: boolean
@@ -28,11 +28,11 @@ function* inBatches<Item>(items: readonly Item[], size: number): Generator<reado
 }
 
 async function commitAbsenceChanges(
-  { store, presence, clock }: RemoveAbsentOptions,
+  { store, presence, clock }: RemoveAbsentNodesOptions,
   { isStillAway }: AbsenceCounters,
   { due, toSave, returned }: AbsenceChanges,
 ): Promise<void> {
-  for (const nodeId of returned) recordNodeReturn(store, nodeId)
+  for (const nodeId of returned) recordNodeReconnected(store, nodeId)
   // A commit may have to wait for the log. So each commit checks again whether its nodes are still disconnected.
   for (const batch of inBatches(due, REMOVALS_PER_LOG_ENTRY))
     await store.commit((state) =>
@@ -54,7 +54,7 @@ async function commitAbsenceChanges(
  * Time counts only while this manager runs, reads its log, and receives the reports of the other managers. The measured
  * time is a sum of timer durations, so a change of the system clock has no effect.
  */
-export async function removeAbsentNodes(options: RemoveAbsentOptions, signal: AbortSignal): Promise<void> {
+export async function removeAbsentNodes(options: RemoveAbsentNodesOptions, signal: AbortSignal): Promise<void> {
   const { store, presence, clock, announce, hasUrl = false } = options
   const counts = createAbsenceCounters(presence, store.state(), clock.now(), hasUrl)
   const follow = (): number => counts.follow(store.state(), clock.now())

@@ -1,10 +1,10 @@
 import type { SecretSummary } from '@leastwise/secrets'
 import { CONDITION_KINDS, type Condition, conditionSubject } from '../../../contract/condition.ts'
 import { errorCodeOf } from '../../../errors.ts'
-import type { ConditionBoard } from '../../ports/condition-board.ts'
-import type { ManagerParts } from '../../ports/parts.ts'
+import type { HealthConditionTracker } from '../../ports/condition-board.ts'
+import type { ManagerComponents } from '../../ports/parts.ts'
 import type { ExternalSources } from '../../secrets/sources/external-sources.ts'
-import { toSourcedSecret } from '../../secrets/sources/sourced-secrets.ts'
+import { toExternalSecret } from '../../secrets/sources/sourced-secrets.ts'
 import type { ServiceReconciler } from '../../services/service-keeper.ts'
 import {
   expiringSecretConditions,
@@ -23,8 +23,8 @@ import {
 // - [metrics](../reference/events.md#metrics) | `leastwise_conditions{kind}` counts them.
 //   `leastwise_condition_start_timestamp_seconds{kind,node,secret,service,task,zone}` names each
 
-export interface ConditionBoardOptions
-  extends Pick<ManagerParts, 'announce' | 'engine' | 'nodeId' | 'now' | 'presence' | 'sleep' | 'store'> {
+export interface HealthConditionTrackerOptions
+  extends Pick<ManagerComponents, 'announce' | 'engine' | 'nodeId' | 'now' | 'presence' | 'sleep' | 'store'> {
   readonly outside: Pick<ExternalSources, 'stale'>
   readonly keeper: Pick<ServiceReconciler, 'conditions'>
 }
@@ -46,20 +46,20 @@ const LONGEST_PAUSE_MS = 15_000
 /** The longest single sleep. A longer wait is split into steps, because timers have a maximum delay. */
 const LONGEST_SLEEP_MS = 86_400_000
 
-const conditionKey = (condition: Condition): string => JSON.stringify(conditionSubject(condition))
+const healthConditionKey = (condition: Condition): string => JSON.stringify(conditionSubject(condition))
 
 /**
  * Whether a health condition has begun. Only `zone-not-ready` and `secret-expired` can begin in the future. For any
  * other kind, a future timestamp comes from a manager whose clock is ahead.
  */
-const hasConditionBegun = ({ kind, since }: Condition, now: number): boolean =>
+const hasHealthConditionBegun = ({ kind, since }: Condition, now: number): boolean =>
   since <= now || (kind !== 'zone-not-ready' && kind !== 'secret-expired')
 
-function compareConditions(a: readonly [string, Condition], b: readonly [string, Condition]): number {
+function compareHealthConditions(a: readonly [string, Condition], b: readonly [string, Condition]): number {
   return CONDITION_KINDS.indexOf(a[1].kind) - CONDITION_KINDS.indexOf(b[1].kind) || a[1].since - b[1].since
 }
 
-export function createConditionBoard(parts: ConditionBoardOptions): ConditionBoard {
+export function createHealthConditionTracker(parts: HealthConditionTrackerOptions): HealthConditionTracker {
   const { store, engine, presence, outside, now, sleep, announce } = parts
   const startedAt = now()
   let standing: ReadonlyMap<string, Condition> = new Map()
@@ -71,7 +71,7 @@ export function createConditionBoard(parts: ConditionBoardOptions): ConditionBoa
     const state = store.state()
     // While the log is unreachable, this manager cannot see the workers that are connected to other managers.
     const isKnown = (zone: Condition): boolean =>
-      (unreachable === null && presence.isCurrent()) || standing.has(conditionKey(zone))
+      (unreachable === null && presence.isCurrent()) || standing.has(healthConditionKey(zone))
     const found = [
       ...(unreachable === null ? [] : [unreachable]),
       ...findZonesNotReady(parts, startedAt).filter(isKnown),
@@ -85,16 +85,16 @@ export function createConditionBoard(parts: ConditionBoardOptions): ConditionBoa
     const after: [string, Condition][] = []
     nextAt = Number.POSITIVE_INFINITY
     for (const condition of found) {
-      const key = conditionKey(condition)
+      const key = healthConditionKey(condition)
       // These kinds of health condition keep their original start time. For a zone, a new worker ends the condition
       // only when the worker is ready. For failing metadata refreshes, the node does not report when the failures
       // began.
       const keepsStart = condition.kind === 'zone-not-ready' || condition.kind === 'trust-stale'
       const since = keepsStart ? (before.get(key)?.since ?? condition.since) : condition.since
-      if (hasConditionBegun({ ...condition, since }, at)) after.push([key, { ...condition, since }])
+      if (hasHealthConditionBegun({ ...condition, since }, at)) after.push([key, { ...condition, since }])
       else nextAt = Math.min(nextAt, since)
     }
-    const current = new Map(after.sort(compareConditions))
+    const current = new Map(after.sort(compareHealthConditions))
     standing = current
     for (const [key, one] of before)
       if (!current.has(key)) announce({ event: 'condition-ended', ...conditionSubject(one) })
@@ -106,10 +106,10 @@ export function createConditionBoard(parts: ConditionBoardOptions): ConditionBoa
   const ofSecret = (secret: SecretSummary): readonly Condition[] => {
     const state = store.state()
     return [
-      ...staleSecretConditions(state, toSourcedSecret(secret) === null ? [] : outside.stale()),
+      ...staleSecretConditions(state, toExternalSecret(secret) === null ? [] : outside.stale()),
       ...expiringSecretConditions(state, [secret.id]),
       ...refusedSecretConditions(state),
-    ].filter((one) => one.secretId === secret.id && hasConditionBegun(one, now()))
+    ].filter((one) => one.secretId === secret.id && hasHealthConditionBegun(one, now()))
   }
 
   const checkLog = async (patienceMs: number): Promise<boolean> => {

@@ -2,8 +2,8 @@ import { listNodes } from '@leastwise/identity'
 import { changedSecrets, grantOf, inspectSecret, secretCatalogue, secretVersions } from '@leastwise/secrets'
 import type { Condition } from '../../../contract/condition.ts'
 import { valuesOfMap } from '../../../storage/shared-map.ts'
-import type { ManagerParts } from '../../ports/parts.ts'
-import { toSourcedSecret } from '../../secrets/sources/sourced-secrets.ts'
+import type { ManagerComponents } from '../../ports/parts.ts'
+import { toExternalSecret } from '../../secrets/sources/sourced-secrets.ts'
 import type { StaleSecret } from '../../secrets/sources/staleness.ts'
 import type { ClusterState } from '../../state/cluster-state.ts'
 import { nodeStateOf } from '../node-answer.ts'
@@ -21,7 +21,7 @@ const secretIdAndName = ({ secrets }: ClusterState, secretId: string): Pick<Cond
  * worker still has time to connect.
  */
 export function findZonesNotReady(
-  parts: Pick<ManagerParts, 'nodeId' | 'now' | 'presence' | 'store'>,
+  parts: Pick<ManagerComponents, 'nodeId' | 'now' | 'presence' | 'store'>,
   startedAt: number,
 ): readonly Condition[] {
   const now = parts.now()
@@ -53,7 +53,7 @@ export function findZonesNotReady(
 export const staleSecretConditions = (state: ClusterState, stale: readonly StaleSecret[]): readonly Condition[] =>
   stale.flatMap(({ secretId, code, cause, since }): readonly Condition[] => {
     const secret = inspectSecret(state.secrets, secretId)
-    const endsAt = secret === null ? undefined : toSourcedSecret(secret)?.lease?.endsAt
+    const endsAt = secret === null ? undefined : toExternalSecret(secret)?.lease?.endsAt
     return [
       { kind: 'secret-stale', ...secretIdAndName(state, secretId), code, reason: cause, since },
       ...(endsAt === undefined
@@ -102,7 +102,7 @@ export const findTrustRefreshFailures = ({
   now,
   presence,
   store,
-}: Pick<ManagerParts, 'now' | 'presence' | 'store'>): readonly Condition[] =>
+}: Pick<ManagerComponents, 'now' | 'presence' | 'store'>): readonly Condition[] =>
   listNodes(store.state().membership).flatMap(({ nodeId }): readonly Condition[] => {
     const code = presence.abilitiesOf(nodeId)?.refreshFailure
     return code === undefined || presence.get(nodeId) !== 'ready'

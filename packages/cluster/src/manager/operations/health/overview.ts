@@ -15,7 +15,7 @@ import { rootStatus } from '../root-operations.ts'
  * The fraction of a certificate's lifetime that is left when its renewal is overdue. Nodes renew before four fifths of
  * the lifetime have passed.
  */
-const LIFETIME_FRACTION_LEFT_AT_RENEWAL = 0.2
+const RENEWAL_OVERDUE_FRACTION_LEFT = 0.2
 /**
  * A warning is given when the root's remaining validity is less than this many lifetimes of a node certificate. A
  * certificate cannot be valid longer than its root, so new certificates will soon get shorter lifetimes.
@@ -41,7 +41,7 @@ function findUnusedSecrets({ secrets, tasks, grants, services }: ClusterState): 
   )
 }
 
-const isRotating = (secrets: ClusterState['secrets'], id: string): boolean =>
+const isSecretRotating = (secrets: ClusterState['secrets'], id: string): boolean =>
   secretVersions(secrets, id).some(({ state }) => state === 'next' || state === 'previous')
 
 function collectWarnings(state: ClusterState, nodes: readonly NodeRecord[], now: number): readonly Warning[] {
@@ -51,9 +51,7 @@ function collectWarnings(state: ClusterState, nodes: readonly NodeRecord[], now:
     .flatMap(({ nodeId, notAfter, removeAfterMs }) =>
       // Temporary nodes cause no warning. Their certificates always have a short lifetime, and the nodes are expected
       // to disappear.
-      removeAfterMs === undefined &&
-      notAfter !== null &&
-      notAfter < now + lifetimeMs * LIFETIME_FRACTION_LEFT_AT_RENEWAL
+      removeAfterMs === undefined && notAfter !== null && notAfter < now + lifetimeMs * RENEWAL_OVERDUE_FRACTION_LEFT
         ? [{ nodeId, notAfter }]
         : [],
     )
@@ -75,7 +73,7 @@ function collectWarnings(state: ClusterState, nodes: readonly NodeRecord[], now:
     ...createWarningIfAny('nodes-waiting', late ?? []),
     ...createWarningIfAny(
       'secrets-rotating',
-      listSecrets(state.secrets).flatMap(({ id, name }) => (isRotating(state.secrets, id) ? [name] : [])),
+      listSecrets(state.secrets).flatMap(({ id, name }) => (isSecretRotating(state.secrets, id) ? [name] : [])),
     ),
     ...createWarningIfAny('secrets-unused', findUnusedSecrets(state)),
   ]

@@ -3,16 +3,16 @@ import { joinBundlesOf } from '@leastwise/identity'
 import { createJoinToken, trustDigestOf } from '@leastwise/tokens'
 import { systemDigest, systemRandom } from '@leastwise/tokens/node'
 import type { JoinRuleAnswer } from '../../../contract/answers/join-rules.ts'
-import { joinAudienceOf, publicHalfOf } from '../../../contract/joining/rule-join.ts'
+import { joinAudienceOf, rootDigestOfToken } from '../../../contract/joining/rule-join.ts'
 import { createJoinRule, listJoinRules, removeJoinRule } from '../../../contract/operations/join-rules.ts'
 import { ClusterError } from '../../../errors.ts'
 import { lookUpEntry, valuesOfMap } from '../../../storage/shared-map.ts'
-import { defineJoinRule } from '../../nodes/join-rules/define-rule.ts'
+import { buildJoinRule } from '../../nodes/join-rules/define-rule.ts'
 import { nodeRemovalCommands } from '../../nodes/temporary/departure.ts'
 import { REMOVALS_PER_LOG_ENTRY } from '../../nodes/temporary/remove-absent.ts'
 import type { ClusterCommand, ClusterState } from '../../state/cluster-state.ts'
 import { requireFoundedAuthority } from '../../state/founded-cluster.ts'
-import { countRuleNodes, type JoinRule } from '../../state/parts/identity/join-rules.ts'
+import { countJoinRuleNodes, type JoinRule } from '../../state/parts/identity/join-rules.ts'
 import { defineHandler, type OperationHandler } from '../handler.ts'
 import { answerUnpagedList } from '../lists.ts'
 import type { OperationContext } from '../operation-context.ts'
@@ -20,23 +20,23 @@ import type { OperationContext } from '../operation-context.ts'
 // Limit (Join rules): rules | $ | `USAGE`
 const MAX_JOIN_RULES = 256
 
-function toRuleAnswer(state: ClusterState, { keys, ...rule }: JoinRule, now: number): JoinRuleAnswer {
+function toJoinRuleAnswer(state: ClusterState, { keys, ...rule }: JoinRule, now: number): JoinRuleAnswer {
   const authority = requireFoundedAuthority(state)
   const trustDigest = trustDigestOf(new TextEncoder().encode(joinBundlesOf(authority, now)[0]), systemDigest)
   return {
     ...rule,
     claims: { ...rule.claims },
-    nodes: countRuleNodes(state.joinRules, rule.name),
+    nodes: countJoinRuleNodes(state.joinRules, rule.name),
     hasKeys: keys !== undefined,
     audience: joinAudienceOf(authority.clusterId),
-    cluster: publicHalfOf(createJoinToken({ trustDigest, random: systemRandom }).token),
+    cluster: rootDigestOfToken(createJoinToken({ trustDigest, random: systemRandom }).token),
   }
 }
 
-function setRuleCommands({ joinRules }: ClusterState, rule: JoinRule): readonly ClusterCommand[] {
+function setJoinRuleCommands({ joinRules }: ClusterState, rule: JoinRule): readonly ClusterCommand[] {
   const before = lookUpEntry(joinRules.rules, rule.name)
   if (before === null) {
-    if (countRuleNodes(joinRules, rule.name) > 0)
+    if (countJoinRuleNodes(joinRules, rule.name) > 0)
       throw new ClusterError('JOIN_RULE_EXISTS', 'a removed rule of this name still has nodes; remove it again')
     if (joinRules.rules.size >= MAX_JOIN_RULES)
       throw new ClusterError('USAGE', `the cluster has ${MAX_JOIN_RULES} join rules; remove one`)
@@ -59,21 +59,21 @@ function setRuleCommands({ joinRules }: ClusterState, rule: JoinRule): readonly 
 export function joinRuleOperations({ store, now, recheck }: OperationContext): readonly OperationHandler[] {
   return [
     defineHandler(createJoinRule, async (given) => {
-      const rule = defineJoinRule(given, now())
-      const state = await store.commit((latest) => setRuleCommands(latest, rule))
-      return toRuleAnswer(state, lookUpEntry(state.joinRules.rules, rule.name) ?? rule, now())
+      const rule = buildJoinRule(given, now())
+      const state = await store.commit((latest) => setJoinRuleCommands(latest, rule))
+      return toJoinRuleAnswer(state, lookUpEntry(state.joinRules.rules, rule.name) ?? rule, now())
     }),
     defineHandler(listJoinRules, (input) => {
       const state = store.state()
       const rules = [...valuesOfMap(state.joinRules.rules)].sort((a, b) => (a.name < b.name ? -1 : 1))
       return answerUnpagedList(
         input,
-        rules.map((rule) => toRuleAnswer(state, rule, now())),
+        rules.map((rule) => toJoinRuleAnswer(state, rule, now())),
       )
     }),
     defineHandler(removeJoinRule, async ({ name }) => {
       const { joinRules } = store.state()
-      const nodes = countRuleNodes(joinRules, name)
+      const nodes = countJoinRuleNodes(joinRules, name)
       if (lookUpEntry(joinRules.rules, name) === null && nodes === 0)
         throw new ClusterError('JOIN_RULE_UNKNOWN', 'no join rule has this name; list the rules')
       // The first log entry removes the rule, so that no node joins or renews while later entries remove the remaining
@@ -86,7 +86,7 @@ export function joinRuleOperations({ store, now, recheck }: OperationContext): r
             .slice(0, REMOVALS_PER_LOG_ENTRY)
             .flatMap(({ nodeId }) => nodeRemovalCommands(state, nodeId, 'its join rule was removed', now())),
         ])
-        left = countRuleNodes(after.joinRules, name)
+        left = countJoinRuleNodes(after.joinRules, name)
       }
       recheck()
       return { name, nodes }

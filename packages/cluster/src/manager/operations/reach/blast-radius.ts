@@ -9,7 +9,7 @@ import { requireFoundedAuthority } from '../../state/founded-cluster.ts'
 import { findGrantForNode } from '../../state/parts/grant-book.ts'
 import { listStoredReceipts } from '../../state/parts/receipt-book.ts'
 import { hasTaskEnded, listIdentityUses, tasksOnNode } from '../../state/parts/task-list.ts'
-import { readersOnNode, validVersionsSent } from '../../state/reader-commands.ts'
+import { listNodeReaderRecords, validVersionsSentToNode } from '../../state/reader-commands.ts'
 
 // Table (theft of a worker):
 // - the running machine | the secrets and identities of its tasks, in memory; new ones until you remove the node
@@ -66,8 +66,8 @@ function secretsExposedToNode(state: ClusterState, nodeId: string): ReadonlyMap<
     if (validOf(secretId).has(version))
       reached.set(secretId, taskId === undefined ? 'it was granted to the node' : `task ${taskId} had it`)
   }
-  for (const reader of readersOnNode(state, nodeId))
-    if (validVersionsSent(state, reader).length > 0) reached.set(reader.secretId, 'the node has read it')
+  for (const reader of listNodeReaderRecords(state, nodeId))
+    if (validVersionsSentToNode(state, reader).length > 0) reached.set(reader.secretId, 'the node has read it')
   for (const task of valuesOfMap(tasksOnNode(state.tasks, nodeId)))
     for (const { secretId, version } of task.secrets) {
       // The manager sent each new value to the task until the task ended, regardless of the node's reports.

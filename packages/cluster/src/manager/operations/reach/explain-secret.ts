@@ -2,10 +2,10 @@ import { listNodes, listOperators } from '@leastwise/identity'
 import { inspectSecret, type SecretDetails, type SecretSummary } from '@leastwise/secrets'
 import type { SecretReader } from '../../../contract/answers/secrets.ts'
 import { findSecretUses } from '../../secrets/secret-uses.ts'
-import type { SourcedSecret } from '../../secrets/sources/sourced-secrets.ts'
+import type { ExternalSecret } from '../../secrets/sources/sourced-secrets.ts'
 import type { ClusterState } from '../../state/cluster-state.ts'
-import { granteesOf, activeReadersOf as nodesReading } from '../../state/parts/grant-book.ts'
-import { servicesOfSecret } from '../../state/parts/service-list.ts'
+import { granteesOf, activeNodeReadersOf as nodesReading } from '../../state/parts/grant-book.ts'
+import { listServicesUsingSecret } from '../../state/parts/service-list.ts'
 import { findTask } from '../../state/parts/task-list.ts'
 
 /**
@@ -43,7 +43,7 @@ function listNodeReaders({ grants, membership }: ClusterState, id: string, what:
 }
 
 /** Lists, by zone, the workers on which a task could get a secret. */
-function listWorkerReaders(
+function listWorkersThatCouldRead(
   state: ClusterState,
   { zones, services }: SecretSummary,
   what: string,
@@ -69,9 +69,9 @@ function listWorkerReaders(
 export function listSecretReaders(
   state: ClusterState,
   secret: SecretDetails,
-  copies: readonly SourcedSecret[],
+  copies: readonly ExternalSecret[],
 ): readonly SecretReader[] {
-  const inWords = ({ from, name, taskId }: SourcedSecret): string =>
+  const inWords = ({ from, name, taskId }: ExternalSecret): string =>
     `the same value from the source ${from}${taskId === null ? ` (secret ${name})` : ''}`
   return [
     ...listNodes(state.membership).flatMap(({ role, nodeId }) =>
@@ -81,13 +81,13 @@ export function listSecretReaders(
     ),
     ...listTaskReaders(state, secret.id, 'the secret'),
     ...copies.flatMap((copy) => listTaskReaders(state, copy.id, inWords(copy))),
-    ...servicesOfSecret(state.services, secret.id).map(
+    ...listServicesUsingSecret(state.services, secret.id).map(
       (id) => ({ kind: 'service', id, why: 'each new copy gets the secret, on the node where it starts' }) as const,
     ),
     ...listNodeReaders(state, secret.id, 'the secret'),
     ...copies.flatMap((copy) => listNodeReaders(state, copy.id, inWords(copy))),
-    ...listWorkerReaders(state, secret, 'it'),
-    ...copies.flatMap((copy) => (copy.taskId === null ? listWorkerReaders(state, copy, inWords(copy)) : [])),
+    ...listWorkersThatCouldRead(state, secret, 'it'),
+    ...copies.flatMap((copy) => (copy.taskId === null ? listWorkersThatCouldRead(state, copy, inWords(copy)) : [])),
     ...listOperators(state.operators).map(({ name }) => ({
       ...({ kind: 'operator', id: name } as const),
       why: 'an operator may start a task that prints it',

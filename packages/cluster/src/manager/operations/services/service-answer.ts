@@ -1,9 +1,9 @@
 import type { ServiceAnswer, ServiceDetails } from '../../../contract/answers/services.ts'
 import { pickServiceSettings } from '../../services/define-service.ts'
-import { listCopies, type ServiceRecord } from '../../state/parts/service-list.ts'
-import { compareByAge, findTask, hasTaskEnded } from '../../state/parts/task-list.ts'
+import { listServiceCopies, type ServiceRecord } from '../../state/parts/service-list.ts'
+import { compareTasksByAge, findTask, hasTaskEnded } from '../../state/parts/task-list.ts'
 import type { OperationContext } from '../operation-context.ts'
-import { toListedTask, toWorkAnswer } from '../tasks/task-answer.ts'
+import { toListedTask, toTaskDefinitionAnswer } from '../tasks/task-answer.ts'
 
 export function toServiceAnswer({ keeper }: OperationContext, service: ServiceRecord): ServiceAnswer {
   const { name, current, createdAt, updatedAt } = service
@@ -14,7 +14,7 @@ export function toServiceAnswer({ keeper }: OperationContext, service: ServiceRe
     ...keeper.describe(service),
     ...(zone === undefined ? {} : { zone }),
     ...(nodeId === undefined ? {} : { nodeId }),
-    ...toWorkAnswer(current.work),
+    ...toTaskDefinitionAnswer(current.work),
     secrets: references.map(({ source, from, target }) => ({ name: from ?? source, target })),
     revision: current.number,
     createdAt,
@@ -23,7 +23,7 @@ export function toServiceAnswer({ keeper }: OperationContext, service: ServiceRe
 }
 
 export function toServiceDetails(context: OperationContext, service: ServiceRecord): ServiceDetails {
-  const tasks = listCopies(service)
+  const tasks = listServiceCopies(service)
     .flatMap(({ taskId, endedTaskIds }) => [taskId ?? '', ...endedTaskIds])
     .flatMap((id) => findTask(context.store.state().tasks, id) ?? [])
   return {
@@ -31,7 +31,7 @@ export function toServiceDetails(context: OperationContext, service: ServiceReco
     tasks: tasks.filter((task) => !hasTaskEnded(task)).map((task) => toListedTask(context, task)),
     endedTasks: tasks
       .filter(hasTaskEnded)
-      .sort(compareByAge)
+      .sort(compareTasksByAge)
       .map((task) => toListedTask(context, task)),
   }
 }

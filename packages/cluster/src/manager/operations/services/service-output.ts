@@ -7,7 +7,11 @@ import type { OperationContext } from '../operation-context.ts'
 import { toServiceDetails } from './service-answer.ts'
 
 /** The error codes that affect only one task. The output of the other tasks is still sent. */
-const TASK_ERROR_CODES: ReadonlySet<string | null> = new Set(['NOT_FOUND', 'OUTPUT_FORGOTTEN', 'OUTPUT_UNREACHABLE'])
+const PER_TASK_ERROR_CODES: ReadonlySet<string | null> = new Set([
+  'NOT_FOUND',
+  'OUTPUT_FORGOTTEN',
+  'OUTPUT_UNREACHABLE',
+])
 
 export const serviceOutputOperations = (context: OperationContext): readonly OperationHandler[] => [
   defineHandler(readServiceOutput, ({ name }) => {
@@ -17,7 +21,7 @@ export const serviceOutputOperations = (context: OperationContext): readonly Ope
         try {
           for await (const line of readTaskLines(context, taskId, { follow: false, signal })) yield { ...line, taskId }
         } catch (error) {
-          if (!TASK_ERROR_CODES.has(errorCodeOf(error))) throw error
+          if (!PER_TASK_ERROR_CODES.has(errorCodeOf(error))) throw error
           const text = `-- ${toPublicError(error).message} --\n`
           yield { stream: 'stderr', at: context.now(), text, missed: true, taskId }
         }

@@ -1,11 +1,11 @@
 import type { ListedTask, TaskAnswer, TaskWithNodeState } from '../../../contract/answers/tasks.ts'
-import type { TaskWork } from '../../state/parts/decide-tasks.ts'
+import type { TaskDefinition } from '../../state/parts/decide-tasks.ts'
 import { countActiveTasksOnNode, hasTaskEnded, type TaskRecord } from '../../state/parts/task-list.ts'
 import { nodeStateOf } from '../node-answer.ts'
 import type { OperationContext } from '../operation-context.ts'
 
 /** Describes what a task runs. The contents of templates and environment variables are left out. */
-export const toWorkAnswer = (work: TaskWork): Pick<TaskAnswer, keyof TaskWork> => ({
+export const toTaskDefinitionAnswer = (work: TaskDefinition): Pick<TaskAnswer, keyof TaskDefinition> => ({
   command: work.command,
   ...(work.handler === undefined ? {} : { handler: work.handler }),
   ...(work.image === undefined ? {} : { image: work.image }),
@@ -21,7 +21,7 @@ export const toWorkAnswer = (work: TaskWork): Pick<TaskAnswer, keyof TaskWork> =
 export const toTaskAnswer = (task: TaskRecord): TaskAnswer => ({
   id: task.id,
   nodeId: task.nodeId,
-  ...toWorkAnswer(task),
+  ...toTaskDefinitionAnswer(task),
   secrets: task.secrets.map(({ name, target }) => ({ name, target })),
   state: task.state,
   exitCode: task.exitCode,
@@ -32,7 +32,7 @@ export const toTaskAnswer = (task: TaskRecord): TaskAnswer => ({
 })
 
 /** Returns the status message of a task that waits for free capacity on its node; null for any other task. */
-function describeWaitForRoom({ presence, store }: OperationContext, task: TaskRecord): string | null {
+function describeWaitForNodeCapacity({ presence, store }: OperationContext, task: TaskRecord): string | null {
   if (hasTaskEnded(task) || task.state === 'starting' || task.state === 'running' || task.message !== '') return null
   const limit = presence.abilitiesOf(task.nodeId)?.maxTasks ?? Infinity
   const isFull = countActiveTasksOnNode(store.state().tasks, task.nodeId) > limit
@@ -43,7 +43,7 @@ export function toTaskWithNodeState(context: OperationContext, task: TaskRecord)
   const nodeState = nodeStateOf(context, task.nodeId)
   // While the reports of the other managers are missing, the node may be connected to another manager.
   const isAway = nodeState !== 'ready' && (nodeState === 'duplicated' || context.presence.isCurrent())
-  const message = (isAway ? null : describeWaitForRoom(context, task)) ?? task.message
+  const message = (isAway ? null : describeWaitForNodeCapacity(context, task)) ?? task.message
   return { ...toTaskAnswer(task), message, ...(isAway && !hasTaskEnded(task) ? { nodeState } : {}) }
 }
 

@@ -2,12 +2,12 @@ import type { TaskKeysAnswer } from '../../../contract/answers/oidc.ts'
 import { readTaskCa } from '../../../contract/operations/ca.ts'
 import { readOidcDocuments, rotateTaskKeys } from '../../../contract/operations/oidc.ts'
 import { listTaskKeySets, type TaskKeyRing } from '../../state/parts/identity/task-keys.ts'
-import { ensureTaskKeys, rotateKeys } from '../../tasks/identities/change-task-keys.ts'
+import { ensureTaskKeys, rotateTaskKeyRing } from '../../tasks/identities/change-task-keys.ts'
 import { formatOidcDocuments } from '../../tasks/identities/discovery.ts'
 import { defineHandler, type OperationHandler } from '../handler.ts'
 import type { OperationContext } from '../operation-context.ts'
 
-const toKeysAnswer = ({ former, current, next }: TaskKeyRing): TaskKeysAnswer => ({
+const toTaskKeysAnswer = ({ former, current, next }: TaskKeyRing): TaskKeysAnswer => ({
   former: former?.id ?? null,
   current: current.id,
   next: next.id,
@@ -16,10 +16,10 @@ const toKeysAnswer = ({ former, current, next }: TaskKeyRing): TaskKeysAnswer =>
 /** Publishes and rotates the keys that sign the identities of tasks. */
 export const taskKeyOperations = (context: OperationContext): readonly OperationHandler[] => [
   defineHandler(readOidcDocuments, () => formatOidcDocuments(context.store.state())),
-  defineHandler(rotateTaskKeys, async (options) => toKeysAnswer(await rotateKeys(context, options))),
+  defineHandler(rotateTaskKeys, async (options) => toTaskKeysAnswer(await rotateTaskKeyRing(context, options))),
   defineHandler(readTaskCa, async () => {
     const ring = await ensureTaskKeys(context)
     const certificates = listTaskKeySets(ring).map(({ caCertificate }) => caCertificate)
-    return { ...toKeysAnswer(ring), pem: certificates.join('') }
+    return { ...toTaskKeysAnswer(ring), pem: certificates.join('') }
   }),
 ]

@@ -1,30 +1,30 @@
 import { createHash } from 'node:crypto'
 import { grantOf, inspectSecret, type Secret, secretCatalogue, secretHasValue } from '@leastwise/secrets'
 import { asError, errorCodeOf } from '../../../errors.ts'
-import type { ManagerParts } from '../../ports/parts.ts'
+import type { ManagerComponents } from '../../ports/parts.ts'
 import type { ClusterCommand, ClusterState } from '../../state/cluster-state.ts'
 import type { SourceReadResults } from './source-client.ts'
 import type { SourceRestrictions } from './source-limits.ts'
-import { findSourcedSecret, type SourcedSecret } from './sourced-secrets.ts'
+import { type ExternalSecret, findExternalSecret } from './sourced-secrets.ts'
 import type { StaleSecretTracker, SyncOutcome } from './staleness.ts'
 
 /** The result of one read of a group. A group is a set of source paths that change together. */
-export interface GroupReadResult {
+export interface SourceGroupReadResult {
   /** The secrets that get their values from these paths, as they were before the read. */
-  readonly secrets: readonly SourcedSecret[]
+  readonly secrets: readonly ExternalSecret[]
   readonly readings: SourceReadResults
   /** Whether a `SOURCE:PATH` belongs to this group. */
   readonly includes: (from: string) => boolean
 }
 
-export interface CommitReadResultsOptions extends Pick<ManagerParts, 'now' | 'store'> {
+export interface ReadResultCommitterOptions extends Pick<ManagerComponents, 'now' | 'store'> {
   readonly limits: SourceRestrictions
   readonly staleness: StaleSecretTracker
 }
 
 interface SecretValueChange {
-  readonly group: GroupReadResult
-  readonly secret: SourcedSecret
+  readonly group: SourceGroupReadResult
+  readonly secret: ExternalSecret
   readonly value: Secret
 }
 
@@ -67,7 +67,7 @@ function findSecretsAddedDuringRead(
   if (secret.taskId !== null) return []
   return (inspectSecret(state.secrets, secret.id)?.users ?? [])
     .flatMap(({ taskId }) => grantOf(state.secrets, taskId)?.references ?? [])
-    .flatMap(({ secretId }) => (known.has(secretId) ? [] : (findSourcedSecret(state, secretId) ?? [])))
+    .flatMap(({ secretId }) => (known.has(secretId) ? [] : (findExternalSecret(state, secretId) ?? [])))
     .filter(({ from }) => group.includes(from))
 }
 
@@ -79,13 +79,13 @@ function findSecretsAddedDuringRead(
 function findOutdatedReadResults(
   state: ClusterState,
   changes: readonly SecretValueChange[],
-): ReadonlySet<GroupReadResult> {
+): ReadonlySet<SourceGroupReadResult> {
   const groups = new Set(changes.map(({ group }) => group))
   const known = new Set([...groups].flatMap(({ secrets }) => secrets.map(({ id }) => id)))
   const isOvertaken = (change: SecretValueChange): boolean => {
     const { group, secret, value } = change
     if (hasCurrentValue(state, secret.id, value)) return false
-    if (findSourcedSecret(state, secret.id)?.valueVersion !== secret.valueVersion) return true
+    if (findExternalSecret(state, secret.id)?.valueVersion !== secret.valueVersion) return true
     return findSecretsAddedDuringRead(state, change, known).some(({ id, from }) => {
       const read = group.readings.get(from)
       return read === undefined || (!(read instanceof Error) && !hasCurrentValue(state, id, read))
@@ -98,14 +98,16 @@ function findOutdatedReadResults(
  * Commits the changed values in one step, and returns the groups of source paths that must be read again. Never
  * rejects.
  */
-export type CommitReadResults = (groups: readonly GroupReadResult[]) => Promise<ReadonlySet<GroupReadResult>>
+export type ReadResultCommitter = (
+  groups: readonly SourceGroupReadResult[],
+) => Promise<ReadonlySet<SourceGroupReadResult>>
 
-export function createReadResultCommitter(options: CommitReadResultsOptions): CommitReadResults {
+export function createReadResultCommitter(options: ReadResultCommitterOptions): ReadResultCommitter {
   const { store, now, limits, staleness } = options
   /** For each secret id, the last value that this manager read from the source and that matched the stored value. */
   const agreed = new Map<string, { readonly digest: string; readonly at: number }>()
   const digests = new WeakMap<Secret, string>()
-  const again = new WeakSet<GroupReadResult>()
+  const again = new WeakSet<SourceGroupReadResult>()
 
   const digestOf = (value: Secret): string => {
     const digest = digests.get(value) ?? value.expose((bytes) => createHash('sha256').update(bytes).digest('base64'))
@@ -129,7 +131,7 @@ export function createReadResultCommitter(options: CommitReadResultsOptions): Co
     results: Map<SecretValueChange, Error | null>,
   ) => {
     results.clear()
-    const present = changes.filter(({ secret }) => findSourcedSecret(state, secret.id) !== null)
+    const present = changes.filter(({ secret }) => findExternalSecret(state, secret.id) !== null)
     const overtaken = findOutdatedReadResults(state, present)
     for (const group of overtaken) again.add(group)
     return present.flatMap((change): readonly ClusterCommand[] => {

@@ -1,11 +1,11 @@
 import { setMaxListeners } from 'node:events'
 import type { SecretSource } from '../../../sources/secret-source.ts'
 import { checkHasProperty } from '../../../system/options.ts'
-import type { ManagerParts } from '../../ports/parts.ts'
+import type { ManagerComponents } from '../../ports/parts.ts'
 import { followSources } from './follow-sources.ts'
 import { createSourceClient, type SourceClient } from './source-client.ts'
 import { createSourceRestrictions, type SourceRestrictions } from './source-limits.ts'
-import { createSourcedSecretIndex } from './sourced-index.ts'
+import { createExternalSecretIndex } from './sourced-index.ts'
 import { createStaleSecretTracker, type StaleSecret } from './staleness.ts'
 import { createStoredValueReader } from './stored-values.ts'
 import { createValueFetcher, type ValueFetcher } from './take-values.ts'
@@ -35,7 +35,7 @@ export function checkSources(sources: SourcesByName): void {
 /** @param stopped - Aborts every request. */
 export function createExternalSources(
   sources: SourcesByName,
-  parts: Pick<ManagerParts, 'announce' | 'now' | 'sleep' | 'store'>,
+  parts: Pick<ManagerComponents, 'announce' | 'now' | 'sleep' | 'store'>,
   stopped: AbortSignal,
 ): ExternalSources {
   // Each running request listens to this signal.
@@ -59,7 +59,7 @@ export function createExternalSources(
   const clientOf = (from: string): SourceClient | null =>
     byName.get(from.slice(0, Math.max(from.indexOf(':'), 0))) ?? null
 
-  const base = { ...parts, clientOf, index: createSourcedSecretIndex() }
+  const base = { ...parts, clientOf, index: createExternalSecretIndex() }
   const shared = { ...base, limits: createSourceRestrictions(base), staleness: createStaleSecretTracker(base) }
   const options = { ...shared, stored: createStoredValueReader(shared, signal), clients: [...clients.values()] }
   return {

@@ -1,8 +1,8 @@
 import { sourceFailedError } from '../../../sources/source-failed.ts'
 import type { ClusterCommand } from '../../state/cluster-state.ts'
-import { keepLeasesAlive, type LeaseOptions } from './keep-leases.ts'
+import { keepLeasesAlive, type LeaseRenewalOptions } from './keep-leases.ts'
 import type { SourceClient } from './source-client.ts'
-import type { SourcedSecretIndex } from './sourced-index.ts'
+import type { ExternalSecretIndex } from './sourced-index.ts'
 import { belongsToEndedTask } from './sourced-secrets.ts'
 import type { StoredValueReader } from './stored-values.ts'
 
@@ -11,9 +11,9 @@ const SOURCE_POLL_INTERVAL_MS = 30_000
 /** At most this many secrets of ended tasks are removed in one log entry. */
 const REMOVALS_PER_COMMIT = 1_000
 
-export interface FollowSourcesOptions extends LeaseOptions {
+export interface FollowSourcesOptions extends LeaseRenewalOptions {
   readonly clients: readonly SourceClient[]
-  readonly index: SourcedSecretIndex
+  readonly index: ExternalSecretIndex
   readonly stored: StoredValueReader
 }
 

@@ -1,20 +1,20 @@
 import { secretCatalogue, touchedSecrets } from '@leastwise/secrets'
 import { asError, errorCodeOf } from '../../../errors.ts'
-import type { ManagerParts } from '../../ports/parts.ts'
+import type { ManagerComponents } from '../../ports/parts.ts'
 import type { ClusterCommand } from '../../state/cluster-state.ts'
 import { hasCurrentValue } from './commit-readings.ts'
 import type { LeasingSourceClient, SourceClient } from './source-client.ts'
 import type { SourceRestrictions } from './source-limits.ts'
 import {
   belongsToEndedTask,
-  findSourcedSecret,
-  type HeldLease,
-  relabelCommands,
-  type SourcedSecret,
+  type ExternalSecret,
+  findExternalSecret,
+  type SourceLease,
+  updateSourceLabelsCommands,
 } from './sourced-secrets.ts'
 import type { StaleSecretTracker } from './staleness.ts'
 
-export interface LeaseOptions extends Pick<ManagerParts, 'now' | 'sleep' | 'store'> {
+export interface LeaseRenewalOptions extends Pick<ManagerComponents, 'now' | 'sleep' | 'store'> {
   readonly clientOf: (from: string) => SourceClient | null
   readonly limits: SourceRestrictions
   readonly staleness: StaleSecretTracker
@@ -30,31 +30,35 @@ const LIFETIME_ROUNDING_MS = 1_000
  * Returns the pause before the next attempt. The pause gets shorter as the lease nears its expiry, and longer again
  * after the expiry.
  */
-function pauseAfterFailure(lease: HeldLease | null, now: number): number {
+function pauseMsAfterFailure(lease: SourceLease | null, now: number): number {
   const leftMs = lease === null ? -Infinity : lease.endsAt - now
   const ms = leftMs > 0 ? Math.max(leftMs / 4, SHORTEST_PAUSE_MS) : Math.max(-leftMs / 2, LIFETIME_ROUNDING_MS)
   return Math.min(ms, LONGEST_PAUSE_MS)
 }
 
 /** Whether a renewal has extended the lease. A lease at its maximum lifetime is not extended. */
-const wasLeaseExtended = (before: HeldLease, after: HeldLease): boolean =>
+const wasLeaseExtended = (before: SourceLease, after: SourceLease): boolean =>
   after.endsAt - before.endsAt > Math.min(LIFETIME_ROUNDING_MS, (before.endsAt - before.renewAt) / 2)
 
 /**
  * Gives a secret a new value with a new lease. The former lease is not revoked, because tasks may still use the former
  * value.
  */
-async function replaceLease({ store, now, limits }: LeaseOptions, client: LeasingSourceClient, secret: SourcedSecret) {
+async function replaceLease(
+  { store, now, limits }: LeaseRenewalOptions,
+  client: LeasingSourceClient,
+  secret: ExternalSecret,
+) {
   const { id, from } = secret
   const refusal = limits.refusalOf(store.state(), secret)
   if (refusal !== null) throw refusal
   const { value, lease } = await client.lease(from)
   try {
     await store.commit((state): readonly ClusterCommand[] => {
-      const present = findSourcedSecret(state, id)
+      const present = findExternalSecret(state, id)
       // Another manager may have replaced the lease already.
       if (present === null || present.lease?.id !== secret.lease?.id) return []
-      const labels = relabelCommands(present, { lease }, now())
+      const labels = updateSourceLabelsCommands(present, { lease }, now())
       if (hasCurrentValue(state, id, value)) return labels
       return [
         ...labels,
@@ -68,7 +72,7 @@ async function replaceLease({ store, now, limits }: LeaseOptions, client: Leasin
     void store
       .upToDate()
       .then(async () => {
-        if (findSourcedSecret(store.state(), id)?.lease?.id !== lease.id) await client.revoke(lease.id)
+        if (findExternalSecret(store.state(), id)?.lease?.id !== lease.id) await client.revoke(lease.id)
       })
       .catch(() => undefined)
   }
@@ -80,9 +84,9 @@ async function replaceLease({ store, now, limits }: LeaseOptions, client: Leasin
  * @param rest - A sleep function that returns early if the secret changes.
  */
 async function keepLeaseAlive(
-  options: LeaseOptions,
+  options: LeaseRenewalOptions,
   client: LeasingSourceClient,
-  { id, lease: first }: SourcedSecret,
+  { id, lease: first }: ExternalSecret,
   rest: (ms: number) => Promise<void>,
 ): Promise<void> {
   const { store, now, staleness } = options
@@ -101,15 +105,15 @@ async function keepLeaseAlive(
     isWriting = true
     await store
       .commit((state) => {
-        const [secret, lease] = [findSourcedSecret(state, id), held]
+        const [secret, lease] = [findExternalSecret(state, id), held]
         if (secret === null || lease === null || secret.lease?.id !== lease.id) return []
-        return secret.lease.endsAt < lease.endsAt ? relabelCommands(secret, { lease }, now()) : []
+        return secret.lease.endsAt < lease.endsAt ? updateSourceLabelsCommands(secret, { lease }, now()) : []
       })
       .catch(() => undefined)
     isWriting = false
   }
 
-  const renew = async (lease: HeldLease | null): Promise<boolean> => {
+  const renew = async (lease: SourceLease | null): Promise<boolean> => {
     if (lease === null || lease.endsAt <= now()) return false
     const longer = await client.renew(lease.id).catch((error: unknown) => {
       // Only `SOURCE_FAILED` is rethrown. After any other refusal of the renewal, the source may still create a new
@@ -124,9 +128,9 @@ async function keepLeaseAlive(
   }
 
   for (
-    let secret = findSourcedSecret(store.state(), id);
+    let secret = findExternalSecret(store.state(), id);
     secret !== null;
-    secret = findSourcedSecret(store.state(), id)
+    secret = findExternalSecret(store.state(), id)
   ) {
     const { lease } = secret
     if (held === null || lease?.id !== held.id || lease.endsAt > held.endsAt) held = lease
@@ -146,7 +150,7 @@ async function keepLeaseAlive(
       notBefore = now() + SHORTEST_PAUSE_MS
     } catch (error) {
       hasFailed = true
-      notBefore = now() + pauseAfterFailure(held, now())
+      notBefore = now() + pauseMsAfterFailure(held, now())
       // This call throws if the manager is stopping. The stop is then not recorded as a failure of the source.
       await rest(0)
       void staleness.record([{ id, error: asError(error) }])
@@ -167,11 +171,11 @@ async function keepLeaseAlive(
  *
  * @throws the reason of `signal`.
  */
-export async function keepLeasesAlive(options: LeaseOptions, signal: AbortSignal): Promise<void> {
+export async function keepLeasesAlive(options: LeaseRenewalOptions, signal: AbortSignal): Promise<void> {
   const { store, sleep, clientOf } = options
   /** For each secret id, the controller that wakes its `keepLease` loop. */
   const alarms = new Map<string, AbortController>()
-  const start = async (client: LeasingSourceClient, secret: SourcedSecret): Promise<void> => {
+  const start = async (client: LeasingSourceClient, secret: ExternalSecret): Promise<void> => {
     const rest = async (ms: number): Promise<void> => {
       signal.throwIfAborted()
       const alarm = new AbortController()
@@ -188,7 +192,7 @@ export async function keepLeasesAlive(options: LeaseOptions, signal: AbortSignal
     for await (const state of store.watch({ signal })) {
       for (const id of touchedSecrets(before, state.secrets)) {
         alarms.get(id)?.abort()
-        const secret = alarms.has(id) ? null : findSourcedSecret(state, id)
+        const secret = alarms.has(id) ? null : findExternalSecret(state, id)
         const client = secret === null ? null : clientOf(secret.from)
         if (secret !== null && client?.kind === 'leasing') void start(client, secret)
       }

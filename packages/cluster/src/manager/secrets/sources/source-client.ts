@@ -2,11 +2,11 @@ import { posix } from 'node:path'
 import { isError } from '@leastwise/base'
 import { type Clock, MAX_SECRET_BYTES, type Secret, SecretsError } from '@leastwise/secrets'
 import { asError, errorCodeOf } from '../../../errors.ts'
-import { wipeAll } from '../../../sources/grouped-source.ts'
+import { wipeAllSecrets } from '../../../sources/grouped-source.ts'
 import type { LeasingSource, ReadingSource, SecretSource } from '../../../sources/secret-source.ts'
 import { readRetryAfterMs, sourceFailedError } from '../../../sources/source-failed.ts'
 import { createRequestScheduler, type RequestScheduler } from './request-scheduler.ts'
-import { createHeldLease, type HeldLease } from './sourced-secrets.ts'
+import { createSourceLease, type SourceLease } from './sourced-secrets.ts'
 
 /** The value or the error of each `SOURCE:PATH` that was read. The caller must wipe the values. */
 export type SourceReadResults = ReadonlyMap<string, Error | Secret>
@@ -16,7 +16,7 @@ export interface SourceValue {
   /** The value. The receiver must dispose of it. */
   readonly value: Secret
   /** The value's lease; null for a value that does not expire. */
-  readonly lease: HeldLease | null
+  readonly lease: SourceLease | null
 }
 
 interface SourceClientBase {
@@ -39,9 +39,9 @@ export interface ReadingSourceClient extends SourceClientBase {
 
 export interface LeasingSourceClient extends SourceClientBase {
   readonly kind: 'leasing'
-  readonly lease: (from: string) => Promise<SourceValue & { readonly lease: HeldLease }>
+  readonly lease: (from: string) => Promise<SourceValue & { readonly lease: SourceLease }>
   /** Renews a lease. Returns null if the lease has ended. */
-  readonly renew: (id: string) => Promise<HeldLease | null>
+  readonly renew: (id: string) => Promise<SourceLease | null>
   readonly revoke: (id: string) => Promise<void>
 }
 
@@ -116,7 +116,7 @@ function createReadingMethods(
     const busy = results.find((result) => readRetryAfterMs(result) !== null)
     const valid = paths.map((_, at) => validateSourceValue(results[at]))
     if (busy === undefined) return valid
-    wipeAll(valid)
+    wipeAllSecrets(valid)
     throw asError(busy)
   }
   return {
@@ -126,7 +126,7 @@ function createReadingMethods(
       const froms = [...new Set(given)]
       const send = async (signal: AbortSignal) => await readPaths(froms.map(pathWithoutSourceName), signal)
       const results = await pace
-        .inTurn(isUrgent ? null : groupOf(froms[0] ?? ''), { send, discard: wipeAll })
+        .inTurn(isUrgent ? null : groupOf(froms[0] ?? ''), { send, discard: wipeAllSecrets })
         .catch(toCodedError)
       return new Map(froms.map((from, at) => [from, isError(results) ? results : validateSourceValue(results[at])]))
     },
@@ -139,8 +139,8 @@ function createLeasingMethods(
   { now }: Clock,
 ): Omit<LeasingSourceClient, keyof SourceClientBase> {
   /** The lifetime is counted from the time of the request, since the answer may have been slow. */
-  const held = (id: string, lifetimeMs: number, askedAt: number): HeldLease | null =>
-    lifetimeMs > 0 ? createHeldLease(id, Math.min(lifetimeMs, LONGEST_LEASE_MS), askedAt) : null
+  const held = (id: string, lifetimeMs: number, askedAt: number): SourceLease | null =>
+    lifetimeMs > 0 ? createSourceLease(id, Math.min(lifetimeMs, LONGEST_LEASE_MS), askedAt) : null
   const revoke = async (id: string): Promise<void> => {
     const send = async (signal: AbortSignal): Promise<void> => {
       await source.revoke(id, { signal })
@@ -148,7 +148,7 @@ function createLeasingMethods(
     await pace.inTurn(id, { send }).catch(throwCodedError)
   }
   const giveBack = ({ id, value }: { readonly id: string; readonly value: Error | Secret }): void => {
-    wipeAll([value])
+    wipeAllSecrets([value])
     // A failed revocation is ignored, because the lease expires anyway.
     revoke(id).catch(() => undefined)
   }
@@ -168,7 +168,7 @@ function createLeasingMethods(
       throw isError(value) ? value : sourceFailedError('the source gave a lease without a lifetime; correct the source')
     },
     renew: async (id) => {
-      const send = async (signal: AbortSignal): Promise<HeldLease | null> => {
+      const send = async (signal: AbortSignal): Promise<SourceLease | null> => {
         const askedAt = now()
         return held(id, (await source.renew(id, { signal })) ?? 0, askedAt)
       }

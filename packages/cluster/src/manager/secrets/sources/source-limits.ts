@@ -1,12 +1,12 @@
 import { nodeOf } from '@leastwise/identity'
 import { checkPlace, inspectSecret, type Reach, reachOf, SecretsError } from '@leastwise/secrets'
 import { asError } from '../../../errors.ts'
-import type { ManagerParts } from '../../ports/parts.ts'
+import type { ManagerComponents } from '../../ports/parts.ts'
 import type { ClusterState } from '../../state/cluster-state.ts'
 import { findTask } from '../../state/parts/task-list.ts'
 import type { SourceClient } from './source-client.ts'
-import type { SourcedSecretIndex } from './sourced-index.ts'
-import type { SourcedSecret } from './sourced-secrets.ts'
+import type { ExternalSecretIndex } from './sourced-index.ts'
+import type { ExternalSecret } from './sourced-secrets.ts'
 
 /** A task that should get a value. */
 export interface ReceivingTask {
@@ -35,13 +35,13 @@ export interface SourceRestrictions {
    * Checks a secret that was created for one task against restrictions that were added later. Returns the error if the
    * task may not get a new value; otherwise null.
    */
-  readonly refusalOf: (state: ClusterState, secret: SourcedSecret) => Error | null
+  readonly refusalOf: (state: ClusterState, secret: ExternalSecret) => Error | null
   /** Returns the other secrets that read the same location in the source. */
-  readonly copiesOf: (state: ClusterState, id: string) => readonly SourcedSecret[]
+  readonly copiesOf: (state: ClusterState, id: string) => readonly ExternalSecret[]
 }
 
-export interface SourceRestrictionsOptions extends Pick<ManagerParts, 'now' | 'store'> {
-  readonly index: SourcedSecretIndex
+export interface SourceRestrictionsOptions extends Pick<ManagerComponents, 'now' | 'store'> {
+  readonly index: ExternalSecretIndex
   readonly clientOf: (from: string) => SourceClient | null
 }
 
@@ -78,7 +78,7 @@ export function createSourceRestrictions({
     locations.get(from)?.location ?? from,
   ]
 
-  const atLocation = (from: string, secrets: Iterable<SourcedSecret>): readonly SourcedSecret[] => {
+  const atLocation = (from: string, secrets: Iterable<ExternalSecret>): readonly ExternalSecret[] => {
     const own = spellingsOf(from)
     return [...secrets].filter((secret) => spellingsOf(secret.from).some((spelling) => own.includes(spelling)))
   }

@@ -4,7 +4,7 @@ import { ClusterError } from '../../../errors.ts'
 /**
  * A task's reference to the value at `SOURCE:PATH`. If `from` is null, it refers to a secret of the cluster by name.
  */
-export interface SourcedSecretReference extends Reference {
+export interface ExternalSecretReference extends Reference {
   readonly from: string | null
 }
 
@@ -13,7 +13,7 @@ const SOURCE_PATH_PATTERN = /(?<=^|,)(?:source|src)=([^,:]*:[^,]*)/
 const PLACEHOLDER_SECRET_NAME = parseSecretName('from-a-source')
 
 /** @throws SecretsError `REFERENCE_INVALID` and similar codes, ClusterError `USAGE`. */
-export function parseSourcedReference(text: string): SourcedSecretReference {
+export function parseExternalSecretReference(text: string): ExternalSecretReference {
   const from = SOURCE_PATH_PATTERN.exec(text)?.[1] ?? null
   const reference = parseReference(
     from === null ? text : text.replace(SOURCE_PATH_PATTERN, `source=${PLACEHOLDER_SECRET_NAME}`),

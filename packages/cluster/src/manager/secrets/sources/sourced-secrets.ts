@@ -5,7 +5,7 @@ import type { ClusterCommand, ClusterState } from '../../state/cluster-state.ts'
 
 /** The label that holds the source of a secret's value, as `SOURCE:PATH`. */
 const SOURCE_PATH_LABEL = 'leastwise.from'
-/** The label that holds a {@link HeldLease} as JSON. A value without this label does not expire at its source. */
+/** The label that holds a {@link SourceLease} as JSON. A value without this label does not expire at its source. */
 const LEASE_LABEL = 'leastwise.lease'
 /**
  * The label that holds the id of the task for which the secret was created. The secret is removed when that task ends.
@@ -20,7 +20,7 @@ const STALE_LABEL = 'leastwise.stale'
 type SecretLabels = Readonly<Record<string, string>>
 
 /** A lease: the source's id for a value, and the time until which the value is valid at the source. */
-export interface HeldLease {
+export interface SourceLease {
   readonly id: string
   readonly renewAt: number
   readonly endsAt: number
@@ -36,9 +36,9 @@ export interface SourceFailure {
 }
 
 /** A secret whose value comes from a source. */
-export interface SourcedSecret extends SecretSummary {
+export interface ExternalSecret extends SecretSummary {
   readonly from: string
-  readonly lease: HeldLease | null
+  readonly lease: SourceLease | null
   readonly taskId: string | null
   readonly failure: SourceFailure | null
 }
@@ -47,7 +47,7 @@ export interface SourcedSecret extends SecretSummary {
  * Creates the record of a lease. The renewal is due at half the lifetime. The other half leaves time for retries during
  * an outage of the source.
  */
-export const createHeldLease = (id: string, lifetimeMs: number, now: number): HeldLease => ({
+export const createSourceLease = (id: string, lifetimeMs: number, now: number): SourceLease => ({
   id,
   renewAt: now + Math.round(lifetimeMs / 2),
   endsAt: now + lifetimeMs,
@@ -56,7 +56,7 @@ export const createHeldLease = (id: string, lifetimeMs: number, now: number): He
 /** Returns the labels of a secret whose value comes from a source. */
 export function buildSourceLabels(
   labels: SecretLabels,
-  facts: Pick<SourcedSecret, 'from' | 'lease' | 'taskId'> & { readonly failure?: SourceFailure | null },
+  facts: Pick<ExternalSecret, 'from' | 'lease' | 'taskId'> & { readonly failure?: SourceFailure | null },
 ): SecretLabels {
   const { from, lease, taskId, failure = null } = facts
   const { [LEASE_LABEL]: _lease, [STALE_LABEL]: _stale, ...own } = labels
@@ -84,7 +84,7 @@ function parseLabelJson(text = '{}'): Readonly<Record<string, unknown>> {
 const isTimestamp = (value: unknown): value is number =>
   typeof value === 'number' && !Number.isNaN(new Date(value).getTime())
 
-function parseLeaseLabel(text: string | undefined): HeldLease | null {
+function parseLeaseLabel(text: string | undefined): SourceLease | null {
   const { id, renewAt, endsAt } = parseLabelJson(text)
   return typeof id === 'string' && isTimestamp(renewAt) && isTimestamp(endsAt) ? { id, renewAt, endsAt } : null
 }
@@ -95,7 +95,7 @@ function parseFailureLabel(text: string | undefined): SourceFailure | null {
 }
 
 /** Returns null if the argument is null, or if an operator supplied the secret's value. */
-export function toSourcedSecret(secret: SecretSummary | null): SourcedSecret | null {
+export function toExternalSecret(secret: SecretSummary | null): ExternalSecret | null {
   const from = secret?.labels[SOURCE_PATH_LABEL]
   if (secret === null || from === undefined) return null
   // The fields are copied one by one, because a spread would also compute the list of the secret's users.
@@ -117,15 +117,15 @@ export function toSourcedSecret(secret: SecretSummary | null): SourcedSecret | n
   }
 }
 
-export const findSourcedSecret = ({ secrets }: Pick<ClusterState, 'secrets'>, id: string): SourcedSecret | null =>
-  toSourcedSecret(inspectSecret(secrets, id))
+export const findExternalSecret = ({ secrets }: Pick<ClusterState, 'secrets'>, id: string): ExternalSecret | null =>
+  toExternalSecret(inspectSecret(secrets, id))
 
 /**
  * Returns the command that updates a secret's lease or failure label. Returns no command if the labels are unchanged.
  */
-export function relabelCommands(
-  secret: SourcedSecret,
-  change: Partial<Pick<SourcedSecret, 'failure' | 'lease'>>,
+export function updateSourceLabelsCommands(
+  secret: ExternalSecret,
+  change: Partial<Pick<ExternalSecret, 'failure' | 'lease'>>,
   now: number,
 ): readonly ClusterCommand[] {
   const labels = buildSourceLabels(secret.labels, { ...secret, ...change })
@@ -145,5 +145,5 @@ export function checkNotFromSource({ labels }: Pick<SecretSummary, 'labels'>): v
 }
 
 /** Whether the secret was created for a task that has ended. */
-export const belongsToEndedTask = ({ secrets }: ClusterState, { id, taskId }: SourcedSecret): boolean =>
+export const belongsToEndedTask = ({ secrets }: ClusterState, { id, taskId }: ExternalSecret): boolean =>
   taskId !== null && inspectSecret(secrets, id)?.users.length === 0

@@ -1,13 +1,13 @@
 import { MAX_LABELS, SecretsError } from '@leastwise/secrets'
 import { ClusterError, errorCodeOf } from '../../../errors.ts'
-import type { ManagerParts } from '../../ports/parts.ts'
-import type { SourcedSecretIndex } from './sourced-index.ts'
+import type { ManagerComponents } from '../../ports/parts.ts'
+import type { ExternalSecretIndex } from './sourced-index.ts'
 import {
   belongsToEndedTask,
-  findSourcedSecret,
-  relabelCommands,
-  type SourcedSecret,
+  type ExternalSecret,
+  findExternalSecret,
   type SourceFailure,
+  updateSourceLabelsCommands,
 } from './sourced-secrets.ts'
 
 /** A secret that currently cannot be updated from its source. */
@@ -38,7 +38,7 @@ export interface StaleSecretTracker {
 /** A failure that this manager has seen itself. */
 interface LocalSourceFailure extends SourceFailure {
   /** The secret as it was at the last attempt. A later change shows that another manager can read the source. */
-  readonly seen: SourcedSecret
+  readonly seen: ExternalSecret
   isWritten: boolean
 }
 
@@ -56,14 +56,14 @@ function describeFailureCause(error: Error): string {
 }
 
 export function createStaleSecretTracker(
-  options: Pick<ManagerParts, 'announce' | 'now' | 'store'> & { readonly index: SourcedSecretIndex },
+  options: Pick<ManagerComponents, 'announce' | 'now' | 'store'> & { readonly index: ExternalSecretIndex },
 ): StaleSecretTracker {
   const { store, now, announce, index } = options
   const own = new Map<string, LocalSourceFailure>()
 
   /** Stores the outcome in memory. Returns whether the secret's failure label must change. */
   const remember = ({ id, error }: SyncOutcome): boolean => {
-    const [seen, before] = [findSourcedSecret(store.state(), id), own.get(id)]
+    const [seen, before] = [findExternalSecret(store.state(), id), own.get(id)]
     if (seen === null || error === null) {
       own.delete(id)
       return seen !== null && seen.failure !== null
@@ -78,11 +78,11 @@ export function createStaleSecretTracker(
   const write = async (ids: readonly string[]): Promise<void> => {
     await store.commit((state) =>
       ids.flatMap((id) => {
-        const [secret, mine] = [findSourcedSecret(state, id), own.get(id)]
+        const [secret, mine] = [findExternalSecret(state, id), own.get(id)]
         if (secret === null || (secret.failure === null && Object.keys(secret.labels).length >= MAX_LABELS)) return []
         const failure = mine && { code: mine.code, cause: mine.cause, since: secret.failure?.since ?? mine.since }
         // A failure does not count as an update of the secret, so the update time stays the same.
-        return relabelCommands(secret, { failure: failure ?? null }, secret.updatedAt)
+        return updateSourceLabelsCommands(secret, { failure: failure ?? null }, secret.updatedAt)
       }),
     )
     for (const id of ids) {
@@ -91,7 +91,7 @@ export function createStaleSecretTracker(
     }
   }
 
-  const failureOf = (secret: SourcedSecret): SourceFailure | null => {
+  const failureOf = (secret: ExternalSecret): SourceFailure | null => {
     const { lease, failure, version, valueVersion } = secret
     const mine = own.get(secret.id)
     const isCurrent = mine?.seen.version === version && mine.seen.valueVersion === valueVersion

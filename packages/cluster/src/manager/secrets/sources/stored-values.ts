@@ -1,19 +1,19 @@
 import { once } from 'node:events'
 import type { Clock } from '@leastwise/secrets'
-import { wipeAll } from '../../../sources/grouped-source.ts'
+import { wipeAllSecrets } from '../../../sources/grouped-source.ts'
 import { sourceFailedError } from '../../../sources/source-failed.ts'
 import { createDeadline } from '../../../system/deadline.ts'
-import type { ManagerParts } from '../../ports/parts.ts'
+import type { ManagerComponents } from '../../ports/parts.ts'
 import type { ClusterState } from '../../state/cluster-state.ts'
 import {
-  type CommitReadResultsOptions,
   createReadResultCommitter,
-  type GroupReadResult,
   hasCurrentValue,
+  type ReadResultCommitterOptions,
+  type SourceGroupReadResult,
 } from './commit-readings.ts'
 import type { ReadingSourceClient, SourceClient, SourceReadResults, SourceValue } from './source-client.ts'
-import type { SourcedSecretIndex } from './sourced-index.ts'
-import { belongsToEndedTask, findSourcedSecret, type SourcedSecret } from './sourced-secrets.ts'
+import type { ExternalSecretIndex } from './sourced-index.ts'
+import { belongsToEndedTask, type ExternalSecret, findExternalSecret } from './sourced-secrets.ts'
 
 /** Values that were read from a source at the same instant. */
 export interface FetchedGroup {
@@ -36,12 +36,12 @@ export interface StoredValueReader {
   readonly take: (
     client: ReadingSourceClient,
     froms: readonly string[],
-    options: { readonly beside: readonly SourcedSecret[]; readonly mayReuse: boolean },
+    options: { readonly beside: readonly ExternalSecret[]; readonly mayReuse: boolean },
   ) => Promise<FetchedGroup>
 }
 
-export interface StoredValueReaderOptions extends CommitReadResultsOptions, Pick<ManagerParts, 'sleep'> {
-  readonly index: SourcedSecretIndex
+export interface StoredValueReaderOptions extends ReadResultCommitterOptions, Pick<ManagerComponents, 'sleep'> {
+  readonly index: ExternalSecretIndex
   readonly clientOf: (from: string) => SourceClient | null
 }
 
@@ -55,11 +55,11 @@ const READ_CACHE_MS = 1_000
  */
 const MAX_READS_PER_ROUND = 3
 
-const hasError = (readings: SourceReadResults): boolean =>
+const hasFailedRead = (readings: SourceReadResults): boolean =>
   [...readings.values()].some((result) => result instanceof Error)
 
 /** Returns copies of the values, in the order of the paths. Throws if any value is missing. */
-function copyReadValues(readings: SourceReadResults, froms: readonly string[]): readonly SourceValue[] {
+function copyValuesFromReadResults(readings: SourceReadResults, froms: readonly string[]): readonly SourceValue[] {
   const values = froms.map((from) => {
     const result = readings.get(from) ?? sourceFailedError('the source gave no result')
     if (result instanceof Error) throw result
@@ -76,8 +76,8 @@ export function createStoredValueReader(options: StoredValueReaderOptions, signa
   const underWay = new Set<string>()
   const recent = new Map<string, { readonly readings: Promise<SourceReadResults>; readonly at: number }>()
 
-  const groupsOf = (client: ReadingSourceClient): ReadonlyMap<string, readonly SourcedSecret[]> => {
-    const [state, groups] = [store.state(), new Map<string, SourcedSecret[]>()]
+  const groupsOf = (client: ReadingSourceClient): ReadonlyMap<string, readonly ExternalSecret[]> => {
+    const [state, groups] = [store.state(), new Map<string, ExternalSecret[]>()]
     for (const secret of index(state).all.values()) {
       if (clientOf(secret.from) !== client || belongsToEndedTask(state, secret)) continue
       const name = client.groupOf(secret.from)
@@ -90,7 +90,7 @@ export function createStoredValueReader(options: StoredValueReaderOptions, signa
 
   const readGroup = async (
     client: ReadingSourceClient,
-    secrets: readonly SourcedSecret[],
+    secrets: readonly ExternalSecret[],
     more: readonly string[] = [],
   ) => {
     const froms = [...more, ...secrets.map(({ from }) => from)]
@@ -105,7 +105,7 @@ export function createStoredValueReader(options: StoredValueReaderOptions, signa
     read: number,
   ): Promise<void> => {
     const groups = [...groupsOf(client)].filter(([name]) => isDue(name) && !underWay.has(name))
-    const answered = new Map<string, GroupReadResult>()
+    const answered = new Map<string, SourceGroupReadResult>()
     let open = groups.length
     const allAnswered = new AbortController()
     const flush = async (): Promise<void> => {
@@ -115,7 +115,7 @@ export function createStoredValueReader(options: StoredValueReaderOptions, signa
       answered.clear()
       const overtaken = await commitReadings(signal.aborted ? [] : [...batch.values()])
       for (const [name, group] of batch) {
-        wipeAll(group.readings.values())
+        wipeAllSecrets(group.readings.values())
         underWay.delete(name)
         if (!overtaken.has(group)) batch.delete(name)
       }
@@ -143,27 +143,27 @@ export function createStoredValueReader(options: StoredValueReaderOptions, signa
     }
     recent.set(key, entry)
     const readings = await entry.readings
-    if (hasError(readings)) forget()
+    if (hasFailedRead(readings)) forget()
     void sleep(READ_CACHE_MS, { signal })
       .catch(() => undefined)
       .then(() => {
         forget()
-        wipeAll(readings.values())
+        wipeAllSecrets(readings.values())
       })
     return readings
   }
 
   /** Records now which secrets match the values that were read, because those values are wiped later. */
-  const fitOf = (readings: SourceReadResults, beside: readonly SourcedSecret[]): FetchedGroup['fits'] => {
+  const fitOf = (readings: SourceReadResults, beside: readonly ExternalSecret[]): FetchedGroup['fits'] => {
     const versions = beside.flatMap(({ id, from }) => {
       const value = readings.get(from)
       if (value === undefined || value instanceof Error) return []
       return {
         id,
-        version: hasCurrentValue(store.state(), id, value) ? findSourcedSecret(store.state(), id)?.valueVersion : null,
+        version: hasCurrentValue(store.state(), id, value) ? findExternalSecret(store.state(), id)?.valueVersion : null,
       }
     })
-    return (state) => versions.every(({ id, version }) => findSourcedSecret(state, id)?.valueVersion === version)
+    return (state) => versions.every(({ id, version }) => findExternalSecret(state, id)?.valueVersion === version)
   }
 
   const take: StoredValueReader['take'] = async (client, froms, { beside, mayReuse }) => {
@@ -172,16 +172,16 @@ export function createStoredValueReader(options: StoredValueReaderOptions, signa
     try {
       signal.throwIfAborted()
       const fits = fitOf(first, beside)
-      if (fits(store.state())) return { values: copyReadValues(first, froms), fits }
+      if (fits(store.state())) return { values: copyValuesFromReadResults(first, froms), fits }
     } finally {
-      if (!mayReuse) wipeAll(first.values())
+      if (!mayReuse) wipeAllSecrets(first.values())
     }
     const group = await readGroup(client, groupsOf(client).get(client.groupOf(froms[0] ?? '')) ?? [], froms)
     try {
       await commitReadings([group])
-      return { values: copyReadValues(group.readings, froms), fits: fitOf(group.readings, beside) }
+      return { values: copyValuesFromReadResults(group.readings, froms), fits: fitOf(group.readings, beside) }
     } finally {
-      wipeAll(group.readings.values())
+      wipeAllSecrets(group.readings.values())
     }
   }
 

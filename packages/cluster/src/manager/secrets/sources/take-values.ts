@@ -3,13 +3,13 @@ import { createId } from '@leastwise/tokens'
 import { systemRandom } from '@leastwise/tokens/node'
 import { asError, ClusterError } from '../../../errors.ts'
 import { sourceFailedError } from '../../../sources/source-failed.ts'
-import type { ManagerParts } from '../../ports/parts.ts'
+import type { ManagerComponents } from '../../ports/parts.ts'
 import type { ClusterCommand, ClusterState } from '../../state/cluster-state.ts'
 import type { SourceClient, SourceValue } from './source-client.ts'
 import type { ReceivingTask, SourceRestrictions } from './source-limits.ts'
-import type { SourcedSecretIndex } from './sourced-index.ts'
-import type { SourcedSecretReference } from './sourced-reference.ts'
-import { buildSourceLabels, type SourcedSecret, toSourcedSecret } from './sourced-secrets.ts'
+import type { ExternalSecretIndex } from './sourced-index.ts'
+import type { ExternalSecretReference } from './sourced-reference.ts'
+import { buildSourceLabels, type ExternalSecret, toExternalSecret } from './sourced-secrets.ts'
 import type { FetchedGroup, StoredValueReader } from './stored-values.ts'
 
 type SecretLabels = Readonly<Record<string, string>>
@@ -39,7 +39,7 @@ export interface FetchedTaskSecrets {
   /** Throws if a zone or service restriction does not allow a task on this node to get the values. */
   readonly checkNode: (state: ClusterState, nodeId: string) => void
   /** Returns the new secret for a reference; null if the reference names an existing secret of the cluster. */
-  readonly secretOf: (reference: SourcedSecretReference) => { readonly id: string; readonly name: string } | null
+  readonly secretOf: (reference: ExternalSecretReference) => { readonly id: string; readonly name: string } | null
 }
 
 /**
@@ -58,7 +58,7 @@ export interface ValueFetcher {
    * values were read.
    */
   readonly takeForTask: (
-    references: readonly SourcedSecretReference[],
+    references: readonly ExternalSecretReference[],
     task: NewTask,
     commit: (own: FetchedTaskSecrets) => Promise<unknown>,
   ) => Promise<void>
@@ -70,9 +70,9 @@ interface NewTask extends Pick<ReceivingTask, 'service'> {
   readonly place: (state: ClusterState, checkNode?: FetchedTaskSecrets['checkNode']) => string
 }
 
-export interface ValueFetcherOptions extends Pick<ManagerParts, 'now' | 'store'> {
+export interface ValueFetcherOptions extends Pick<ManagerComponents, 'now' | 'store'> {
   readonly clientOf: (from: string) => SourceClient | null
-  readonly index: SourcedSecretIndex
+  readonly index: ExternalSecretIndex
   readonly limits: SourceRestrictions
   readonly stored: StoredValueReader
 }
@@ -119,7 +119,7 @@ export function createValueFetcher({ store, now, clientOf, index, limits, stored
 
   const takeValues = async (
     froms: readonly string[],
-    facts: Pick<SourcedSecret, 'labels' | 'taskId'> & Parameters<StoredValueReader['take']>[2],
+    facts: Pick<ExternalSecret, 'labels' | 'taskId'> & Parameters<StoredValueReader['take']>[2],
   ): Promise<FetchedValues & Pick<FetchedGroup, 'fits'>> => {
     const { labels, taskId, mayReuse } = facts
     const checks: FetchedGroup['fits'][] = []
@@ -166,12 +166,12 @@ export function createValueFetcher({ store, now, clientOf, index, limits, stored
   }
 
   /** Returns the task's secrets that come from a source. References to a pinned version are left out. */
-  const namedIn = (references: readonly SourcedSecretReference[]): readonly SourcedSecret[] => {
+  const namedIn = (references: readonly ExternalSecretReference[]): readonly ExternalSecret[] => {
     const { secrets } = store.state()
     return references.flatMap(({ source, from, version }) =>
       from !== null || version !== undefined
         ? []
-        : (toSourcedSecret(inspectSecret(secrets, source) ?? secretByName(secrets, source)) ?? []),
+        : (toExternalSecret(inspectSecret(secrets, source) ?? secretByName(secrets, source)) ?? []),
     )
   }
 

@@ -3,27 +3,27 @@ import { ClusterError, errorCodeOf } from '../../../errors.ts'
 import { noClusterError } from '../../../storage/postgres/database.ts'
 import { prepareLogAfterRollback } from '../../log/etcd/accept-rollback.ts'
 import {
-  type ClaimedLog,
   claimDatabase,
-  isClaimed,
-  openClaimedLog,
-  readClaim,
+  hasClusterClaim,
+  type OpenedReplicaLog,
+  openClaimedReplicaLog,
+  readClusterClaim,
   rewordErrorForPostgres,
   switchToUnlockKey,
 } from '../../log/replicas/claim.ts'
 import { advanceAnchor, toAnchorRequirements } from '../../log/replicas/replica-anchor.ts'
-import { createReplicaParts, type ReplicaDependencies } from '../../log/replicas/replica-engine.ts'
+import { createReplicaComponents, type ReplicaDependencies } from '../../log/replicas/replica-engine.ts'
 import { deriveReplicaKey, type ReplicaKey } from '../../log/replicas/replica-key.ts'
 import { readStopMark, removeStopMark, rolledBackError } from '../../log/replicas/stop-mark.ts'
 import { decideCluster, emptyCluster, evolveCluster } from '../../state/cluster-decider.ts'
-import { openFoundingAuthority, readFoundingTime } from '../first-start.ts'
+import { openNewClusterAuthority, readCurrentTimeIfPlausible } from '../first-start.ts'
 import { hasClusterState } from '../found.ts'
 import { createNewCluster } from '../genesis.ts'
 import type { ManagerSettings } from '../manager-settings.ts'
 import type { UnlockedManager } from '../unlocking.ts'
 import type { ReplicaSettings } from './replica-settings.ts'
 
-type FoundingSettings = Pick<ManagerSettings, 'directory' | 'ownCa' | 'signal'>
+type NewClusterSettings = Pick<ManagerSettings, 'directory' | 'ownCa' | 'signal'>
 
 /**
  * Founds a cluster in memory. Stores the cluster in the database, unless another replica has already stored a cluster.
@@ -31,10 +31,10 @@ type FoundingSettings = Pick<ManagerSettings, 'directory' | 'ownCa' | 'signal'>
 async function createClusterInDatabase(
   client: EtcdClient,
   key: ReplicaKey,
-  { ownCa, signal }: FoundingSettings,
+  { ownCa, signal }: NewClusterSettings,
 ): Promise<void> {
-  const now = readFoundingTime()
-  const authority = await openFoundingAuthority({ ownCa, signal, externalCa: null, rootSigner: null }, now)
+  const now = readCurrentTimeIfPlausible()
+  const authority = await openNewClusterAuthority({ ownCa, signal, externalCa: null, rootSigner: null }, now)
   const { orders, ...cluster } = await createNewCluster(now, {
     signal,
     tokensFor: [],
@@ -55,13 +55,13 @@ async function openReplicaLog(
   client: EtcdClient,
   { log: { clusterId: wanted, rollbackAnchor: anchor, acceptRollback }, isVisitor }: ReplicaSettings,
   keys: readonly [ReplicaKey, ...ReplicaKey[]],
-  founding: FoundingSettings,
-): Promise<ClaimedLog & Pick<ReplicaDependencies, 'remember'>> {
+  founding: NewClusterSettings,
+): Promise<OpenedReplicaLog & Pick<ReplicaDependencies, 'remember'>> {
   const [first] = keys
   const { signal } = founding
   // The anchor is read before the database, so a database that was not rolled back is never older than the anchor.
   const head = (await anchor?.read({ signal })) ?? null
-  let claim = await readClaim(client, signal)
+  let claim = await readClusterClaim(client, signal)
   const mark = readStopMark(claim)
   // `number` is what the operator must pass to accept a rollback. With a rollback anchor, the number is the anchor's
   // next epoch, which works only once. The stop mark's number is not used then, because the database could present an
@@ -69,15 +69,15 @@ async function openReplicaLog(
   const number = head === null ? mark : head.epoch + 1
   const isAccepted = number !== null && number === acceptRollback
   if (mark !== null && !isAccepted) throw rolledBackError(number)
-  if (!isClaimed(claim)) {
+  if (!hasClusterClaim(claim)) {
     if (wanted !== null || head !== null || isVisitor) throw noClusterError()
     if (mark !== null) await removeStopMark(client, signal)
     await createClusterInDatabase(client, first, founding)
-    claim = await readClaim(client, signal)
-    if (!isClaimed(claim)) throw rolledBackError(readStopMark(claim))
+    claim = await readClusterClaim(client, signal)
+    if (!hasClusterClaim(claim)) throw rolledBackError(readStopMark(claim))
   }
   const anchored = head === null || isAccepted ? null : toAnchorRequirements(head)
-  const claimed = await openClaimedLog(client, claim, keys, { anchored, signal }).catch((error: unknown) => {
+  const claimed = await openClaimedReplicaLog(client, claim, keys, { anchored, signal }).catch((error: unknown) => {
     throw anchored !== null && ROLLBACK_ERROR_CODES.includes(errorCodeOf(error) ?? '') ? rolledBackError(number) : error
   })
   const epoch = (head?.epoch ?? 1) + (head !== null && isAccepted ? 1 : 0)
@@ -102,7 +102,7 @@ async function openReplicaLog(
 }
 
 /** Opens a manager whose state is in a database. The first replica founds the cluster. */
-export async function openReplica(settings: ReplicaSettings, founding: FoundingSettings): Promise<UnlockedManager> {
+export async function openReplica(settings: ReplicaSettings, founding: NewClusterSettings): Promise<UnlockedManager> {
   const { directory } = founding
   // The directory must not hold a manager. Otherwise a new cluster in an empty database would silently replace that
   // manager's cluster.
@@ -117,7 +117,7 @@ export async function openReplica(settings: ReplicaSettings, founding: FoundingS
   try {
     const claimed = await openReplicaLog(client, settings, [first, ...others], founding)
     const { clusterId, nodeId, remember } = claimed
-    return { clusterId, nodeId, ...createReplicaParts(claimed, { connect: settings.log.connect, remember }) }
+    return { clusterId, nodeId, ...createReplicaComponents(claimed, { connect: settings.log.connect, remember }) }
   } catch (error) {
     await client.close()
     throw rewordErrorForPostgres(error)

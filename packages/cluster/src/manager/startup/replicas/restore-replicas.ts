@@ -5,7 +5,7 @@ import type { EtcdClient } from '@leastwise/raftlog-etcd'
 import { ClusterError } from '../../../errors.ts'
 import { wrapperFromUnlockKey } from '../../../storage/lock-wrapper.ts'
 import { syncDirectory } from '../../../system/own-file.ts'
-import { type ClusterToStore, claimDatabase, isClaimed, readClaim } from '../../log/replicas/claim.ts'
+import { type ClusterToStore, claimDatabase, hasClusterClaim, readClusterClaim } from '../../log/replicas/claim.ts'
 import { deriveReplicaKey } from '../../log/replicas/replica-key.ts'
 import { replicasUnsupportedError } from '../../log/replicas/replica-keys.ts'
 import { removeStopMark } from '../../log/replicas/stop-mark.ts'
@@ -25,7 +25,7 @@ const clusterExistsError = (): ClusterError =>
   new ClusterError('CLUSTER_EXISTS', 'there is a cluster in this database already; use an empty database')
 
 async function refuseDatabaseWithCluster(client: EtcdClient, signal: AbortSignal): Promise<void> {
-  if (isClaimed(await readClaim(client, signal))) throw clusterExistsError()
+  if (hasClusterClaim(await readClusterClaim(client, signal))) throw clusterExistsError()
 }
 
 /** Reads the state and the identity of a stopped manager. */
@@ -57,7 +57,7 @@ async function storeClusterInDatabase(
 ): Promise<boolean> {
   // Replicas have written a stop mark if the database was emptied while they ran. The restore replaces the lost data,
   // so the mark is removed.
-  if (!isClaimed(await readClaim(client, signal))) await removeStopMark(client, signal)
+  if (!hasClusterClaim(await readClusterClaim(client, signal))) await removeStopMark(client, signal)
   return await claimDatabase(client, cluster, deriveReplicaKey(unlockKey), signal)
 }
 

@@ -47,7 +47,7 @@ export const generationOfJoin = ({ removeAfterMs }: { readonly removeAfterMs?: n
 
 export const absenceOf = ({ nodes }: Absences, nodeId: string): Absence | null => lookUpEntry(nodes, nodeId)
 
-export const absencesPart: StatePart<Absences, AbsenceCommand, AbsenceEvent> = {
+export const absencesStatePart: StatePart<Absences, AbsenceCommand, AbsenceEvent> = {
   initial: { nodes: emptyImmutableMap(), past: null },
 
   decide(state: Absences, command: AbsenceCommand): readonly AbsenceEvent[] {

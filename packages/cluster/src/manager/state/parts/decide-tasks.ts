@@ -7,7 +7,7 @@ import {
   findTask,
   findTaskByKey,
   hasTaskEnded,
-  isBeingStopped,
+  isStoppingWithWorker,
   type TaskEvent,
   type TaskList,
   type TaskRecord,
@@ -16,7 +16,7 @@ import {
 } from './task-records.ts'
 
 /** The fields of a task that define what the task runs. The task's secrets are not included. */
-export type TaskWork = Pick<
+export type TaskDefinition = Pick<
   TaskRecord,
   | 'command'
   | 'env'
@@ -31,7 +31,7 @@ export type TaskWork = Pick<
 >
 
 export type TaskCommand =
-  | ({ readonly type: 'run'; readonly now: number } & TaskWork &
+  | ({ readonly type: 'run'; readonly now: number } & TaskDefinition &
       Pick<TaskRecord, 'id' | 'key' | 'nodeId' | 'secrets' | 'service' | 'slot'>)
   | ({ readonly type: 'report'; readonly nodeId: string; readonly now: number } & TaskReport)
   /**
@@ -56,7 +56,7 @@ const MAX_COMMAND_BYTES = 64 * 1024
  * The other half is reserved for secrets.
  */
 // Limit (Secrets and tasks): tasks of a node, ended ones included | $ | `NODE_FULL`
-const MAX_TASKS_OF_NODE = 50_000
+const MAX_TASKS_PER_NODE = 50_000
 // Limit (Secrets and tasks): ended tasks that are remembered | 10,000, or `cluster update --task-history` up to $ | the first to have ended is forgotten
 const MAX_TASK_HISTORY = 100_000
 /**
@@ -74,7 +74,7 @@ function taskIdsOverHistoryLimit({ ended, history }: TaskList, more: number): re
   return ids
 }
 
-export const keyInUseError = ({ id }: TaskRecord): ClusterError =>
+export const taskKeyInUseError = ({ id }: TaskRecord): ClusterError =>
   new ClusterError('TASK_KEY_IN_USE', `the task ${id} has this key, and differs; use another key, or remove that task`)
 
 /**
@@ -83,7 +83,7 @@ export const keyInUseError = ({ id }: TaskRecord): ClusterError =>
  * @param targets - The file names of the task's secrets.
  * @throws ClusterError `TASK_INVALID`
  */
-export function checkTaskWork(work: TaskWork, targets: readonly string[]): void {
+export function checkTaskDefinition(work: TaskDefinition, targets: readonly string[]): void {
   const { command, env, handler, image, spec, templates } = work
   const isFunction = spec !== undefined || handler !== undefined
   if (image !== undefined && isFunction)
@@ -115,25 +115,25 @@ export function checkTaskWork(work: TaskWork, targets: readonly string[]): void 
     throw new ClusterError('TASK_INVALID', 'two secrets of the task have the same target; give each its own')
 }
 
-function decideRun(tasks: TaskList, command: Extract<TaskCommand, { type: 'run' }>): readonly TaskEvent[] {
+function decideTaskRun(tasks: TaskList, command: Extract<TaskCommand, { type: 'run' }>): readonly TaskEvent[] {
   const { type: _, now: createdAt, ...given } = command
   if (findTask(tasks, given.id) !== null)
     throw new ClusterError('TASK_INVALID', 'a task with this id exists; use a fresh id')
   const holder = given.key === undefined ? null : findTaskByKey(tasks, given.key.name)
-  if (holder !== null) throw keyInUseError(holder)
-  if (tasksOnNode(tasks, given.nodeId).size >= MAX_TASKS_OF_NODE)
+  if (holder !== null) throw taskKeyInUseError(holder)
+  if (tasksOnNode(tasks, given.nodeId).size >= MAX_TASKS_PER_NODE)
     throw new ClusterError(
       'NODE_FULL',
-      `a node has at most ${MAX_TASKS_OF_NODE} tasks, ended ones included; remove some, or choose another node`,
+      `a node has at most ${MAX_TASKS_PER_NODE} tasks, ended ones included; remove some, or choose another node`,
     )
-  checkTaskWork(
+  checkTaskDefinition(
     given,
     given.secrets.map(({ target }) => target),
   )
   return [{ type: 'task-created', task: { ...given, createdAt, state: 'assigned', exitCode: null, message: '' } }]
 }
 
-function decideReport(
+function decideTaskReport(
   tasks: TaskList,
   { id, nodeId, state, exitCode, message, now: at }: Extract<TaskCommand, { type: 'report' }>,
 ): readonly TaskEvent[] {
@@ -142,7 +142,7 @@ function decideReport(
   if (task?.nodeId !== nodeId || hasTaskEnded(task)) return []
   // An active task never returns to an earlier state. This rule limits how many reports a node can add to the log. As
   // an exception, a node can report once that its worker is stopping.
-  const isFirstStopReport = state === task.state && message === WORKER_STOPPING_MESSAGE && !isBeingStopped(task)
+  const isFirstStopReport = state === task.state && message === WORKER_STOPPING_MESSAGE && !isStoppingWithWorker(task)
   if (
     ACTIVE_TASK_STATES.includes(state) &&
     ACTIVE_TASK_STATES.indexOf(state) <= ACTIVE_TASK_STATES.indexOf(task.state) &&
@@ -155,12 +155,12 @@ function decideReport(
 }
 
 /** Validates a task command, and returns its events. */
-export function decideTasks(tasks: TaskList, command: TaskCommand): readonly TaskEvent[] {
+export function decideTaskCommand(tasks: TaskList, command: TaskCommand): readonly TaskEvent[] {
   switch (command.type) {
     case 'run':
-      return decideRun(tasks, command)
+      return decideTaskRun(tasks, command)
     case 'report':
-      return decideReport(tasks, command)
+      return decideTaskReport(tasks, command)
     case 'remove': {
       const { id, now: at } = command
       const task = findTask(tasks, id)

@@ -9,7 +9,7 @@ import {
 import type { StatePart } from '../state-part.ts'
 
 /** The ids of the nodes that an operator has drained. Only members have an entry. */
-export type Drains = ImmutableMap<string>
+export type DrainedNodeIds = ImmutableMap<string>
 
 export interface DrainCommand {
   readonly type: 'drain' | 'undrain'
@@ -20,21 +20,21 @@ export type DrainEvent =
   | { readonly type: 'node-drained'; readonly nodeId: string }
   | { readonly type: 'node-undrained'; readonly nodeId: string }
 
-export const isDrained = (drains: Drains, nodeId: string): boolean => lookUpEntry(drains, nodeId) !== null
+export const isDrained = (drains: DrainedNodeIds, nodeId: string): boolean => lookUpEntry(drains, nodeId) !== null
 
-export const withoutDrain = (drains: Drains, nodeId: string): Drains =>
+export const withoutDrainedNode = (drains: DrainedNodeIds, nodeId: string): DrainedNodeIds =>
   isDrained(drains, nodeId) ? withoutEntry(drains, nodeId) : drains
 
-export const drainsPart: StatePart<Drains, DrainCommand, DrainEvent> = {
+export const drainsStatePart: StatePart<DrainedNodeIds, DrainCommand, DrainEvent> = {
   initial: emptyImmutableMap(),
 
-  decide(drains: Drains, { type, nodeId }: DrainCommand): readonly DrainEvent[] {
+  decide(drains: DrainedNodeIds, { type, nodeId }: DrainCommand): readonly DrainEvent[] {
     if (isDrained(drains, nodeId) === (type === 'drain')) return []
     return [{ type: type === 'drain' ? 'node-drained' : 'node-undrained', nodeId }]
   },
 
   evolve: (drains, { type, nodeId }) =>
-    type === 'node-drained' ? withEntry(drains, nodeId, nodeId) : withoutDrain(drains, nodeId),
+    type === 'node-drained' ? withEntry(drains, nodeId, nodeId) : withoutDrainedNode(drains, nodeId),
 
   *history(drains) {
     for (const nodeId of valuesOfMap(drains)) yield { type: 'node-drained', nodeId }

@@ -79,7 +79,7 @@ const granteeKey = (to: Grantee): string => (to.zone === undefined ? `node ${to.
 export const findGrant = (book: GrantsState, secretId: string, to: Grantee): SecretGrant | null =>
   lookUpEntry(indexEntriesOf(book.grants, secretId), granteeKey(to))
 
-export const findReader = (book: GrantsState, secretId: string, nodeId: string): NodeReaderRecord | null =>
+export const findNodeReader = (book: GrantsState, secretId: string, nodeId: string): NodeReaderRecord | null =>
   lookUpEntry(indexEntriesOf(book.readers, secretId), nodeId)
 
 /** Returns a grant by which the node may read the secret, or null. */
@@ -97,11 +97,11 @@ export const granteesOf = (book: GrantsState, secretId: string): readonly Grante
     .sort((a, b) => (a.order < b.order ? -1 : 1))
     .map(({ to }) => to)
 
-export const isReaderActive = ({ last }: NodeReaderRecord): boolean => last === null
+export const isNodeReaderActive = ({ last }: NodeReaderRecord): boolean => last === null
 
 /** The nodes that get each new value of a secret. */
-export const activeReadersOf = (book: GrantsState, secretId: string): readonly NodeReaderRecord[] =>
-  [...valuesOfMap(indexEntriesOf(book.readers, secretId))].filter(isReaderActive)
+export const activeNodeReadersOf = (book: GrantsState, secretId: string): readonly NodeReaderRecord[] =>
+  [...valuesOfMap(indexEntriesOf(book.readers, secretId))].filter(isNodeReaderActive)
 
 const setGrant = (book: GrantsState, { secretId, to }: SecretGrant, grant: SecretGrant | null): GrantsState => ({
   ...book,
@@ -110,7 +110,7 @@ const setGrant = (book: GrantsState, { secretId, to }: SecretGrant, grant: Secre
     to.nodeId === undefined ? book.grantsByNode : setIndexEntry(book.grantsByNode, to.nodeId, secretId, grant),
 })
 
-const setReader = (
+const setNodeReader = (
   book: GrantsState,
   { secretId, nodeId }: NodeReaderRecord,
   reader: NodeReaderRecord | null,
@@ -121,7 +121,7 @@ const setReader = (
 })
 
 /** The grants and the records of reading nodes that an event removes. */
-function findEntriesRemovedBy(
+function findEntriesRemovedByEvent(
   book: GrantsState,
   event: GrantEvent,
 ): readonly [readonly SecretGrant[], readonly NodeReaderRecord[]] {
@@ -145,15 +145,17 @@ function applyRevocation(
   { secretId, to, newest }: GrantEvent & { type: 'secret-revoked' },
 ): GrantsState {
   const readers =
-    to?.nodeId === undefined ? activeReadersOf(book, secretId) : [findReader(book, secretId, to.nodeId) ?? []].flat()
+    to?.nodeId === undefined
+      ? activeNodeReadersOf(book, secretId)
+      : [findNodeReader(book, secretId, to.nodeId) ?? []].flat()
   return readers
-    .filter((reader) => isReaderActive(reader) && findGrantForNode(book, secretId, reader) === null)
-    .reduce((rest, reader) => setReader(rest, reader, { ...reader, last: newest }), book)
+    .filter((reader) => isNodeReaderActive(reader) && findGrantForNode(book, secretId, reader) === null)
+    .reduce((rest, reader) => setNodeReader(rest, reader, { ...reader, last: newest }), book)
 }
 
 function doesEventChangeGrants(book: GrantsState, event: GrantEvent): boolean {
   if (event.type === 'secret-granted') return findGrant(book, event.secretId, event.to) === null
-  return event.type === 'reader-noted' || findEntriesRemovedBy(book, event).some(({ length }) => length > 0)
+  return event.type === 'reader-noted' || findEntriesRemovedByEvent(book, event).some(({ length }) => length > 0)
 }
 
 /**
@@ -161,9 +163,9 @@ function doesEventChangeGrants(book: GrantsState, event: GrantEvent): boolean {
  * has a bounded size, because the reasons in the node's reports are not stored.
  */
 const GRANT_SIZE_BYTES = 256
-const READER_SIZE_BYTES = 768
+const NODE_READER_SIZE_BYTES = 768
 
-export const grantsPart: StatePart<GrantsState, GrantEvent, GrantEvent> = {
+export const grantsStatePart: StatePart<GrantsState, GrantEvent, GrantEvent> = {
   initial: { grants: EMPTY_MAP, grantsByNode: EMPTY_MAP, readers: EMPTY_MAP, readersByNode: EMPTY_MAP },
 
   decide: (book: GrantsState, command: GrantEvent): readonly GrantEvent[] =>
@@ -171,11 +173,11 @@ export const grantsPart: StatePart<GrantsState, GrantEvent, GrantEvent> = {
 
   evolve(book: GrantsState, event: GrantEvent): GrantsState {
     if (event.type === 'secret-granted') return setGrant(book, event, { secretId: event.secretId, to: event.to })
-    if (event.type === 'reader-noted') return setReader(book, event.reader, event.reader)
-    const [grants, readers] = findEntriesRemovedBy(book, event)
+    if (event.type === 'reader-noted') return setNodeReader(book, event.reader, event.reader)
+    const [grants, readers] = findEntriesRemovedByEvent(book, event)
     const withoutGrants = grants.reduce((rest, grant) => setGrant(rest, grant, null), book)
     if (event.type === 'secret-revoked') return applyRevocation(withoutGrants, event)
-    return readers.reduce((rest, reader) => setReader(rest, reader, null), withoutGrants)
+    return readers.reduce((rest, reader) => setNodeReader(rest, reader, null), withoutGrants)
   },
 
   *history({ grants, readers }) {
@@ -198,8 +200,8 @@ export const grantsPart: StatePart<GrantsState, GrantEvent, GrantEvent> = {
   sizeChange(book, event) {
     if (event.type === 'secret-granted') return doesEventChangeGrants(book, event) ? GRANT_SIZE_BYTES : 0
     if (event.type === 'reader-noted')
-      return findReader(book, event.reader.secretId, event.reader.nodeId) === null ? READER_SIZE_BYTES : 0
-    const [grants, readers] = findEntriesRemovedBy(book, event)
-    return -grants.length * GRANT_SIZE_BYTES - readers.length * READER_SIZE_BYTES
+      return findNodeReader(book, event.reader.secretId, event.reader.nodeId) === null ? NODE_READER_SIZE_BYTES : 0
+    const [grants, readers] = findEntriesRemovedByEvent(book, event)
+    return -grants.length * GRANT_SIZE_BYTES - readers.length * NODE_READER_SIZE_BYTES
   },
 }

@@ -15,9 +15,10 @@ export type AppStates = ReadonlyMap<string, StateHistory>
 
 const STATE_NAME_PATTERN = /^[A-Za-z][A-Za-z0-9._-]{0,63}$/
 
-export const historyOfState = (states: AppStates, name: string): StateHistory => states.get(name) ?? StateHistory.EMPTY
+export const historyOfAppState = (states: AppStates, name: string): StateHistory =>
+  states.get(name) ?? StateHistory.EMPTY
 
-export const appStatesPart: StatePart<AppStates, AppStateCommand, AppStateEvent> = {
+export const appStatesStatePart: StatePart<AppStates, AppStateCommand, AppStateEvent> = {
   initial: new Map(),
 
   decide(_states: AppStates, { name, records }: AppStateCommand): readonly AppStateEvent[] {
@@ -27,7 +28,7 @@ export const appStatesPart: StatePart<AppStates, AppStateCommand, AppStateEvent>
   },
 
   evolve(states: AppStates, event: AppStateEvent): AppStates {
-    return new Map(states).set(event.name, historyOfState(states, event.name).after(event))
+    return new Map(states).set(event.name, historyOfAppState(states, event.name).after(event))
   },
 
   *history(states) {

@@ -32,7 +32,7 @@ export interface IssuerRecord {
   readonly isGone: boolean
 }
 
-export type IssuerList = ReadonlyMap<string, IssuerRecord>
+export type IssuersByManagerId = ReadonlyMap<string, IssuerRecord>
 
 export type IssuerCommand =
   | ({ readonly type: 'request'; readonly managerId: string; readonly now: number } & Omit<PendingIntermediate, 'at'>)
@@ -58,23 +58,24 @@ export const MAX_LIVE_INTERMEDIATES = 64
 const EMPTY_ISSUER_RECORD: Omit<IssuerRecord, 'managerId'> = { pending: null, issued: [], isGone: false }
 
 /** Returns the managers that currently issue from their own intermediate. */
-export const listActiveIssuers = (list: IssuerList): readonly IssuerRecord[] =>
+export const listActiveIssuers = (list: IssuersByManagerId): readonly IssuerRecord[] =>
   [...list.values()].filter(({ isGone }) => !isGone)
 
 const updateIssuerRecord = (
-  list: IssuerList,
+  list: IssuersByManagerId,
   managerId: string,
   change: (record: IssuerRecord) => IssuerRecord,
-): IssuerList => new Map(list).set(managerId, change(list.get(managerId) ?? { managerId, ...EMPTY_ISSUER_RECORD }))
+): IssuersByManagerId =>
+  new Map(list).set(managerId, change(list.get(managerId) ?? { managerId, ...EMPTY_ISSUER_RECORD }))
 
 /**
  * The managers that issue certificates from their own intermediate CA, and the intermediate certificates of these
  * managers.
  */
-export const issuersPart: StatePart<IssuerList, IssuerCommand, IssuerEvent> = {
+export const issuersStatePart: StatePart<IssuersByManagerId, IssuerCommand, IssuerEvent> = {
   initial: new Map<string, IssuerRecord>(),
 
-  decide(list: IssuerList, command: IssuerCommand): readonly IssuerEvent[] {
+  decide(list: IssuersByManagerId, command: IssuerCommand): readonly IssuerEvent[] {
     switch (command.type) {
       case 'request': {
         const { managerId, csr, proof, now } = command
@@ -105,7 +106,7 @@ export const issuersPart: StatePart<IssuerList, IssuerCommand, IssuerEvent> = {
     }
   },
 
-  evolve(list: IssuerList, event: IssuerEvent): IssuerList {
+  evolve(list: IssuersByManagerId, event: IssuerEvent): IssuersByManagerId {
     switch (event.type) {
       case 'intermediate-requested': {
         const { managerId, csr, proof, at } = event

@@ -57,7 +57,7 @@ function checkManagersSupportUrls(managers: ManagersById, announcing: string): v
 }
 
 /** The managers of the cluster and their addresses. */
-export const managersPart: StatePart<ManagersById, ManagerListCommand, ManagerListEvent> = {
+export const managersStatePart: StatePart<ManagersById, ManagerListCommand, ManagerListEvent> = {
   initial: new Map<string, ListedManager>(),
 
   decide(managers: ManagersById, command: ManagerListCommand): readonly ManagerListEvent[] {

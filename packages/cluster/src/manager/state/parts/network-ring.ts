@@ -5,7 +5,7 @@ import type { StatePart } from '../state-part.ts'
 /** The interval between two key rotations. Docker's managers use the same interval. */
 const KEY_ROTATION_INTERVAL_MS = 12 * 60 * 60 * 1000
 /** The interval between key rotations after an eviction. Connected nodes receive the next key in much less time. */
-const ROTATION_AFTER_EVICTION_MS = 60_000
+const KEY_ROTATION_AFTER_EVICTION_MS = 60_000
 
 /**
  * The size of a network key. The first half is the key for Docker's control plane, and the second half is the key for
@@ -56,11 +56,11 @@ export function isKeyRotationDue(
   // A clock that was set back must not keep the keys in use for years.
   const age = Math.abs(now - ring.changedAt)
   const isKnownToEvictedNode = ring.keys.some((key) => key.evictions < evictions)
-  return age >= (isKnownToEvictedNode ? ROTATION_AFTER_EVICTION_MS : KEY_ROTATION_INTERVAL_MS)
+  return age >= (isKnownToEvictedNode ? KEY_ROTATION_AFTER_EVICTION_MS : KEY_ROTATION_INTERVAL_MS)
 }
 
 /** The state is null if the application has not enabled network keys. */
-export const networkKeysPart: StatePart<NetworkKeyRing | null, NetworkKeysCommand, NetworkKeysEvent> = {
+export const networkKeysStatePart: StatePart<NetworkKeyRing | null, NetworkKeysCommand, NetworkKeysEvent> = {
   initial: null,
 
   decide(ring: NetworkKeyRing | null, command: NetworkKeysCommand): readonly NetworkKeysEvent[] {

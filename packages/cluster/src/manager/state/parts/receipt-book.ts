@@ -50,7 +50,7 @@ interface GrantReceiptCommand {
 }
 
 /** A node's report about a secret that one of the node's tasks references. */
-export interface ReportReceiptCommand
+export interface NodeReportReceiptCommand
   extends Required<Pick<Receipt, 'nodeId' | 'secret' | 'secretId' | 'taskId' | 'version'>> {
   readonly type: 'report'
   readonly state: SecretReportState
@@ -66,12 +66,12 @@ export interface ReportReceiptCommand
  * A receipt about a node that reads a secret without a task. The caller has checked that the receipt is not a
  * duplicate.
  */
-interface NodeReceiptCommand {
+interface NodeReaderReceiptCommand {
   readonly type: 'note'
   readonly receipt: Omit<Receipt, 'number' | 'taskId'>
 }
 
-export type ReceiptCommand = GrantReceiptCommand | NodeReceiptCommand | ReportReceiptCommand
+export type ReceiptCommand = GrantReceiptCommand | NodeReaderReceiptCommand | NodeReportReceiptCommand
 
 export type ReceiptEvent =
   | { readonly type: 'receipt-noted'; readonly receipt: Omit<Receipt, 'number'> }
@@ -181,7 +181,7 @@ export function applyTaskEventToReceipts(
   }
 }
 
-export const receiptsPart: StatePart<ReceiptsState, ReceiptCommand, ReceiptEvent> = {
+export const receiptsStatePart: StatePart<ReceiptsState, ReceiptCommand, ReceiptEvent> = {
   initial: {
     receipts: emptyImmutableMap(),
     first: 1,

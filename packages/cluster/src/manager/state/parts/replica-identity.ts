@@ -13,17 +13,18 @@ export interface ReplicaIdentityEvent {
 }
 
 /** The identity of the replicas. It is null in a cluster whose managers have key files. */
-export const replicaIdentityPart: StatePart<ReplicaIdentity | null, ReplicaIdentity | null, ReplicaIdentityEvent> = {
-  initial: null,
+export const replicaIdentityStatePart: StatePart<ReplicaIdentity | null, ReplicaIdentity | null, ReplicaIdentityEvent> =
+  {
+    initial: null,
 
-  decide: (state, identity) =>
-    state?.certificateChain === identity?.certificateChain ? [] : [{ type: 'replica-identity-set', identity }],
+    decide: (state, identity) =>
+      state?.certificateChain === identity?.certificateChain ? [] : [{ type: 'replica-identity-set', identity }],
 
-  evolve: (_state, { identity }) => identity,
+    evolve: (_state, { identity }) => identity,
 
-  history: (identity) => (identity === null ? [] : [{ type: 'replica-identity-set', identity }]),
+    history: (identity) => (identity === null ? [] : [{ type: 'replica-identity-set', identity }]),
 
-  kinds: {
-    'replica-identity-set': { effect: 'gives', generation: 3 },
-  },
-}
+    kinds: {
+      'replica-identity-set': { effect: 'gives', generation: 3 },
+    },
+  }

@@ -18,7 +18,7 @@ const SECRET_OVERHEAD_BYTES = 512
 /** The estimated size of the number and timestamps of one version in a snapshot. */
 const VERSION_OVERHEAD_BYTES = 512
 
-const sizeOfValue = (sizeBytes: number): number => 4 * Math.ceil(sizeBytes / 3)
+const base64SizeOf = (sizeBytes: number): number => 4 * Math.ceil(sizeBytes / 3)
 
 type SecretMetadata = Pick<SecretDetails, 'labels' | 'services' | 'zones'>
 
@@ -31,7 +31,7 @@ const sizeOfMetadata = ({ labels, zones = [], services = [] }: SecretMetadata): 
 type VersionSizeFields = Pick<SecretVersion, 'retiredAt' | 'sizeBytes'>
 
 const sizeOfVersion = ({ retiredAt, sizeBytes }: VersionSizeFields): number =>
-  VERSION_OVERHEAD_BYTES + (retiredAt === undefined ? sizeOfValue(sizeBytes) : 0)
+  VERSION_OVERHEAD_BYTES + (retiredAt === undefined ? base64SizeOf(sizeBytes) : 0)
 
 const sizeOfVersions = (versions: readonly VersionSizeFields[], secret: SecretMetadata): number =>
   versions.reduce(
@@ -41,13 +41,13 @@ const sizeOfVersions = (versions: readonly VersionSizeFields[], secret: SecretMe
 
 function storedSizeDelta(secrets: SecretCatalogueState, event: SecretCatalogueEvent): number {
   if (event.type === 'secret-created')
-    return SECRET_OVERHEAD_BYTES + sizeOfValue(event.value.length) + sizeOfMetadata(event)
+    return SECRET_OVERHEAD_BYTES + base64SizeOf(event.value.length) + sizeOfMetadata(event)
   if (event.type === 'secret-restored') return sizeOfVersions(event.versions, event)
   const secret = 'id' in event ? inspectSecret(secrets, event.id) : null
   if (secret === null) return 0
   const versions = secretVersions(secrets, secret.id)
   const sizeOf = (wanted: number | undefined): number =>
-    sizeOfValue(versions.find(({ valueVersion }) => valueVersion === wanted)?.sizeBytes ?? 0)
+    base64SizeOf(versions.find(({ valueVersion }) => valueVersion === wanted)?.sizeBytes ?? 0)
   switch (event.type) {
     case 'secret-labelled':
       return sizeOfLabels(event.labels) - sizeOfLabels(secret.labels)
@@ -56,7 +56,7 @@ function storedSizeDelta(secrets: SecretCatalogueState, event: SecretCatalogueEv
     case 'value-updated': {
       // A full list of versions does not grow, because the oldest version that no longer has a value is dropped.
       const row = versions.length < MAX_VERSIONS ? VERSION_OVERHEAD_BYTES : 0
-      return row + (event.value === undefined ? sizeOf(event.from) : sizeOfValue(event.value.length))
+      return row + (event.value === undefined ? sizeOf(event.from) : base64SizeOf(event.value.length))
     }
     case 'version-retired':
       return -sizeOf(event.valueVersion)
@@ -68,7 +68,7 @@ function storedSizeDelta(secrets: SecretCatalogueState, event: SecretCatalogueEv
 }
 
 /** The secrets with their versions, and the grants to tasks. The size of a grant is counted in the size of the task. */
-export const secretsPart: StatePart<SecretCatalogueState, SecretCatalogueCommand, SecretCatalogueEvent> = {
+export const secretsStatePart: StatePart<SecretCatalogueState, SecretCatalogueCommand, SecretCatalogueEvent> = {
   ...secretCatalogue,
   history: catalogueHistory,
   kinds: {

@@ -3,9 +3,9 @@ import { emptyImmutableMap, lookUpEntry, valuesOfMap, withEntry, withoutEntry } 
 import type { StatePart } from '../state-part.ts'
 import { jsonByteLength } from '../stored-size.ts'
 import {
-  findCopy,
   findService,
-  listCopies,
+  findServiceCopy,
+  listServiceCopies,
   revisionsOf,
   type ServiceCopyRecord,
   type ServiceDefinition,
@@ -47,7 +47,7 @@ const SERVICE_COPY_SIZE_BYTES = 1024
 export const unknownServiceError = (): ClusterError =>
   new ClusterError('NOT_FOUND', 'there is no service with this name; look at the list of services')
 
-const withCopy = (service: ServiceRecord, copy: ServiceCopyRecord): ServiceRecord => ({
+const withServiceCopy = (service: ServiceRecord, copy: ServiceCopyRecord): ServiceRecord => ({
   ...service,
   copies: withEntry(service.copies, String(copy.slot), copy),
 })
@@ -76,13 +76,13 @@ function applyServiceDefinition(
   return withFormerRevisions(after, revisionsOf(before))
 }
 
-const nameOf = (event: ServiceEvent): string => ('service' in event ? event.service.name : event.name)
+const serviceNameOfEvent = (event: ServiceEvent): string => ('service' in event ? event.service.name : event.name)
 
 /** Returns a service's record after an event; null if the service does not exist after the event. */
 function evolveService(before: ServiceRecord | null, event: ServiceEvent): ServiceRecord | null {
   if (event.type === 'service-set') return applyServiceDefinition(before, event.service, event.at)
   if (event.type === 'service-kept')
-    return event.copies.reduce(withCopy, { ...event.service, copies: emptyImmutableMap<ServiceCopyRecord>() })
+    return event.copies.reduce(withServiceCopy, { ...event.service, copies: emptyImmutableMap<ServiceCopyRecord>() })
   if (before === null) return null
   switch (event.type) {
     case 'service-removed':
@@ -90,7 +90,7 @@ function evolveService(before: ServiceRecord | null, event: ServiceEvent): Servi
     case 'update-set':
       return withFormerRevisions({ ...before, update: event.update }, before.former)
     case 'copy-set':
-      return withCopy(before, event.copy)
+      return withServiceCopy(before, event.copy)
     case 'copy-removed':
       return { ...before, copies: withoutEntry(before.copies, String(event.slot)) }
   }
@@ -102,7 +102,11 @@ const secretIdsOf = (service: ServiceRecord | null): readonly string[] =>
 const hasSameRevisions = (a: ServiceRecord | null, b: ServiceRecord | null): boolean =>
   a?.current === b?.current && a?.former === b?.former
 
-function reindexSecrets(list: ServiceList, name: string, after: ServiceRecord | null): ServiceList['bySecret'] {
+function reindexServicesBySecret(
+  list: ServiceList,
+  name: string,
+  after: ServiceRecord | null,
+): ServiceList['bySecret'] {
   const before = findService(list, name)
   let { bySecret } = list
   if (hasSameRevisions(before, after)) return bySecret
@@ -119,29 +123,29 @@ const sizeOfServiceWithoutCopies = (service: ServiceRecord | null): number =>
   service === null ? 0 : SERVICE_OVERHEAD_BYTES + jsonByteLength([service.request, revisionsOf(service)])
 
 /** The services, with the current task of each service copy. */
-export const servicesPart: StatePart<ServiceList, ServiceCommand, ServiceEvent> = {
+export const servicesStatePart: StatePart<ServiceList, ServiceCommand, ServiceEvent> = {
   initial: { byName: emptyImmutableMap(), bySecret: emptyImmutableMap() },
 
   decide(list: ServiceList, command: ServiceCommand): readonly ServiceEvent[] {
     if (command.type === 'service-set') return [command]
     const service = findService(list, command.name)
     if (service === null) throw unknownServiceError()
-    return command.type === 'copy-removed' && findCopy(service, command.slot) === null ? [] : [command]
+    return command.type === 'copy-removed' && findServiceCopy(service, command.slot) === null ? [] : [command]
   },
 
   evolve(list: ServiceList, event: ServiceEvent): ServiceList {
-    const name = nameOf(event)
+    const name = serviceNameOfEvent(event)
     const after = evolveService(findService(list, name), event)
     return {
       byName: after === null ? withoutEntry(list.byName, name) : withEntry(list.byName, name, after),
-      bySecret: reindexSecrets(list, name, after),
+      bySecret: reindexServicesBySecret(list, name, after),
     }
   },
 
   *history({ byName }) {
     for (const record of valuesOfMap(byName)) {
       const { copies: _, ...service } = record
-      yield { type: 'service-kept', service, copies: listCopies(record) }
+      yield { type: 'service-kept', service, copies: listServiceCopies(record) }
     }
   },
 
@@ -155,7 +159,7 @@ export const servicesPart: StatePart<ServiceList, ServiceCommand, ServiceEvent> 
   },
 
   sizeChange(list: ServiceList, event: ServiceEvent): number {
-    const before = findService(list, nameOf(event))
+    const before = findService(list, serviceNameOfEvent(event))
     const after = evolveService(before, event)
     const heads = hasSameRevisions(before, after)
       ? 0

@@ -1,11 +1,11 @@
 import type { Reference } from '@leastwise/secrets'
-import type { TaskWorkRequest } from '../../../contract/operations/tasks.ts'
+import type { TaskDefinitionRequest } from '../../../contract/operations/tasks.ts'
 import type { ActualService, ServiceCopy } from '../../../services/plan-types.ts'
 import { type ImmutableMap, lookUpEntry, valuesOfMap } from '../../../storage/shared-map.ts'
-import type { TaskWork } from './decide-tasks.ts'
+import type { TaskDefinition } from './decide-tasks.ts'
 
 /** What the copies of a service run, and where. If any field changes, all copies are replaced. */
-export interface ServiceWork extends TaskWork {
+export interface ServiceTaskTemplate extends TaskDefinition {
   /** `from` is `SOURCE:PATH` if each task gets a separate value from that source path. */
   readonly references: readonly (Reference & { readonly from: string | null })[]
   readonly zone?: string
@@ -15,7 +15,7 @@ export interface ServiceWork extends TaskWork {
 /** One revision of a service. */
 export interface ServiceRevision {
   readonly number: number
-  readonly work: ServiceWork
+  readonly work: ServiceTaskTemplate
   /** The ids of the cluster's secrets that this revision references. */
   readonly secretIds: readonly string[]
   /**
@@ -40,7 +40,7 @@ export interface ServiceDefinition extends ServiceSettings {
    * The current definition of what the service runs, as the operator gave it. A later change of individual fields is
    * merged into this request.
    */
-  readonly request: TaskWorkRequest
+  readonly request: TaskDefinitionRequest
   readonly current: ServiceRevision
 }
 
@@ -82,10 +82,10 @@ export interface ServiceList {
 
 export const findService = ({ byName }: ServiceList, name: string): ServiceRecord | null => lookUpEntry(byName, name)
 
-export const findCopy = ({ copies }: ServiceRecord, slot: number): ServiceCopyRecord | null =>
+export const findServiceCopy = ({ copies }: ServiceRecord, slot: number): ServiceCopyRecord | null =>
   lookUpEntry(copies, String(slot))
 
-export const listCopies = ({ copies }: ServiceRecord): readonly ServiceCopyRecord[] =>
+export const listServiceCopies = ({ copies }: ServiceRecord): readonly ServiceCopyRecord[] =>
   [...valuesOfMap(copies)].sort((a, b) => a.slot - b.slot)
 
 export const revisionsOf = ({ current, former }: ServiceWithoutCopies): readonly ServiceRevision[] => [
@@ -94,7 +94,7 @@ export const revisionsOf = ({ current, former }: ServiceWithoutCopies): readonly
 ]
 
 /** Returns the names of the services that need a secret, sorted. */
-export function servicesOfSecret({ bySecret }: ServiceList, secretId: string): readonly string[] {
+export function listServicesUsingSecret({ bySecret }: ServiceList, secretId: string): readonly string[] {
   const names = lookUpEntry(bySecret, secretId)
   return names === null ? [] : [...valuesOfMap(names)].sort()
 }

@@ -1,10 +1,10 @@
 import { emptyImmutableMap, valuesOfMap } from '../../../storage/shared-map.ts'
 import type { StatePart } from '../state-part.ts'
 import { jsonByteLength } from '../stored-size.ts'
-import { decideTasks, type TaskCommand } from './decide-tasks.ts'
+import { decideTaskCommand, type TaskCommand } from './decide-tasks.ts'
 import { endedTaskIds, noEndedTasks } from './ended-tasks.ts'
 import {
-  identityUseOf,
+  identityUsePeriodOf,
   listPastIdentities,
   type PastIdentities,
   sizeOfPastIdentities,
@@ -12,7 +12,7 @@ import {
   withPastIdentity,
 } from './identity/past-identities.ts'
 import {
-  compareByAge,
+  compareTasksByAge,
   findTask,
   hasTaskEnded,
   hasTaskStarted,
@@ -29,7 +29,7 @@ export type { TaskCommand } from './decide-tasks.ts'
 export * from './task-records.ts'
 
 /** The number of ended tasks that are kept, unless the operator sets another number. */
-const DEFAULT_TASK_HISTORY = 10_000
+const DEFAULT_TASK_HISTORY_LIMIT = 10_000
 
 /** Release 0.1 ignores these fields of a task, and would start the task with incomplete settings. */
 const FIELDS_OF_GENERATION_2 = ['env', 'secretSignal', 'service', 'spec', 'templates'] as const
@@ -77,10 +77,10 @@ const sizeOfTasks = (tasks: Iterable<TaskRecord | null>): number => {
  * Returns the identities of removed tasks after an event. A task's JWTs and certificates stay valid when the task is
  * removed from the task list.
  */
-function pastIdentitiesAfter(tasks: TaskList, event: TaskEvent): PastIdentities {
+function pastIdentitiesAfterEvent(tasks: TaskList, event: TaskEvent): PastIdentities {
   const withRemoved = (past: PastIdentities, id: string, at?: number): PastIdentities => {
     const task = findTask(tasks, id)
-    const use = task === null ? null : identityUseOf(task, at ?? task.createdAt)
+    const use = task === null ? null : identityUsePeriodOf(task, at ?? task.createdAt)
     return use === null ? past : withoutExpiredIdentities(withPastIdentity(past, use), at ?? use.endedAt)
   }
   const { pastIdentities } = tasks
@@ -91,11 +91,11 @@ function pastIdentitiesAfter(tasks: TaskList, event: TaskEvent): PastIdentities 
 
 function storedSizeDelta(tasks: TaskList, event: TaskEvent): number {
   const ofIdentities =
-    sizeOfPastIdentities(pastIdentitiesAfter(tasks, event)) - sizeOfPastIdentities(tasks.pastIdentities)
-  return ofIdentities + sizeChangeOfTasks(tasks, event)
+    sizeOfPastIdentities(pastIdentitiesAfterEvent(tasks, event)) - sizeOfPastIdentities(tasks.pastIdentities)
+  return ofIdentities + taskRecordsSizeDelta(tasks, event)
 }
 
-function sizeChangeOfTasks(tasks: TaskList, event: TaskEvent): number {
+function taskRecordsSizeDelta(tasks: TaskList, event: TaskEvent): number {
   switch (event.type) {
     case 'task-created':
       return sizeOfTask(event.task)
@@ -115,7 +115,9 @@ function sizeChangeOfTasks(tasks: TaskList, event: TaskEvent): number {
 
 /** Marks the active tasks of a removed node as orphaned. Every manager ends these tasks in the same order. */
 function orphanTasksOfNode(tasks: TaskList, nodeId: string, endedAt: number): TaskList {
-  const living = [...valuesOfMap(tasksOnNode(tasks, nodeId))].filter((task) => !hasTaskEnded(task)).sort(compareByAge)
+  const living = [...valuesOfMap(tasksOnNode(tasks, nodeId))]
+    .filter((task) => !hasTaskEnded(task))
+    .sort(compareTasksByAge)
   return living.reduce((list, task) => {
     const when = hasTaskStarted(task) ? 'while it ran' : 'before it had reported a start'
     const message = `unknown end: its node was removed ${when}; start a new task if the work has to be done`
@@ -124,18 +126,18 @@ function orphanTasksOfNode(tasks: TaskList, nodeId: string, endedAt: number): Ta
 }
 
 /** The cluster's tasks, with the last report about each. */
-export const tasksPart: StatePart<TaskList, TaskCommand, TaskEvent> = {
+export const tasksStatePart: StatePart<TaskList, TaskCommand, TaskEvent> = {
   initial: {
     byId: emptyImmutableMap(),
     byNode: emptyImmutableMap(),
     byKey: emptyImmutableMap(),
     living: emptyImmutableMap(),
     ended: noEndedTasks,
-    history: DEFAULT_TASK_HISTORY,
+    history: DEFAULT_TASK_HISTORY_LIMIT,
     pastIdentities: new Map(),
   },
 
-  decide: decideTasks,
+  decide: decideTaskCommand,
 
   evolve(tasks: TaskList, event: TaskEvent): TaskList {
     switch (event.type) {
@@ -158,12 +160,12 @@ export const tasksPart: StatePart<TaskList, TaskCommand, TaskEvent> = {
         return task === null ? tasks : withTask(tasks, { ...task, isUnwanted: true })
       }
       case 'task-removed':
-        return withoutTasks({ ...tasks, pastIdentities: pastIdentitiesAfter(tasks, event) }, [
+        return withoutTasks({ ...tasks, pastIdentities: pastIdentitiesAfterEvent(tasks, event) }, [
           findTask(tasks, event.id),
         ])
       case 'ended-forgotten':
         return withoutTasks(
-          { ...tasks, pastIdentities: pastIdentitiesAfter(tasks, event) },
+          { ...tasks, pastIdentities: pastIdentitiesAfterEvent(tasks, event) },
           event.ids.map((id) => findTask(tasks, id)),
         )
       case 'node-forgotten':
@@ -173,13 +175,13 @@ export const tasksPart: StatePart<TaskList, TaskCommand, TaskEvent> = {
       case 'history-set':
         return { ...tasks, history: event.limit }
       case 'past-identity-kept':
-        return { ...tasks, pastIdentities: pastIdentitiesAfter(tasks, event) }
+        return { ...tasks, pastIdentities: pastIdentitiesAfterEvent(tasks, event) }
     }
   },
 
   // Active tasks come first, then the ended tasks in the order in which they ended.
   *history(tasks) {
-    if (tasks.history !== DEFAULT_TASK_HISTORY) yield { type: 'history-set', limit: tasks.history }
+    if (tasks.history !== DEFAULT_TASK_HISTORY_LIMIT) yield { type: 'history-set', limit: tasks.history }
     for (const task of listTasks(tasks)) if (!hasTaskEnded(task)) yield { type: 'task-created', task }
     for (const id of endedTaskIds(tasks.ended)) {
       const task = findTask(tasks, id)

@@ -11,10 +11,15 @@ import {
   withoutEntry,
 } from '../../../storage/shared-map.ts'
 import { type EndedTasks, withEndedTask, withoutEndedTask } from './ended-tasks.ts'
-import { type IdentityUse, identityUseOf, listPastIdentities, type PastIdentities } from './identity/past-identities.ts'
+import {
+  type IdentityUsePeriod,
+  identityUsePeriodOf,
+  listPastIdentities,
+  type PastIdentities,
+} from './identity/past-identities.ts'
 
 /** A task's reference to one secret. `uid` and `gid` are null if the worker may choose the file's owner. */
-export interface TaskSecret extends GrantReference {
+export interface TaskSecretReference extends GrantReference {
   readonly name: string
 }
 
@@ -22,7 +27,7 @@ export interface TaskSecret extends GrantReference {
  * The idempotency key that a caller gave to a task, and the digest of the request. The digest identifies a repeated
  * request.
  */
-export interface TaskKey {
+export interface TaskIdempotencyKey {
   readonly name: string
   readonly digest: string
 }
@@ -39,14 +44,14 @@ export interface TaskRecord {
   readonly image?: string
   readonly timeoutMs?: number
   readonly identity?: TaskIdentity
-  readonly key?: TaskKey
+  readonly key?: TaskIdempotencyKey
   /** The service that the task belongs to. */
   readonly service?: string
   /** Present if the manager has created the task as a copy of a service. */
   readonly slot?: number
   /** True once the node was asked to stop the task. The task keeps its secrets until its end is reported. */
   readonly isUnwanted?: true
-  readonly secrets: readonly TaskSecret[]
+  readonly secrets: readonly TaskSecretReference[]
   /** The signal that tells the task's program about new secrets. */
   readonly secretSignal?: string
   /**
@@ -89,7 +94,7 @@ export type TaskEvent =
   | { readonly type: 'ended-forgotten'; readonly ids: readonly string[] }
   | { readonly type: 'history-set'; readonly limit: number }
   /** Occurs only in snapshots. */
-  | { readonly type: 'past-identity-kept'; readonly use: IdentityUse }
+  | { readonly type: 'past-identity-kept'; readonly use: IdentityUsePeriod }
 
 /** All tasks, by id and by node. A change costs the same with a hundred thousand tasks as with ten. */
 export interface TaskList {
@@ -119,8 +124,8 @@ export const tasksOnNode = (tasks: TaskList, nodeId: string): ImmutableMap<TaskR
   lookUpEntry(tasks.byNode, nodeId) ?? NO_TASKS
 
 /** Lists the identities of all tasks, including removed tasks. Some of the identities may have expired. */
-export const listIdentityUses = (tasks: TaskList, now: number): readonly IdentityUse[] => [
-  ...[...valuesOfMap(tasks.byId)].flatMap((task) => identityUseOf(task, now) ?? []),
+export const listIdentityUses = (tasks: TaskList, now: number): readonly IdentityUsePeriod[] => [
+  ...[...valuesOfMap(tasks.byId)].flatMap((task) => identityUsePeriodOf(task, now) ?? []),
   ...listPastIdentities(tasks.pastIdentities),
 ]
 
@@ -129,10 +134,11 @@ export const countActiveTasksOnNode = (tasks: TaskList, nodeId: string): number 
   lookUpEntry(tasks.living, nodeId) ?? 0
 
 /** Sorts tasks with the oldest first. */
-export const compareByAge = (a: TaskRecord, b: TaskRecord): number =>
+export const compareTasksByAge = (a: TaskRecord, b: TaskRecord): number =>
   a.createdAt - b.createdAt || (a.id < b.id ? -1 : 1)
 
-export const listTasks = (tasks: TaskList): readonly TaskRecord[] => [...valuesOfMap(tasks.byId)].sort(compareByAge)
+export const listTasks = (tasks: TaskList): readonly TaskRecord[] =>
+  [...valuesOfMap(tasks.byId)].sort(compareTasksByAge)
 
 /** Returns the updated count of active tasks for each node, after a task of one node is changed, added or removed. */
 function updateActiveTaskCounts(tasks: TaskList, nodeId: string, before: TaskRecord | null, after: TaskRecord | null) {
@@ -205,5 +211,5 @@ export const hasTaskStarted = ({ state }: TaskRecord): boolean =>
   ACTIVE_TASK_STATES.indexOf(state) >= ACTIVE_TASK_STATES.indexOf('starting') || !ACTIVE_TASK_STATES.includes(state)
 
 /** Whether the task is in its grace period because its worker is stopping. */
-export const isBeingStopped = (task: Pick<TaskRecord, 'message' | 'state'>): boolean =>
+export const isStoppingWithWorker = (task: Pick<TaskRecord, 'message' | 'state'>): boolean =>
   ACTIVE_TASK_STATES.includes(task.state) && task.message === WORKER_STOPPING_MESSAGE

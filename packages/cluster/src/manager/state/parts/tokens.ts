@@ -15,7 +15,7 @@ const retireTokens = ({ tokens }: TokenRegistry, { now: at, endsAt }: RetireToke
     : (['manager', 'worker'] as const).map((role) => ({ type: 'tokens-retired', role, at, endsAt }))
 
 /** The hashes of join tokens, and their uses. */
-export const tokensPart: StatePart<TokenRegistry, RetireTokensCommand | TokenCommand, TokenEvent> = {
+export const tokensStatePart: StatePart<TokenRegistry, RetireTokensCommand | TokenCommand, TokenEvent> = {
   ...tokenRegistry,
   decide: (registry, command) =>
     command.type === 'retire' ? retireTokens(registry, command) : tokenRegistry.decide(registry, command),

@@ -22,7 +22,7 @@ export interface TrustDomainEvent {
 }
 
 /** The trust domain is set only once, because peers trust the cluster's workloads by that name. */
-export const trustDomainPart: StatePart<ClusterTrustDomain, TrustDomainCommand, TrustDomainEvent> = {
+export const trustDomainStatePart: StatePart<ClusterTrustDomain, TrustDomainCommand, TrustDomainEvent> = {
   initial: null,
 
   decide(state: ClusterTrustDomain, { trustDomain }: TrustDomainCommand): readonly TrustDomainEvent[] {

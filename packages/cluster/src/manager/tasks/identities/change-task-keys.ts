@@ -5,13 +5,13 @@ import { createNodeKey, exportPrivateKey, systemRandom, systemVerifier } from '@
 import { parseTaskIdentity } from '../../../contract/tasks/task-identity.ts'
 import { ClusterError, errorCodeOf } from '../../../errors.ts'
 import { sleepUntilWoken } from '../../../system/sleepers.ts'
-import type { ManagerParts } from '../../ports/parts.ts'
+import type { ManagerComponents } from '../../ports/parts.ts'
 import type { ClusterState } from '../../state/cluster-state.ts'
 import type { NewTaskKeySet, TaskKeyRing, TaskKeysCommand } from '../../state/parts/identity/task-keys.ts'
 import { listIdentityUses } from '../../state/parts/task-list.ts'
-import { requireIssuer, requireTrustDomain } from './task-names.ts'
+import { requireJwtIssuer, requireTrustDomain } from './task-names.ts'
 
-type TaskKeyDependencies = Pick<ManagerParts, 'engine' | 'now' | 'store'>
+type TaskKeyDependencies = Pick<ManagerComponents, 'engine' | 'now' | 'store'>
 
 const RETRY_PAUSE_MS = 1_000
 
@@ -22,7 +22,7 @@ const generateRsaPair = promisify(generateKeyPair) as unknown as (
 ) => Promise<{ readonly privateKey: Uint8Array; readonly publicKey: JsonWebKey }>
 
 /** JWTs are signed with RSA, since some clouds refuse ES256. */
-async function createKeySet(trustDomain: TrustDomain, now: number): Promise<NewTaskKeySet> {
+async function createTaskKeySet(trustDomain: TrustDomain, now: number): Promise<NewTaskKeySet> {
   const { privateKey, publicKey } = await generateRsaPair('rsa', {
     modulusLength: 2048,
     publicKeyEncoding: { format: 'jwk' },
@@ -52,7 +52,7 @@ const keysWithdrawnError = (): ClusterError =>
  * Stores new signing keys, unless `decide` returns null. No key is written while a removed manager could still read the
  * log.
  */
-async function commitKeys(
+async function commitTaskKeys(
   { store, engine }: TaskKeyDependencies,
   decide: (state: ClusterState) => TaskKeysCommand | null,
 ): Promise<TaskKeyRing> {
@@ -66,15 +66,17 @@ async function commitKeys(
   return ring
 }
 
-async function replaceKeys(
+async function replaceTaskKeys(
   parts: TaskKeyDependencies,
   isWanted: (state: ClusterState) => boolean,
 ): Promise<TaskKeyRing> {
   const { store, engine, now } = parts
   const domain = requireTrustDomain(store.state())
   if (!engine.isPrivate(store.state().membership)) throw keysWithdrawnError()
-  const [current, next] = await Promise.all([createKeySet(domain, now()), createKeySet(domain, now())])
-  return await commitKeys(parts, (state) => (isWanted(state) ? { type: 'replace', current, next, now: now() } : null))
+  const [current, next] = await Promise.all([createTaskKeySet(domain, now()), createTaskKeySet(domain, now())])
+  return await commitTaskKeys(parts, (state) =>
+    isWanted(state) ? { type: 'replace', current, next, now: now() } : null,
+  )
 }
 
 /**
@@ -93,7 +95,7 @@ export async function ensureTaskKeys(parts: TaskKeyDependencies): Promise<TaskKe
   if (ring !== null) return ring
   const creation =
     pendingKeyCreations.get(engine) ??
-    replaceKeys(parts, ({ taskKeys }) => taskKeys.ring === null).finally(() => pendingKeyCreations.delete(engine))
+    replaceTaskKeys(parts, ({ taskKeys }) => taskKeys.ring === null).finally(() => pendingKeyCreations.delete(engine))
   pendingKeyCreations.set(engine, creation)
   return await creation
 }
@@ -108,7 +110,7 @@ export async function prepareTaskKeys(
 ): Promise<void> {
   if (work.identity === undefined || parts.store.state().taskKeys.sequence > 0) return
   // The identity is validated first, so that no keys are created for an identity that will be refused.
-  if (parseTaskIdentity(work.identity).jwt !== undefined) requireIssuer(parts.store.state())
+  if (parseTaskIdentity(work.identity).jwt !== undefined) requireJwtIssuer(parts.store.state())
   await ensureTaskKeys(parts)
 }
 
@@ -126,20 +128,23 @@ function checkFormerKeysUnused({ taskKeys: { ring }, tasks }: ClusterState, now:
 }
 
 /** @throws ClusterError `TASK_KEYS_IN_USE`, and the errors of {@link ensureTaskKeys}. */
-export async function rotateKeys(parts: TaskKeyDependencies, { all = false, force = false }): Promise<TaskKeyRing> {
+export async function rotateTaskKeyRing(
+  parts: TaskKeyDependencies,
+  { all = false, force = false },
+): Promise<TaskKeyRing> {
   const { store, now } = parts
-  if (all) return await replaceKeys(parts, () => true)
+  if (all) return await replaceTaskKeys(parts, () => true)
   // If there are no keys, they are only created. New keys were never published, so they need no rotation.
   if (store.state().taskKeys.ring === null) return await ensureTaskKeys(parts)
-  const next = await createKeySet(requireTrustDomain(store.state()), now())
-  return await commitKeys(parts, (state) => {
+  const next = await createTaskKeySet(requireTrustDomain(store.state()), now())
+  return await commitTaskKeys(parts, (state) => {
     if (!force) checkFormerKeysUnused(state, now())
     return { type: 'rotate', next, now: now() }
   })
 }
 
 /** Stores the issuer URL and creates the signing keys, so that OIDC discovery works before the first task starts. */
-export async function configureIssuer(parts: TaskKeyDependencies, issuer: string): Promise<void> {
+export async function configureJwtIssuer(parts: TaskKeyDependencies, issuer: string): Promise<void> {
   requireTrustDomain(parts.store.state())
   await parts.store.commit(() => [{ part: 'taskKeys', command: { type: 'set-issuer', issuer } }])
   // Only the first keys are created here. Withdrawn keys are replaced by a background job.
@@ -154,7 +159,7 @@ export async function configureIssuer(parts: TaskKeyDependencies, issuer: string
  * @throws the reason of `signal`.
  */
 export async function maintainTaskKeys(
-  parts: TaskKeyDependencies & Pick<ManagerParts, 'announce' | 'sleep'>,
+  parts: TaskKeyDependencies & Pick<ManagerComponents, 'announce' | 'sleep'>,
   signal: AbortSignal,
 ): Promise<void> {
   const { store, sleep, announce } = parts

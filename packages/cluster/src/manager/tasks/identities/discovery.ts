@@ -2,7 +2,7 @@ import type { OidcDocuments } from '../../../contract/answers/oidc.ts'
 import { ClusterError } from '../../../errors.ts'
 import type { ClusterState } from '../../state/cluster-state.ts'
 import { listTaskKeySets } from '../../state/parts/identity/task-keys.ts'
-import { requireIssuer } from './task-names.ts'
+import { requireJwtIssuer } from './task-names.ts'
 
 const LOOPBACK_HOST_PATTERN = /^(?:localhost|127(?:\.\d+){3}|\[::1\])$/
 const MAX_ISSUER_CHARS = 255
@@ -12,7 +12,7 @@ const MAX_ISSUER_CHARS = 255
  *
  * @throws ClusterError `ADDRESS_INVALID`
  */
-export function parseIssuer(text: string): string {
+export function parseIssuerUrl(text: string): string {
   const url = URL.canParse(text) ? new URL(text) : null
   const isSecure = url?.protocol === 'https:' || (url?.protocol === 'http:' && LOOPBACK_HOST_PATTERN.test(url.hostname))
   const isPlain = url !== null && [text, `${text}/`].includes(`${url.origin}${url.pathname}`)
@@ -32,7 +32,7 @@ export const listJwks = ({ taskKeys }: Pick<ClusterState, 'taskKeys'>, use: 'jwt
  * @see OpenID Connect Discovery 1.0 section 3
  */
 export function formatOidcDocuments(state: Pick<ClusterState, 'taskKeys'>): OidcDocuments {
-  const issuer = requireIssuer(state)
+  const issuer = requireJwtIssuer(state)
   const configuration = {
     issuer,
     jwks_uri: `${issuer.replace(/\/$/, '')}/.well-known/jwks.json`,

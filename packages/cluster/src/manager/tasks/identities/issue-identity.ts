@@ -5,10 +5,10 @@ import type { TaskIdentityAnswer, TaskIdentityRequest } from '@leastwise/swarm'
 import { type IdentityFile, listIdentityFiles } from '../../../contract/tasks/task-identity.ts'
 import { errorCodeOf } from '../../../errors.ts'
 import { checkIdentityNotDuplicated } from '../../nodes/two-holders.ts'
-import type { ManagerParts } from '../../ports/parts.ts'
+import type { ManagerComponents } from '../../ports/parts.ts'
 import type { TaskKeySet } from '../../state/parts/identity/task-keys.ts'
 import { findTask, hasTaskEnded, type TaskRecord } from '../../state/parts/task-list.ts'
-import { requireIssuer, resolveTaskIdentityNames } from './task-names.ts'
+import { requireJwtIssuer, resolveTaskIdentityNames } from './task-names.ts'
 
 // Limit (Secrets and tasks): requests of a worker for one identity file, at one manager | $ at once, then one in 10 seconds | `IDENTITY_TOO_OFTEN`
 const MAX_REQUEST_BURST = 10
@@ -24,7 +24,7 @@ const REFUSAL_CODE_PATTERN = /^(?:CSR_|TASK_|IDENTITY_NOT_CONFIGURED$)/
 const jwtKeyCache = new WeakMap<TaskKeySet, KeyObject>()
 const authorityCache = new WeakMap<TaskKeySet, Promise<Authority>>()
 
-const encodeJson = (value: object): string => Buffer.from(JSON.stringify(value)).toString('base64url')
+const encodeJsonAsBase64Url = (value: object): string => Buffer.from(JSON.stringify(value)).toString('base64url')
 
 function signJwt(keys: TaskKeySet, claims: object): string {
   const key =
@@ -34,11 +34,11 @@ function signJwt(keys: TaskKeySet, claims: object): string {
     )
   jwtKeyCache.set(keys, key)
   // JWT-SVID allows no other headers.
-  const signed = `${encodeJson({ alg: 'RS256', kid: keys.id, typ: 'JWT' })}.${encodeJson(claims)}`
+  const signed = `${encodeJsonAsBase64Url({ alg: 'RS256', kid: keys.id, typ: 'JWT' })}.${encodeJsonAsBase64Url(claims)}`
   return `${signed}.${sign('sha256', Buffer.from(signed), key).toString('base64url')}`
 }
 
-async function authorityOf(keys: TaskKeySet): Promise<Authority> {
+async function openTaskCertificateAuthority(keys: TaskKeySet): Promise<Authority> {
   const authority =
     authorityCache.get(keys) ??
     openAuthority(
@@ -53,7 +53,7 @@ async function authorityOf(keys: TaskKeySet): Promise<Authority> {
  * Returns a rate limiter for identity files. Each call counts one request, and returns whether the request is within
  * the limit.
  */
-function createRateLimit(now: () => number): (task: TaskRecord, file: IdentityFile) => boolean {
+function createIdentityRequestLimit(now: () => number): (task: TaskRecord, file: IdentityFile) => boolean {
   // The key is the task's `secrets` array, which stays the same object for the task's lifetime. So the entry is
   // garbage-collected with the task.
   const paidUntil = new WeakMap<TaskRecord['secrets'], Map<string, number>>()
@@ -76,8 +76,11 @@ function createRateLimit(now: () => number): (task: TaskRecord, file: IdentityFi
 export function createIdentityIssuer({
   store,
   now,
-}: Pick<ManagerParts, 'now' | 'store'>): (nodeId: string, request: TaskIdentityRequest) => Promise<TaskIdentityAnswer> {
-  const isWithinLimit = createRateLimit(now)
+}: Pick<ManagerComponents, 'now' | 'store'>): (
+  nodeId: string,
+  request: TaskIdentityRequest,
+) => Promise<TaskIdentityAnswer> {
+  const isWithinLimit = createIdentityRequestLimit(now)
 
   const findGrant = (nodeId: string, { taskId, file: name }: TaskIdentityRequest) => {
     const state = store.state()
@@ -102,12 +105,17 @@ export function createIdentityIssuer({
     const { audience, lifetimeMs } = file
     if (audience === null) {
       const options = { now: now(), random: systemRandom, verifier: systemVerifier, digest: systemDigest }
-      const { pem } = await issueSvid(await authorityOf(keys), parseCsr(request.csr), { ...names, lifetimeMs }, options)
+      const { pem } = await issueSvid(
+        await openTaskCertificateAuthority(keys),
+        parseCsr(request.csr),
+        { ...names, lifetimeMs },
+        options,
+      )
       return { credential: pem, keyId: keys.id }
     }
     const iat = Math.floor(now() / 1000)
     const claims = {
-      iss: requireIssuer(state),
+      iss: requireJwtIssuer(state),
       sub: names.spiffeId,
       aud: audience,
       iat,

@@ -24,7 +24,7 @@ export function requireTrustDomain({ spiffe }: Pick<ClusterState, 'spiffe'>): Tr
 }
 
 /** @throws ClusterError `IDENTITY_NOT_CONFIGURED` */
-export function requireIssuer({ taskKeys: { issuer } }: Pick<ClusterState, 'taskKeys'>): string {
+export function requireJwtIssuer({ taskKeys: { issuer } }: Pick<ClusterState, 'taskKeys'>): string {
   if (issuer !== null) return issuer
   throw new ClusterError(
     'IDENTITY_NOT_CONFIGURED',
@@ -47,7 +47,7 @@ export function resolveTaskIdentityNames(
   if (service === undefined)
     throw new ClusterError('TASK_INVALID', 'the identity of a task is that of its service; give the task a service')
   const domain = requireTrustDomain(state)
-  if (identity.jwt !== undefined) requireIssuer(state)
+  if (identity.jwt !== undefined) requireJwtIssuer(state)
   const zone = nodeId === undefined ? task.zone : nodeOf(state.membership, nodeId)?.zone
   // Service names and zone names contain no dot, so each pair gives a unique common name.
   const commonName = zone === undefined ? service : `${service}.${zone}`

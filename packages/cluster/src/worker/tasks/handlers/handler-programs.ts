@@ -8,7 +8,7 @@ import type { HandledTask, ProgramOutput } from './task-handler.ts'
 
 // Limit (Secrets and tasks): each stream of a program that a task's function starts | $ | the rest is dropped
 const MAX_OUTPUT_BYTES = 1024 * 1024
-const SIGNAL_EXIT_BASE = 128
+const SIGNAL_EXIT_CODE_OFFSET = 128
 
 /** The working directory and the environment of a task's program. */
 export type ProgramCwdAndEnv = Pick<NonNullable<Parameters<HandledTask['spawn']>[2]>, 'cwd' | 'env'>
@@ -44,7 +44,7 @@ function captureOutput(stream: ChildProcess['stdout']): () => string {
  * signal N as exit code 128 + N.
  */
 function decodeSignalExit({ code, signal }: TaskExit): TaskExit {
-  const name = Object.entries(constants.signals).find(([, number]) => number + SIGNAL_EXIT_BASE === code)?.[0]
+  const name = Object.entries(constants.signals).find(([, number]) => number + SIGNAL_EXIT_CODE_OFFSET === code)?.[0]
   return name === undefined ? { code, signal } : { code: null, signal: name as NodeJS.Signals }
 }
 

@@ -1,10 +1,10 @@
 import { isNativeError } from 'node:util/types'
 import { checkArgument } from '../../../system/options.ts'
-import type { TaskWorkExit } from '../task-end.ts'
+import type { ProgramOrHandlerExit } from '../task-end.ts'
 import type { TaskHandler } from './task-handler.ts'
 
 /** The result that a task's function has returned. */
-export interface HandlerResult extends Omit<TaskWorkExit, 'isInterrupted'> {
+export interface HandlerResult extends Omit<ProgramOrHandlerExit, 'isInterrupted'> {
   /** False if the function returned neither an exit code nor a message. */
   readonly isStated: boolean
 }
@@ -14,7 +14,7 @@ type UnknownFields = Readonly<Record<string, unknown>>
 /** The functions that have already returned an invalid result. Each function causes only one warning. */
 const warnedHandlers = new WeakSet<TaskHandler>()
 
-function warnOnce(handler: TaskHandler): void {
+function warnOnceOfDroppedResult(handler: TaskHandler): void {
   if (warnedHandlers.has(handler)) return
   warnedHandlers.add(handler)
   process.emitWarning(
@@ -44,7 +44,7 @@ const MAX_LIST_DEPTH = 3
  * Returns the first failed program in a result of `Promise.all` or `Promise.allSettled`. If all succeeded, returns the
  * first program.
  */
-function findFirstFailedOrFirstExit(list: readonly unknown[]): UnknownFields | undefined {
+function selectRepresentativeExit(list: readonly unknown[]): UnknownFields | undefined {
   const items = list
     .flat(MAX_LIST_DEPTH)
     .map((item) => Object(item) as UnknownFields)
@@ -71,7 +71,7 @@ export function parseHandlerResult(
   programCodes: ReadonlySet<unknown>,
 ): HandlerResult {
   if (isError(given)) throw given
-  const deciding = Array.isArray(given) ? findFirstFailedOrFirstExit(given) : undefined
+  const deciding = Array.isArray(given) ? selectRepresentativeExit(given) : undefined
   if (deciding !== undefined) return parseHandlerResult(handler, deciding, programCodes)
   const isRecord = typeof given === 'object' && !Array.isArray(given) && !ArrayBuffer.isView(given)
   const fields = (isRecord ? (given ?? {}) : {}) as UnknownFields
@@ -80,7 +80,7 @@ export function parseHandlerResult(
   const isKnown = isRecord
     ? isProgramEnd || Object.keys(fields).every((name) => name === 'exitCode' || name === 'message')
     : typeof given !== 'string' && typeof given !== 'object'
-  if (!isKnown) warnOnce(handler)
+  if (!isKnown) warnOnceOfDroppedResult(handler)
   const stated = exitCode === undefined && isProgramEnd ? readProgramExitCode(fields) : exitCode
   if (stated !== undefined && stated !== null && !Number.isInteger(stated))
     checkArgument('node.run', 'exitCode', stated, 'a whole number')

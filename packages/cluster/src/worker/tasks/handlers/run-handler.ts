@@ -4,7 +4,7 @@ import { ClusterError } from '../../../errors.ts'
 import { createSharedAbortController } from '../../../system/shared-abort.ts'
 import { sleepUntilWoken } from '../../../system/sleepers.ts'
 import type { TaskSecrets } from '../../secrets/task-secrets.ts'
-import type { TaskWorkExit } from '../task-end.ts'
+import type { ProgramOrHandlerExit } from '../task-end.ts'
 import type { TrackedTask } from '../track-task.ts'
 import { createProgramRunner, type ProgramOptions } from './handler-programs.ts'
 import { describeThrown, isAbortError, parseHandlerResult } from './handler-result.ts'
@@ -20,14 +20,14 @@ export interface HandlerRunOptions
   readonly tracked: Pick<TrackedTask, 'read' | 'started' | 'watch'>
 }
 
-const toSignalExit = (signal: NodeJS.Signals): TaskWorkExit => ({
+const toSignalExit = (signal: NodeJS.Signals): ProgramOrHandlerExit => ({
   code: null,
   signal,
   message: '',
   isInterrupted: true,
 })
 
-const ABANDONED_EXIT: TaskWorkExit = {
+const ABANDONED_HANDLER_EXIT: ProgramOrHandlerExit = {
   ...toSignalExit('SIGKILL'),
   message: 'the function has not returned, and may still run',
   isAbandoned: true,
@@ -64,7 +64,7 @@ export function runHandler(
   { id, spec, secrets, tracked, planProgram, printer }: HandlerRunOptions,
 ): {
   readonly running: Pick<RunningTask, 'pid' | 'signal'>
-  readonly exited: Promise<TaskWorkExit>
+  readonly exited: Promise<ProgramOrHandlerExit>
   /** Call it when the task's secrets have changed. */
   readonly renewed: () => void
 } {
@@ -132,8 +132,8 @@ export function runHandler(
     },
   }
   let hasBegun = false
-  const aborted = (): TaskWorkExit => ({ ...toSignalExit('SIGTERM'), isAbortOnly: !programs.wereTerminated() })
-  const act = async (): Promise<TaskWorkExit> => {
+  const aborted = (): ProgramOrHandlerExit => ({ ...toSignalExit('SIGTERM'), isAbortOnly: !programs.wereTerminated() })
+  const act = async (): Promise<ProgramOrHandlerExit> => {
     const work = await handler
     if (isStopping()) return aborted()
     hasBegun = true
@@ -153,8 +153,8 @@ export function runHandler(
       return { code: 1, signal: null, message: describeThrown(thrown), isInterrupted: isStopping() }
     }
   }
-  let giveUp: (exit: TaskWorkExit) => void = () => undefined
-  const givenUp = new Promise<TaskWorkExit>((resolve) => {
+  let giveUp: (exit: ProgramOrHandlerExit) => void = () => undefined
+  const givenUp = new Promise<ProgramOrHandlerExit>((resolve) => {
     giveUp = resolve
   })
   const end = (): void => {
@@ -167,7 +167,7 @@ export function runHandler(
   })
   const signal = (name: NodeJS.Signals): void => {
     if (name === 'SIGKILL') {
-      giveUp(hasBegun ? ABANDONED_EXIT : aborted())
+      giveUp(hasBegun ? ABANDONED_HANDLER_EXIT : aborted())
       end()
       programs.kill()
     } else if (!hasBegun) giveUp(aborted())

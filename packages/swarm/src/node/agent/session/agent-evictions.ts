@@ -3,8 +3,8 @@ import { listenForAbort } from '../../../abortable.ts'
 import { nextSessionBackoff, randomFraction } from '../../../agent/backoff.ts'
 import { raceJobs } from '../../../agent/first-of.ts'
 import { SwarmError } from '../../../errors.ts'
-import { isUnimplemented } from '../../../wire/answer.ts'
-import { eventCodeOf } from '../../../wire/status.ts'
+import { isUnimplementedError } from '../../../wire/answer.ts'
+import { errorCodeForEvent } from '../../../wire/status.ts'
 import { runStreamingCall } from '../manager-link.ts'
 import type { AgentSessionOptions } from './session-options.ts'
 
@@ -50,12 +50,12 @@ export async function followEvictions(options: FollowEvictionsOptions): Promise<
       await readEvictionStream(options)
     } catch (error) {
       signal.throwIfAborted()
-      if (isUnimplemented(error)) {
+      if (isUnimplementedError(error)) {
         emit({ type: 'evictions-unavailable', address })
         using abortion = listenForAbort(signal)
         await abortion.aborted
       }
-      const code = eventCodeOf(error)
+      const code = errorCodeForEvent(error)
       if (code === 'NODE_EVICTED') throw error
       backoffMs = nextSessionBackoff(clock.now() - startedAt >= STABLE_STREAM_MS ? 0 : backoffMs)
       const retryInMs = backoffMs * randomFraction(random)

@@ -3,7 +3,7 @@ import { iterateUntilAborted, type LinkedSignal, linkSignals, listenForAbort } f
 import { nextSessionBackoff, randomFraction } from '../../../agent/backoff.ts'
 import { type PublishLogsMessage, PublishLogsMessageSchema } from '../../../gen/docker/swarmkit/v1/log_broker_pb.ts'
 import type { LogSubscription, TaskOutput } from '../../../task-output.ts'
-import { isUnimplemented } from '../../../wire/answer.ts'
+import { isUnimplementedError } from '../../../wire/answer.ts'
 import { decodeSubscription, encodeOutput } from '../../../wire/task-output.ts'
 import { runStreamingCall } from '../manager-link.ts'
 import type { AgentSessionOptions } from './session-options.ts'
@@ -20,7 +20,7 @@ const subscriptionEndedError = (): DOMException => new DOMException('the log sub
  * Returns the message which says that the node no longer knows the task. The message distinguishes an unknown task from
  * a task that has printed nothing.
  */
-const unknownTaskOutput = (taskId: string): TaskOutput => ({
+const outputForUnknownTask = (taskId: string): TaskOutput => ({
   taskId,
   stream: 'stderr',
   at: 0,
@@ -41,7 +41,7 @@ async function* readSubscribedOutput(
     })
   for (const taskId of taskIds) {
     const outputs = worker.taskOutput?.(taskId, { since, follow, signal }) ?? null
-    if (outputs === null) yield part([unknownTaskOutput(taskId)])
+    if (outputs === null) yield part([outputForUnknownTask(taskId)])
     else for await (const batch of iterateUntilAborted(outputs, signal)) yield part(batch)
   }
   yield part([], true)
@@ -86,7 +86,7 @@ export async function publishOutput(options: PublishOutputOptions): Promise<void
       await answerSubscriptions(options)
     } catch (error) {
       signal.throwIfAborted()
-      if (isUnimplemented(error)) {
+      if (isUnimplementedError(error)) {
         using abortion = listenForAbort(signal)
         await abortion.aborted
       }

@@ -1,9 +1,9 @@
 import { linkSignals, listenForAbort } from '../../../abortable.ts'
 import { nextSessionBackoff, randomFraction } from '../../../agent/backoff.ts'
 import type { AskForSecrets } from '../../../secret-report.ts'
-import { isPermanentReportRefusal, isUnimplemented } from '../../../wire/answer.ts'
+import { isPermanentReportRefusal, isUnimplementedError } from '../../../wire/answer.ts'
 import { encodeSecretReport } from '../../../wire/secret-report.ts'
-import { eventCodeOf } from '../../../wire/status.ts'
+import { errorCodeForEvent } from '../../../wire/status.ts'
 import { runUnaryCall } from '../manager-link.ts'
 import { createTaskIdentityRequester } from './agent-task-identities.ts'
 import type { AgentSessionOptions } from './session-options.ts'
@@ -30,7 +30,7 @@ export async function sendSecretReports(options: SendSecretReportsOptions): Prom
       await runUnaryCall(signal, async (within) => await calls().secretReports.report({ reports }, within))
       backoffMs = 0
     } catch (error) {
-      const code = eventCodeOf(error)
+      const code = errorCodeForEvent(error)
       if (isPermanentReportRefusal(error)) {
         for (const taskId of new Set(batch.map((report) => report.taskId)))
           emit({ type: 'report-refused', taskId, code })
@@ -39,7 +39,7 @@ export async function sendSecretReports(options: SendSecretReportsOptions): Prom
       queue.giveBack(batch)
       signal.throwIfAborted()
       if (code === 'NODE_EVICTED') throw error
-      if (isUnimplemented(error)) break
+      if (isUnimplementedError(error)) break
       backoffMs = nextSessionBackoff(backoffMs)
       await clock.sleep(backoffMs * randomFraction(random), { signal })
     }
@@ -61,7 +61,7 @@ const createSecretRequester =
       )
       return answer?.refusals ?? null
     } catch (error) {
-      if (isUnimplemented(error)) return null
+      if (isUnimplementedError(error)) return null
       throw error
     }
   }

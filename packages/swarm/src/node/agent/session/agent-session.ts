@@ -7,13 +7,17 @@ import { SwarmError } from '../../../errors.ts'
 import type { Clock } from '../../../ports.ts'
 import type { TaskStatusUpdate, UnreadableItem } from '../../../task.ts'
 import { isPermanentReportRefusal } from '../../../wire/answer.ts'
-import { ASSIGNMENT_PARTS_HEADER, createAssignmentSetAssembler, NO_FAILURE } from '../../../wire/assignment-parts.ts'
+import {
+  ASSIGNMENT_PARTS_HEADER,
+  createAssignmentSetAssembler,
+  NO_FAILURE_HEADER_VALUE,
+} from '../../../wire/assignment-parts.ts'
 import { decodeAssignmentSet } from '../../../wire/assignments.ts'
 import { encodeDescription } from '../../../wire/description.ts'
 import { isId } from '../../../wire/fields.ts'
 import { wireDurationToMs } from '../../../wire/instant.ts'
 import { decodeSessionMessage } from '../../../wire/session-message.ts'
-import { errorCodeOf, eventCodeOf } from '../../../wire/status.ts'
+import { errorCodeForEvent, errorCodeOf } from '../../../wire/status.ts'
 import { encodeTaskStatus, splitStatusesIntoBatches } from '../../../wire/task-status.ts'
 import { CALL_TIMEOUT_MS, runStreamingCall, runUnaryCall } from '../manager-link.ts'
 import { followEvictions } from './agent-evictions.ts'
@@ -109,7 +113,7 @@ async function sendStatuses(running: RunningSession, statuses: readonly TaskStat
       // A refused batch is sent again, one status at a time. A single refused status is not retried. The manager would
       // refuse that status again, and each refusal would end the session for all tasks.
       if (batch.length > 1) for (const status of batch) await sendStatuses(running, [status])
-      else for (const { taskId } of batch) emit({ type: 'report-refused', taskId, code: eventCodeOf(error) })
+      else for (const { taskId } of batch) emit({ type: 'report-refused', taskId, code: errorCodeForEvent(error) })
     }
 }
 
@@ -187,7 +191,7 @@ const SESSION_ENDED_CODES: ReadonlySet<string> = new Set([
 
 async function followAssignments(running: RunningSession): Promise<void> {
   const { clock, random, emit, signal } = running
-  let lastFailure = NO_FAILURE
+  let lastFailure = NO_FAILURE_HEADER_VALUE
   for (let backoffMs = 0; ; ) {
     try {
       await readAssignmentStream(running, lastFailure)

@@ -1,6 +1,6 @@
 import { linkSignals } from '../../../abortable.ts'
 import type { AskForTaskIdentity } from '../../../task-identity.ts'
-import { isUnimplemented } from '../../../wire/answer.ts'
+import { isUnimplementedError } from '../../../wire/answer.ts'
 import { runUnaryCall } from '../manager-link.ts'
 import type { AgentSessionOptions } from './session-options.ts'
 
@@ -21,7 +21,7 @@ export const createTaskIdentityRequester =
       const { refusal, credential, keyId } = answer
       return refusal === '' ? { credential, keyId } : { refusal }
     } catch (error) {
-      if (isUnimplemented(error)) return MANAGER_TOO_OLD_ANSWER
+      if (isUnimplementedError(error)) return MANAGER_TOO_OLD_ANSWER
       throw error
     }
   }

@@ -8,7 +8,7 @@ import {
 import type { StatePart } from '../../state-part.ts'
 
 /** The cluster's roots and their rotation. */
-export const authorityPart: StatePart<AuthorityState, AuthorityCommand, AuthorityEvent> = {
+export const authorityStatePart: StatePart<AuthorityState, AuthorityCommand, AuthorityEvent> = {
   ...clusterAuthority,
   history: authorityEvents,
   kinds: {

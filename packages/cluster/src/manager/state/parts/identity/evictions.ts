@@ -11,7 +11,7 @@ import type { StatePart } from '../../state-part.ts'
  * The revocation list for peers that do not have the membership. The list is derived from the state of the membership
  * and of the operators.
  */
-export const evictionsPart: StatePart<EvictionBook, EvictionCommand, EvictionEvent> = {
+export const evictionsStatePart: StatePart<EvictionBook, EvictionCommand, EvictionEvent> = {
   ...evictionBook,
   history: evictionBookEvents,
   kinds: {

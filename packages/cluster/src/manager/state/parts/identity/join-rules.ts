@@ -22,7 +22,7 @@ export interface JoinRule {
 }
 
 /** A node that has joined through a join rule. */
-export interface RuleNode {
+export interface JoinRuleNode {
   readonly nodeId: string
   readonly rule: string
   readonly subject: string
@@ -53,10 +53,10 @@ export interface JoinInstance {
 
 export interface JoinRules {
   readonly rules: ImmutableMap<JoinRule>
-  readonly nodes: ImmutableMap<RuleNode>
+  readonly nodes: ImmutableMap<JoinRuleNode>
   readonly instances: ImmutableMap<JoinInstance>
   /** An index of `nodes` by `keyHash`. */
-  readonly nodesByKey: ImmutableMap<RuleNode>
+  readonly nodesByKey: ImmutableMap<JoinRuleNode>
   /** The number of `nodes` for each rule that has any. */
   readonly counts: ImmutableMap<number>
 }
@@ -64,14 +64,14 @@ export interface JoinRules {
 export type JoinRuleEvent =
   | { readonly type: 'join-rule-set'; readonly rule: JoinRule }
   | { readonly type: 'join-rule-removed'; readonly name: string }
-  | { readonly type: 'rule-node-joined'; readonly node: RuleNode }
+  | { readonly type: 'rule-node-joined'; readonly node: JoinRuleNode }
   | { readonly type: 'join-instance-recorded'; readonly instance: JoinInstance }
   | { readonly type: 'join-instances-forgotten'; readonly issuedBefore: number }
 
 /** For `set`, `add-node` and `use-instance`, the caller must check the join rule in the same commit. */
 export type JoinRuleCommand =
   | { readonly type: 'set'; readonly rule: JoinRule }
-  | { readonly type: 'add-node'; readonly node: RuleNode }
+  | { readonly type: 'add-node'; readonly node: JoinRuleNode }
   | { readonly type: 'use-instance'; readonly instance: JoinInstance }
   | { readonly type: 'remove'; readonly name: string }
   /** Bans the pod of a node. The command does nothing if the node did not join as a pod. */
@@ -87,17 +87,17 @@ export const MAX_JWT_LIFETIME_MS = 86_400_000
  * The record of a pod or `jti` is kept this long after its JWTs have expired, because the clock of a manager may be
  * behind.
  */
-const INSTANCE_MARGIN_MS = 3_600_000
+const JOIN_INSTANCE_CLOCK_MARGIN_MS = 3_600_000
 
-export const ruleNodeOf = ({ nodes }: JoinRules, nodeId: string): RuleNode | null => lookUpEntry(nodes, nodeId)
+export const joinRuleNodeOf = ({ nodes }: JoinRules, nodeId: string): JoinRuleNode | null => lookUpEntry(nodes, nodeId)
 
-export const countRuleNodes = ({ counts }: JoinRules, rule: string): number => lookUpEntry(counts, rule) ?? 0
+export const countJoinRuleNodes = ({ counts }: JoinRules, rule: string): number => lookUpEntry(counts, rule) ?? 0
 
 /** Drops the record of an evicted node. */
-export function withoutRuleNode(state: JoinRules, nodeId: string): JoinRules {
-  const node = ruleNodeOf(state, nodeId)
+export function withoutJoinRuleNode(state: JoinRules, nodeId: string): JoinRules {
+  const node = joinRuleNodeOf(state, nodeId)
   if (node === null) return state
-  const left = countRuleNodes(state, node.rule) - 1
+  const left = countJoinRuleNodes(state, node.rule) - 1
   return {
     ...state,
     nodes: withoutEntry(state.nodes, nodeId),
@@ -106,10 +106,10 @@ export function withoutRuleNode(state: JoinRules, nodeId: string): JoinRules {
   }
 }
 
-const listEndedInstances = (state: JoinRules, issuedBefore: number): readonly JoinInstance[] =>
+const listExpiredJoinInstances = (state: JoinRules, issuedBefore: number): readonly JoinInstance[] =>
   [...valuesOfMap(state.instances)].filter(
     ({ id, nodeId, issuedAt, bannedBy }) =>
-      issuedAt < issuedBefore && bannedBy === undefined && ruleNodeOf(state, nodeId)?.instance !== id,
+      issuedAt < issuedBefore && bannedBy === undefined && joinRuleNodeOf(state, nodeId)?.instance !== id,
   )
 
 function decide(state: JoinRules, command: JoinRuleCommand): readonly JoinRuleEvent[] {
@@ -125,20 +125,20 @@ function decide(state: JoinRules, command: JoinRuleCommand): readonly JoinRuleEv
       const known = lookUpEntry(state.instances, instance.id)
       if (known === null) return [{ type: 'join-instance-recorded', instance }]
       // If a node has joined with this `jti`, the record keeps that node's id.
-      const nodeId = ruleNodeOf(state, known.nodeId)?.instance === known.id ? known.nodeId : instance.nodeId
+      const nodeId = joinRuleNodeOf(state, known.nodeId)?.instance === known.id ? known.nodeId : instance.nodeId
       return known.issuedAt >= instance.issuedAt
         ? []
         : [{ type: 'join-instance-recorded', instance: { ...known, nodeId, issuedAt: instance.issuedAt } }]
     }
     case 'ban': {
-      const node = ruleNodeOf(state, command.nodeId)
+      const node = joinRuleNodeOf(state, command.nodeId)
       const known = node?.isPod === true ? lookUpEntry(state.instances, node.instance) : null
       if (node === null || known === null || lookUpEntry(state.rules, node.rule) === null) return []
       return [{ type: 'join-instance-recorded', instance: { ...known, bannedBy: node.rule } }]
     }
     case 'forget-ended': {
-      const issuedBefore = command.now - MAX_JWT_LIFETIME_MS - INSTANCE_MARGIN_MS
-      const isAnyEnded = listEndedInstances(state, issuedBefore).length > 0
+      const issuedBefore = command.now - MAX_JWT_LIFETIME_MS - JOIN_INSTANCE_CLOCK_MARGIN_MS
+      const isAnyEnded = listExpiredJoinInstances(state, issuedBefore).length > 0
       return isAnyEnded ? [{ type: 'join-instances-forgotten', issuedBefore }] : []
     }
   }
@@ -160,13 +160,13 @@ function evolve(state: JoinRules, event: JoinRuleEvent): JoinRules {
         ...state,
         nodes: withEntry(state.nodes, node.nodeId, node),
         nodesByKey: withEntry(state.nodesByKey, node.keyHash, node),
-        counts: withEntry(state.counts, node.rule, countRuleNodes(state, node.rule) + 1),
+        counts: withEntry(state.counts, node.rule, countJoinRuleNodes(state, node.rule) + 1),
       }
     }
     case 'join-instance-recorded':
       return { ...state, instances: withEntry(state.instances, event.instance.id, event.instance) }
     case 'join-instances-forgotten': {
-      const ended = listEndedInstances(state, event.issuedBefore)
+      const ended = listExpiredJoinInstances(state, event.issuedBefore)
       return { ...state, instances: ended.reduce((left, { id }) => withoutEntry(left, id), state.instances) }
     }
   }
@@ -175,7 +175,7 @@ function evolve(state: JoinRules, event: JoinRuleEvent): JoinRules {
 /**
  * The state of the join rules. The limits on rules, nodes, renewals and evictions also limit the size of this state.
  */
-export const joinRulesPart: StatePart<JoinRules, JoinRuleCommand, JoinRuleEvent> = {
+export const joinRulesStatePart: StatePart<JoinRules, JoinRuleCommand, JoinRuleEvent> = {
   initial: {
     rules: emptyImmutableMap(),
     nodes: emptyImmutableMap(),

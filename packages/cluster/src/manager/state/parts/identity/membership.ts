@@ -9,7 +9,7 @@ import type { StatePart } from '../../state-part.ts'
 import { generationOfJoin } from '../absences.ts'
 
 /** The nodes, with their roles and certificates. */
-export const membershipPart: StatePart<Membership, MembershipCommand, MembershipEvent> = {
+export const membershipStatePart: StatePart<Membership, MembershipCommand, MembershipEvent> = {
   ...membership,
   history: membershipEvents,
   kinds: {

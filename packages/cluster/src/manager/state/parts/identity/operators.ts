@@ -8,7 +8,7 @@ import {
 import type { StatePart } from '../../state-part.ts'
 
 /** The operators and their certificates. */
-export const operatorsPart: StatePart<Operators, OperatorCommand, OperatorEvent> = {
+export const operatorsStatePart: StatePart<Operators, OperatorCommand, OperatorEvent> = {
   ...operators,
   history: operatorEvents,
   kinds: {

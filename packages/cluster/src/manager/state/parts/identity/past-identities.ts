@@ -8,7 +8,7 @@ import {
 } from '../../../../storage/shared-map.ts'
 
 /** The period in which a node could get the JWTs and certificates of a service. */
-export interface IdentityUse {
+export interface IdentityUsePeriod {
   readonly nodeId: string
   readonly service: string
   readonly createdAt: number
@@ -22,29 +22,29 @@ export interface IdentityUse {
  * a group, the tasks of one node and service share an entry. So many short tasks need little space, and an expired
  * group is dropped in one step.
  */
-export type PastIdentities = ReadonlyMap<number, ImmutableMap<IdentityUse>>
+export type PastIdentities = ReadonlyMap<number, ImmutableMap<IdentityUsePeriod>>
 
 const HOUR_MS = 3_600_000
 /** The space that is reserved for each entry in a snapshot. */
 const ENTRY_BYTES = 384
 
-interface TaskWithIdentity extends Pick<IdentityUse, 'createdAt' | 'nodeId'> {
+interface TaskWithIdentity extends Pick<IdentityUsePeriod, 'createdAt' | 'nodeId'> {
   readonly identity?: Parameters<typeof longestIdentityLifetimeMs>[0]
   readonly service?: string
   readonly endedAt?: number
 }
 
 /** Returns null if the task has no identity. An active task counts as ended at `now`. */
-export function identityUseOf(task: TaskWithIdentity, now: number): IdentityUse | null {
+export function identityUsePeriodOf(task: TaskWithIdentity, now: number): IdentityUsePeriod | null {
   const { identity, nodeId, service = '', createdAt, endedAt = now } = task
   return identity === undefined
     ? null
     : { nodeId, service, createdAt, endedAt, lifetimeMs: longestIdentityLifetimeMs(identity) }
 }
 
-export function withPastIdentity(past: PastIdentities, use: IdentityUse): PastIdentities {
+export function withPastIdentity(past: PastIdentities, use: IdentityUsePeriod): PastIdentities {
   const hour = Math.ceil((use.endedAt + use.lifetimeMs) / HOUR_MS)
-  const group = past.get(hour) ?? emptyImmutableMap<IdentityUse>()
+  const group = past.get(hour) ?? emptyImmutableMap<IdentityUsePeriod>()
   const key = `${use.nodeId} ${use.service} ${use.lifetimeMs}`
   const { createdAt, endedAt } = lookUpEntry(group, key) ?? use
   const merged = { ...use, createdAt: Math.min(createdAt, use.createdAt), endedAt: Math.max(endedAt, use.endedAt) }
@@ -54,7 +54,7 @@ export function withPastIdentity(past: PastIdentities, use: IdentityUse): PastId
 export const withoutExpiredIdentities = (past: PastIdentities, now: number): PastIdentities =>
   new Map([...past].filter(([hour]) => hour * HOUR_MS > now))
 
-export const listPastIdentities = (past: PastIdentities): readonly IdentityUse[] =>
+export const listPastIdentities = (past: PastIdentities): readonly IdentityUsePeriod[] =>
   [...past.values()].flatMap((group) => [...valuesOfMap(group)])
 
 export const sizeOfPastIdentities = (past: PastIdentities): number =>

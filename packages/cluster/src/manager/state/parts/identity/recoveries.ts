@@ -8,7 +8,7 @@ import {
 import type { StatePart } from '../../state-part.ts'
 
 /** The requests of nodes that want to rejoin with an expired certificate. */
-export const recoveriesPart: StatePart<Recoveries, RecoveryCommand, RecoveryEvent> = {
+export const recoveriesStatePart: StatePart<Recoveries, RecoveryCommand, RecoveryEvent> = {
   ...recoveries,
   history: recoveryEvents,
   kinds: {

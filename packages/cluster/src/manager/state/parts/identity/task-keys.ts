@@ -64,13 +64,13 @@ function convertKeyRing<From, To>(ring: TaskKeyRing<From> | null, convert: (key:
   }
 }
 
-const copyBytes = (key: Secret): Uint8Array => key.expose((bytes) => Uint8Array.from(bytes))
+const copySecretBytes = (key: Secret): Uint8Array => key.expose((bytes) => Uint8Array.from(bytes))
 
 /** Returns the key sets that verifiers should trust. The key set that currently signs comes first. */
 export const listTaskKeySets = (ring: TaskKeyRing | null): readonly TaskKeySet[] =>
   ring === null ? [] : [ring.current, ring.next, ...(ring.former === null ? [] : [ring.former])]
 
-export const taskKeysPart: StatePart<TaskKeys, TaskKeysCommand, TaskKeysEvent> = {
+export const taskKeysStatePart: StatePart<TaskKeys, TaskKeysCommand, TaskKeysEvent> = {
   initial: { issuer: null, ring: null, sequence: 0 },
 
   decide({ issuer, ring, sequence }, command): readonly TaskKeysEvent[] {
@@ -83,7 +83,7 @@ export const taskKeysPart: StatePart<TaskKeys, TaskKeysCommand, TaskKeysEvent> =
       case 'replace':
         return change({ former: null, current: command.current, next: command.next, changedAt: command.now })
       case 'rotate': {
-        const kept = convertKeyRing(ring, copyBytes)
+        const kept = convertKeyRing(ring, copySecretBytes)
         if (kept === null) return []
         return change({ former: kept.current, current: kept.next, next: command.next, changedAt: command.now })
       }
@@ -99,7 +99,7 @@ export const taskKeysPart: StatePart<TaskKeys, TaskKeysCommand, TaskKeysEvent> =
 
   *history({ issuer, ring, sequence }) {
     if (issuer !== null) yield { type: 'issuer-set', issuer }
-    if (sequence > 0) yield { type: 'task-keys-changed', ring: convertKeyRing(ring, copyBytes), sequence }
+    if (sequence > 0) yield { type: 'task-keys-changed', ring: convertKeyRing(ring, copySecretBytes), sequence }
   },
 
   kinds: {
