@@ -10,7 +10,12 @@ import {
   type JsonObject,
   type Task,
 } from '../../packages/trust/src/index.ts'
-import { createPublisher, directorySource, systemTrust, type WorkToSign } from '../../packages/trust/src/node/index.ts'
+import {
+  createPublisher,
+  directorySource,
+  type SignableWork,
+  systemTrust,
+} from '../../packages/trust/src/node/index.ts'
 import { manifestOf, sha256Of, startRegistry } from '../support/image-registry.ts'
 import { tempDir } from '../support/temp-dir.ts'
 
@@ -127,7 +132,7 @@ describe('the publisher', () => {
       { command, env: { A: 1 } },
       { command, timeoutMs: 0.5 },
     ])
-      await expect(publisher.sign({ work: work as WorkToSign }), JSON.stringify(work)).rejects.toMatchObject({
+      await expect(publisher.sign({ work: work as SignableWork }), JSON.stringify(work)).rejects.toMatchObject({
         code: 'METADATA_MALFORMED',
       })
     expect(await publisher.list()).toEqual([])

@@ -6,4 +6,4 @@ export type { Publisher, PublisherOptions, PublisherStatus, RoleKeys } from './p
 export { signTags, type TagSigning } from './sign-tags.ts'
 export { directorySource, type HttpSourceOptions, httpSource } from './sources.ts'
 export { type SystemTrustOptions, systemTrust } from './system-trust.ts'
-export type { ListedWork, WorkToSign } from './work-to-sign.ts'
+export type { ListedWork, SignableWork, WorkToSign } from './work-to-sign.ts'

@@ -35,7 +35,7 @@ import { openImageKey } from './images/image-key.ts'
 import { bodyOf, type Publication, readPublication, writePublication } from './publication.ts'
 import { checkNames, isName, isTopRole, listOf, lists, otherSpellings, presentPolicy, TOP } from './published-lists.ts'
 import { readPublicKey, signingKeys } from './signing-keys.ts'
-import { type ListedWork, listWork, policyTarget, resolveWork, type WorkToSign, workTarget } from './work-to-sign.ts'
+import { type ListedWork, listWork, policyTarget, resolveWork, type SignableWork, workTarget } from './work-to-sign.ts'
 
 /** Options of {@link createPublisher} and {@link openPublisher}. */
 export interface PublisherOptions {
@@ -96,7 +96,7 @@ export interface PublisherStatus {
  */
 export interface Publisher {
   /** Signs work by name; `null` withdraws it. `role` signs, `targets` unless given. */
-  readonly sign: (work: Readonly<Record<string, WorkToSign | null>>, role?: string) => Promise<DraftFacts | null>
+  readonly sign: (work: Readonly<Record<string, SignableWork | null>>, role?: string) => Promise<DraftFacts | null>
   /** Lists the published work of all roles, by name. The policy decides which of these signatures count. */
   readonly list: () => Promise<readonly ListedWork[]>
   /** Sets which signatures work needs, and which managers nodes believe. Without `managers` the present list stays. With `null`, nodes believe all managers of the CA. */

@@ -32,7 +32,7 @@ import { type ImageSearch, resolveImage } from './images/resolve-image.ts'
  * })
  * ```
  */
-export interface WorkToSign extends ExactFields {
+export interface SignableWork extends ExactFields {
   /** The program and its arguments. Of an image: what is to run instead of its own command. */
   readonly command?: readonly string[]
   /** The name of a function, as in `node.run(NAME, fn)`. The `spec` of its tasks is not signed. */
@@ -50,6 +50,11 @@ export interface WorkToSign extends ExactFields {
   readonly may?: Permissions
 }
 
+/** {@link SignableWork} that needs no registry: its image, if it has one, is given by the manifest. */
+export interface WorkToSign extends SignableWork {
+  readonly image?: { readonly sha256: string; readonly length: number }
+}
+
 /** Work that a role has signed. */
 export interface ListedWork {
   readonly name: string
@@ -57,11 +62,11 @@ export interface ListedWork {
   /** In ms since 1970; `null` if another tool has signed only a digest. */
   readonly signedAt: number | null
   /** As `sign` takes it. The name of an image ends in its digest. `null` if this release cannot read the work. */
-  readonly work: WorkToSign | null
+  readonly work: SignableWork | null
 }
 
 /** Work whose image, if it has one, is known by its manifest. */
-interface ResolvedWork extends WorkToSign {
+interface ResolvedWork extends SignableWork {
   readonly image?: { readonly sha256: string; readonly length: number; readonly name?: string }
 }
 
@@ -96,7 +101,7 @@ const factsOf = (content: Json): object => {
  *
  * @throws {@link TrustError} `METADATA_MALFORMED`, and the codes of {@link resolveImage}.
  */
-export async function resolveWork(work: WorkToSign, search: ImageSearch): Promise<ResolvedWork> {
+export async function resolveWork(work: SignableWork, search: ImageSearch): Promise<ResolvedWork> {
   // A word that was mistyped may forbid something.
   checkMembers(Object.keys(work), WORK_MEMBERS, 'work to sign')
   const { image, ...rest } = work

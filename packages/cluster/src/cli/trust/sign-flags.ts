@@ -1,4 +1,4 @@
-import type { WorkToSign } from '@leastwise/trust/node'
+import type { SignableWork } from '@leastwise/trust/node'
 import { listOperationFields } from '../../contract/operation.ts'
 import { runTask, type TaskRequest } from '../../contract/operations/tasks.ts'
 import { ClusterError } from '../../errors.ts'
@@ -10,9 +10,9 @@ import { completeRunnableTaskInput } from '../flags/work-flags.ts'
 
 /**
  * The fields of a task that the manager chooses, and that a signature does not cover. Every other field must be a
- * member of `WorkToSign`. So a new field causes a compile error until it is added here or to `WorkToSign`.
+ * member of `SignableWork`. So a new field causes a compile error until it is added here or to `SignableWork`.
  */
-const UNSIGNED_TASK_FLAGS: Readonly<Record<Exclude<keyof TaskRequest, keyof WorkToSign>, string>> = {
+const UNSIGNED_TASK_FLAGS: Readonly<Record<Exclude<keyof TaskRequest, keyof SignableWork>, string>> = {
   nodeId: '--node',
   zone: '--zone',
   key: '--key',
@@ -54,7 +54,7 @@ async function validateWorkToSign(request: TaskRequest, patterns: readonly strin
  *
  * @throws ClusterError `USAGE` or `TASK_INVALID`
  */
-export async function readWorkToSign(given: ParsedArguments): Promise<WorkToSign> {
+export async function readWorkToSign(given: ParsedArguments): Promise<SignableWork> {
   const patterns = readListOption(given, 'secret').filter(isSecretNamePattern)
   const input = readFields(runTask, given, false) as TaskRequest
   const request = await completeRunnableTaskInput(

@@ -1,4 +1,4 @@
-import type { ListedWork, WorkToSign } from '@leastwise/trust/node'
+import type { ListedWork, SignableWork } from '@leastwise/trust/node'
 import { escapeToOneLine } from '../../system/print.ts'
 import { formatSigningFlags } from '../../trust/signing-flags.ts'
 import type { OutputStyle } from '../flags/command.ts'
@@ -7,7 +7,7 @@ import type { OutputStyle } from '../flags/command.ts'
  * Formats a signed task definition as the command-line flags that would sign it. Fields that have no flag are appended
  * as a shell comment.
  */
-function formatWorkAsSignFlags(name: string, { image, files = {}, may = {}, ...fields }: WorkToSign): string {
+function formatWorkAsSignFlags(name: string, { image, files = {}, may = {}, ...fields }: SignableWork): string {
   const { secrets: patterns, ...otherKinds } = may
   const reference = typeof image === 'object' ? `${name}@sha256:${image.sha256}` : image
   const flags = formatSigningFlags({ ...fields, ...(reference === undefined ? {} : { image: reference }) }, patterns)
