@@ -166,6 +166,15 @@ function createTaskLauncher(
   }
 }
 
+/** Waits until the tasks have stopped or the signal aborts, and keeps the process alive meanwhile. */
+async function waitUnlessAborted(stopped: Promise<void>, signal: AbortSignal): Promise<void> {
+  // The timers of an injected clock may not keep the process alive.
+  const alive = setInterval(() => undefined, MAX_STOP_GRACE_MS)
+  await Promise.race([stopped, sleepUntilWoken(new Set(), signal)]).finally(() => {
+    clearInterval(alive)
+  })
+}
+
 export function createTaskRunner(options: TaskRunOptions, parts: TaskRunnerDependencies): TaskRunner {
   const { hold, board, reporter } = parts
   const { mount, history, announce, clock } = options
@@ -298,11 +307,7 @@ export function createTaskRunner(options: TaskRunOptions, parts: TaskRunnerDepen
       const longestMs = [...started.values()].reduce((most, { graceMs }) => Math.max(most, graceMs), 0)
       // A process that survives SIGKILL must not block the worker's stop.
       using limit = createDeadline(killing.signal, Math.min(longestMs, MAX_STOP_GRACE_MS) + KILL_WAIT_TIMEOUT_MS, clock)
-      // This interval keeps the process alive, which the timers of an injected clock may not do.
-      const alive = setInterval(() => undefined, MAX_STOP_GRACE_MS)
-      await Promise.race([stopAll(), sleepUntilWoken(new Set(), limit.signal)]).finally(() => {
-        clearInterval(alive)
-      })
+      await waitUnlessAborted(stopAll(), limit.signal)
     },
     wipe: async () => {
       killing.abort()
