@@ -111,7 +111,8 @@ describePeer('containers on a real engine', needs('root', ...PEERS, 'ip', 'nsent
     engine = await startDockerd(here, { ownMounts: true })
     endings.push(engine.stop)
     await docker('network', 'create', 'inner')
-    managerProcess = await startManagerProcess(`${here.address}:0`, here)
+    const identityFlags = ['--spiffe-trust-domain', 'prod.example', '--issuer', 'https://id.example']
+    managerProcess = await startManagerProcess(`${here.address}:0`, here, identityFlags)
     endings.push(managerProcess[Symbol.asyncDispose])
     manager = await connectManager({ directory: managerProcess.data })
     endings.push(manager.close)
@@ -192,6 +193,30 @@ describePeer('containers on a real engine', needs('root', ...PEERS, 'ip', 'nsent
     expect(await worker.wait('task-ended', ({ taskId }) => taskId === databaseId)).toMatchObject({ exitCode: 0 })
     expect([await docker('ps', '-aq'), await docker('volume', 'ls', '-q')]).toEqual(['', ''])
     expect(readdirSync(join(secretsRoot, '.containers'))).toEqual([])
+  })
+
+  it("a container's user reads the JWT and the certificate of its service", async () => {
+    const script = 'cd /run/secrets; read -r jwt <vault.jwt; echo "${jwt%%.*} $jwt"; ls -lLn svid.pem; cat svid.pem'
+    await importScript('identity', script)
+    await push('identity', 'identity:1')
+    const image = `${registry}/identity:1`
+    const flags = [
+      '--service',
+      'shop',
+      '--jwt',
+      'vault.jwt=vault',
+      '--certificate',
+      'svid.pem',
+      '--identity-uid',
+      '1000',
+    ]
+    await leastwise('trust', 'sign', 'trust', 'identity', '--image', image, ...flags)
+    const identity = { jwt: { 'vault.jwt': 'vault' }, certificate: 'svid.pem', uid: 1000 }
+    const ended = await runToEnd({ image, service: 'shop', identity })
+    expect(ended).toMatchObject({ state: 'complete', exitCode: 0 })
+    const output = await outputOf(ended.id)
+    expect(output).toMatch(/^eyJ\S+ \*\*\*\n-r-------- 1 1000 /)
+    expect(output).not.toContain('PRIVATE KEY')
   })
 
   it('a container gets a new value with its signal, and ends with a killed worker', async () => {

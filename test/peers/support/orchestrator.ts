@@ -150,11 +150,15 @@ async function operate(data: string, args: readonly string[]): Promise<unknown> 
 }
 
 /** Starts a manager on `listen`, in a namespace or on this machine's own loopback, and waits until it serves. */
-export async function startManagerProcess(listen: string, namespace?: Namespace): Promise<ManagerProcess> {
+export async function startManagerProcess(
+  listen: string,
+  namespace?: Namespace,
+  flags: readonly string[] = [],
+): Promise<ManagerProcess> {
   const directory = stateDirectory()
   const data = join(directory.path, 'manager')
   const start = (at: string): OrchestratorProcess =>
-    startProcess(['manager', '--data', data, '--listen', at], namespace)
+    startProcess(['manager', '--data', data, '--listen', at, ...flags], namespace)
   let running = start(listen)
   const close = async (): Promise<void> => {
     await running.stop()
