@@ -30,9 +30,9 @@ export const formatOrchestratorUsage = (): string =>
     'operator, to the manager whose data directory is --data DIR (or $LEASTWISE_DATA), or from afar with',
     '--manager HOST:PORT --identity FILE; --json prints for machines',
     '  operator request --identity FILE\n      make a key in a new file, and print the request for operator issue',
-    // Options that do not fit on the line are shown by `task run --help`.
+    // Options that do not fit on the line are shown by `COMMAND --help`.
     ...operatorCommands(COMMAND_PROFILES['leastwise-orchestrator']).map(
       ({ usage, summary }) =>
-        `  ${usage.replaceAll(/ \[--(service SERVICE|secret-signal SIGNAL)\]| \[--key .* \[--stop-grace DURATION\]|\[,version=N\]| \[--template .*\](?= -- )|(?<=service \w+ .*) \[--secret .*\.\.\.\](?= \[OPTION)| \[--image NAME\|--handler NAME\]/g, '')}\n      ${summary}`,
+        `  ${usage.replaceAll(/ \[--(service SERVICE|secret-signal SIGNAL)\]| \[--key .* \[--stop-grace DURATION\]|\[,version=N\]| \[--template .*\](?= -- )|(?<=service \w+ .*) \[--secret .*\.\.\.\](?= \[OPTION)| \[--image NAME\|--handler NAME\]| \[--github-.*\](?= \[--claim)| \[--max-nodes .*/g, '')}\n      ${summary}`,
     ),
   ].join('\n')
