@@ -82,7 +82,7 @@ describe('trust sign and trust ls', () => {
       ['TASK_INVALID', '--handler bill --image 127.0.0.1:1/app'],
       ['TASK_INVALID', '--secret-signal KILL -- /bin/true'],
       ['TASK_INVALID', "--secret db --env 'A={{ other }}' -- /bin/true"],
-      ['TASK_INVALID', '--secret source=a,target=x --secret source=b,target=x -- /bin/true'],
+      ['TARGET_DUPLICATE', '--secret source=a,target=x --secret source=b,target=x -- /bin/true'],
       ['REFERENCE_INVALID', '--secret source=a,mod=0444 -- /bin/true'],
       ['TASK_INVALID', '--image UPPER:1'],
     ] as const)

@@ -43,11 +43,10 @@ export async function parseTask(request: Omit<TaskRequest, 'key' | 'nodeId' | 'z
   const files = references.map(({ target }) => target)
   const identity = request.identity === undefined ? undefined : parseTaskIdentity(request.identity)
   const identityFiles = listIdentityFiles(identity).map(({ name }) => name)
-  if (identity !== undefined)
-    checkFiles(
-      'task',
-      [...files, ...identityFiles].map((name) => ({ name, uid: null, gid: null, mode: DEFAULT_FILE_MODE })),
-    )
+  checkFiles(
+    'task',
+    [...files, ...identityFiles].map((name) => ({ name, uid: null, gid: null, mode: DEFAULT_FILE_MODE })),
+  )
   const fields = {
     command,
     ...(identity === undefined ? {} : { identity }),
