@@ -41,7 +41,7 @@ describe('stored services', () => {
       expect(listTasks(state.tasks).find(({ id }) => id === 't2')).toMatchObject({ slot: 2, isUnwanted: true })
       expect(listServicesUsingSecret(state.services, 's1')).toEqual(['shop'])
       expect(serviceDefinitionCommands(state, same, 0)).toEqual([])
-      const { storedBytes, services } = decideCluster(state, serviceRemovalCommands(state, 'shop')).reduce(
+      const { storedBytes, services } = decideCluster(state, serviceRemovalCommands(state, 'shop', 0)).reduce(
         evolveCluster,
         state,
       )

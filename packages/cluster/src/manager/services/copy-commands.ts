@@ -22,12 +22,22 @@ const toReleaseSecretsCommand = (taskId: string): ClusterCommand => ({
   command: { type: 'release', taskId },
 })
 
-/** Returns the commands that remove the given tasks. Tasks that no longer exist are skipped. */
-export const taskRemovalCommands = ({ tasks }: ClusterState, ids: readonly string[]): readonly ClusterCommand[] =>
+/**
+ * Returns the commands that remove the given tasks. Tasks that no longer exist are skipped. Give `now` if a task may be
+ * active, because its identity stays valid after the removal.
+ */
+export const taskRemovalCommands = (
+  { tasks }: ClusterState,
+  ids: readonly string[],
+  now?: number,
+): readonly ClusterCommand[] =>
   ids.flatMap((id): readonly ClusterCommand[] =>
     findTask(tasks, id) === null
       ? []
-      : [{ part: 'tasks', command: { type: 'remove', id } }, toReleaseSecretsCommand(id)],
+      : [
+          { part: 'tasks', command: { type: 'remove', id, ...(now === undefined ? {} : { now }) } },
+          toReleaseSecretsCommand(id),
+        ],
   )
 
 /** Returns the commands that store a service copy, either with its new task or without a task. */

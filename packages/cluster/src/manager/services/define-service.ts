@@ -73,7 +73,7 @@ export async function parseServiceRequest(given: ServiceRequest): Promise<Parsed
 
 /** Merges changed fields into a service's stored request, and returns the complete new request. */
 export function mergeServiceRequest(service: ServiceRecord, changes: ServiceRequest): ServiceRequest {
-  const { command = [], secrets = [], templates = {}, ...others } = changes
+  const { command = [], secrets = [], templates = {}, identity, ...others } = changes
   const { zone, nodeId } = (changes.zone ?? changes.nodeId) === undefined ? service.current.work : changes
   return {
     ...service.request,
@@ -81,6 +81,7 @@ export function mergeServiceRequest(service: ServiceRecord, changes: ServiceRequ
     ...(zone === undefined ? {} : { zone }),
     ...(nodeId === undefined ? {} : { nodeId }),
     ...others,
+    ...(identity === undefined ? {} : { identity: { ...service.request.identity, ...identity } }),
     ...(command.length === 0 ? {} : { command }),
     ...(secrets.length === 0 ? {} : { secrets }),
     ...(Object.keys(templates).length === 0 ? {} : { templates }),
@@ -213,9 +214,9 @@ export function requireService({ services }: ClusterState, name: string): Servic
 }
 
 /** Returns the commands that remove a service with all its tasks. */
-export const serviceRemovalCommands = (state: ClusterState, name: string): readonly ClusterCommand[] => [
+export const serviceRemovalCommands = (state: ClusterState, name: string, now: number): readonly ClusterCommand[] => [
   ...listServiceCopies(requireService(state, name)).flatMap(({ taskId, endedTaskIds }) =>
-    taskRemovalCommands(state, taskId === null ? endedTaskIds : [taskId, ...endedTaskIds]),
+    taskRemovalCommands(state, taskId === null ? endedTaskIds : [taskId, ...endedTaskIds], now),
   ),
   { part: 'services', command: { type: 'service-removed', name } },
 ]

@@ -7,6 +7,7 @@ import { errorCodeOf } from '../../../errors.ts'
 import { readTypedFields } from '../../../storage/plain-data.ts'
 import type { PresenceDependencies } from '../../ports/engine.ts'
 import type { ReplicaFeatures } from '../../ports/replicas.ts'
+import { TIMESTAMP_RESOLUTION_MS } from '../../tasks/task-lines.ts'
 import { acquireAutoRenewedLease } from './hold-lease.ts'
 import type { LocalReplica } from './replica-presence.ts'
 import { decryptRow, encryptRow, followRows, replicaKeyRange } from './rows.ts'
@@ -25,8 +26,6 @@ const MAX_ROW_BYTES = 128 * 1024
 /** The overhead of one piece of output in a row, in addition to its data. */
 const PIECE_OVERHEAD_BYTES = 128
 const POLL_INTERVAL_MS = 100
-/** The smallest difference between the times of two outputs of a task, in milliseconds. */
-const TIMESTAMP_RESOLUTION_MS = 0.001
 const MAX_READ_ATTEMPTS = 3
 /** The size of an uncompressed P-256 public key. Each answer begins with the sender's public key. */
 const PUBLIC_KEY_BYTES = 65

@@ -25,7 +25,7 @@ import {
   serviceRestartCommand,
 } from '../../services/define-service.ts'
 import type { ClusterCommand, ClusterState } from '../../state/cluster-state.ts'
-import { findService, type ServiceRecord } from '../../state/parts/service-list.ts'
+import { findService } from '../../state/parts/service-list.ts'
 import { prepareTaskKeys } from '../../tasks/identities/change-task-keys.ts'
 import { defineHandler, type OperationHandler } from '../handler.ts'
 import { answerListRequest } from '../lists.ts'
@@ -67,18 +67,6 @@ async function waitUntilServiceSettled(
   }
 }
 
-/** An update changes only the given fields of a task identity. */
-function mergeIdentity({ request: { identity } }: ServiceRecord, changes: ServiceRequest): ServiceRequest {
-  return changes.identity === undefined ? changes : { ...changes, identity: { ...identity, ...changes.identity } }
-}
-
-/**
- * Adds the current time to a command that removes a task. The time is needed because the task's identity stays valid
- * after the removal.
- */
-const withRemovalTime = (one: ClusterCommand, now: number): ClusterCommand =>
-  one.part === 'tasks' && one.command.type === 'remove' ? { ...one, command: { ...one.command, now } } : one
-
 export function serviceOperations(context: OperationContext): readonly OperationHandler[] {
   const { store, presence, keeper, now } = context
   const change = async (name: string, plan: (state: ClusterState) => readonly ClusterCommand[]) => {
@@ -117,7 +105,7 @@ export function serviceOperations(context: OperationContext): readonly Operation
       // service again.
       for (;;) {
         const before = requireService(store.state(), name)
-        const wanted = await parse(mergeServiceRequest(before, mergeIdentity(before, changes)))
+        const wanted = await parse(mergeServiceRequest(before, changes))
         const outcome = { isCurrent: false }
         const answer = await change(name, (state) => {
           outcome.isCurrent = requireService(state, name).request === before.request
@@ -154,7 +142,7 @@ export function serviceOperations(context: OperationContext): readonly Operation
         },
     ),
     defineHandler(removeService, async ({ name }) => {
-      await store.commit((state) => serviceRemovalCommands(state, name).map((one) => withRemovalTime(one, now())))
+      await store.commit((state) => serviceRemovalCommands(state, name, now()))
       return { id: name }
     }),
   ]
