@@ -26,6 +26,7 @@ const AREAS: Readonly<Record<string, () => Promise<Area>>> = {
   capacity: async () => (await import('./scale-capacity.ts')).capacity,
   growth: async () => (await import('./scale-growth.ts')).growth,
   push: async () => (await import('./scale-push.ts')).push,
+  proofs: async () => (await import('./proofs.ts')).proofs,
   postgres: async () => (await import('./postgres.ts')).postgres,
   services: async () => (await import('./services.ts')).services,
   idle: async () => (await import('./idle.ts')).idle,
