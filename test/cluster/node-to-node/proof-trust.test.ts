@@ -1,4 +1,4 @@
-import { createPrivateKey, generateKeyPairSync, type KeyObject, randomUUID, X509Certificate } from 'node:crypto'
+import { createPrivateKey, generateKeyPairSync, type KeyObject, randomUUID, sign, X509Certificate } from 'node:crypto'
 import { getEventListeners } from 'node:events'
 import { join } from 'node:path'
 import { loadCredentials, type Manager, type Node, openManager, openNode } from '@leastwise/cluster'
@@ -66,7 +66,7 @@ async function openOnDisk() {
       .setProtectedHeader({ alg: 'ES256', ...decodeProtectedHeader(sample), ...header })
       .sign(key)
   }
-  return { manager, agent, joinWith, sample, forge }
+  return { manager, agent, joinWith, sample, forge, ownKey }
 }
 
 const keyIn = (der: Uint8Array): KeyObject => createPrivateKey({ key: Buffer.from(der), format: 'der', type: 'pkcs8' })
@@ -299,5 +299,53 @@ describe('the format of a DPoP request proof', () => {
         expect(await verdictOf(manager, requestWith(proof))).toMatch(/^(?!INTERNAL|ERR_)[A-Z_]+$/)
     }
     expect(await verdictOf(manager, requestWith(sample))).toBe(agent.id)
+  })
+
+  it("a verifier that knows a node's certificate still checks the signature and the encoding of each proof", async () => {
+    const { manager, agent, forge, ownKey } = await openOnDisk()
+    const [first, fresh] = [await forge({}), await forge({})]
+    expect(await verdictOf(manager, requestWith(first))).toBe(agent.id)
+    const [header = '', payload = '', signature = ''] = fresh.split('.')
+    expect(first.startsWith(`${header}.`)).toBe(true)
+    const encode = (text: string): string => Buffer.from(text, 'latin1').toString('base64url')
+    const signed = (text: string, dsaEncoding: 'der' | 'ieee-p1363' = 'ieee-p1363'): string =>
+      `${text}.${sign('sha256', Buffer.from(text), { key: ownKey, dsaEncoding }).toString('base64url')}`
+    const withFields = (fields: object): string =>
+      signed(`${encode(JSON.stringify({ ...decodeProtectedHeader(fresh), ...fields }))}.${payload}`)
+    /** One character more than a multiple of four is not base64url. The decoder of `Buffer` would ignore it. */
+    const withSpareCharacter = (part: string): string => {
+      const json = Buffer.from(part, 'base64url').toString()
+      return `${encode(json.padEnd(Math.ceil(json.length / 3) * 3))}A`
+    }
+    const malformed = {
+      'another algorithm': withFields({ alg: 'ES384' }),
+      'no algorithm': withFields({ alg: undefined }),
+      'no type': withFields({ typ: undefined }),
+      'a critical field': withFields({ crit: ['exp'] }),
+      'an unencoded payload': withFields({ crit: ['b64'], b64: false }),
+      'a space in the header': signed(`${header.slice(0, 8)} ${header.slice(8)}.${payload}`),
+      'a spare character in the header': signed(`${withSpareCharacter(header)}.${payload}`),
+      'a spare character in the claims': signed(`${header}.${withSpareCharacter(payload)}`),
+      'padded claims': signed(`${header}.${payload}=`),
+      'claims that are not JSON': signed(`${header}.${encode('{')}`),
+      'claims that are no object': signed(`${header}.${encode('null')}`),
+      'claims that are not UTF-8': signed(`${header}.${encode(JSON.stringify({ ...decodeJwt(fresh), x: '\xff' }))}`),
+      'a DER signature': signed(`${header}.${payload}`, 'der'),
+      'a padded signature': `${fresh}==`,
+      'unused bits in the signature': fresh.slice(0, -1) + String.fromCharCode(fresh.charCodeAt(fresh.length - 1) + 1),
+      'a fourth part': `${fresh}.${signature}`,
+    }
+    const forged = {
+      'another key': await forge({}, {}, generateKeyPairSync('ec', { namedCurve: 'P-256' }).privateKey),
+      'other claims': `${header}.${encode(JSON.stringify({ ...decodeJwt(fresh), jti: randomUUID() }))}.${signature}`,
+      'a signature of zeros': `${header}.${payload}.${'A'.repeat(86)}`,
+      'a signature above the order of the curve': `${header}.${payload}.${'_'.repeat(85)}w`,
+    }
+    for (const [name, proof] of Object.entries(malformed))
+      expect(await verdictOf(manager, requestWith(proof)), name).toBe('PROOF_MALFORMED')
+    for (const [name, proof] of Object.entries(forged))
+      expect(await verdictOf(manager, requestWith(proof)), name).toBe('PROOF_FORGED')
+    expect(await verdictOf(manager, requestWith(signed(`${header}.${payload}`)))).toBe(agent.id)
+    expect(await verdictOf(manager, requestWith(fresh))).toBe('PROOF_REPLAYED')
   })
 })

@@ -1,4 +1,4 @@
-import { createHash, createPrivateKey, randomUUID, webcrypto } from 'node:crypto'
+import { createPrivateKey, createPublicKey, hash, randomUUID, verify } from 'node:crypto'
 import { type Certificate, parseCertificate, parseCertificateChain } from '@leastwise/identity'
 import { ClusterError } from '../../errors.ts'
 import type { ProofTarget } from './proof-url.ts'
@@ -15,7 +15,6 @@ const PROOF_JWT_TYPE = 'dpop+jwt'
  * The only accepted signature algorithm, because nodes have P-256 keys. The algorithm is never taken from the proof.
  */
 const PROOF_ALGORITHM = 'ES256'
-const KEY_IMPORT_ALGORITHM = { name: 'ECDSA', namedCurve: 'P-256' }
 
 /** The size limit of a proof. By default, nginx accepts header lines of 8 KiB. */
 // Limit (Proofs of requests): characters of a proof | $ | `PROOF_TOO_LARGE`
@@ -23,7 +22,9 @@ const MAX_PROOF_CHARS = 8000
 /** The longest chain in a proof: a leaf, two intermediates and the root. */
 const MAX_PROOF_CHAIN_LENGTH = 4
 
-const COMPACT_JWT_PATTERN = /^eyJ[\w-]+\.[\w-]+\.[\w-]{86}$/
+const JWT_HEADER_PATTERN = /^eyJ[\w-]+\./
+/** The claims and the signature. The four unused bits at the end must be zero, so a signature has only one encoding. */
+const AFTER_JWT_HEADER_PATTERN = /^\.[\w-]+\.[\w-]{85}[AQgw]$/
 const PROOF_ID_PATTERN = /^[\w-]{16,64}$/
 
 /** The claims that a node signs for one request. */
@@ -39,11 +40,13 @@ export interface ProofClaims {
   /** The SHA-256 of the query. A digest keeps the header small. */
   readonly qsh: string
   /** The SHA-256 of the body; missing if the proof is valid with any body. */
-  readonly bsh?: string
+  readonly bsh: string | undefined
 }
 
+const EMPTY_CONTENT_DIGEST = hash('sha256', '', 'base64url')
+
 export const hashContent = (content: Uint8Array | string): string =>
-  createHash('sha256').update(content).digest('base64url')
+  content.length === 0 ? EMPTY_CONTENT_DIGEST : hash('sha256', content, 'base64url')
 
 const importJose = async () => await import('jose')
 let joseImport: ReturnType<typeof importJose> | null = null
@@ -58,11 +61,9 @@ function checkProofSize(proof: string): void {
     throw new ClusterError('PROOF_TOO_LARGE', `the proof has over ${MAX_PROOF_CHARS} characters; use a shorter path`)
 }
 
-/** Returns the uncompressed point of a P-256 key, which is the last 65 bytes of its DER. */
-const publicKeyPoint = ({ publicKey }: Certificate): Buffer<ArrayBuffer> => Buffer.from(publicKey.subarray(-65))
-
-function toPublicJwk(leaf: Certificate) {
-  const point = publicKeyPoint(leaf)
+function toPublicJwk({ publicKey }: Certificate) {
+  // The uncompressed point of a P-256 key is the last 65 bytes of its DER.
+  const point = Buffer.from(publicKey.subarray(-65))
   return { kty: 'EC', crv: 'P-256', x: point.toString('base64url', 1, 33), y: point.toString('base64url', 33) }
 }
 
@@ -96,7 +97,7 @@ export async function createProofSigner(identity: {
       htu: target.resource,
       iat: Math.floor(now) / 1000,
       qsh: hashContent(target.query),
-      ...(body === undefined ? {} : { bsh: hashContent(body) }),
+      bsh: body === undefined ? undefined : hashContent(body),
     }
     // The bytes are copied because `jose` requires a `Uint8Array` of its own JavaScript realm. Under Jest, the encoders
     // of Node.js return arrays of another realm.
@@ -109,18 +110,20 @@ export async function createProofSigner(identity: {
 }
 
 /**
- * Checks the size and the form of a proof, and returns its JWT header. An HTTP header that was sent twice fails the
- * check, because it contains a comma.
+ * Checks the size of a proof and the form of all that follows its JWT header. Returns that header, which
+ * `parseProofChain` checks. An HTTP header that was sent twice fails the check, because it contains a comma.
  */
 export function readProofHeader(proof: string): string {
   checkProofSize(proof)
-  if (!COMPACT_JWT_PATTERN.test(proof)) throw malformedProofError('is not one signed JWT')
-  return proof.slice(0, proof.indexOf('.'))
+  const dot = proof.indexOf('.')
+  if (!AFTER_JWT_HEADER_PATTERN.test(proof.slice(dot))) throw malformedProofError('is not one signed JWT')
+  return proof.slice(0, dot)
 }
 
-function parseObject(json: Uint8Array): Readonly<Record<string, unknown>> {
+/** Runs a decoder of `jose`. It accepts only base64url of UTF-8 of a JSON object. */
+function decodeWith(decode: (proof: string) => object, proof: string): Readonly<Record<string, unknown>> {
   try {
-    return Object(JSON.parse(Buffer.from(json).toString())) as Readonly<Record<string, unknown>>
+    return decode(proof) as Readonly<Record<string, unknown>>
   } catch {
     throw malformedProofError('is not JSON')
   }
@@ -129,9 +132,13 @@ function parseObject(json: Uint8Array): Readonly<Record<string, unknown>> {
 const isCertificateList = (value: unknown): value is readonly string[] =>
   Array.isArray(value) && value.length <= MAX_PROOF_CHAIN_LENGTH && value.every((one) => typeof one === 'string')
 
-/** Returns the certificate chain from the JWT header of a proof. The chain is not verified yet. */
-export function parseChainFromProofHeader(header: string): readonly [Certificate, ...Certificate[]] {
-  const { typ, alg, jwk, x5c, ...others } = parseObject(Buffer.from(header, 'base64url'))
+/**
+ * Returns the certificate chain from the JWT header of a proof. The chain is not verified yet. A header with any further
+ * field is refused, so `crit` and `b64` cannot change the meaning of a proof.
+ */
+export async function parseProofChain(proof: string): Promise<readonly [Certificate, ...Certificate[]]> {
+  if (!JWT_HEADER_PATTERN.test(proof)) throw malformedProofError('is not one signed JWT')
+  const { typ, alg, jwk, x5c, ...others } = decodeWith((await loadJose()).decodeProtectedHeader, proof)
   if (typ !== PROOF_JWT_TYPE || alg !== PROOF_ALGORITHM || !isCertificateList(x5c) || Object.keys(others).length > 0)
     throw malformedProofError('has another type, algorithm or header')
   // The bytes are copied, so that a cached certificate does not keep Node's buffer pool in memory.
@@ -142,19 +149,34 @@ export function parseChainFromProofHeader(header: string): readonly [Certificate
   return [leaf, ...issuers]
 }
 
-export const importLeafPublicKey = async (leaf: Certificate): Promise<webcrypto.CryptoKey> =>
-  await webcrypto.subtle.importKey('raw', publicKeyPoint(leaf), KEY_IMPORT_ALGORITHM, false, ['verify'])
-
-/** Verifies the signature of a proof, and returns its claims. */
-export async function verifySignature(proof: string, key: webcrypto.CryptoKey): Promise<ProofClaims> {
-  const { compactVerify } = await loadJose()
-  const { payload } = await compactVerify(proof, key, { algorithms: [PROOF_ALGORITHM] }).catch(() => {
-    throw new ClusterError('PROOF_FORGED', 'the key of the certificate has not signed this proof; make a new proof')
-  })
-  const { jti, htm, htu, iat, qsh, bsh } = parseObject(payload)
+function toClaims({ jti, htm, htu, iat, qsh, bsh }: Readonly<Record<string, unknown>>): ProofClaims {
   const hasId = typeof jti === 'string' && PROOF_ID_PATTERN.test(jti)
   const hasTarget = typeof htm === 'string' && typeof htu === 'string' && typeof qsh === 'string'
   if (!hasId || !hasTarget || typeof iat !== 'number' || (bsh !== undefined && typeof bsh !== 'string'))
     throw malformedProofError('lacks a claim')
-  return { jti, htm, htu, iat, qsh, ...(bsh === undefined ? {} : { bsh }) }
+  return { jti, htm, htu, iat, qsh, bsh }
+}
+
+/** Verifies the signature of a proof that has passed `readProofHeader`, and returns its claims. */
+export type VerifyProof = (proof: string) => ProofClaims
+
+/**
+ * Returns a function that verifies the proofs of one certificate. It does not read the JWT header, so call it only for
+ * proofs whose header has passed `parseProofChain`.
+ *
+ * Node.js checks the signature. `compactVerify` of `jose` would decode the certificates in the header for each proof,
+ * and wait for the thread pool.
+ */
+export async function createProofVerifier(leaf: Certificate): Promise<VerifyProof> {
+  const { decodeJwt } = await loadJose()
+  // The option is a property of the key. For `{ key, dsaEncoding }`, Node.js 24 throws and catches two errors in each
+  // call, which adds a third to the time of the check.
+  const key = Object.assign(createPublicKey({ key: toPublicJwk(leaf), format: 'jwk' }), { dsaEncoding: 'ieee-p1363' })
+  return (proof) => {
+    const dot = proof.lastIndexOf('.')
+    const signature = Buffer.from(proof.slice(dot + 1), 'base64url')
+    if (!verify('sha256', Buffer.from(proof.slice(0, dot), 'latin1'), key, signature))
+      throw new ClusterError('PROOF_FORGED', 'the key of the certificate has not signed this proof; make a new proof')
+    return toClaims(decodeWith(decodeJwt, proof))
+  }
 }

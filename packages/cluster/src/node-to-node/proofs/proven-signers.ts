@@ -1,15 +1,14 @@
-import type { webcrypto } from 'node:crypto'
 import type { Certificate, Clock, PeerIdentity } from '@leastwise/identity'
 import { asError } from '../../errors.ts'
 import { createSharedAbortController } from '../../system/shared-abort.ts'
 import { LRUCache } from '../bounded-cache.ts'
 import { type CurrentTrustProvider, createConnectionTrustCheck } from '../service-connections.ts'
 import {
-  importLeafPublicKey,
+  createProofVerifier,
   type ProofClaims,
-  parseChainFromProofHeader,
+  parseProofChain,
   readProofHeader,
-  verifySignature,
+  type VerifyProof,
 } from './proof-format.ts'
 
 type RootCertificates = readonly Certificate[]
@@ -19,7 +18,7 @@ type CertificateChain = readonly [Certificate, ...Certificate[]]
 export interface VerifiedSigner {
   readonly peer: PeerIdentity
   readonly chain: CertificateChain
-  readonly key: webcrypto.CryptoKey
+  readonly verifyProof: VerifyProof
   /** The roots under which the chain was verified. */
   readonly roots: RootCertificates
   /** The period in which all certificates of the chain are valid, in epoch milliseconds. */
@@ -66,15 +65,15 @@ export function createVerifiedSignerCache(rules: ProofSignerRules, clock: Clock)
     return roots === trusted && from <= now && now <= to
   }
 
-  const identify = async (header: string, roots: RootCertificates): Promise<VerifiedSigner> => {
-    const chain = parseChainFromProofHeader(header)
+  const identify = async (proof: string, roots: RootCertificates): Promise<VerifiedSigner> => {
+    const chain = await parseProofChain(proof)
     const peer = rules.identify(chain, roots)
     const now = clock.now()
     // Expired certificates are ignored. An expired root or cross-signed root was not part of the verified path.
     const valid = [...chain, ...roots].filter(({ notBefore, notAfter }) => notBefore <= now && now <= notAfter)
     const from = Math.max(peer.notBefore, ...valid.map(({ notBefore }) => notBefore))
     const to = Math.min(peer.notAfter, ...valid.map(({ notAfter }) => notAfter))
-    return { peer, chain, roots, from, to, key: await importLeafPublicKey(chain[0]) }
+    return { peer, chain, roots, from, to, verifyProof: await createProofVerifier(chain[0]) }
   }
 
   const watch = (name: string, first: VerifiedSigner): AbortSignal => {
@@ -112,8 +111,8 @@ export function createVerifiedSignerCache(rules: ProofSignerRules, clock: Clock)
       const header = readProofHeader(proof)
       const roots = rules.roots.present()
       const known = cache.get(header)
-      const signer = known !== undefined && isCurrent(known, roots) ? known : await identify(header, roots)
-      const claims = await verifySignature(proof, signer.key)
+      const signer = known !== undefined && isCurrent(known, roots) ? known : await identify(proof, roots)
+      const claims = signer.verifyProof(proof)
       // A chain is cached only after the proof's signature was verified. Certificates are public, so anyone can send a
       // valid chain.
       if (signer !== known) cache.set(header, signer)

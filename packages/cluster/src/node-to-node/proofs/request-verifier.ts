@@ -142,8 +142,9 @@ export function createRequestVerifier(options: RequestVerifierOptions): RequestV
     return { signer, claims }
   }
 
-  const peerOf: RequestVerifier['peerOf'] = async (given, settings = {}) => {
-    const { onRefused } = validateOptions('http.peerOf', settings, VERIFY_REQUEST_OPTION_TYPES)
+  const peerOf: RequestVerifier['peerOf'] = async (given, passed) => {
+    const settings = passed === undefined ? {} : validateOptions('http.peerOf', passed, VERIFY_REQUEST_OPTION_TYPES)
+    const { onRefused } = settings
     const request = toIncomingRequest(given)
     if (origins.length === 0)
       throw new TypeError("http.peerOf needs the option origin, such as 'https://app.example', or url of a manager")
