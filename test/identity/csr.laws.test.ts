@@ -3,6 +3,7 @@ import { createNodeKey, systemVerifier } from '@leastwise/identity/node'
 import { toPkcs10 } from '@leastwise/identity/x509'
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
+import { codePoint } from '../support/code-point.ts'
 import { codeOf, derOf, OPENSSL } from './forge.ts'
 
 const CODES = new Set(['CSR_MALFORMED', 'CSR_KEY_UNSUPPORTED', 'CSR_TOO_LARGE'])
@@ -89,7 +90,7 @@ describe('every request', () => {
 
   it('is refused as text of any kind', () => {
     fc.assert(
-      fc.property(fc.string({ unit: 'binary', maxLength: 200 }), (text) => CODES.has(codeOf(() => parseCsr(text)))),
+      fc.property(fc.string({ unit: codePoint, maxLength: 200 }), (text) => CODES.has(codeOf(() => parseCsr(text)))),
       { numRuns: 500 },
     )
   })

@@ -19,6 +19,7 @@ import {
   UTF8_STRING,
 } from '../../packages/identity/src/der/tags.ts'
 import { encodeElement, encodeOctets, encodeOid, encodeSequence, TRUE } from '../../packages/identity/src/der/writer.ts'
+import { codePoint } from '../support/code-point.ts'
 import { codeOf } from './forge.ts'
 
 // What is compared at once in its usual form must mean the same as when it is read element by element, whatever comes.
@@ -146,7 +147,7 @@ describe('a name', () => {
   const ascii = fc.string({ unit: fc.constantFrom(...'azAZ09 -.='.split('')), maxLength: 140 })
   const one = fc.oneof(
     fc.record({ type, tag: fc.constantFrom(UTF8_STRING, PRINTABLE_STRING, IA5_STRING), value: ascii }),
-    fc.record({ type, tag: fc.constant(UTF8_STRING), value: fc.string({ unit: 'binary', maxLength: 40 }) }),
+    fc.record({ type, tag: fc.constant(UTF8_STRING), value: fc.string({ unit: codePoint, maxLength: 40 }) }),
   )
 
   it('of any types and texts reads back, letter by letter', () => {

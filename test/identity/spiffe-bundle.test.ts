@@ -12,6 +12,7 @@ import { createNodeKey, openSigner, systemDigest, systemRandom, systemVerifier }
 import fc from 'fast-check'
 import { beforeAll, describe, expect, it } from 'vitest'
 import { readStrictJson } from '../../packages/identity/src/spiffe/strict-json.ts'
+import { codePoint } from '../support/code-point.ts'
 import { testCluster } from '../support/test-authority.ts'
 import { rsaKey } from './spiffe-support.ts'
 
@@ -207,7 +208,7 @@ describe('law: the reader of json', () => {
 
   it('reads what the platform reads', () => {
     fc.assert(
-      fc.property(fc.json({ maxDepth: 6, stringUnit: 'binary' }), (text) => {
+      fc.property(fc.json({ maxDepth: 6, stringUnit: codePoint }), (text) => {
         const own = readStrictJson(text)
         // Repeated names cannot come out of a value.
         expect(own).not.toBeUndefined()

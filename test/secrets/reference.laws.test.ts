@@ -8,6 +8,7 @@ import {
 } from '@leastwise/secrets'
 import fc from 'fast-check'
 import { expect, it } from 'vitest'
+import { codePoint } from '../support/code-point.ts'
 import vectors from '../vectors/secrets/references.json' with { type: 'json' }
 
 const owner = fc.option(fc.integer({ min: 0, max: MAX_OWNER_ID }), { nil: null })
@@ -48,7 +49,7 @@ it('the parser is total, and its values have one canonical form', () => {
     )
     .map((parts) => parts.map((part) => part.join('')).join(','))
   fc.assert(
-    fc.property(fc.oneof(fc.string({ unit: 'binary' }), near), (text) => {
+    fc.property(fc.oneof(fc.string({ unit: codePoint }), near), (text) => {
       const one = parsed(text)
       if (one !== null) expect(parsed(formatReference(one))).toEqual(one)
     }),

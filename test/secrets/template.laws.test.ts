@@ -4,6 +4,7 @@ import fc from 'fast-check'
 import ini from 'ini'
 import { expect, it } from 'vitest'
 import { parse as parseYaml } from 'yaml'
+import { codePoint } from '../support/code-point.ts'
 
 type Values = Readonly<Record<string, string | Uint8Array>>
 
@@ -24,7 +25,7 @@ const nasty = fc.constantFrom(
   '$(id)',
 )
 const text = fc
-  .array(fc.oneof(nasty, fc.string({ unit: 'binary', maxLength: 5 })), { minLength: 1, maxLength: 8 })
+  .array(fc.oneof(nasty, fc.string({ unit: codePoint, maxLength: 5 })), { minLength: 1, maxLength: 8 })
   .map((parts) => parts.join(''))
   .filter((one) => one !== '' && !/\p{Surrogate}/u.test(one))
 

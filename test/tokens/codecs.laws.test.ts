@@ -11,6 +11,7 @@ import {
 } from '@leastwise/tokens'
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
+import { codePoint } from '../support/code-point.ts'
 import { engineVectors, joinTokenVectors, toHex } from './vectors.ts'
 
 const bytes = (length: number) => fc.uint8Array({ minLength: length, maxLength: length })
@@ -34,7 +35,7 @@ const readKey = (text: string) =>
 const readId = (text: string) => attempt(['ID_MALFORMED'], () => parseId(text))
 
 const tokenLike = fc.oneof(
-  fc.string({ unit: 'binary', maxLength: 200 }),
+  fc.string({ unit: codePoint, maxLength: 200 }),
   fc
     .tuple(fc.constantFrom('1', '2-0', '2-1', '2-2', '3', '', '0'), digits(50), digits(25))
     .map(([head, digest, secret]) => `SWMTKN-${head}-${digest}-${secret}`),
@@ -42,7 +43,7 @@ const tokenLike = fc.oneof(
 )
 const mangled = (text: string) =>
   fc
-    .tuple(fc.nat(text.length), fc.nat(3), fc.string({ unit: 'binary', maxLength: 3 }))
+    .tuple(fc.nat(text.length), fc.nat(3), fc.string({ unit: codePoint, maxLength: 3 }))
     .map(([at, cut, put]) => text.slice(0, at) + put + text.slice(at + cut))
 
 describe('join tokens', () => {
@@ -92,7 +93,7 @@ describe('unlock keys', () => {
   it('whatever parses is its own only text, and everything else is refused with a code', () => {
     const letters = fc.string({ unit: oneOf('ABCDwxyz0189+/=-_ \n'), maxLength: 50 })
     const inputs = fc.oneof(
-      fc.string({ unit: 'binary', maxLength: 100 }),
+      fc.string({ unit: codePoint, maxLength: 100 }),
       letters.map((text) => `SWMKEY-1-${text}`),
       mangled('SWMKEY-1-AAECAwQFBgcICQoLDA0ODxAREhMUFRYXGBkaGxwdHh8'),
     )
@@ -114,7 +115,7 @@ describe('ids', () => {
   })
 
   it('everything else is refused with a code', () => {
-    const inputs = fc.oneof(fc.string({ unit: 'binary', maxLength: 40 }), mangled('hvy0lj3x0b883f8e30fyp2172'))
+    const inputs = fc.oneof(fc.string({ unit: codePoint, maxLength: 40 }), mangled('hvy0lj3x0b883f8e30fyp2172'))
     fc.assert(
       fc.property(inputs, (text) => [text, null].includes(readId(text))),
       { numRuns: 2000 },

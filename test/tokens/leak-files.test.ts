@@ -8,6 +8,7 @@ import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { byteReader } from '../../packages/tokens/src/node/leak-byte-reader.ts'
 import { createByteScanner } from '../../packages/tokens/src/node/leak-bytes.ts'
+import { codePoint } from '../support/code-point.ts'
 import { tempDir } from '../support/temp-dir.ts'
 import { DIGEST, KEYS, MARKED_KEY, MARKED_TOKEN, MARKS, TOKENS } from './leak-support.ts'
 
@@ -325,7 +326,7 @@ describe('scanFiles', () => {
 describe('the byte scanner', () => {
   const part = fc
     .array(
-      fc.oneof(fc.constantFrom(...TOKENS, ...KEYS, '\n', '\ufeff'), fc.string({ unit: 'binary', maxLength: 20 })),
+      fc.oneof(fc.constantFrom(...TOKENS, ...KEYS, '\n', '\ufeff'), fc.string({ unit: codePoint, maxLength: 20 })),
       {
         maxLength: 6,
       },

@@ -10,6 +10,7 @@ import {
 } from '@leastwise/tokens'
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
+import { codePoint } from '../support/code-point.ts'
 import { seededRandom } from '../support/seeded-random.ts'
 import { naiveScan } from './leak-support.ts'
 import { toHex } from './vectors.ts'
@@ -40,7 +41,7 @@ const overlapping = fc
   .tuple(real, fc.constantFrom(3, 5, 6))
   .map(([next, shared]) => `SWMKEY-1-${'A'.repeat(43 - shared)}${next}`)
 
-const noise = fc.string({ unit: 'binary', maxLength: 60 })
+const noise = fc.string({ unit: codePoint, maxLength: 60 })
 const letters = fc.string({ unit: fc.constantFrom(...'SWMTKNEY-120az/+\n\r "'.split('')) })
 const damaged = fc
   .tuple(real, fc.nat(108), fc.constantFrom('', 'z', 'Z', '0', '-', '+', '\n', 'SWM'), fc.boolean())

@@ -3,12 +3,13 @@ import { describe, expect, it } from 'vitest'
 import { canonicalJson } from '../../packages/trust/src/json/canonical-json.ts'
 import type { Json } from '../../packages/trust/src/json/json.ts'
 import { readObject } from '../../packages/trust/src/json/read-json.ts'
+import { codePoint } from '../support/code-point.ts'
 import { plainOf } from './plain.ts'
 
 const bytes = (text: string): Uint8Array => new TextEncoder().encode(text)
 const text = (data: Uint8Array | null): string | null => (data === null ? null : new TextDecoder().decode(data))
 
-const words = fc.string({ unit: 'binary', maxLength: 12 })
+const words = fc.string({ unit: codePoint, maxLength: 12 })
 const value = fc.letrec<{ value: unknown }>((tie) => ({
   value: fc.oneof(
     { depthSize: 'small' },

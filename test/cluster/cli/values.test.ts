@@ -8,6 +8,7 @@ import { ClusterError, toPublicError } from '../../../packages/cluster/src/error
 import { formatAddress, parseAddress } from '../../../packages/cluster/src/system/address.ts'
 import { formatDuration, parseDuration } from '../../../packages/cluster/src/system/duration.ts'
 import { operatorSocketPath } from '../../../packages/cluster/src/system/socket-paths.ts'
+import { codePoint } from '../../support/code-point.ts'
 
 describe('durations', () => {
   it.each([
@@ -103,7 +104,7 @@ describe('addresses', () => {
 
   it('every string is either parsed or refused with ADDRESS_INVALID, and the error never quotes the string', () => {
     fc.assert(
-      fc.property(fc.string({ unit: 'binary', minLength: 6 }), (words) => {
+      fc.property(fc.string({ unit: codePoint, minLength: 6 }), (words) => {
         try {
           const address = parseAddress(words)
           expect(address.port).toBeLessThanOrEqual(65_535)

@@ -6,13 +6,14 @@ import {
   encodePlainData,
   readList,
 } from '../../../packages/cluster/src/storage/plain-data.ts'
+import { codePoint } from '../../support/code-point.ts'
 
 const utf8 = (text: string): Uint8Array => new TextEncoder().encode(text)
 const text = (bytes: Uint8Array): string => new TextDecoder().decode(bytes)
 const TAGS = ['$bytes', '$map', '$set', '$big', '$plain'] as const
 
 const leaf = fc.oneof(
-  fc.string({ unit: 'binary', maxLength: 12 }),
+  fc.string({ unit: codePoint, maxLength: 12 }),
   fc.boolean(),
   fc.constant(null),
   fc.integer(),

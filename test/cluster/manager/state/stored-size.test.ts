@@ -9,6 +9,7 @@ import {
 import type { ClusterCommand, ClusterState } from '../../../../packages/cluster/src/manager/state/cluster-state.ts'
 import { MAX_STORED_BYTES } from '../../../../packages/cluster/src/manager/state/stored-size.ts'
 import { encodePlainData } from '../../../../packages/cluster/src/storage/plain-data.ts'
+import { codePoint } from '../../../support/code-point.ts'
 import { createSecret, createSecretWithId, nodeId, runTask } from '../../support/cluster-support.ts'
 
 const after = (state: ClusterState, ...commands: readonly ClusterCommand[]): ClusterState =>
@@ -22,7 +23,7 @@ const remove = (id: string): ClusterCommand => ({ part: 'secrets', command: { ty
 
 describe('the stored size of secrets and tasks', () => {
   it('the actual size in a snapshot never exceeds the estimate, and the estimate returns to zero when everything is removed', () => {
-    const word = fc.string({ unit: 'binary', maxLength: 60 }).map((text) => text.replaceAll('\0', '') || 'x')
+    const word = fc.string({ unit: codePoint, maxLength: 60 }).map((text) => text.replaceAll('\0', '') || 'x')
     const label = fc.string({ maxLength: 60 }).map((text) => text.replaceAll(/\p{Cc}/gu, ''))
     const long = fc.tuple(word, fc.integer({ min: 1, max: 12 })).map(([text, times]) => text.repeat(times))
     const template = fc.array(fc.oneof(long, fc.constant({ file: 'file', as: 'none' } as const)), { maxLength: 3 })
