@@ -1,43 +1,21 @@
 import { spawnSync } from 'node:child_process'
-import { chmodSync, cpSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
-import { dirname, join } from 'node:path'
+import { chmodSync, cpSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import ts from 'typescript'
 import { tempDir } from '../support/temp-dir.ts'
 
 const NOBODY = 65534
 
-/** Writes the sources of a package as plain JavaScript. */
-function compile(packageName: string, out: string): void {
-  const sources = fileURLToPath(new URL(`../../packages/${packageName}/src`, import.meta.url))
-  for (const name of readdirSync(sources, { recursive: true, encoding: 'utf8' })) {
-    if (!name.endsWith('.ts')) continue
-    const { outputText } = ts.transpileModule(readFileSync(join(sources, name), 'utf8'), {
-      compilerOptions: {
-        target: ts.ScriptTarget.ES2022,
-        module: ts.ModuleKind.ESNext,
-        rewriteRelativeImportExtensions: true,
-      },
-    })
-    const file = join(out, name.replace(/\.ts$/, '.js'))
-    mkdirSync(dirname(file), { recursive: true })
-    writeFileSync(file, outputText)
-  }
-  const exports = { '.': './index.js', './node': './node/index.js' }
-  writeFileSync(join(out, 'package.json'), JSON.stringify({ type: 'module', exports }))
-}
-
-/** The package's sources as plain JavaScript that any user may read. */
+/** A copy of the built package, with its dependency, that any user may read. */
 export function compiled(): string {
   const out = tempDir()
+  const copy = (from: string, to: string): void => {
+    cpSync(fileURLToPath(new URL(`../../${from}`, import.meta.url)), to, { recursive: true, dereference: true })
+  }
+  copy('packages/secrets/dist', out)
+  copy('node_modules/lru-cache', join(out, 'node_modules/lru-cache'))
+  writeFileSync(join(out, 'package.json'), JSON.stringify({ type: 'module' }))
   chmodSync(out, 0o755)
-  compile('secrets', out)
-  // Its dependencies, for the entry point's sake.
-  compile('base', join(out, 'node_modules/@leastwise/base'))
-  cpSync(fileURLToPath(new URL('../../node_modules/lru-cache', import.meta.url)), join(out, 'node_modules/lru-cache'), {
-    recursive: true,
-    dereference: true,
-  })
   return out
 }
 
