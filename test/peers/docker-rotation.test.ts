@@ -1,6 +1,7 @@
 import { X509Certificate } from 'node:crypto'
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { callManager } from '@leastwise/cluster/operator'
 import { type Certificate, parseCertificate, parseCertificateChain, parseTrustBundle } from '@leastwise/identity'
 import { expect, it } from 'vitest'
 import { contentOfKeyFile } from '../cluster/support/key-file-of-a-process.ts'
@@ -111,7 +112,11 @@ describePeer('a stock Docker engine in our cluster whose root rotates', needs(..
   const phaseOf = async (manager: ManagerProcess): Promise<string> =>
     (await manager.operator<RootRow>('root', 'status')).phase
   const phase = async (manager: ManagerProcess, wanted: string): Promise<true> =>
-    await until(`the rotation is ${wanted}`, 30_000, async () => ((await phaseOf(manager)) === wanted ? true : null))
+    await until(`the rotation is ${wanted}`, 30_000, async () => {
+      // A process for each probe would keep a processor busy, so the command only confirms the answer.
+      const seen = await callManager<RootRow>(manager.data, { path: 'root/status' })
+      return seen.phase === wanted && (await phaseOf(manager)) === wanted ? true : null
+    })
   const rootOf = async (manager: ManagerProcess): Promise<Certificate> =>
     parseCertificate((await manager.operator<{ readonly certificate: string }>('ca', 'info')).certificate)
   const swarmFile = (engine: DockerEngine, name: string): string =>

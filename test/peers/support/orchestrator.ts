@@ -4,6 +4,7 @@ import { mkdtempSync, readdirSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
+import { callManager } from '@leastwise/cluster/operator'
 import { programPath } from './needs.ts'
 import { isAlive, type Namespace } from './netns.ts'
 import { until } from './until.ts'
@@ -184,7 +185,9 @@ export async function startManagerProcess(
       node,
       nodeThat: async (id, matches, timeoutMs = WAIT_MS) =>
         await until(`node ${id} is as expected`, timeoutMs, async () => {
-          const row = await node(id)
+          // A process for each probe would keep a processor busy, so the command only confirms the answer.
+          const rows = await callManager<readonly NodeRow[]>(data, { path: 'node/ls' })
+          const row = rows.some((each) => each.id === id && matches(each)) ? await node(id) : null
           return row !== null && matches(row) ? row : null
         }),
       crash: async (whileDown = () => Promise.resolve()) => {
