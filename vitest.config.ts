@@ -25,20 +25,24 @@ const constantExports: Plugin = {
 
 export const fromSources = { resolve: { conditions }, ssr: { resolve: { conditions } }, plugins: [constantExports] }
 
+/** Node loads what is built by itself. That is quick, also anew for each file. */
+export const fromBuild = { server: { deps: { external: [/\/packages\/[a-z-]+\/dist\//] } } }
+
 /** Tests that start processes of the orchestrator take most of the time, which they wait. Those with mocked modules want these for themselves. */
 const isApart = (path: string): boolean => /\/cluster-processes\.ts'|vi\.mock\(/.test(readFileSync(path, 'utf8'))
 
-/** Long calculations, which say the same on every version of Node. */
+/** Long calculations, which say the same on every version of Node. They have no deadlines: CI runs them at a low priority. */
 const LONG = [
   'test/scenario/year.test.ts',
   'test/raftlog/damaged-directories.test.ts',
   'test/raftlog/io-errors.test.ts',
-  'test/swarm/million-evictions.test.ts',
   'test/raftlog/raft-crash-points.test.ts',
   'test/raftlog/crash-points.test.ts',
   'test/tokens/registry.laws.test.ts',
-  'test/swarm/http2/fuzz.test.ts',
 ]
+
+/** Long tests that have deadlines or measure time. */
+const TIMED = ['test/swarm/million-evictions.test.ts', 'test/swarm/http2/fuzz.test.ts']
 
 /**
  * Quick tests that calculate for a second or more, with the same result on every version of Node. A test belongs here
@@ -98,7 +102,7 @@ class LongestFirst extends BaseSequencer {
     const of = (name: string): TestSpecification[] => sorted.filter(({ project }) => project.name === name)
     // A fresh clone has no durations, and Vitest then sorts by size. Many of these files are small.
     const early = of('quick').filter(({ moduleId }) => SAME_ON_EACH_VERSION.some((path) => moduleId.endsWith(path)))
-    return [...new Set([...of('long'), ...of('slow'), ...early, ...of('quick')])]
+    return [...new Set([...of('long'), ...of('timed'), ...of('slow'), ...early, ...of('quick')])]
   }
 }
 
@@ -118,15 +122,8 @@ export default defineConfig({
     hookTimeout: 120_000,
     sequence: { sequencer: LongestFirst },
     projects: [
-      // Their processes run what is built, and so they load the same: that is quick, also anew for each file.
-      {
-        extends: true,
-        test: {
-          name: 'slow',
-          include: slow,
-          server: { deps: { external: [/\/packages\/[a-z-]+\/dist\//] } },
-        },
-      },
+      // Their processes run what is built, and so they load the same.
+      { extends: true, test: { name: 'slow', include: slow, ...fromBuild } },
       // Loading the packages anew for each file would take longer than the tests.
       {
         extends: true,
@@ -135,15 +132,15 @@ export default defineConfig({
           name: 'quick',
           include: ['test/**/*.test.ts'],
           setupFiles: ['test/support/seeded-laws.ts'],
-          exclude: ['test/peers/**', '**/node_modules/**', '**/dist/**', ...slow, ...LONG, ...leftOut],
+          exclude: ['test/peers/**', '**/node_modules/**', '**/dist/**', ...slow, ...LONG, ...TIMED, ...leftOut],
           isolate: false,
         },
       },
-      {
-        extends: true,
+      ...Object.entries({ long: LONG, timed: TIMED }).map(([name, include]) => ({
+        extends: true as const,
         ...fromSources,
-        test: { name: 'long', include: LONG, setupFiles: ['test/support/seeded-laws.ts'] },
-      },
+        test: { name, include, setupFiles: ['test/support/seeded-laws.ts'] },
+      })),
     ],
   },
 })

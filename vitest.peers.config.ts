@@ -1,9 +1,24 @@
 import { defineConfig } from 'vitest/config'
 import { BaseSequencer, type TestSpecification } from 'vitest/node'
-import { fromSources } from './vitest.config.ts'
+import { fromBuild, fromSources } from './vitest.config.ts'
 
 // Node gets these conditions too. With `import` among them, `require` in the package pg would load an ES module.
 const conditions = fromSources.ssr.resolve.conditions.filter((condition) => condition !== 'import')
+
+/** These mix internal modules with the packages' exports, so both must come from the sources. */
+const WITH_INTERNALS = [
+  'docker-network-keys',
+  'etcd-intermediates',
+  'notary',
+  'postgres-client',
+  'postgres-replicas',
+  'softhsm-orchestrator',
+  'task-identities',
+  'vault',
+].map((name) => `test/peers/${name}.test.ts`)
+
+/** These mostly wait for the timers of a Docker engine, so CI runs other checks beside them. */
+const WITH_DOCKER = 'test/peers/docker-*.test.ts'
 
 /** The files that take about a minute or more. `scale` keeps both processors busy, so it does not run beside the demo. */
 const LONGEST = [
@@ -23,15 +38,13 @@ class LongestFirst extends BaseSequencer {
   override async sort(files: TestSpecification[]): Promise<TestSpecification[]> {
     const sorted = await super.sort(files)
     const first = LONGEST.flatMap((name) => sorted.filter(({ moduleId }) => moduleId.endsWith(`/${name}.test.ts`)))
-    return [...new Set([...first, ...sorted])]
+    const internals = sorted.filter(({ project }) => project.name === 'internals')
+    return [...new Set([...first, ...internals, ...sorted])]
   }
 }
 
 export default defineConfig({
-  ...fromSources,
-  ssr: { resolve: { conditions } },
   test: {
-    include: ['test/peers/**/*.test.ts'],
     setupFiles: ['test/support/matchers.ts'],
     reporters: ['default', './tools/closing-line.mjs', './tools/skipped-peers.mjs'],
     // Node 20 parses the extra certificates at each start of a process, and no test needs them.
@@ -41,5 +54,23 @@ export default defineConfig({
     sequence: { sequencer: LongestFirst },
     testTimeout: 120_000,
     hookTimeout: 120_000,
+    projects: [
+      { extends: true, test: { name: 'docker', include: [WITH_DOCKER], exclude: WITH_INTERNALS, ...fromBuild } },
+      {
+        extends: true,
+        test: {
+          name: 'others',
+          include: ['test/peers/**/*.test.ts'],
+          exclude: [WITH_DOCKER, ...WITH_INTERNALS],
+          ...fromBuild,
+        },
+      },
+      {
+        extends: true,
+        ...fromSources,
+        ssr: { resolve: { conditions } },
+        test: { name: 'internals', include: WITH_INTERNALS },
+      },
+    ],
   },
 })
