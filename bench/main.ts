@@ -23,6 +23,7 @@ const AREAS: Readonly<Record<string, () => Promise<Area>>> = {
   floor: async () => (await import('./scale-floor.ts')).floor,
   storm: async () => (await import('./scale-storm.ts')).storm,
   proxy: async () => (await import('./scale-proxy.ts')).proxy,
+  tunnel: async () => (await import('./scale-tunnel.ts')).tunnel,
   capacity: async () => (await import('./scale-capacity.ts')).capacity,
   growth: async () => (await import('./scale-growth.ts')).growth,
   push: async () => (await import('./scale-push.ts')).push,

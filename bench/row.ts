@@ -5,7 +5,8 @@ export interface RatioRow {
   readonly job: string
   readonly versus: string
   readonly ratio: number
-  readonly atLeast: number
+  /** The goal, if there is one. */
+  readonly atLeast?: number
   /** What our side reached, in units per second. */
   readonly median: number
   readonly unit: string
@@ -13,13 +14,14 @@ export interface RatioRow {
   readonly spread: number
 }
 
-/** A line of the result: a figure with an upper bound. */
+/** A line of the result: a figure that is better when it is lower. */
 export interface ValueRow {
   readonly job: string
   readonly versus: string
   readonly value: number
   readonly unit: string
-  readonly atMost: number
+  /** The goal, if there is one. */
+  readonly atMost?: number
   readonly median: number
   /** Interquartile range of the figures of the rounds, as a share of their median. */
   readonly spread: number
@@ -39,7 +41,7 @@ export type Row = RatioRow | ValueRow | AbsentRow
 export type Area = (effort: Effort) => AsyncGenerator<Row, void, void>
 
 export function ratioRow(
-  job: { readonly job: string; readonly unit: string; readonly atLeast: number },
+  job: { readonly job: string; readonly unit: string; readonly atLeast?: number },
   ours: Standing,
   versus: Standing,
 ): RatioRow {
@@ -50,5 +52,5 @@ export function ratioRow(
 /** Whether a goal was missed; one that could not be measured was not. */
 export const isMissed = (row: Row): boolean => {
   if ('absent' in row) return false
-  return 'ratio' in row ? row.ratio < row.atLeast : row.value > row.atMost
+  return 'ratio' in row ? row.ratio < (row.atLeast ?? 0) : row.value > (row.atMost ?? Infinity)
 }

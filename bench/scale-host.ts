@@ -1,8 +1,18 @@
+import { once } from 'node:events'
+import { createServer } from 'node:http'
+import type { AddressInfo } from 'node:net'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { openManager } from '@leastwise/cluster'
 
 /** What the bench tells this program: where to keep its state, and how many nodes there are once they are all connected. */
-export type HostWish = { readonly directory: string; readonly nodes: number } | { readonly connected: true }
+export type HostWish = HostSetup | { readonly connected: true }
+
+interface HostSetup {
+  readonly directory: string
+  readonly nodes: number
+  /** Nodes connect by WebSocket to the program's HTTP server, and the manager has no port. */
+  readonly byUrl?: boolean
+}
 
 /** Where nodes join. */
 export interface HostPlace {
@@ -15,9 +25,16 @@ const NODES_PER_CHANGE = 100
 let host: { readonly manager: Awaited<ReturnType<typeof openManager>>; readonly nodes: number } | null = null
 
 /** A program with a manager in it, as users have one. */
-async function open(directory: string, nodes: number): Promise<HostPlace> {
+async function open({ directory, nodes, byUrl = false }: HostSetup): Promise<HostPlace> {
+  const server = byUrl ? createServer().listen(0, '127.0.0.1') : null
+  if (server !== null) await once(server, 'listening')
+  const place =
+    server === null
+      ? { listen: '127.0.0.1:0' }
+      : { url: `http://127.0.0.1:${(server.address() as AddressInfo).port}/nodes` }
   const connections = { maxConnections: 2 * nodes, maxConnectionsPerAddress: 2 * nodes }
-  const manager = await openManager({ directory, listen: '127.0.0.1:0', ...connections })
+  const manager = await openManager({ directory, ...place, ...connections })
+  if (server !== null) manager.http.attach(server)
   host = { manager, nodes }
   const { token } = await manager.tokens.create({ role: 'worker', uses: 2 * nodes })
   return { address: manager.address, token }
@@ -51,6 +68,6 @@ const fail = (error: unknown): void => {
 
 process.on('message', (wish: HostWish) => {
   if ('connected' in wish) changeWork().catch(fail)
-  else open(wish.directory, wish.nodes).then((place) => process.send!(place), fail)
+  else open(wish).then((place) => process.send!(place), fail)
 })
 process.once('disconnect', () => process.exit(0))

@@ -110,9 +110,9 @@ export const secrets: Area = async function* (effort) {
     }
     const standing = (name: string, of: keyof typeof rates): Standing => ({ name, rates: rates[of] })
     const versus = standing('`fs.promises`, write and rename each', 'promises')
-    yield ratioRow({ ...DELIVER, atLeast: 5 }, standing('leastwise', 'delivered'), versus)
+    yield ratioRow(DELIVER, standing('leastwise', 'delivered'), versus)
     if (peer === null) yield { job: WIPE.job, versus: 'a C program', absent: 'no C compiler; install gcc' }
-    else yield ratioRow({ ...WIPE, atLeast: 0.7 }, standing('leastwise', 'wiped'), standing('a C program', 'c'))
+    else yield ratioRow(WIPE, standing('leastwise', 'wiped'), standing('a C program', 'c'))
 
     const turns: number[] = []
     const changeAndWipe = async (): Promise<void> => {

@@ -1,8 +1,14 @@
-import { isMissed, type Row } from './row.ts'
+import { isMissed, type RatioRow, type Row, type ValueRow } from './row.ts'
 
 const significant = (value: number): string => {
   if (value >= 1000) return Math.round(value).toLocaleString('en-US')
   return value.toPrecision(3)
+}
+
+const goalCells = (row: RatioRow | ValueRow): readonly string[] => {
+  const goal = 'ratio' in row ? row.atLeast : row.atMost
+  if (goal === undefined) return ['', '']
+  return ['ratio' in row ? `>= ${goal}x` : `<= ${goal} ${row.unit}`, isMissed(row) ? 'MISSED' : 'met']
 }
 
 const cells = (row: Row): readonly string[] => {
@@ -11,8 +17,7 @@ const cells = (row: Row): readonly string[] => {
     row.job,
     row.versus,
     'ratio' in row ? `${row.ratio.toFixed(2)}x` : `${significant(row.value)} ${row.unit}`,
-    'ratio' in row ? `>= ${row.atLeast}x` : `<= ${row.atMost} ${row.unit}`,
-    isMissed(row) ? 'MISSED' : 'met',
+    ...goalCells(row),
     'ratio' in row ? `${significant(row.median)} ${row.unit}` : '',
     `±${Math.round(row.spread * 50)} %`,
   ]
