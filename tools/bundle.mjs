@@ -66,6 +66,17 @@ function noticesIn({ moduleIds }) {
 /** Modules from outside whose names are all unused stay as an import that would run them. Lines keep their numbers. */
 const withoutIdleImports = (code) => code.replace(/^import "(?![./]|reflect-metadata)[^"]+";$/gm, '')
 
+/** V8 keeps the source of each file. One character outside Latin-1 would double the memory that the source needs. */
+const inLatin1 = (code) =>
+  code.replace(/[\u0100-\uffff]/g, (unit) => `\\u${unit.charCodeAt(0).toString(16).padStart(4, '0')}`)
+
+/** An import of `node:http` reads all its exports. Since Node 22, some of them load all of `fetch`. */
+const withPlainHttp = (code) =>
+  code.replace(
+    /^import (?:\* as )?(.+) from "node:http";$/gm,
+    (_line, names) => `const ${names.replaceAll(' as ', ': ')} = process.getBuiltinModule("node:http");`,
+  )
+
 /**
  * Node 20 and 22 add the symbols of `using` only to their main realm, so the realm of a Jest test may lack them. Chunks
  * that name them begin with this line, which has no effect elsewhere.
@@ -102,7 +113,10 @@ async function build(dir, entries, input, output) {
       ...output,
     })
     return new Map(
-      files.map((file) => [file.fileName, file.type === 'chunk' ? withoutIdleImports(file.code) : file.source]),
+      files.map((file) => [
+        file.fileName,
+        file.type === 'chunk' ? inLatin1(withoutIdleImports(file.code)) : file.source,
+      ]),
     )
   } finally {
     await bundler.close()
@@ -140,7 +154,8 @@ export async function bundle(dir, name) {
   if (name === SPLIT_BY_USE) {
     const started = STARTED[name]
     const library = entries.filter((stem) => !started.includes(stem))
-    return new Map([...(await build(dir, library)), ...(await buildProgram(dir, started))])
+    const program = [...(await buildProgram(dir, started))].map(([file, code]) => [file, withPlainHttp(code)])
+    return new Map([...(await build(dir, library)), ...program])
   }
   const isInNode = (id) => [name, INTERNAL].some((each) => id.startsWith(join(dir, '..', each, 'src', 'node') + sep))
   const files = await build(

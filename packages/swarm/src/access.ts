@@ -147,8 +147,8 @@ async function* checkEachMessage<T>(
   }
 }
 
-/** Checks whether a caller may call a method now. Throws to refuse. */
-export type AccessCheck = (service: string, method: string, caller: PeerIdentity | null) => void
+/** Checks whether a caller may call `package.Service/Method` now. Throws to refuse. */
+export type AccessCheck = (method: string, caller: PeerIdentity | null) => void
 
 const accessChecksByInterceptor = new WeakMap<Interceptor, AccessCheck>()
 
@@ -164,14 +164,14 @@ export const accessCheckOf = (interceptor: Interceptor): AccessCheck | undefined
  * gRPC statuses.
  */
 export function createAccessInterceptor(rules: AccessRules & { readonly clock: Pick<Clock, 'now'> }): Interceptor {
-  const gate: AccessCheck = (service, method, caller) => {
+  const gate: AccessCheck = (method, caller) => {
     checkExpiry(caller, rules.clock.now())
-    checkAccess(`${service}/${method}`, caller, rules)
+    checkAccess(method, caller, rules)
   }
   const interceptor: Interceptor = (next) => async (request) => {
     try {
       const checkCaller = (): void => {
-        gate(request.service.typeName, request.method.name, request.contextValues.get(callerKey))
+        gate(`${request.service.typeName}/${request.method.name}`, request.contextValues.get(callerKey))
       }
       checkCaller()
       const response = await next(
@@ -185,6 +185,15 @@ export function createAccessInterceptor(rules: AccessRules & { readonly clock: P
   accessChecksByInterceptor.set(interceptor, gate)
   return interceptor
 }
+
+/** A context that can read one header without `Headers`, whose first use makes Node load all of `fetch`. */
+export interface ContextWithRawHeaders extends HandlerContext {
+  readonly rawHeader: (name: string) => string | null
+}
+
+/** Returns a header of the request, or null. The name must be in lower case. */
+export const requestHeaderOf = (context: HandlerContext | ContextWithRawHeaders, name: string): string | null =>
+  'rawHeader' in context ? context.rawHeader(name) : context.requestHeader.get(name)
 
 /** Returns the caller of a method that is closed to anonymous callers. */
 export function requireCaller(context: HandlerContext): PeerIdentity {

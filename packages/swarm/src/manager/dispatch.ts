@@ -1,5 +1,5 @@
 import type { HandlerContext, ServiceImpl } from '@connectrpc/connect'
-import { localAddressContextKey, requireCaller } from '../access.ts'
+import { localAddressContextKey, requestHeaderOf, requireCaller } from '../access.ts'
 import type {
   AssignmentsMessage,
   Dispatcher,
@@ -133,7 +133,7 @@ export function dispatcherService(
       const wait = Math.min(earliest - clock.now(), COMPLETE_ASSIGNMENT_SET_PAUSE_MS)
       if (wait > 0) await clock.sleep(wait, stream)
       lastSetAt.set(live, clock.now())
-      const header = context.requestHeader.get(ASSIGNMENT_PARTS_HEADER)
+      const header = requestHeaderOf(context, ASSIGNMENT_PARTS_HEADER)
       const failure = readFailureCode(header)
       if (failure !== null) manager.assignmentsFailed?.(live.nodeId, failure)
       return {

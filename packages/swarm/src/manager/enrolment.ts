@@ -1,6 +1,6 @@
 import type { HandlerContext, ServiceImpl } from '@connectrpc/connect'
 import { awaitUnlessAborted } from '../abortable.ts'
-import { callerKey } from '../access.ts'
+import { callerKey, requestHeaderOf } from '../access.ts'
 import { SwarmError } from '../errors.ts'
 import { type CA, type IssueNodeCertificateRequest, type NodeCA } from '../gen/docker/swarmkit/v1/identity_pb.ts'
 import { Membership } from '../gen/docker/swarmkit/v1/node_pb.ts'
@@ -50,8 +50,8 @@ function checkCertificateRequest({ csr, token }: IssueNodeCertificateRequest): v
 /** Implements the gRPC service `CA`: the calls for the trust bundle and the unlock key. */
 export function caService(manager: SwarmManager): ServiceImpl<typeof CA> {
   return {
-    getRootCACertificate: (_request, { requestHeader }) => {
-      const wanted = requestHeader.get(TRUST_DIGEST_HEADER)
+    getRootCACertificate: (_request, context) => {
+      const wanted = requestHeaderOf(context, TRUST_DIGEST_HEADER)
       return { certificate: manager.trustBundle(wanted !== null && SHA256_HEX_PATTERN.test(wanted) ? wanted : null) }
     },
     getUnlockKey: () => {

@@ -23,6 +23,7 @@ import { readJoinToken } from '../flags/token-flags.ts'
 import { formatLockedManagerHint, formatNewClusterHint } from '../help/next-steps.ts'
 import { createEventPrinter } from '../output/announce.ts'
 import type { CommandName, CommandProfile } from '../profile.ts'
+import { limitYoungGeneration } from './young-generation.ts'
 
 export const managerOptions = toParserOptions(managerFlags)
 
@@ -118,6 +119,7 @@ export async function runManager(given: ParsedArguments, profile: CommandProfile
   }
   process.on('SIGTERM', halt)
   process.on('SIGINT', halt)
+  limitYoungGeneration()
   const isNew = settings.replicas === null && !hasClusterState(directory)
   const manager = await startManager({
     ...settings,

@@ -1,6 +1,6 @@
 import type { IncomingHttpHeaders, OutgoingHttpHeaders } from 'node:http2'
 import { create, type DescMessage, type DescMethod, type MessageInitShape, type MessageShape } from '@bufbuild/protobuf'
-import { Code, ConnectError, type ContextValues, type HandlerContext, type MethodImplSpec } from '@connectrpc/connect'
+import { Code, ConnectError, type ContextValues, type MethodImplSpec } from '@connectrpc/connect'
 import {
   createMethodSerializationLookup,
   encodeEnvelope,
@@ -14,10 +14,10 @@ import {
   parseTimeout,
   setTrailerStatus,
 } from '@connectrpc/connect/protocol-grpc'
-import { accessCheckOf, callerKey, serverStopsIteratorContextKey } from '../../access.ts'
+import { accessCheckOf, type ContextWithRawHeaders, callerKey, serverStopsIteratorContextKey } from '../../access.ts'
 import { toConnectError } from '../../wire/status.ts'
 import type { CallStream } from '../http2/call-stream.ts'
-import type { RequestMessage } from './request-body.ts'
+import { type RequestMessage, readMessageLength } from './request-body.ts'
 import { type UnreadAnswerTerminator, WRITE_CHUNK_BYTES, writeChunk } from './write-answer.ts'
 
 /** One gRPC request that the fast path may handle. */
@@ -68,10 +68,10 @@ const isCompleteMessage = ({ bytes, refusal }: RequestMessage): boolean =>
   refusal === null &&
   bytes.length >= GRPC_PREFIX_BYTES &&
   bytes[0] === 0 &&
-  new DataView(bytes.buffer, bytes.byteOffset).getUint32(1) === bytes.length - GRPC_PREFIX_BYTES
+  readMessageLength(bytes) === bytes.length - GRPC_PREFIX_BYTES
 
-const OK_RESPONSE_HEADERS = { ':status': 200, 'content-type': contentTypeProto }
-const OK_RESPONSE_TRAILERS = { 'grpc-status': grpcStatusOk }
+const OK_RESPONSE_HEADERS = Object.freeze({ ':status': 200, 'content-type': contentTypeProto })
+const OK_RESPONSE_TRAILERS = Object.freeze({ 'grpc-status': grpcStatusOk })
 
 /** The response headers and trailers that a handler has set. */
 interface ResponseMetadata {
@@ -90,7 +90,7 @@ function setErrorTrailer(metadata: ResponseMetadata, thrown: unknown): void {
 }
 
 /** The context that a handler receives. The signal and the headers are created on first use. */
-class FastPathContext implements HandlerContext {
+class FastPathContext implements ContextWithRawHeaders {
   readonly requestMethod = 'POST'
   readonly protocolName = 'grpc'
   readonly method: DescMethod
@@ -118,6 +118,9 @@ class FastPathContext implements HandlerContext {
   }
   get requestHeader(): Headers {
     return (this.#requestHeader ??= toFetchHeaders(this.#call.headers))
+  }
+  rawHeader(name: string): string | null {
+    return singleHeaderValue(this.#call.headers[name])
   }
   get responseHeader(): Headers {
     return (this.#metadata.header ??= new Headers({ 'content-type': contentTypeProto }))
@@ -174,10 +177,22 @@ function stopIteratorAfterTimeout(
   })
 }
 
-/** Returns the caller's timeout for the whole answer, in milliseconds. */
+/** Remembers the last result of a parser, because most calls have the same headers. */
+function rememberLast<Result>(parse: (text: string | null) => Result): (text: string | null) => Result {
+  let last = { text: null as string | null, result: parse(null) }
+  return (text) => {
+    if (text !== last.text) last = { text, result: parse(text) }
+    return last.result
+  }
+}
+
+const isBinaryGrpc = rememberLast((text) => parseContentType(text)?.binary === true)
+const timeoutMsOf = rememberLast((text) => parseTimeout(text, Infinity).timeoutMs)
+
+/** Returns the caller's timeout for the whole answer, in milliseconds; undefined if it is missing or invalid. */
 function readGrpcTimeout({ headers }: FastPathCall): number | undefined {
   const timeout = headers['grpc-timeout']
-  return timeout === undefined ? undefined : parseTimeout(singleHeaderValue(timeout), Infinity).timeoutMs
+  return timeout === undefined ? undefined : timeoutMsOf(singleHeaderValue(timeout))
 }
 
 /** Returns the value of a header, or null if the header is missing or repeated. */
@@ -200,8 +215,9 @@ export function createFastPathMethod(
   const { method } = spec
   const serialization = createMethodSerializationLookup(method, undefined, undefined, limits)
   const [input, output] = [serialization.getI(true), serialization.getO(true)]
+  const name = `${method.parent.typeName}/${method.name}`
   const checkCaller = ({ values }: FastPathCall): void => {
-    gate(method.parent.typeName, method.name, values.get(callerKey))
+    gate(name, values.get(callerKey))
   }
   /** Caches the encoding of frozen messages. A handler that returns the same message again saves most of the work. */
   const known = new WeakMap<object, Uint8Array>()
@@ -284,12 +300,9 @@ export function createFastPathMethod(
     isStreaming: spec.kind === 'server_streaming',
     accepts: (call) => {
       const { headers } = call
-      if (parseContentType(singleHeaderValue(headers['content-type']))?.binary !== true) return false
+      if (!isBinaryGrpc(singleHeaderValue(headers['content-type']))) return false
       if ((headers['grpc-encoding'] ?? 'identity') !== 'identity') return false
-      if (headers['grpc-timeout'] !== undefined) {
-        const timeout = singleHeaderValue(headers['grpc-timeout'])
-        if (timeout === null || parseTimeout(timeout, maxCallMs).error !== undefined) return false
-      }
+      if (headers['grpc-timeout'] !== undefined && (readGrpcTimeout(call) ?? Infinity) > maxCallMs) return false
       if (spec.kind === 'unary') return true
       // A caller without access to a stream is refused before its request message is read.
       try {

@@ -50,7 +50,9 @@ export class MemoryReservation {
   }
 }
 
-const readMessageLength = (head: Uint8Array): number => new DataView(head.buffer, head.byteOffset).getUint32(1)
+/** Reads the length from the prefix of a gRPC message. A `DataView` would move a small array out of V8's heap. */
+export const readMessageLength = (head: Uint8Array): number =>
+  (head[1] ?? 0) * 2 ** 24 + (((head[2] ?? 0) << 16) | ((head[3] ?? 0) << 8) | (head[4] ?? 0))
 
 /**
  * Assembles a message in one buffer of the message's size. Keeping each frame separately would need hundreds of times
@@ -73,6 +75,15 @@ class MessageAssembler {
    */
   take(chunk: Uint8Array, reservation: MemoryReservation): number | null {
     let taken = 0
+    // The usual case needs no copy: the chunk is exactly one message. A `Buffer` is copied, because it may be a view of
+    // a large read buffer.
+    if (this.size === 0 && chunk.length === GRPC_PREFIX_BYTES + readMessageLength(chunk) && !Buffer.isBuffer(chunk)) {
+      if (!reservation.hold(chunk.length - GRPC_PREFIX_BYTES)) return null
+      this.bytes = chunk
+      this.size = chunk.length
+      this.#hasLength = true
+      return chunk.length
+    }
     if (!this.#hasLength) {
       taken = this.#copy(chunk)
       if (this.size < GRPC_PREFIX_BYTES) return taken
@@ -122,7 +133,7 @@ export async function readRequestMessage(call: CallStream, reservation: MemoryRe
         if (error !== null || call.isRead || call.isOver) finish(error)
       }
     })
-  return { bytes: message.bytes.subarray(0, message.size), refusal }
+  return { bytes: message.isWhole ? message.bytes : message.bytes.subarray(0, message.size), refusal }
 }
 
 /** Yields the result of {@link readRequestMessage}. Reading starts at the first iteration. */

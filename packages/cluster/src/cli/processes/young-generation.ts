@@ -1,0 +1,27 @@
+import { PerformanceObserver } from 'node:perf_hooks'
+
+/** The size of both halves of the young generation together, at which it stops growing. */
+const MAX_YOUNG_BYTES = 16 * 2 ** 20
+
+const USER_SETTING_PATTERN = /semi[-_]space/
+
+/**
+ * Keeps V8's young generation small. Each new connection leaves objects that survive, and V8 reacts by growing the young
+ * generation, up to 128 MB on Node 24. The regular heartbeats then keep it from shrinking.
+ *
+ * V8 reads `--max-semi-space-size` only before a program starts, so this function switches the growth off and on. It
+ * does nothing if the user has set a size. Only the command may call it, because the setting applies to the whole
+ * process.
+ */
+export function limitYoungGeneration(): void {
+  if (USER_SETTING_PATTERN.test([...process.execArgv, process.env['NODE_OPTIONS']].join(' '))) return
+  const { getHeapSpaceStatistics, setFlagsFromString } = process.getBuiltinModule('node:v8')
+  let mayGrow = true
+  new PerformanceObserver(() => {
+    const young = getHeapSpaceStatistics().find(({ space_name }) => space_name === 'new_space')
+    // The size is a power of two, except for some bytes of each page.
+    const hasRoom = (young?.space_size ?? 0) < 0.75 * MAX_YOUNG_BYTES
+    if (hasRoom !== mayGrow) setFlagsFromString(`--semi-space-growth-factor=${hasRoom ? 2 : 1}`)
+    mayGrow = hasRoom
+  }).observe({ type: 'gc' })
+}

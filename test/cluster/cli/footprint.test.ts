@@ -1,0 +1,64 @@
+import { execFile } from 'node:child_process'
+import { mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { promisify } from 'node:util'
+import { describe, expect, it, onTestFinished } from 'vitest'
+
+const PACKAGES = join(import.meta.dirname, '../../../packages')
+const MB = 2 ** 20
+
+/** Runs in the manager's process when it is ready: makes objects that survive, and prints what the process has then. */
+const PROBE = `
+  import v8 from 'node:v8'
+  const { write } = process.stdout
+  process.stdout.write = (text) => {
+    if (text.includes('"ready"')) void probe()
+    return true
+  }
+  async function probe() {
+    const kept = []
+    let young = 0
+    for (let turn = 0; turn < 400; turn += 1) {
+      kept[turn % 100] = Array.from({ length: 10_000 }, (_, at) => ({ at }))
+      await new Promise(setImmediate)
+      young = Math.max(young, v8.getHeapSpaceStatistics().find((space) => space.space_name === 'new_space').space_size)
+    }
+    const hasFetch = process.moduleLoadList.some((name) => name.includes('undici'))
+    write.call(process.stdout, JSON.stringify({ young, hasFetch }), () => process.kill(process.pid))
+  }`
+
+async function probeManager(...options: readonly string[]): Promise<{ young: number; hasFetch: boolean }> {
+  const directory = mkdtempSync(join(tmpdir(), 'leastwise-footprint-'))
+  onTestFinished(() => {
+    rmSync(directory, { recursive: true, force: true })
+  })
+  const { stdout } = await promisify(execFile)(process.execPath, [
+    ...[...options, '--import', `data:text/javascript,${encodeURIComponent(PROBE)}`],
+    ...[join(PACKAGES, 'cluster/src/leastwise.js'), 'manager', '--data', join(directory, 'manager')],
+    ...['--listen', '127.0.0.1:0', '--json'],
+  ])
+  return JSON.parse(stdout) as { young: number; hasFetch: boolean }
+}
+
+describe('the memory of the manager command', { timeout: 30_000 }, () => {
+  it('has a young generation of at most 16 MB, and no implementation of fetch', async () => {
+    const { young, hasFetch } = await probeManager()
+    expect(young).toBeGreaterThan(12 * MB)
+    expect(young).toBeLessThanOrEqual(16 * MB)
+    expect(hasFetch).toBe(false)
+  })
+
+  it('has the young generation that the user asks for', async () => {
+    expect((await probeManager('--max-semi-space-size=16')).young).toBeGreaterThan(24 * MB)
+  })
+})
+
+it('builds only files that V8 keeps with one byte for each character', () => {
+  const files = readdirSync(PACKAGES).flatMap((name) =>
+    readdirSync(join(PACKAGES, name, 'dist'), { recursive: true, encoding: 'utf8' })
+      .filter((path) => path.endsWith('.js'))
+      .map((path) => join(PACKAGES, name, 'dist', path)),
+  )
+  expect(files.filter((file) => /[\u0100-\uffff]/.test(readFileSync(file, 'utf8')))).toEqual([])
+})
