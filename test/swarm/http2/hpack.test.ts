@@ -240,6 +240,32 @@ describe('HPACK compatibility with node:http2', () => {
   })
 })
 
+describe('a repeated header block', () => {
+  const REQUEST = '8286 84'
+  const add = (value: string): string => `4001 6101 ${Buffer.from(value).toString('hex')}`
+
+  it('is decoded by the current table', () => {
+    const reader = createHeaderReader({ maxBytes: 4096 })
+    const newest = (): unknown => reader.read(hex(`${REQUEST} be`))?.['a']
+    reader.read(hex(`${REQUEST} ${add('1')}`))
+    expect([newest(), newest()]).toEqual(['1', '1'])
+    reader.read(hex(add('2')), true)
+    expect([newest(), newest()]).toEqual(['2', '2'])
+  })
+
+  it('adds its fields to the table each time', () => {
+    const reader = createHeaderReader({ maxBytes: 4096 })
+    for (const _ of [1, 2]) reader.read(hex(`${REQUEST} ${add('1')}`))
+    expect(reader.read(hex(`${REQUEST} bf`))?.['a']).toBe('1')
+  })
+
+  it('is refused as trailers if it has pseudo-headers', () => {
+    const reader = createHeaderReader({ maxBytes: 4096 })
+    reader.read(hex(REQUEST))
+    expect(() => reader.read(hex(REQUEST), true)).toThrow(MalformedHeadersError)
+  })
+})
+
 it('decodes trailers, which have no pseudo-headers', () => {
   const reader = createHeaderReader({ maxBytes: 4096 })
   expect(reader.read(blockOf(['x-a: b']), true)).toMatchObject({ 'x-a': 'b' })

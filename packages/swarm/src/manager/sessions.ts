@@ -212,10 +212,11 @@ export function createSessionRegistry(options: SessionRegistryOptions): SessionR
     known.count += 1
   }
 
+  /** One error is shared, because each node asks for an unknown session after a restart, and a stack trace is slow. */
+  const unknown = new SwarmError('SESSION_UNKNOWN', 'node is not registered with this session, open a new one')
   const entryOf = (nodeId: string, sessionId: string): RegisteredSession => {
     const entry = entries.get(nodeId)
-    if (entry?.sessionId !== sessionId)
-      throw new SwarmError('SESSION_UNKNOWN', 'node is not registered with this session, open a new one')
+    if (entry?.sessionId !== sessionId) throw unknown
     return entry
   }
 

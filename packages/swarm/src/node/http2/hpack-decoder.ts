@@ -75,6 +75,8 @@ export class HpackDecoder {
   /** The dynamic table. The newest field is last. */
   readonly #table: HeaderField[] = []
   #bytes = 0
+  /** Counts the instructions that changed the table. */
+  changes = 0
 
   constructor(maxTableBytes: number) {
     this.#maxTableBytes = maxTableBytes
@@ -138,6 +140,7 @@ export class HpackDecoder {
   }
 
   #shrink(bytes: number): void {
+    this.changes += 1
     while (this.#bytes > bytes) {
       const oldest = this.#table.shift()
       if (oldest === undefined) return

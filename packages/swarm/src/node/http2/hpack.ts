@@ -44,9 +44,13 @@ const SINGLE_VALUE_HEADERS = new Set([
 ])
 const REQUIRED_PSEUDO_HEADERS = HEADER_KIND.method | HEADER_KIND.scheme | HEADER_KIND.path
 
+const MAX_REMEMBERED_BLOCK_BYTES = 128
+
 class HpackHeaderReader implements HeaderReader {
   readonly #decoder: HpackDecoder
   readonly #maxBytes: number
+  /** The previous request, if its block was short and did not change the table. An idle node repeats one block. */
+  #last: { readonly block: string; readonly headers: IncomingHttpHeaders } | null = null
 
   constructor({ maxBytes, tableBytes = 4096 }: HeaderReaderOptions) {
     this.#decoder = new HpackDecoder(tableBytes)
@@ -54,6 +58,19 @@ class HpackHeaderReader implements HeaderReader {
   }
 
   read(block: Uint8Array, isTrailer = false): IncomingHttpHeaders | null {
+    const text =
+      isTrailer || block.length > MAX_REMEMBERED_BLOCK_BYTES
+        ? null
+        : (Reflect.apply(String.fromCharCode, null, block) as string)
+    if (this.#last?.block === text) return this.#last.headers
+    this.#last = null
+    const { changes } = this.#decoder
+    const headers = this.#decode(block, isTrailer)
+    if (text !== null && headers !== null && changes === this.#decoder.changes) this.#last = { block: text, headers }
+    return headers
+  }
+
+  #decode(block: Uint8Array, isTrailer: boolean): IncomingHttpHeaders | null {
     const fields = this.#decoder.read(block, this.#maxBytes)
     if (fields === null) return null
     checkHeaderKinds(fields, isTrailer)
@@ -113,8 +130,15 @@ function encodeField(name: string, value: string): string {
  */
 const DISABLE_DYNAMIC_TABLE = '\x20'
 
-/** Encodes a header block that needs no dynamic table. Pseudo-headers come first, as HTTP/2 requires. */
+const frozenBlocks = new WeakMap<OutgoingHttpHeaders, Uint8Array>()
+
+/**
+ * Encodes a header block that needs no dynamic table. Pseudo-headers come first, as HTTP/2 requires. A frozen object is
+ * encoded only once.
+ */
 export function encodeHeaderBlock(headers: OutgoingHttpHeaders): Uint8Array {
+  const known = frozenBlocks.get(headers)
+  if (known !== undefined) return known
   let [pseudo, plain] = [DISABLE_DYNAMIC_TABLE, '']
   for (const name in headers) {
     const value = headers[name]
@@ -125,5 +149,7 @@ export function encodeHeaderBlock(headers: OutgoingHttpHeaders): Uint8Array {
       else plain += field
     }
   }
-  return Buffer.from(pseudo + plain, 'latin1')
+  const block = Buffer.from(pseudo + plain, 'latin1')
+  if (Object.isFrozen(headers)) frozenBlocks.set(headers, block)
+  return block
 }
