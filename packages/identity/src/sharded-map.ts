@@ -63,11 +63,13 @@ export function* changedKeys<Value>(
   after: ShardedMap<Value>,
 ): Generator<string, void, void> {
   if (before === after) return
-  for (const [at, old] of before.rows.entries()) {
+  for (let at = 0; at < before.rows.length; at += 1) {
+    const old = before.rows[at] ?? null
     const row = after.rows[at] ?? null
     if (old === row) continue
     for (let column = 0; column < COLUMNS; column += 1) {
-      const [oldShard, shard] = [old?.[column] ?? null, row?.[column] ?? null]
+      const oldShard = old?.[column] ?? null
+      const shard = row?.[column] ?? null
       if (oldShard !== shard) yield* changedIn(oldShard, shard)
     }
   }
@@ -78,9 +80,13 @@ function* changedIn<Value>(before: Shard<Value> | null, after: Shard<Value> | nu
   if (before !== null) for (const key of before.keys()) if (after?.has(key) !== true) yield key
 }
 
-/** A question about each row of a map, which is asked once for as long as that row lives. */
-function askedOnce<Value, Found>(
-  find: (shards: readonly Shard<Value>[]) => Found,
+/**
+ * A question about the values of each row: of a map that came of another one only the rows that changed are looked at.
+ *
+ * @param find - Given the values of one row, in no promised order.
+ */
+export function perRow<Value, Found>(
+  find: (values: readonly Value[]) => Found,
 ): (map: ShardedMap<Value>) => readonly Found[] {
   const known = new WeakMap<object, { readonly found: Found }>()
   return ({ rows }) => {
@@ -89,35 +95,13 @@ function askedOnce<Value, Found>(
       if (row === null) continue
       let answer = known.get(row)
       if (answer === undefined) {
-        answer = { found: find(row.filter((shard) => shard !== null)) }
+        const values: Value[] = []
+        for (const shard of row) if (shard !== null) values.push(...shard.values())
+        answer = { found: find(values) }
         known.set(row, answer)
       }
       all.push(answer.found)
     }
     return all
   }
-}
-
-/**
- * A question about the values of each row: of a map that came of another one only the rows that changed are looked at.
- *
- * @param find - Given the values of one row, in no promised order.
- */
-export const perRow = <Value, Found>(
-  find: (values: readonly Value[]) => Found,
-): ((map: ShardedMap<Value>) => readonly Found[]) =>
-  askedOnce((shards) => find(shards.flatMap((shard) => [...shard.values()])))
-
-/** {@link perRow} for each of the small maps of a row, so that a change costs the same however many values there are. */
-export function perShard<Value, Found>(
-  find: (values: readonly Value[]) => Found,
-): (map: ShardedMap<Value>) => readonly (readonly Found[])[] {
-  const known = new WeakMap<Shard<Value>, { readonly found: Found }>()
-  return askedOnce((shards) =>
-    shards.map((shard) => {
-      const answer = known.get(shard) ?? { found: find([...shard.values()]) }
-      known.set(shard, answer)
-      return answer.found
-    }),
-  )
 }

@@ -17,8 +17,14 @@ export const nodeOf = (state: Membership, nodeId: string): NodeRecord | null => 
 
 const byAge = (a: NodeRecord, b: NodeRecord): number => a.admittedAt - b.admittedAt || byText(a.nodeId, b.nodeId)
 
+const sorted = new WeakMap<Membership['nodes'], readonly NodeRecord[]>()
+
 /** All nodes, the oldest first. It walks and sorts them, so it is for answers that need all of them. */
-export const listNodes = (state: Membership): readonly NodeRecord[] => [...valuesOf(state.nodes)].sort(byAge)
+export function listNodes({ nodes }: Membership): readonly NodeRecord[] {
+  const list = sorted.get(nodes) ?? [...valuesOf(nodes)].sort(byAge)
+  sorted.set(nodes, list)
+  return [...list]
+}
 
 const unsigned = perRow((nodes: readonly NodeRecord[]) =>
   nodes.filter(({ status }) => status === 'pending' || status === 'renew'),

@@ -1,5 +1,5 @@
 import { IdentityError } from '../errors.ts'
-import { perShard, valuesOf } from '../sharded-map.ts'
+import { perRow, valuesOf } from '../sharded-map.ts'
 import {
   acceptedCertificate,
   acceptedIn,
@@ -56,11 +56,11 @@ export function renew(
 
 const numbersOf = ({ certificates, accepted = [] }: NodeRecord): readonly string[] =>
   [...certificates, ...accepted].map(({ serial }) => serial)
-const numbers = perShard((nodes: readonly NodeRecord[]) => new Set(nodes.flatMap(numbersOf)))
+const numbers = perRow((nodes: readonly NodeRecord[]) => new Set(nodes.flatMap(numbersOf)))
 
 /** Whether another node has a certificate with this number. */
 const isOfAnother = ({ nodes }: Membership, serial: string, nodeId: string): boolean =>
-  numbers(nodes).some((row) => row.some((shard) => shard.has(serial))) &&
+  numbers(nodes).some((row) => row.has(serial)) &&
   [...valuesOf(nodes)].some((node) => node.nodeId !== nodeId && numbersOf(node).includes(serial))
 
 /** Two certificates with one number are evicted together. */
