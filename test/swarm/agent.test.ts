@@ -1,3 +1,4 @@
+import { once } from 'node:events'
 import { createSecureServer } from 'node:http2'
 import { setImmediate as turn } from 'node:timers/promises'
 import { parseCertificateChain } from '@leastwise/identity'
@@ -256,6 +257,31 @@ describe('an agent', () => {
     const agent = probeAgent({ credentials: await member(), managers: [address], clock })
     expect(await agent.next('disconnected')).toMatchObject({ address, code: 'MANAGER_UNREACHABLE' })
     expect(deadlines).toHaveLength(1)
+  })
+
+  it('gives a manager the whole timeout again after a slow handshake', async () => {
+    const { member, cluster } = await startManager()
+    const silent = createSecureServer(serverContextOptions(identityOf(await cluster.issue({ role: 'manager' }))))
+    const asked = once(silent, 'stream')
+    const start = systemClock.now()
+    let passedMs = 0
+    silent.once('connection', () => {
+      passedMs = 4000
+    })
+    const pauses: number[] = []
+    const clock: Clock = {
+      now: () => start + passedMs,
+      sleep: async (ms, options) => {
+        if (ms === CALL_TIMEOUT_MS || ms === 4000) {
+          pauses.push(ms)
+          await asked
+        } else await systemClock.sleep(ms, options)
+      },
+    }
+    const address = `127.0.0.1:${await listening(silent)}`
+    const agent = probeAgent({ credentials: await member(), managers: [address], clock })
+    expect(await agent.next('disconnected')).toMatchObject({ address, code: 'MANAGER_UNREACHABLE' })
+    expect(pauses.slice(0, 2)).toEqual([CALL_TIMEOUT_MS, 4000])
   })
 
   it('registers again after the connection is lost', async () => {

@@ -1,6 +1,6 @@
 import type { SecureClientSessionOptions } from 'node:http2'
 import { isIP } from 'node:net'
-import { type ConnectionOptions, connect, type TLSSocket } from 'node:tls'
+import { type ConnectionOptions, connect, createSecureContext, type SecureContext, type TLSSocket } from 'node:tls'
 import { type Client, Code, ConnectError, createClient, type Transport } from '@connectrpc/connect'
 import { ClientSession } from '@leastwise/base/node/connect'
 import {
@@ -13,11 +13,11 @@ import {
 } from '@leastwise/identity'
 import {
   anonymousContextOptions,
-  clientContextOptions,
   createPeerGate,
   type ManagerTrust,
   type PeerGate,
   patientConnect,
+  secureContextOptions,
   secureWithin,
   systemClock,
   systemDigest,
@@ -122,6 +122,18 @@ const toManagerTrust = (
   ...(authorize === undefined ? {} : { authorize }),
 })
 
+const contexts = new WeakMap<NodeCredentials, { readonly key: string; readonly context: SecureContext }>()
+
+/** Returns the same TLS context for each attempt to connect, because creating one costs more than the handshake. */
+function secureContextOf(credentials: NodeCredentials, ca: [trustBundle: string, ...bridges: string[]]): SecureContext {
+  const key = [credentials.certificateChain, ...ca].join('')
+  const known = contexts.get(credentials)
+  if (known?.key === key) return known.context
+  const context = createSecureContext({ ...secureContextOptions({ ...credentials, trustBundle: ca[0] }), ca })
+  contexts.set(credentials, { key, context })
+  return context
+}
+
 function buildHttp2SessionOptions(trust: LinkTrust): SecureClientSessionOptions {
   switch (trust.kind) {
     case 'unverified':
@@ -134,11 +146,11 @@ function buildHttp2SessionOptions(trust: LinkTrust): SecureClientSessionOptions 
       }
     }
     case 'identity': {
-      const { trustBundle, privateKey, certificateChain, clusterId } = trust.credentials
-      const identity = { privateKey, certificateChain, trustBundle: new TextDecoder().decode(trustBundle) }
+      const { credentials, bridges = [] } = trust
+      const trustBundle = new TextDecoder().decode(credentials.trustBundle)
       return {
-        ...clientContextOptions(identity, 'swarm-manager', toManagerTrust(clusterId, trust)),
-        ca: [identity.trustBundle, ...(trust.bridges ?? [])],
+        ...anonymousContextOptions(trustBundle, 'swarm-manager', toManagerTrust(credentials.clusterId, trust)),
+        secureContext: secureContextOf(credentials, [trustBundle, ...bridges]),
       }
     }
   }

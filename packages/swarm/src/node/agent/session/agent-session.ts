@@ -224,20 +224,29 @@ async function followEvictionsIfUsed({ evictions, ...running }: RunningSession):
 
 /**
  * Waits for the first message of the session stream, with a timeout. The stream has no deadline and heartbeats have not
- * started yet, so a silent manager would otherwise block the node.
+ * started yet, so a silent manager would otherwise block the node. The timeout begins again when the handshake is
+ * complete, because a busy manager has done most of its work for the session by then.
  */
 async function waitForFirstMessage<T>(
   messages: AsyncIterator<T, void>,
-  { clock, startTimeoutMs }: Pick<AgentSessionOptions, 'clock' | 'startTimeoutMs'>,
+  { clock, startTimeoutMs, streams }: Pick<AgentSessionOptions, 'clock' | 'startTimeoutMs' | 'streams'>,
   signal: AbortSignal,
 ) {
   using waiting = linkSignals(signal)
   const waitForTimeout = async (): Promise<void> => {
-    let wasStalled: () => boolean
-    do {
-      wasStalled = createProcessStallDetector(clock, startTimeoutMs)
-      await clock.sleep(startTimeoutMs, { signal: waiting.signal })
-    } while (wasStalled())
+    const began = clock.now()
+    let handshakeMs = 0
+    streams.open?.().then(
+      () => {
+        handshakeMs = Math.min(clock.now() - began, startTimeoutMs)
+      },
+      () => undefined,
+    )
+    for (let leftMs = startTimeoutMs; leftMs > 0; handshakeMs = 0) {
+      const wasStalled = createProcessStallDetector(clock, leftMs)
+      await clock.sleep(leftMs, { signal: waiting.signal })
+      leftMs = wasStalled() ? startTimeoutMs : handshakeMs
+    }
   }
   const late = waitForTimeout().then(() => {
     throw new SwarmError('MANAGER_UNREACHABLE', 'manager did not begin the session in time, register again')
