@@ -2,6 +2,7 @@ import { execFile } from 'node:child_process'
 import { mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { pathToFileURL } from 'node:url'
 import { promisify } from 'node:util'
 import { describe, expect, it, onTestFinished } from 'vitest'
 
@@ -52,6 +53,19 @@ describe('the memory of the manager command', { timeout: 30_000 }, () => {
   it('has the young generation that the user asks for', async () => {
     expect((await probeManager('--max-semi-space-size=16')).young).toBeGreaterThan(24 * MB)
   })
+})
+
+it('loads nothing about signed work with the code of a node', async () => {
+  const script = `
+    import { Session } from 'node:inspector'
+    for (const file of ['index', 'open-node']) await import(${JSON.stringify(pathToFileURL(PACKAGES))} + '/cluster/dist/' + file + '.js')
+    const session = new Session()
+    session.connect()
+    session.on('Debugger.scriptParsed', ({ params }) => console.log(params.url))
+    session.post('Debugger.enable')`
+  const { stdout } = await promisify(execFile)(process.execPath, ['--input-type=module', '--eval', script])
+  expect(stdout).toContain('/swarm/dist/')
+  expect(stdout).not.toContain('/trust/dist/')
 })
 
 it('builds only files that V8 keeps with one byte for each character', () => {

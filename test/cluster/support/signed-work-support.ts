@@ -24,7 +24,7 @@ export async function openSignedWork(loginFor?: RegistryLoginLookup, more: Parti
     await trust.refresh().catch(() => undefined)
   }
   const policy = { now, refresh, repository: trust.repository, failure: () => '', follow: () => undefined }
-  const admission = createSignedTaskAdmission(policy, loginFor)
+  const admission = createSignedTaskAdmission({ ...policy, admitsManager: () => false }, loginFor)
   /** Returns `admitted`, the verified image, or the message of the refusal. */
   const outcome = async (task: Task): Promise<string> =>
     await admission(task).then(

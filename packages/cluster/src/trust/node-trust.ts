@@ -1,10 +1,10 @@
 import { setTimeout as pause } from 'node:timers/promises'
 import type { Clock } from '@leastwise/base'
 import { SwarmError } from '@leastwise/swarm'
-import { createTrust, type MetadataSource, openTrust, type Repository, type TrustParts } from '@leastwise/trust'
+import type { MetadataSource, Repository, TrustParts } from '@leastwise/trust'
 import { ClusterError, toPublicError } from '../errors.ts'
 import { isFingerprint } from '../system/key-fingerprint.ts'
-import { createManagerMetadataSource, type ManagerMetadataSourceOptions } from './manager-source.ts'
+import type { ManagerMetadataSourceOptions } from './manager-source.ts'
 import type { TrustMarker } from './trust-mark.ts'
 
 /** The operators that a node trusts, and the source of the metadata that they have signed. */
@@ -34,6 +34,8 @@ export interface NodeTrust extends Omit<TrustParts, 'source'> {
 export interface SignedPolicy extends Pick<NodeTrust, 'now' | 'zone'> {
   /** The metadata that was verified last; null before the first verification. */
   readonly repository: () => Repository | null
+  /** Whether the operators have signed for the manager whose key has this fingerprint. */
+  readonly admitsManager: (fingerprint: string) => boolean
   /** Fetches newly published metadata. It waits only a short time for a source that does not answer. */
   readonly refresh: () => Promise<void>
   /** Returns why the last refresh failed, as text to append to an error message; empty if it succeeded. */
@@ -101,6 +103,7 @@ async function openPolicyFromManagers(
   signal: AbortSignal,
 ): Promise<SignedPolicy> {
   await managers.credentials()
+  const { createManagerMetadataSource } = await import('./manager-source.ts')
   const source = createManagerMetadataSource(managers, signal)
   const policy = await openPolicyFromSource({ ...trust, source }, mark, signal, source.turn)
   // Each of the other managers is tried, because one manager may withhold metadata that the others serve.
@@ -119,6 +122,8 @@ async function openPolicyFromSource(
   /** Called after each refresh. */
   refreshed: () => void = () => undefined,
 ): Promise<SignedPolicy> {
+  // A node that requires no signatures never loads this package.
+  const { admitManager, createTrust, openTrust } = await import('@leastwise/trust')
   const save = async (bytes: Uint8Array): Promise<void> => {
     // Stops here if the node has stopped. A late answer must not overwrite data that a newer node has saved in the same
     // directory.
@@ -195,6 +200,7 @@ async function openPolicyFromSource(
     ...(zone === undefined ? {} : { zone }),
     now: parts.now,
     repository: trust.repository,
+    admitsManager: (fingerprint) => admitManager(trust.repository(), fingerprint, parts.now()),
     refresh,
     failure: () => failure,
     follow: (follower) => followers.add(follower),

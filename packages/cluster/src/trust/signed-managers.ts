@@ -1,7 +1,6 @@
 import type { LeafAuthorizer } from '@leastwise/identity'
 import { SwarmError } from '@leastwise/swarm'
 import { type LinkOptions, type ManagerLink, openManagerLink } from '@leastwise/swarm/node'
-import { admitManager } from '@leastwise/trust'
 import { keyFingerprint } from '../system/key-fingerprint.ts'
 import type { SignedPolicy } from './node-trust.ts'
 
@@ -13,7 +12,7 @@ import type { SignedPolicy } from './node-trust.ts'
 export const createSignedManagerCheck =
   (policy: SignedPolicy): LeafAuthorizer =>
   ({ role }, { publicKey }) => {
-    if (role !== 'manager' || admitManager(policy.repository(), keyFingerprint(publicKey), policy.now())) return
+    if (role !== 'manager' || policy.admitsManager(keyFingerprint(publicKey))) return
     throw new SwarmError('MANAGER_UNSIGNED', `the operators have not signed for this manager${policy.failure()}`)
   }
 

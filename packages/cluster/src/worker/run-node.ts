@@ -25,7 +25,6 @@ import { createRuleJoin } from './rule-join.ts'
 import { createNodeSecretReader } from './secrets/node-secrets.ts'
 import { zoneOfNode } from './secrets/secret-reach.ts'
 import { createExecutor } from './tasks/executor.ts'
-import { createSignedTaskAdmission } from './trust/admission.ts'
 
 export function evictedError({ join }: Pick<NodeSettings, 'join'>): SwarmError {
   const remedy =
@@ -104,13 +103,15 @@ export async function runNode(settings: NodeSettings): Promise<'evicted' | 'stop
       await home.leave('stopped')
       throw error
     })
+    const admission =
+      policy && (await import('./trust/admission.ts')).createSignedTaskAdmission(policy, containers?.loginFor)
     const executor = createExecutor({
       ...home.place,
       ...(containers === undefined ? {} : { containers, mount: containers.mount }),
       share,
       maxTasks,
       ...(handlers === undefined ? {} : { handlers }),
-      ...(policy === null ? {} : { admission: createSignedTaskAdmission(policy, containers?.loginFor) }),
+      ...(admission === null ? {} : { admission }),
       dataDirectory: home.path,
       jwtFile: join?.jwtFile,
       nodeId: credentials.nodeId,

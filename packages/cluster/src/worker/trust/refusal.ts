@@ -6,21 +6,11 @@ import { ClusterError } from '../../errors.ts'
 import { formatSigningFlags, quoteForShell } from '../../trust/signing-flags.ts'
 import { formatVariableValue } from './signed-texts.ts'
 import type { TaskFieldsToVerify } from './task-fields.ts'
+import { UnsignedWorkError } from './unsigned-work-error.ts'
 
 /** One reason why a task is refused. */
 export interface RefusalReason extends Omit<Denial, 'code'> {
   readonly code: Denial['code'] | 'TAG_MOVED'
-}
-
-/** The error for a refused task that would be allowed if the operators signed it. */
-export class UnsignedWorkError extends ClusterError {
-  /** The command line that signs the task. */
-  readonly signWith: string
-
-  constructor(message: string, signWith: string) {
-    super('TASK_UNTRUSTED', message)
-    this.signWith = signWith
-  }
 }
 
 const REASON_TEXTS: Readonly<Partial<Record<RefusalReason['code'], string>>> = {
