@@ -127,6 +127,8 @@ describe('the examples in the manual and in doc comments', () => {
       ...{ noEmit: true, composite: false, isolatedDeclarations: false, declaration: false, declarationMap: false },
       ...{ sourceMap: false, rewriteRelativeImportExtensions: false, noUnusedLocals: false, skipLibCheck: true },
       ...{ types: ['node'], lib: ['es2023', 'esnext.disposable', 'dom'] },
+      // The built declarations, as a user gets them. The sources would all be checked again.
+      customConditions: [],
     }
     const project = join(DIR, 'tsconfig.json')
     const files = examples.map(({ file }) => file)
