@@ -6,8 +6,8 @@ function magnitude(scalar: Uint8Array): Uint8Array {
 }
 
 /**
- * An ECDSA signature of two equal halves r and s (IEEE P1363) as DER (RFC 3279 section 2.2.3), or `null` if one of them is zero,
- * which no signature has.
+ * Converts an ECDSA signature from the form of Web Crypto and JWT (IEEE P1363: the halves r and s) to DER (RFC 3279
+ * section 2.2.3). Returns `null` if a half is zero, which no valid signature has.
  */
 export function encodeEcdsaSignature(raw: Uint8Array): Uint8Array<ArrayBuffer> | null {
   const half = raw.length / 2

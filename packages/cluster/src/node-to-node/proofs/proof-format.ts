@@ -1,5 +1,5 @@
 import { createPrivateKey, createPublicKey, hash, randomUUID, verify } from 'node:crypto'
-import { type Certificate, parseCertificate, parseCertificateChain } from '@leastwise/identity'
+import { type Certificate, encodeEcdsaSignature, parseCertificate, parseCertificateChain } from '@leastwise/identity'
 import { ClusterError } from '../../errors.ts'
 import type { ProofTarget } from './proof-url.ts'
 
@@ -169,13 +169,12 @@ export type VerifyProof = (proof: string) => ProofClaims
  */
 export async function createProofVerifier(leaf: Certificate): Promise<VerifyProof> {
   const { decodeJwt } = await loadJose()
-  // The option is a property of the key. For `{ key, dsaEncoding }`, Node.js 24 throws and catches two errors in each
-  // call, which adds a third to the time of the check.
-  const key = Object.assign(createPublicKey({ key: toPublicJwk(leaf), format: 'jwk' }), { dsaEncoding: 'ieee-p1363' })
+  const key = createPublicKey({ key: toPublicJwk(leaf), format: 'jwk' })
   return (proof) => {
     const dot = proof.lastIndexOf('.')
-    const signature = Buffer.from(proof.slice(dot + 1), 'base64url')
-    if (!verify('sha256', Buffer.from(proof.slice(0, dot), 'latin1'), key, signature))
+    // The signature is passed as DER. With the option `dsaEncoding`, the check takes almost twice as long on Node.js 24.
+    const signature = encodeEcdsaSignature(Buffer.from(proof.slice(dot + 1), 'base64url'))
+    if (signature === null || !verify('sha256', Buffer.from(proof.slice(0, dot), 'latin1'), key, signature))
       throw new ClusterError('PROOF_FORGED', 'the key of the certificate has not signed this proof; make a new proof')
     return toClaims(decodeWith(decodeJwt, proof))
   }
