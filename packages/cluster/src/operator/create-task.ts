@@ -1,3 +1,4 @@
+import { joinSignals } from '@leastwise/base'
 import type { Clock } from '@leastwise/identity'
 import type { TaskAnswer } from '../contract/answers/tasks.ts'
 import type { OperationCaller, Place } from '../contract/caller.ts'
@@ -65,7 +66,8 @@ export function buildTaskCreateMethod(
       readyWithinMs: 'a number?',
       signal: 'an AbortSignal?',
     })
-    const until = signal === undefined ? closed : AbortSignal.any([closed, signal])
+    using joined = signal === undefined ? null : joinSignals(closed, signal)
+    const until = joined?.signal ?? closed
     const request = withSecretReferences('tasks.create', task)
     const { handler, nodeId, zone } = Object(request) as TaskRequest
     const readyWithinMs = givenMs ?? (handler === undefined ? 0 : HANDLER_READY_TIMEOUT_MS)
@@ -73,11 +75,9 @@ export function buildTaskCreateMethod(
     const isWorthWaiting = (code: string | null): boolean =>
       code === 'NO_NODE_READY' ||
       (code === 'SECRET_WRONG_ZONE' && givenMs !== undefined && (nodeId ?? zone) === undefined)
-    using deadline = createDeadline(until, readyWithinMs, clock)
     /** Returns null if the call has to wait. */
-    const attempt = async (): Promise<TaskAnswer | null> => {
+    const attempt = async (isLastTry: boolean): Promise<TaskAnswer | null> => {
       until.throwIfAborted()
-      const isLastTry = readyWithinMs <= 0 || deadline.signal.aborted
       try {
         return await call(runTask, {}, request)
       } catch (error) {
@@ -85,12 +85,14 @@ export function buildTaskCreateMethod(
         return null
       }
     }
-    const first = await attempt()
+    const began = clock.now()
+    const first = await attempt(readyWithinMs <= 0)
     if (first !== null) return first
+    using deadline = createDeadline(until, Math.max(0, readyWithinMs - Math.max(0, clock.now() - began)), clock)
     using place = joinLine(placementKeyOf(request))
     await place.turn(deadline.signal)
     for (let pauseMs = FIRST_RETRY_PAUSE_MS; ; pauseMs = Math.min(2 * pauseMs, MAX_RETRY_PAUSE_MS)) {
-      const created = await attempt()
+      const created = await attempt(deadline.signal.aborted)
       if (created !== null) return created
       await clock.sleep(pauseMs, { signal: deadline.signal }).catch(() => undefined)
     }

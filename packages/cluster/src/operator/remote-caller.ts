@@ -1,3 +1,4 @@
+import { joinSignals } from '@leastwise/base'
 import { type OperationCaller, validateListFilter, validateMethodInput, wipeSecretFields } from '../contract/caller.ts'
 import type { HandlerInput, OperationDefinition } from '../contract/operation.ts'
 import { encodeRequest } from '../contract/wire-form.ts'
@@ -84,7 +85,8 @@ export function createRemoteCaller(
         operation,
         validateMethodInput(operation, [args, options], { signal: 'an AbortSignal?' }),
       )
-      const until = options.signal === undefined ? closed : AbortSignal.any([closed, options.signal])
+      using joined = joinSignals(closed, options.signal)
+      const until = joined.signal
       until.throwIfAborted()
       if (typeof target !== 'string' && waits >= MAX_CONCURRENT_WAITS)
         throw new ClusterError(

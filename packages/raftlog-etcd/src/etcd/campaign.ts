@@ -1,6 +1,6 @@
+import { joinSignals, onAbort } from '@leastwise/base'
 import type { Clock } from '@leastwise/raftlog'
 import { EtcdLogError } from '../errors.ts'
-import { joinSignals, onAbort } from '../joined-signal.ts'
 import { isPassing, leadsNoLonger } from '../log-refusals.ts'
 import type { Leadership } from '../shared-log.ts'
 import type { EtcdClient } from './etcd.ts'

@@ -1,3 +1,4 @@
+import { joinSignals } from '@leastwise/base'
 import {
   type OperationCaller,
   validateListFilter,
@@ -74,7 +75,8 @@ export function createDispatcher(
         follow: async function* (operation, args, options = {} as never) {
           const input = validateMethodInput(operation, [args, options], { signal: 'an AbortSignal?' })
           const parts = await ask<StreamedAnswer<never>>(operation, input)
-          yield* parts(options.signal === undefined ? closed : AbortSignal.any([closed, options.signal]))
+          using until = options.signal === undefined ? null : joinSignals(closed, options.signal)
+          yield* parts(until?.signal ?? closed)
         },
       }
     },

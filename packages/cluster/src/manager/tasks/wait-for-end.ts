@@ -1,3 +1,4 @@
+import { joinSignals } from '@leastwise/base'
 import type { Clock } from '@leastwise/identity'
 import type { TaskWithNodeState } from '../../contract/answers/tasks.ts'
 import { DEFAULT_STOP_GRACE_MS } from '../../contract/stop-grace.ts'
@@ -64,7 +65,8 @@ export async function waitForTaskEnd(
   if (findTask(store.state().tasks, id) === null && !signal.aborted) await store.upToDate()
   const isKnown = findTask(store.state().tasks, id) !== null
   const over = new AbortController()
-  const until = lostAfterMs === undefined ? signal : AbortSignal.any([signal, over.signal])
+  using joined = lostAfterMs === undefined ? null : joinSignals(signal, over.signal)
+  const until = joined?.signal ?? signal
   if (lostAfterMs !== undefined && isKnown)
     waitUntilNodeLost(options, lostAfterMs, until).catch((error: unknown) => {
       over.abort(error)

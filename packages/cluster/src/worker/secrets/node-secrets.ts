@@ -1,3 +1,4 @@
+import { joinSignals } from '@leastwise/base'
 import type { Clock } from '@leastwise/identity'
 import { parseSecretName, type Secret } from '@leastwise/secrets'
 import { type AskForSecrets, SwarmError, type Worker } from '@leastwise/swarm'
@@ -108,9 +109,6 @@ export function createNodeSecretReader(
   let hasAsked = false
   let lastFailure: Error | undefined
 
-  const untilClosed = ({ signal }: Abortable): AbortSignal =>
-    AbortSignal.any(signal === undefined ? [closed.signal] : [closed.signal, signal])
-
   /** Asks once, and waits a short time for the value or for a new session. */
   const request = async (name: string, signal: AbortSignal): Promise<void> => {
     signal.throwIfAborted()
@@ -130,7 +128,8 @@ export function createNodeSecretReader(
     options.signal?.throwIfAborted()
     let found = values.find(name)
     if (found === null) {
-      const signal = untilClosed(options)
+      using joined = joinSignals(closed.signal, options.signal)
+      const { signal } = joined
       using patience = createDeadline(signal, FIRST_READ_TIMEOUT_MS, clock)
       for (; found === null; found = values.find(name)) {
         signal.throwIfAborted()
@@ -143,7 +142,8 @@ export function createNodeSecretReader(
   }
 
   async function* watch(name: string, options: Abortable): AsyncGenerator<Buffer, void, void> {
-    const signal = untilClosed(options)
+    using joined = joinSignals(closed.signal, options.signal)
+    const { signal } = joined
     let last: GrantedValue | null = null
     let reading: ReturnType<GrantedSecret['uptake']['watch']> | null = null
     try {

@@ -41,8 +41,8 @@ export function onAbort(signal: AbortSignal, run: () => void): Disposable {
 }
 
 /**
- * Joins signals for the time of one operation. `AbortSignal.any` would do, but some of these live as long as the
- * process, and what it hangs on them stays there.
+ * Joins signals for the time of one operation. Use it in place of `AbortSignal.any` if a signal lives as long as the
+ * process: on Node 20, each call of `AbortSignal.any` adds an entry to that signal for good.
  */
 export function joinSignals(...signals: readonly (AbortSignal | undefined)[]): JoinedSignal {
   const control = new AbortController()

@@ -1,6 +1,6 @@
 import { getEventListeners } from 'node:events'
 import { describe, expect, it } from 'vitest'
-import { joinSignals, onAbort } from '../../packages/raftlog-etcd/src/joined-signal.ts'
+import { joinSignals, onAbort } from '../../packages/base/src/joined-signal.ts'
 
 const listeners = (signal: AbortSignal): number => getEventListeners(signal, 'abort').length
 
