@@ -1,5 +1,11 @@
+/** The entries of a leaf, in the order of their insertion. Two short arrays are much cheaper to copy than a `Map`. */
+interface HashLeaf<Value> {
+  readonly keys: readonly string[]
+  readonly values: readonly Value[]
+}
+
 /** A leaf, or sixteen branches that are selected by four bits of the key's hash. */
-type HashTree<Value> = ReadonlyMap<string, Value> | readonly (HashTree<Value> | null)[]
+type HashTree<Value> = HashLeaf<Value> | readonly (HashTree<Value> | null)[]
 
 /** An immutable map. Adding or removing an entry copies one path of the tree and shares the rest. */
 export interface ImmutableMap<Value> {
@@ -12,9 +18,16 @@ const BITS_PER_LEVEL = 4
 const BRANCHES_PER_LEVEL = 16
 const HASH_BITS = 32
 
-export const emptyImmutableMap = <Value>(): ImmutableMap<Value> => ({ size: 0, tree: new Map() })
+const EMPTY_LEAF: HashLeaf<never> = { keys: [], values: [] }
 
-const isLeaf = <Value>(tree: HashTree<Value>): tree is ReadonlyMap<string, Value> => tree instanceof Map
+export const emptyImmutableMap = <Value>(): ImmutableMap<Value> => ({ size: 0, tree: EMPTY_LEAF })
+
+const isLeaf = <Value>(tree: HashTree<Value>): tree is HashLeaf<Value> => !Array.isArray(tree)
+
+function valueInLeaf<Value>({ keys, values }: HashLeaf<Value>, key: string): Value | null {
+  const at = keys.indexOf(key)
+  return at < 0 ? null : (values[at] ?? null)
+}
 
 /** Hashes a key with FNV-1a and a final mixing step, so that similar ids are also spread evenly. */
 function hashKey(key: string): number {
@@ -30,7 +43,7 @@ export function lookUpEntry<Value>(map: ImmutableMap<Value>, key: string): Value
   const hash = hashKey(key)
   let tree: HashTree<Value> | null = map.tree
   for (let depth = 0; tree !== null; depth += BITS_PER_LEVEL) {
-    if (isLeaf(tree)) return tree.get(key) ?? null
+    if (isLeaf(tree)) return valueInLeaf(tree, key)
     tree = tree[branchIndexAt(hash, depth)] ?? null
   }
   return null
@@ -44,21 +57,31 @@ function insertInto<Value>(
   value: Value,
 ): HashTree<Value> {
   if (isLeaf(tree)) {
-    const leaf = new Map(tree).set(key, value)
-    if (leaf.size <= MAX_LEAF_ENTRIES || depth >= HASH_BITS) return leaf
-    const branches = Array.from({ length: BRANCHES_PER_LEVEL }, () => new Map<string, Value>())
-    for (const [each, held] of leaf) branches[branchIndexAt(hashKey(each), depth)]?.set(each, held)
-    return branches.map((branch) => (branch.size === 0 ? null : branch))
+    const { keys, values } = tree
+    const found = keys.indexOf(key)
+    if (found >= 0) return { keys, values: values.with(found, value) }
+    const leaf = { keys: keys.toSpliced(keys.length, 0, key), values: values.toSpliced(keys.length, 0, value) }
+    return leaf.keys.length <= MAX_LEAF_ENTRIES || depth >= HASH_BITS ? leaf : splitLeaf(leaf, depth)
   }
   const at = branchIndexAt(hash, depth)
-  return tree.with(at, insertInto(tree[at] ?? new Map<string, Value>(), hash, depth + BITS_PER_LEVEL, key, value))
+  return tree.with(at, insertInto(tree[at] ?? EMPTY_LEAF, hash, depth + BITS_PER_LEVEL, key, value))
 }
 
+function splitLeaf<Value>({ keys, values }: HashLeaf<Value>, depth: number): readonly (HashTree<Value> | null)[] {
+  const indexes = keys.map((key) => branchIndexAt(hashKey(key), depth))
+  return Array.from({ length: BRANCHES_PER_LEVEL }, (_, branch) => {
+    const isInBranch = (_: unknown, at: number): boolean => indexes[at] === branch
+    return indexes.includes(branch) ? { keys: keys.filter(isInBranch), values: values.filter(isInBranch) } : null
+  })
+}
+
+/** @param key - The tree must have this key. */
 function removeFrom<Value>(tree: HashTree<Value>, hash: number, depth: number, key: string): HashTree<Value> | null {
   if (isLeaf(tree)) {
-    const leaf = new Map(tree)
-    leaf.delete(key)
-    return leaf.size === 0 ? null : leaf
+    const found = tree.keys.indexOf(key)
+    return tree.keys.length === 1
+      ? null
+      : { keys: tree.keys.toSpliced(found, 1), values: tree.values.toSpliced(found, 1) }
   }
   const at = branchIndexAt(hash, depth)
   const branch = tree[at] ?? null
@@ -74,12 +97,12 @@ export function withEntry<Value>(map: ImmutableMap<Value>, key: string, value: V
 /** Removes an entry. Returns the same map if it has no such key. */
 export function withoutEntry<Value>(map: ImmutableMap<Value>, key: string): ImmutableMap<Value> {
   if (lookUpEntry(map, key) === null) return map
-  return { size: map.size - 1, tree: removeFrom(map.tree, hashKey(key), 0, key) ?? new Map() }
+  return { size: map.size - 1, tree: removeFrom(map.tree, hashKey(key), 0, key) ?? EMPTY_LEAF }
 }
 
 function* walkTree<Value>(tree: HashTree<Value> | null): Generator<Value, void, void> {
   if (tree === null) return
-  if (isLeaf(tree)) yield* tree.values()
+  if (isLeaf(tree)) yield* tree.values
   else for (const branch of tree) yield* walkTree(branch)
 }
 
@@ -93,30 +116,46 @@ export interface EntryDifference<Value> {
   readonly after: Value | null
 }
 
-function collectTreeEntries<Value>(tree: HashTree<Value> | null): ReadonlyMap<string, Value> {
-  if (tree === null) return new Map()
-  return isLeaf(tree) ? tree : new Map(tree.flatMap((branch) => [...collectTreeEntries(branch)]))
+/** Returns the branches of a tree. A leaf is split first, so that it can be compared with a tree that has branches. */
+function branchesOf<Value>(tree: HashTree<Value>, depth: number): readonly (HashTree<Value> | null)[] {
+  return isLeaf(tree) ? splitLeaf(tree, depth) : tree
 }
 
-function* diffTrees<Value>(
-  before: HashTree<Value> | null,
-  after: HashTree<Value> | null,
-): Generator<EntryDifference<Value>, void, void> {
-  if (before === after) return
-  if (before !== null && after !== null && !isLeaf(before) && !isLeaf(after)) {
-    for (let at = 0; at < BRANCHES_PER_LEVEL; at += 1) yield* diffTrees(before[at] ?? null, after[at] ?? null)
+function collectDifferences<Value>(
+  before: HashTree<Value>,
+  after: HashTree<Value>,
+  depth: number,
+  found: EntryDifference<Value>[],
+): void {
+  if (!isLeaf(before) || !isLeaf(after)) {
+    const [old, now] = [branchesOf(before, depth), branchesOf(after, depth)]
+    for (let at = 0; at < BRANCHES_PER_LEVEL; at += 1)
+      if (old[at] !== now[at])
+        collectDifferences(old[at] ?? EMPTY_LEAF, now[at] ?? EMPTY_LEAF, depth + BITS_PER_LEVEL, found)
     return
   }
-  const [old, now] = [collectTreeEntries(before), collectTreeEntries(after)]
-  for (const [key, value] of old) if (now.get(key) !== value) yield { key, before: value, after: now.get(key) ?? null }
-  for (const [key, value] of now) if (!old.has(key)) yield { key, before: null, after: value }
+  before.keys.forEach((key, at) => {
+    const [old, now] = [
+      before.values[at] ?? null,
+      after.keys[at] === key ? (after.values[at] ?? null) : valueInLeaf(after, key),
+    ]
+    if (old !== now) found.push({ key, before: old, after: now })
+  })
+  after.keys.forEach((key, at) => {
+    if (before.keys[at] !== key && !before.keys.includes(key))
+      found.push({ key, before: null, after: after.values[at] ?? null })
+  })
 }
 
 /**
- * Yields the differences between a map and one that was derived from it. The cost depends on the number of changes, not
- * on the size of the maps.
+ * Returns the differences between a map and one that was derived from it. The cost depends on the number of changes,
+ * not on the size of the maps.
  */
-export const diffMaps = <Value>(
+export function diffMaps<Value>(
   before: ImmutableMap<Value>,
   after: ImmutableMap<Value>,
-): Generator<EntryDifference<Value>, void, void> => diffTrees(before.tree, after.tree)
+): readonly EntryDifference<Value>[] {
+  const found: EntryDifference<Value>[] = []
+  if (before.tree !== after.tree) collectDifferences(before.tree, after.tree, 0, found)
+  return found
+}

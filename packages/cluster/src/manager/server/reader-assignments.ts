@@ -23,7 +23,7 @@ export class NodeReaderValueTracker {
     changed: readonly string[],
   ): { readonly fresh: readonly AssignedSecret[]; readonly idle: readonly string[] } {
     const readers = indexEntriesOf(grants.readersByNode, nodeId)
-    const differing = [...diffMaps(this.#readers, readers)].map(({ key }) => key)
+    const differing = diffMaps(this.#readers, readers).map(({ key }) => key)
     this.#readers = readers
     const fresh: AssignedSecret[] = []
     const idle: string[] = []

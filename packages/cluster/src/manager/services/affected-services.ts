@@ -42,18 +42,18 @@ function servicesWithSecret(state: ClusterState, secretId: string): readonly str
 }
 
 function findChangesAffectingServices(before: ClusterState, after: ClusterState): ChangesAffectingServices {
-  const tasks = [...diffMaps(before.tasks.byId, after.tasks.byId)]
+  const tasks = diffMaps(before.tasks.byId, after.tasks.byId)
   const members = [...changedNodes(before.membership, after.membership)].filter((id) => {
     const [old, now] = [nodeOf(before.membership, id), nodeOf(after.membership, id)]
     return old?.role !== now?.role || old?.availability !== now?.availability
   })
   return {
     changed: [
-      ...[...diffMaps(before.services.byName, after.services.byName)].map(({ key }) => key),
+      ...diffMaps(before.services.byName, after.services.byName).map(({ key }) => key),
       ...tasks.flatMap((task) => serviceNamesOfTask(task.before ?? task.after)),
     ],
     withNewValues: changedSecrets(before.secrets, after.secrets).flatMap((id) => servicesWithSecret(after, id)),
-    nodeIds: [...members, ...[...diffMaps(before.drains, after.drains)].map(({ key }) => key)],
+    nodeIds: [...members, ...diffMaps(before.drains, after.drains).map(({ key }) => key)],
     freedNodeIds: tasks.flatMap((task) => (isActive(task.before) && !isActive(task.after) ? task.before.nodeId : [])),
   }
 }

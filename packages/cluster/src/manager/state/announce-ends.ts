@@ -30,7 +30,7 @@ function taskEndedEvents({ before, after, events }: ClusterChange): readonly Man
     // Managers before release 0.3 remove the tasks of a node together with the node.
     return { state: nodeOf(after.membership, task.nodeId) === null ? 'orphaned' : 'remove', exitCode: null }
   }
-  return [...diffMaps(before.tasks.byId, after.tasks.byId)].flatMap(({ before: old, after: now }) => {
+  return diffMaps(before.tasks.byId, after.tasks.byId).flatMap(({ before: old, after: now }) => {
     const task = now ?? old
     if (task === null || (old !== null && hasTaskEnded(old)) || (now !== null && !hasTaskEnded(now))) return []
     const { id: taskId, nodeId, service } = task

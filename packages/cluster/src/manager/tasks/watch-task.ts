@@ -5,7 +5,7 @@ import { findTask, type TaskRecord } from '../state/parts/task-list.ts'
 import type { ClusterStore } from '../state/store.ts'
 
 const affectedTaskIds = ({ tasks: before }: ClusterState, { tasks: after }: ClusterState): readonly string[] =>
-  [...diffMaps(before.byId, after.byId)].map(({ key }) => key)
+  diffMaps(before.byId, after.byId).map(({ key }) => key)
 
 /**
  * Yields a task's record immediately and after each change, until the signal aborts. Yields null if the task does not
