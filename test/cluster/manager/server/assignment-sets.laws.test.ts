@@ -79,6 +79,27 @@ function apply(
 }
 
 describe('the assignments of a node', () => {
+  it('a new task brings its secret again, because the node may have wiped it at the end of an earlier task', async () => {
+    let state = emptyCluster
+    function* states(): Generator<ClusterState, void, void> {
+      for (const commands of [
+        [createSecretWithId('s1', 'db'), ...runTask('t1', 's1', NODE)],
+        runTask('t2', 's1', NODE),
+      ])
+        yield (state = decideCluster(state, commands).reduce(evolveCluster, state))
+    }
+    const kinds: string[][] = []
+    for await (const set of followAssignmentSets(
+      goingThrough(states(), () => undefined),
+      NODE,
+    ))
+      kinds.push(set.changes.map(({ item }) => item.kind))
+    expect(kinds).toEqual([
+      ['secret', 'task'],
+      ['secret', 'task'],
+    ])
+  })
+
   it('a node is always assigned exactly its unfinished tasks and their secrets', async () => {
     const secrets = Array.from({ length: 5 }, (_, at) => createSecretWithId(`s${at + 1}`, `name-${at + 1}`))
     const initial = decideCluster(emptyCluster, secrets).reduce(evolveCluster, emptyCluster)

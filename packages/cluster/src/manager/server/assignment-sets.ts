@@ -72,15 +72,21 @@ class NodeSecretTracker {
 
   readonly has = (id: string): boolean => this.#held.has(id)
   readonly #drop = (id: string): readonly string[] => (this.#held.delete(id) ? [id] : [])
-  /** Adds tasks. Returns the secrets that are new or have a new value. */
+  /**
+   * Adds tasks. Returns the secrets that have a new value, and all secrets of the added tasks. A node wipes a secret as
+   * soon as the last task with that secret ends, which is before the manager hears of the end. So the manager cannot
+   * know that a node still has a secret.
+   */
   take(tasks: readonly TaskRecord[], granted: readonly AssignedSecret[]): readonly AssignedSecret[] {
+    const needed = secretIdsOf(tasks)
+    const ofTasks = new Set(needed.flatMap((id) => [id, ...rotationValueIds(id)]))
     const fresh = granted.filter(({ id, valueVersion }) => {
       const one = this.#held.get(id)
-      return one === undefined || one.version !== valueVersion
+      return one === undefined || one.version !== valueVersion || ofTasks.has(id)
     })
     for (const { id, valueVersion: version } of fresh)
       this.#held.set(id, { version, users: this.#held.get(id)?.users ?? 0 })
-    for (const id of secretIdsOf(tasks)) {
+    for (const id of needed) {
       const one = this.#held.get(id)
       if (one !== undefined) one.users += 1
     }
@@ -220,8 +226,8 @@ const hasIdentity = (task: TaskRecord): boolean => task.identity !== undefined &
  * node reads without a task, a new secret value, and a new signing key for task identities.
  */
 const affectedNodeIds = (before: ClusterState, after: ClusterState): readonly string[] => [
-  ...[...diffMaps(before.tasks.byNode, after.tasks.byNode)].map(({ key }) => key),
-  ...[...diffMaps(before.grants.readersByNode, after.grants.readersByNode)].map(({ key }) => key),
+  ...diffMaps(before.tasks.byNode, after.tasks.byNode).map(({ key }) => key),
+  ...diffMaps(before.grants.readersByNode, after.grants.readersByNode).map(({ key }) => key),
   ...findChangedSecrets(before.secrets, after.secrets).taskIds.keys(),
   ...(signingKeyIdOf(before) === signingKeyIdOf(after)
     ? []
