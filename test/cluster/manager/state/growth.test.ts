@@ -12,6 +12,7 @@ import { taskOperations } from '../../../../packages/cluster/src/manager/operati
 import { secretReportCommands } from '../../../../packages/cluster/src/manager/secrets/take-reports.ts'
 import type { ClusterCommand } from '../../../../packages/cluster/src/manager/state/cluster-state.ts'
 import { type ClusterStore, openStore } from '../../../../packages/cluster/src/manager/state/store.ts'
+import { isCollected } from '../../../support/garbage.ts'
 import { createSecretWithId, nodeId, runTask } from '../../support/cluster-support.ts'
 import { callerOf } from '../../support/handler-caller.ts'
 
@@ -102,4 +103,11 @@ it('concurrent erase requests share data key rotations, and the last rotation st
   // The last one began after everybody had asked.
   expect(began.at(-1)).toBe(21)
   expect(began.length).toBeLessThanOrEqual(3)
+})
+
+it('the removal of a secret keeps no earlier state of the cluster in memory', async () => {
+  const store = await storeWith(0)
+  const earlier = new WeakRef(store.state())
+  await store.commit(() => [{ part: 'secrets', command: { type: 'remove', id: 's1' } }])
+  expect(await isCollected(earlier)).toBe(true)
 })

@@ -110,6 +110,8 @@ const stateAfterEventCache = new WeakMap<
 
 export function evolveCluster(before: ClusterState, change: ClusterEvent): ClusterState {
   const cached = stateAfterEventCache.get(change)
+  // A state can hold its event as `lastDrop`. The entry would then keep all earlier states, and their secret values.
+  stateAfterEventCache.delete(change)
   return cached?.before === before ? cached.after : applyEvent(before, change)
 }
 
