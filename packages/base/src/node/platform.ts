@@ -36,6 +36,18 @@ export async function syncFile(file: FileHandle, what: 'all' | 'data' = 'all'): 
   else await (what === 'data' ? file.datasync() : file.sync())
 }
 
+/**
+ * The flag of `open` that {@link writeDurably} needs. On Linux it makes each write durable, which saves a second call
+ * on the thread pool. On macOS the same flag would not flush the drive's cache.
+ */
+export const DURABLE_WRITES_FLAG: number = process.platform === 'linux' ? constants.O_DSYNC : 0
+
+/** Writes to a file that was opened with {@link DURABLE_WRITES_FLAG}. The data is durable when the promise resolves. */
+export async function writeDurably(file: FileHandle, text: string): Promise<void> {
+  await file.writeFile(text)
+  if (DURABLE_WRITES_FLAG === 0) await syncFile(file, 'data')
+}
+
 /** Enables TCP keep-alive once the socket is connected. Under Wine, an earlier call makes the connection fail. */
 export function keepAlive<Connection extends Socket>(socket: Connection, idleMs: number): Connection {
   if (!isWindows() || !socket.connecting) return socket.setKeepAlive(true, idleMs)

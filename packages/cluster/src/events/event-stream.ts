@@ -63,10 +63,11 @@ export function createEventStream<Told extends Announcement>(
   const makeRoom = (kind: string): void => {
     const isSame = ({ event }: (typeof kept)[number]): boolean => event.event === kind
     const at = (kinds.get(kind) ?? 0) > kept.length / 2 ? kept.findIndex(isSame) : 0
-    for (const gone of kept.splice(at, 1)) {
-      chars -= gone.chars
-      tally(gone.event.event, -1)
-    }
+    // `shift` does not move the other entries, unlike `splice`.
+    const gone = at === 0 ? kept.shift() : kept.splice(at, 1)[0]
+    if (gone === undefined) return
+    chars -= gone.chars
+    tally(gone.event.event, -1)
   }
 
   const read = async function* (signal: AbortSignal): AsyncGenerator<Event | Missed, void, void> {

@@ -25,6 +25,7 @@ import { createRuleJoin } from './rule-join.ts'
 import { createNodeSecretReader } from './secrets/node-secrets.ts'
 import { zoneOfNode } from './secrets/secret-reach.ts'
 import { createExecutor } from './tasks/executor.ts'
+import { REPORT_DELAY_MS } from './tasks/report-delay.ts'
 
 export function evictedError({ join }: Pick<NodeSettings, 'join'>): SwarmError {
   const remedy =
@@ -120,6 +121,8 @@ export async function runNode(settings: NodeSettings): Promise<'evicted' | 'stop
       echo,
       announce,
       clock,
+      // The delay uses a real timer, which a test clock could not move.
+      reportDelayMs: clock === systemClock ? REPORT_DELAY_MS : 0,
     })
     const reading = createNodeSecretReader(executor.worker, { clock, announce })
     let evicted = false

@@ -85,7 +85,7 @@ interface WorkOptions {
   /** Without it the work goes on to its end. */
   readonly signal?: AbortSignal
   /** For what is under way; it is waited for otherwise. */
-  readonly stopOthers?: Error
+  readonly stopOthers?: () => Error
 }
 
 async function wipeInTurns(path: string, mayGoOn: () => void): Promise<void> {
@@ -136,7 +136,7 @@ function mountAt(
     { signal, stopOthers }: WorkOptions = {},
   ): Promise<Result> => {
     for (let other = works.get(taskId); other !== undefined; other = works.get(taskId)) {
-      if (stopOthers !== undefined) other.stop(stopOthers)
+      if (stopOthers !== undefined) other.stop(stopOthers())
       await other.over
     }
     const stopping = new AbortController()
@@ -234,7 +234,7 @@ function mountAt(
         for (const path of left) await wipeInTurns(path, mayGoOn)
         return isArriving || left.length > 0
       }
-      return await work(taskId, act, { stopOthers: withdrawn() }).catch((error: unknown) => {
+      return await work(taskId, act, { stopOthers: withdrawn }).catch((error: unknown) => {
         throw wipingFault(error)
       })
     },

@@ -97,6 +97,11 @@ describe('the task list', () => {
     expect(() => tasksStatePart.decide(tasksStatePart.initial, { type: 'remove', id: 't1' })).toThrowCode('NOT_FOUND')
   })
 
+  it('a task whose only report has an exit code gets the time of that report as its start time', () => {
+    const tasks = after(tasksStatePart.initial, runOf('t1'), report('t1', { state: 'complete', exitCode: 0, now: 9 }))
+    expect(findTask(tasks, 't1')).toMatchObject({ startedAt: 9, endedAt: 9 })
+  })
+
   it('records the start and end time of a task, and counts the unfinished tasks of each node', () => {
     const tasks = after(
       tasksStatePart.initial,

@@ -30,6 +30,13 @@ describe('the task history of a worker', () => {
     expect(again.endOf('other')).toBeNull()
   })
 
+  it('forgets the oldest ended tasks beyond 100,000, and never a running task', async () => {
+    const { history } = await open()
+    await history.begin('running')
+    await Promise.all(Array.from({ length: 101_000 }, (_, at) => history.end(`t${at}`, DONE)))
+    expect(['running', 't999', 't1000'].map(history.endOf)).toEqual([UNKNOWN_TASK_END, null, DONE])
+  })
+
   it('opens a history file whose last line is truncated', async () => {
     const { history, data, path } = await open()
     await history.begin('a')

@@ -60,9 +60,12 @@ export function secretReportCommands(
       const parts = parseAssignedSecretId(taskId, assigned)
       const secret = parts === null ? null : findSecretNameOfTask(state, taskId, parts.secretId, nodeId)
       if (parts === null || secret === null) return []
-      const newest = secretVersions(state.secrets, parts.secretId)[0]?.valueVersion ?? null
-      if (newest !== null && report.version > newest) return []
-      const isRemoved = newest === null || findTask(state.tasks, taskId) === null
+      const current = inspectSecret(state.secrets, parts.secretId)?.valueVersion ?? null
+      // Listing all versions is slow, so the current version is compared first.
+      const isUnknown = (version: number): boolean =>
+        version > (secretVersions(state.secrets, parts.secretId)[0]?.valueVersion ?? 0)
+      if (current !== null && report.version > current && isUnknown(report.version)) return []
+      const isRemoved = current === null || findTask(state.tasks, taskId) === null
       const command = { type: 'report' as const, ...parts, ...report, secret, taskId, nodeId, nodeAt, isRemoved, now }
       return [{ part: 'receipts', command }]
     },

@@ -96,7 +96,8 @@ export function createTaskOutputForwarder(
     },
     mask: (message) => maskMessage(secrets, message),
     end: async () => {
-      await Promise.race([Promise.all(taken), pause(OUTPUT_DRAIN_TIMEOUT_MS, undefined, { ref: false })])
+      if (taken.length > 0)
+        await Promise.race([Promise.all(taken), pause(OUTPUT_DRAIN_TIMEOUT_MS, undefined, { ref: false })])
       isOver = true
       for (const [stream, flush] of streams) {
         flush()

@@ -15,6 +15,10 @@ const MAX_RETRY_PAUSE_MS = 60_000
 export interface FileRemover {
   /** Settles after the first attempt. A failed attempt is retried, and `onWiped` is called after the success. */
   readonly remove: (taskId: string, onWiped?: () => void) => Promise<void>
+  /** Records that the task is about to get files. */
+  readonly placing: (taskId: string) => void
+  /** Like `remove`. The mount is used only if `placing` was called for the task, or an earlier removal has failed. */
+  readonly removeIfPlaced: (taskId: string, onWiped?: () => void) => Promise<void>
   /** Like `remove`, for the files of every task on the mount. */
   readonly removeAll: () => Promise<void>
   /** Stops the retries, makes one last attempt for every task, and returns how many tasks still have files. */
@@ -28,6 +32,7 @@ export function createFileRemover(
 ): FileRemover {
   const leaving = createSharedAbortController()
   const due = new Set<string>()
+  const placed = new Set<string>()
   const listeners = new Map<string, () => void>()
   const attempt = async (taskId: string): Promise<void> => {
     try {
@@ -64,6 +69,13 @@ export function createFileRemover(
   }
   return {
     remove,
+    placing: (taskId) => {
+      placed.add(taskId)
+    },
+    removeIfPlaced: async (taskId, onWiped) => {
+      if (placed.delete(taskId) || due.has(taskId)) await remove(taskId, onWiped)
+      else onWiped?.()
+    },
     removeAll: async () => {
       for (const taskId of await left()) await remove(taskId)
     },

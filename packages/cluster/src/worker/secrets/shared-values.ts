@@ -15,7 +15,7 @@ function createSecretValuePool(): SecretValuePool {
   return {
     share: (secretId, value) => {
       const values = valuesOf.get(secretId) ?? new Set()
-      const shared = [...values].find((one) => one.equals(value)) ?? value
+      const shared = [...values].findLast((one) => one.equals(value)) ?? value
       if (shared !== value) value[Symbol.dispose]()
       valuesOf.set(secretId, values.add(shared))
       const uses = usesOf.get(shared) ?? { secretId, count: 0 }

@@ -1,6 +1,7 @@
 import type { Clock } from '@leastwise/identity'
 import type { Worker } from '@leastwise/swarm'
 import { createDeadline } from '../../system/deadline.ts'
+import { createSharedAbortController } from '../../system/shared-abort.ts'
 import { sleepUntilWoken } from '../../system/sleepers.ts'
 
 type ConfirmAssignments = Parameters<Worker['applyAssignments']>[1]['confirm']
@@ -18,43 +19,79 @@ export interface StaleAssignmentGuard {
   readonly received: (confirm: ConfirmAssignments) => number
   /** Resolves when the manager has just confirmed this set or a later one. One confirmation can cover many tasks. */
   readonly confirmed: (setNumber: number, signal: AbortSignal) => Promise<void>
+  /**
+   * Resolves when the manager has just confirmed any set, which shows that the manager is reachable. The confirmation
+   * of this set is requested, and may arrive later.
+   */
+  readonly reachable: (setNumber: number, signal: AbortSignal) => Promise<void>
+}
+
+/** A request for a confirmation that the manager has not answered yet. */
+interface PendingConfirmation {
+  /** The newest assignment set that the request covers. */
+  readonly number: number
+  /** Called when the request has succeeded or failed. */
+  readonly sleepers: Set<() => void>
 }
 
 export function createStaleAssignmentGuard(clock: Clock): StaleAssignmentGuard {
-  const sleepers = new Set<() => void>()
+  const waitingForSet = new Set<() => void>()
+  // Several tasks share one request, so no task may cancel it. The request ends with its session or its timeout.
+  const neverCancelled = { signal: createSharedAbortController().signal }
   let newest: { readonly number: number; readonly confirm: ConfirmAssignments } = { number: 0, confirm: undefined }
   let last = { number: 0, askedAt: 0 }
+  let pending: PendingConfirmation | null = null
 
-  const ask = async (signal: AbortSignal): Promise<void> => {
+  const covers = (setNumber: number, validMs: number): boolean =>
+    last.number >= setNumber && Math.abs(clock.now() - last.askedAt) <= validMs
+
+  /** Asks the manager for a confirmation, unless a pending request covers the set. */
+  const request = (setNumber: number): PendingConfirmation => {
+    if (pending !== null && pending.number >= setNumber) return pending
     const { number, confirm } = newest
-    const askedAt = clock.now()
-    try {
-      await confirm?.({ signal })
-      last = { number, askedAt }
-    } catch {
+    const [askedAt, own] = [clock.now(), { number, sleepers: new Set<() => void>() }]
+    const settle = (isConfirmed: boolean): void => {
+      if (isConfirmed && number >= last.number) last = { number, askedAt }
+      if (pending === own) pending = null
+      for (const wake of [...own.sleepers]) wake()
+    }
+    Promise.resolve(confirm?.(neverCancelled)).then(
+      () => {
+        settle(true)
+      },
+      () => {
+        settle(false)
+      },
+    )
+    pending = own
+    return own
+  }
+
+  const confirmed: StaleAssignmentGuard['confirmed'] = async (setNumber, signal) => {
+    for (let validMs = CONFIRMATION_VALID_MS; !covers(setNumber, validMs); ) {
+      signal.throwIfAborted()
+      const before = last
+      const { number, sleepers } = request(setNumber)
+      await sleepUntilWoken(sleepers, signal)
+      // If a confirmation has already expired when it arrives, the validity period is doubled for the next request. So
+      // a slow manager delays a task, but cannot block the task forever.
+      if (last !== before && before.number >= setNumber) validMs *= 2
+      if (last !== before || newest.number !== number) continue
       // Waits for a retry, or for the new assignment set that a new session brings.
       using retry = createDeadline(signal, RETRY_PAUSE_MS, clock)
-      if (newest.number === number) await sleepUntilWoken(sleepers, retry.signal)
+      await sleepUntilWoken(waitingForSet, retry.signal)
     }
   }
   return {
     received: (confirm) => {
       newest = { number: newest.number + 1, confirm }
-      for (const wake of [...sleepers]) wake()
+      for (const wake of [...waitingForSet]) wake()
       return newest.number
     },
-    confirmed: async (setNumber, signal) => {
-      // If a confirmation has already expired when it arrives, the validity period is doubled for the next request. So
-      // a slow manager delays a task, but cannot block the task forever.
-      for (
-        let validMs = CONFIRMATION_VALID_MS;
-        last.number < setNumber || Math.abs(clock.now() - last.askedAt) > validMs;
-      ) {
-        signal.throwIfAborted()
-        const before = last
-        await ask(signal)
-        if (last !== before && before.number >= setNumber) validMs *= 2
-      }
+    confirmed,
+    reachable: async (setNumber, signal) => {
+      if (!covers(1, CONFIRMATION_VALID_MS)) await confirmed(setNumber, signal)
+      else if (last.number < setNumber) request(setNumber)
     },
   }
 }

@@ -1,9 +1,6 @@
-import { setImmediate as nextTurn } from 'node:timers/promises'
 import { createHold, type Hold, type RefusedValue } from '@leastwise/secrets'
-import type { AssignmentSet, Task, Worker } from '@leastwise/swarm'
-import { isContainerTask } from '../../contract/container-task.ts'
+import { type AssignmentSet, createSecretReportQueue, type Task, type Worker } from '@leastwise/swarm'
 import { sleepUntilWoken } from '../../system/sleepers.ts'
-import { hasIdentity } from '../identities/identity-files.ts'
 import { createTaskIdentityRenewer } from '../identities/identity-keeper.ts'
 import { createOutputStore } from '../output/output-store.ts'
 import { isPartialSet, type TaskInSecretStore, toSecretSet, wipeSecretSet } from '../secrets/held-set.ts'
@@ -12,6 +9,8 @@ import { createStaleAssignmentGuard } from './assignment-check.ts'
 import { desiredActionOf, NOT_STARTED_STATES } from './desired-state.ts'
 import { createHandlerQueue } from './handlers/handler-queue.ts'
 import { createRemovedCopyTracker } from './removed-copies.ts'
+import { createReportDelay } from './report-delay.ts'
+import { startWaitingTasks } from './start-waiting.ts'
 import { createTaskStatusStore } from './status-board.ts'
 import { UNKNOWN_TASK_END } from './task-history.ts'
 import { createTaskRunner, nodeStoppingError, type TaskRunOptions, type Waiting } from './task-runs.ts'
@@ -61,10 +60,19 @@ function reportRefusedSecrets(
 export function createExecutor(options: TaskRunOptions): TaskExecutor {
   const { history, announce, clock } = options
   const hold = createHold<TaskInSecretStore>()
-  const board = createTaskStatusStore()
   const check = createStaleAssignmentGuard(clock)
   const outputs = createOutputStore(clock.now)
-  const reporter = createSecretReporter(clock.now)
+  const delay = createReportDelay(options.reportDelayMs ?? 0)
+  const secretReports = createSecretReportQueue()
+  const reporter = createSecretReporter(clock.now, {
+    ...secretReports,
+    add: (reports) => {
+      delay.later(() => {
+        secretReports.add(reports)
+      })
+    },
+  })
+  const board = createTaskStatusStore(delay)
   const copies = createRemovedCopyTracker()
   const onEnded = (taskId: string): void => {
     copies.ended(taskId)
@@ -83,22 +91,8 @@ export function createExecutor(options: TaskRunOptions): TaskExecutor {
   const stopping = new AbortController()
   let starting = runs.ready
 
-  /**
-   * Starts one task at a time. Between two starts, the event loop handles exits, signals and the manager's messages.
-   */
   const startWaiting = async (): Promise<void> => {
-    for (const [taskId, turn] of waiting) {
-      if (runs.isFull()) return
-      if (copies.delays(turn.task)) continue
-      waiting.delete(taskId)
-      copies.started(turn.task)
-      const started = runs.start(turn)
-      // These starts are not awaited, so that they do not delay other tasks. Pulling an image or waiting for a task
-      // identity can take minutes.
-      if (isContainerTask(turn.task) || hasIdentity(turn.task)) void started
-      else await started
-      await nextTurn()
-    }
+    await startWaitingTasks(waiting, runs, copies)
   }
 
   const withoutHandler = createHandlerQueue(options, (turns) => {
@@ -181,7 +175,7 @@ export function createExecutor(options: TaskRunOptions): TaskExecutor {
       },
       taskStatuses: board.updates,
       taskOutput: outputs.read,
-      secretReports: reporter.queue,
+      secretReports,
       onSession: (_askForSecrets, askForIdentity) => {
         identities.connect(askForIdentity ?? null)
       },
@@ -195,6 +189,7 @@ export function createExecutor(options: TaskRunOptions): TaskExecutor {
       return await (wiping ??= runs.wipe().finally(identities.clear))
     },
     told: async () => {
+      delay.flush()
       await board.told({ signal: AbortSignal.timeout(FINAL_REPORT_TIMEOUT_MS) })
     },
   }

@@ -47,6 +47,8 @@ export interface TaskLaunchInputs {
   /** Rejects if the running task must get no new values. Undefined on a node without content trust. */
   readonly checkRenewal: (() => Promise<void>) | undefined
   readonly openOutput: () => OutputWriter
+  /** Called before the secret files are written. A function's task gets files only when it starts a program. */
+  readonly placing: () => void
   /** Called when the secret files exist. Receives a function that restores the files. */
   readonly delivered: (restoreFiles: RestoreFiles) => void
   /** The task may run only after this resolves. */
@@ -71,12 +73,9 @@ const FILES_LOST_MESSAGE =
  *
  * @throws the error that refuses the task. No part of the task runs in that case.
  */
-export async function launchTask(
-  task: Task,
-  options: LaunchOptions,
-  { reader, user, prepared, versions, checkRenewal, openOutput, delivered, begin: mayBegin, signal }: TaskLaunchInputs,
-): Promise<LaunchedTask> {
+export async function launchTask(task: Task, options: LaunchOptions, inputs: TaskLaunchInputs): Promise<LaunchedTask> {
   const { id, container } = task
+  const { reader, user, prepared, versions, checkRenewal, openOutput, delivered, begin: mayBegin, signal } = inputs
   const { announce, reporter, clock } = options
   const { mount } = prepared ?? options
   if (container.unsupported !== undefined)
@@ -114,6 +113,7 @@ export async function launchTask(
   }
   let placing: Promise<void> | null = null
   const placeOnce = async (): Promise<void> => {
+    inputs.placing()
     placing ??= secrets.place().then(
       () => {
         delivered(restoreFiles)

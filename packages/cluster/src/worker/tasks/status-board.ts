@@ -1,5 +1,6 @@
 import type { TaskStatusUpdate } from '@leastwise/swarm'
 import { sleepUntilWoken } from '../../system/sleepers.ts'
+import { createReportDelay, type ReportDelay } from './report-delay.ts'
 
 /** Holds the newest state of each task, and passes each change to the callers of `updates`. */
 export interface TaskStatusStore {
@@ -17,7 +18,11 @@ export interface TaskStatusStore {
   }) => AsyncGenerator<readonly TaskStatusUpdate[], void, void>
 }
 
-export function createTaskStatusStore(): TaskStatusStore {
+/** Whether a status only says that a task has begun. The end of a short task makes such a status unnecessary. */
+const isOrdinaryStart = ({ state, message }: TaskStatusUpdate): boolean =>
+  (state === 'starting' || state === 'running') && message === state
+
+export function createTaskStatusStore(delay: ReportDelay = createReportDelay(0)): TaskStatusStore {
   const newest = new Map<string, TaskStatusUpdate>()
   /** For each caller of `updates`, the updates that the caller has not read yet. */
   const unread = new Set<Map<string, TaskStatusUpdate>>()
@@ -30,8 +35,13 @@ export function createTaskStatusStore(): TaskStatusStore {
   }
   return {
     post: (update) => {
-      for (const states of [newest, ...unread]) states.set(update.taskId, update)
-      for (const wake of [...sleepers]) wake()
+      newest.set(update.taskId, update)
+      delay.later(() => {
+        if (newest.get(update.taskId) !== update) return
+        for (const pending of unread) pending.set(update.taskId, update)
+        for (const wake of [...sleepers]) wake()
+      })
+      if (!isOrdinaryStart(update)) delay.flush()
     },
     forget: (taskId) => {
       for (const states of [newest, ...unread]) states.delete(taskId)

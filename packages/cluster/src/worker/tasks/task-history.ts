@@ -1,7 +1,7 @@
 import { constants } from 'node:fs'
 import { type FileHandle, open, readFile, rename, rm } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
-import { syncFile } from '@leastwise/base/node'
+import { DURABLE_WRITES_FLAG, syncFile, writeDurably } from '@leastwise/base/node'
 import { systemFiles } from '@leastwise/identity/node'
 import type { TaskState } from '@leastwise/swarm'
 import { ClusterError, errorCodeOf } from '../../errors.ts'
@@ -43,12 +43,14 @@ export const UNKNOWN_TASK_END: TaskEnd = {
   error: 'unknown end: its worker went away while the task ran; it is not run again, start a new one if it has to be',
 }
 
-/** The number of ended tasks to keep. Older ones are dropped. */
+// Limit (Secrets and tasks): ended tasks that a worker remembers, and so never runs again | $ | the oldest is forgotten
 const MAX_ENDED_TASKS = 100_000
+/** Old tasks are forgotten in groups of this size, because finding the oldest entry of a large map takes long. */
+const TASKS_FORGOTTEN_TOGETHER = 1000
 /**
  * The file is rewritten when it has more lines than this. Each task adds one line when it starts, and one when it ends.
  */
-const MAX_HISTORY_LINES = 3 * MAX_ENDED_TASKS
+const MAX_HISTORY_LINES = 2 * MAX_ENDED_TASKS
 const HISTORY_HEADER_LINE = JSON.stringify({ format: 'leastwise-task-history', version: 1 })
 const NEW_FILE_FLAGS =
   constants.O_WRONLY | constants.O_CREAT | constants.O_EXCL | constants.O_APPEND | constants.O_NOFOLLOW
@@ -125,23 +127,27 @@ export async function openTaskHistory(dataDirectory: string): Promise<TaskHistor
 
   let file: FileHandle | null = null
   let lines = 0
-  let waiting: HistoryLine[] = []
+  /** The lines of the next write. Null stands for a cancellation, which the file format has no line for. */
+  let waiting: (HistoryLine | null)[] = []
   let last: Promise<void> = Promise.resolve()
   let next: Promise<void> | null = null
 
-  /**
-   * Writes the whole task history from memory to a new file. When the new file is durable, it replaces the old file.
-   */
-  const rewrite = async (): Promise<void> => {
+  const forgetOldest = (): void => {
     for (const taskId of ends.keys()) {
       if (ends.size - running.size <= MAX_ENDED_TASKS) break
       if (!running.has(taskId)) ends.delete(taskId)
     }
+  }
+  /**
+   * Writes the whole task history from memory to a new file. When the new file is durable, it replaces the old file.
+   */
+  const rewrite = async (): Promise<void> => {
+    forgetOldest()
     await file?.close()
     file = null
     const fresh = `${path}.new`
     await rm(fresh, { force: true })
-    const written = await open(fresh, NEW_FILE_FLAGS, 0o600)
+    const written = await open(fresh, NEW_FILE_FLAGS | DURABLE_WRITES_FLAG, 0o600)
     try {
       const all = [...ends].map(([taskId, end]) => JSON.stringify(running.has(taskId) ? [taskId] : [taskId, end]))
       await written.writeFile(`${[HISTORY_HEADER_LINE, ...all].join('\n')}\n`)
@@ -161,13 +167,12 @@ export async function openTaskHistory(dataDirectory: string): Promise<TaskHistor
     const batch = waiting
     waiting = []
     // After a failed append the content on the disk is unknown, so the file is rewritten.
-    if (file === null || lines > MAX_HISTORY_LINES) {
+    if (file === null || lines > MAX_HISTORY_LINES || batch.includes(null)) {
       await rewrite()
       return
     }
     try {
-      await file.writeFile(batch.map((line) => `${JSON.stringify(line)}\n`).join(''))
-      await syncFile(file, 'data')
+      await writeDurably(file, batch.map((line) => `${JSON.stringify(line)}\n`).join(''))
       lines += batch.length
     } catch (error) {
       await file.close().catch(() => undefined)
@@ -176,7 +181,7 @@ export async function openTaskHistory(dataDirectory: string): Promise<TaskHistor
     }
   }
   /** Lines that arrive while the disk is busy are written together in the next batch. */
-  const write = async (line: HistoryLine): Promise<void> => {
+  const write = async (line: HistoryLine | null): Promise<void> => {
     waiting.push(line)
     next ??= last = last.catch(() => undefined).then(flush)
     await next
@@ -198,21 +203,17 @@ export async function openTaskHistory(dataDirectory: string): Promise<TaskHistor
       }
     },
     cancel: async (taskId) => {
-      // The file format has no line for a cancellation, so the file is rewritten.
-      await (last = last
-        .catch(() => undefined)
-        .then(async () => {
-          ends.delete(taskId)
-          running.delete(taskId)
-          await rewrite().catch((error: unknown) => {
-            ends.set(taskId, UNKNOWN_TASK_END)
-            throw error
-          })
-        }))
+      ends.delete(taskId)
+      running.delete(taskId)
+      await write(null).catch((error: unknown) => {
+        ends.set(taskId, UNKNOWN_TASK_END)
+        throw error
+      })
     },
     end: async (taskId, end) => {
       ends.set(taskId, end)
       running.delete(taskId)
+      if (ends.size - running.size >= MAX_ENDED_TASKS + TASKS_FORGOTTEN_TOGETHER) forgetOldest()
       await write([taskId, end])
     },
     close: async () => {

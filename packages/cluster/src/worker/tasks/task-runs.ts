@@ -17,6 +17,7 @@ import { checkSecretRestrictions } from '../secrets/secret-reach.ts'
 import type { SecretReporter } from '../secrets/secret-reports.ts'
 import type { Admission } from '../trust/admission.ts'
 import type { StaleAssignmentGuard } from './assignment-check.ts'
+import { handlerNameOf } from './handlers/handler-registry.ts'
 import { type LaunchedTask, type LaunchOptions, launchTask } from './launch-task.ts'
 import { chooseTaskUser, createTaskUidAllocator } from './service-users.ts'
 import type { TaskStatusStore } from './status-board.ts'
@@ -35,6 +36,8 @@ export interface TaskRunOptions extends Omit<LaunchOptions, 'reporter'> {
   readonly zone?: string | undefined
   /** The most tasks that run at once. Further tasks wait in the order of their arrival. */
   readonly maxTasks?: number | undefined
+  /** How long the reports of task starts and of secrets wait for further reports. Default: 0. */
+  readonly reportDelayMs?: number
 }
 
 /** The worker components that this module shares with the executor. */
@@ -60,8 +63,12 @@ export interface TaskRunner {
   /** Resolves when the files from the worker's previous run are wiped. */
   readonly ready: Promise<void>
   readonly post: PostTaskStatus
-  /** Settles when the task is running, or when it is certain that the task will not run. */
-  readonly start: (turn: Waiting) => Promise<void>
+  /**
+   * Resolves when the task is running, or when it is certain that the task will not run.
+   *
+   * @param after - The task is prepared at once, but runs only after this promise has resolved.
+   */
+  readonly start: (turn: Waiting, after?: Promise<void>) => Promise<void>
   /** Whether the task was started, and its outcome is not reported yet. */
   readonly has: (taskId: string) => boolean
   /** Whether the node has reached its limit of running tasks. A task counts until its grace period is over. */
@@ -116,11 +123,17 @@ function createTaskLauncher(
 ) {
   const { history } = options
   const users = createTaskUidAllocator(options.dataDirectory)
-  return async ({ task, setNumber }: Waiting, signal: AbortSignal): Promise<LaunchedTask> => {
+  return async (
+    { task, setNumber }: Waiting,
+    after: Promise<void> | undefined,
+    signal: AbortSignal,
+  ): Promise<LaunchedTask> => {
     const { id } = task
+    const isProgram = handlerNameOf(task) === null
     // Removes the task's files from an earlier run. This also cancels pending retries of that removal, which would wipe
     // the new files.
-    await files.remove(id)
+    await (isProgram ? files.remove(id) : files.removeIfPlaced(id))
+    if (isProgram) files.placing(id)
     const admitted = await options.admission?.(task, signal)
     checkSecretRestrictions(task, options.zone)
     // The call only validates the time limit. An invalid limit throws, so the task is refused before it starts.
@@ -137,19 +150,22 @@ function createTaskLauncher(
         user,
         prepared,
         checkRenewal: admitted?.checkRenewal,
+        placing: () => {
+          files.placing(id)
+        },
         openOutput: () => outputs.open(id),
         delivered: (place) => {
           fileWatch.add(id, place)
         },
         begin: async () => {
-          await check.confirmed(setNumber, signal)
+          await check.reachable(setNumber, signal)
           signal.throwIfAborted()
           await history.begin(id).catch((error: unknown) => {
             throw translateFileSystemError(error, options.dataDirectory)
           })
           try {
-            // The assignment is confirmed again. This sends a second request only if writing to the disk took a long
-            // time.
+            await after
+            // The manager's confirmation has usually arrived during the write to the disk.
             await check.confirmed(setNumber, signal)
             await identities.whenFresh(id, signal)
             await admitted?.checkStart()
@@ -190,7 +206,7 @@ export function createTaskRunner(options: TaskRunOptions, parts: TaskRunnerDepen
   const wipeTask = async (taskId: string): Promise<void> => {
     fileWatch.remove(taskId)
     parts.identities.close(taskId)
-    await files.remove(taskId, () => {
+    await files.removeIfPlaced(taskId, () => {
       reporter.wiped(taskId)
     })
     hold.release(taskId)
@@ -237,10 +253,10 @@ export function createTaskRunner(options: TaskRunOptions, parts: TaskRunnerDepen
     announce({ event: 'task-ended', taskId: run.id, exitCode: exit.code, signal: exit.signal })
   }
 
-  const start = async (turn: Waiting): Promise<void> => {
+  const start = async (turn: Waiting, after?: Promise<void>): Promise<void> => {
     const { id, container } = turn.task
     const cancelled = new AbortController()
-    const launching = launch(turn, cancelled.signal)
+    const launching = launch(turn, after, cancelled.signal)
     const run: StartedTask = {
       id,
       graceMs: container.stopGraceMs,
@@ -267,7 +283,7 @@ export function createTaskRunner(options: TaskRunOptions, parts: TaskRunnerDepen
     }
     started.set(id, run)
     await launching.catch(async () => {
-      await run.ended
+      await Promise.all([run.ended, after])
     })
   }
 

@@ -25,6 +25,9 @@ export interface TrackedTask extends Pick<SecretUseTracker, 'read' | 'watch'> {
   readonly end: () => void
 }
 
+/** One reason for all tasks, because a new error costs a stack trace. No caller sees it. */
+const TASK_ENDED_REASON = new Error('the task has ended')
+
 interface TrackTaskOptions {
   readonly taskId: string
   readonly secrets: TaskSecrets
@@ -75,7 +78,7 @@ export function trackTask(options: TrackTaskOptions): TrackedTask {
       return programs.length > 0
     },
     end: () => {
-      over.abort()
+      over.abort(TASK_ENDED_REASON)
     },
   }
 }

@@ -149,11 +149,13 @@ export const tasksStatePart: StatePart<TaskList, TaskCommand, TaskEvent> = {
         const { state, exitCode, message, at } = event
         const reported = { ...task, state, exitCode, message }
         if (at === undefined) return withTask(tasks, reported)
-        if (hasTaskEnded(reported)) return withTask(tasks, { ...reported, endedAt: at })
-        return withTask(
-          tasks,
-          hasTaskStarted(reported) && !hasTaskStarted(task) ? { ...reported, startedAt: at } : reported,
-        )
+        // A worker may report only the end of a short task. An exit code shows that the task has run.
+        const hasRun = hasTaskEnded(reported) ? exitCode !== null : hasTaskStarted(reported)
+        return withTask(tasks, {
+          ...reported,
+          ...(hasRun && !hasTaskStarted(task) ? { startedAt: at } : {}),
+          ...(hasTaskEnded(reported) ? { endedAt: at } : {}),
+        })
       }
       case 'task-unwanted': {
         const task = findTask(tasks, event.id)

@@ -20,6 +20,9 @@ export interface HandlerRunOptions
   readonly tracked: Pick<TrackedTask, 'read' | 'started' | 'watch'>
 }
 
+/** The error of a call after the end of its task. All tasks share it, because a new error costs a stack trace. */
+const TASK_ENDED_ERROR = new ClusterError('TASK_INVALID', 'the task has ended')
+
 const toSignalExit = (signal: NodeJS.Signals): ProgramOrHandlerExit => ({
   code: null,
   signal,
@@ -158,7 +161,7 @@ export function runHandler(
     giveUp = resolve
   })
   const end = (): void => {
-    over.abort(new ClusterError('TASK_INVALID', 'the task has ended'))
+    over.abort(TASK_ENDED_ERROR)
   }
   const exited = Promise.race([act(), givenUp]).finally(async () => {
     end()
