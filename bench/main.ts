@@ -30,6 +30,8 @@ const AREAS: Readonly<Record<string, () => Promise<Area>>> = {
   proofs: async () => (await import('./proofs.ts')).proofs,
   postgres: async () => (await import('./postgres.ts')).postgres,
   services: async () => (await import('./services.ts')).services,
+  tasks: async () => (await import('./tasks.ts')).tasks,
+  endurance: async () => (await import('./tasks-endurance.ts')).endurance,
   idle: async () => (await import('./idle.ts')).idle,
 }
 

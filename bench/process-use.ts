@@ -1,4 +1,6 @@
 import { readdirSync, readFileSync } from 'node:fs'
+import { setFlagsFromString } from 'node:v8'
+import { runInNewContext } from 'node:vm'
 
 /**
  * How long all threads of a process have been on a core, in milliseconds; null where the system does not say. What others do with the machine does
@@ -22,3 +24,14 @@ export const memoryKb = (pid: number): number =>
 /** The same, with its share of what it has in common with other processes. */
 export const sharedMemoryKb = (pid: number): number =>
   Number(/^Pss:\s+(\d+)/m.exec(readFileSync(`/proc/${pid}/smaps_rollup`, 'utf8'))?.[1])
+
+/** The heap and the buffers of this process that remain after a garbage collection, in bytes. */
+export function retainedBytes(): number {
+  setFlagsFromString('--expose-gc')
+  const collect = runInNewContext('gc') as () => void
+  // The first collection only schedules the release of buffers.
+  collect()
+  collect()
+  const { heapUsed, external } = process.memoryUsage()
+  return heapUsed + external
+}

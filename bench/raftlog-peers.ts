@@ -1,10 +1,7 @@
-import { createRequire } from 'node:module'
-import { join, resolve } from 'node:path'
+import { join } from 'node:path'
 import type { Contestant } from './harness.ts'
+import { INSTALL_PEERS, loadPeer } from './peer-modules.ts'
 import { recordsOf } from './raftlog.ts'
-
-/** How the native logs and databases of the comparison get here; they are no dependency of anything. */
-export const INSTALL_PEERS = 'npm install --prefix bench/peers --ignore-scripts=false'
 
 /** A peer that takes appends until it is closed, or the reason why it is not here. */
 export type Peer =
@@ -32,22 +29,11 @@ interface Database {
 
 type DatabaseClass = new (path: string) => Database
 
-const requirePeer = createRequire(resolve(import.meta.dirname, '../peers/package.json'))
-
-/** The module, or null if it was not installed, or not for this machine. */
-function load(name: string): unknown {
-  try {
-    return requirePeer(name)
-  } catch {
-    return null
-  }
-}
-
 const absent = (name: string): Peer => ({ absent: `${name} is not installed: ${INSTALL_PEERS}` })
 
 /** Clients that each put one record into LevelDB and wait until it is durable. */
 export async function levelClients(directory: string, count: number, recordBytes: number): Promise<Peer> {
-  const found = load('classic-level') as { readonly ClassicLevel: LevelClass } | null
+  const found = loadPeer('classic-level') as { readonly ClassicLevel: LevelClass } | null
   if (found === null) return absent('classic-level')
   // Random records do not shrink, so trying would only cost.
   const options = { keyEncoding: 'view', valueEncoding: 'view', compression: false } as const
@@ -81,7 +67,7 @@ export async function levelClients(directory: string, count: number, recordBytes
 
 /** SQLite with a write-ahead log and a flush for each transaction, as many records in one as there are clients. */
 export async function sqliteTransactions(directory: string, count: number, recordBytes: number): Promise<Peer> {
-  const Found = load('better-sqlite3') as DatabaseClass | null
+  const Found = loadPeer('better-sqlite3') as DatabaseClass | null
   if (Found === null) return absent('better-sqlite3')
   const database = new Found(join(directory, 'sqlite'))
   const mode = database.pragma('journal_mode = WAL', { simple: true })
