@@ -138,7 +138,8 @@ const buildProgram = async (dir, entries) =>
       chunkFileNames: 'program/[name].js',
       codeSplitting: {
         groups: [
-          { name: 'foreign', test: FOREIGN, priority: 1 },
+          // Only managers on etcd need tweetnacl.
+          { name: 'foreign', test: (id) => FOREIGN.test(id) && !id.includes('/tweetnacl/'), priority: 1 },
           // Every command loads these modules, and one file loads faster than thirty.
           { name: 'command-line', test: /[\\/]src[\\/]cli[\\/]command-line\.ts$/ },
         ],

@@ -1,7 +1,6 @@
 import { readlink, stat } from 'node:fs/promises'
 import { isAbsolute, join, normalize, parse, relative, resolve, sep } from 'node:path'
 import { Secret, SecretsError } from '@leastwise/secrets'
-import { directorySource as filesIn } from '@leastwise/trust/node'
 import { errorCodeOf } from '../errors.ts'
 import { describeReadError } from '../system/read-file.ts'
 import { wipeAllSecrets } from './grouped-source.ts'
@@ -112,6 +111,8 @@ export async function readFilesConsistently(
     const file = await followLinks(join(base, path), links)
     const stamp = await readFileVersionStamp(file)
     const { root } = parse(file)
+    // A manager without such a source never loads this package.
+    const { directorySource: filesIn } = await import('@leastwise/trust/node')
     try {
       const bytes = await filesIn(isTar ? base : root).fetch(isTar ? path : relative(root, file), maxBytes)
       if (bytes === null) return { file, stamp, result: missing() }
