@@ -40,8 +40,11 @@ interface Node {
 }
 
 const CONCURRENCY = 16
-/** What Node offers by itself. A machine may have another order, which would cost one of the managers more than the other. */
-const GROUPS = { ecdhCurve: 'X25519:prime256v1:secp384r1' }
+/**
+ * One key exchange for both managers. With a choice, a machine's OpenSSL configuration can make one of them ask for a
+ * slower group, which doubles its handshake.
+ */
+const GROUPS = { ecdhCurve: 'X25519' }
 const ANONYMOUS = createSecureContext(GROUPS)
 /** A node that cannot get in waits for a part of this time that it draws. */
 const LONGEST_PAUSE_MS = 2000
