@@ -18,7 +18,7 @@ const entryPoints = Object.values(exports).flatMap((target) =>
 /** What is behind types that are exported, and in docs/reference/events.md. */
 const INNER = [
   ...[
-    'At',
+    'WithTimestamp',
     'CommandOf',
     'Connection',
     'EvictionAnswer',
@@ -26,12 +26,12 @@ const INNER = [
     'GrpcServer',
     'GrpcServerModule',
     'ManagerAnnouncement',
-    'Missed',
+    'MissedEventsNotice',
     'NodeAnnouncement',
     'OperatorTlsIdentity',
     'UndiciModule',
   ],
-  ...['RootPlace', 'SharedLog'],
+  ...['ExternalRootKeyLocation', 'SharedLog'],
 ]
 
 const [FORMER, MAIN] = ['index.md', 'leastwise.md']

@@ -22,10 +22,10 @@ async function importSource(code) {
 }
 
 const from = (path) => JSON.stringify(join(source, path))
-const { RULES_BY_FIELD_KIND, operatorCommands, ...modules } = await importSource(
+const { RULES_BY_FIELD_KIND, listOperatorCommands, ...modules } = await importSource(
   [
     `export { RULES_BY_FIELD_KIND } from ${from('contract/field-kinds.ts')}`,
-    `export { operatorCommands } from ${from('cli/commands/commands.ts')}`,
+    `export { listOperatorCommands } from ${from('cli/commands/commands.ts')}`,
     ...nouns.map((file, at) => `export * as noun${at} from ${from(`contract/operations/${file}`)}`),
   ].join('\n'),
 )
@@ -33,7 +33,7 @@ const operations = Object.values(modules)
   .flatMap(Object.values)
   .filter(({ path }) => path !== undefined)
   .sort((a, b) => (a.path < b.path ? -1 : 1))
-const commands = operatorCommands('leastwise')
+const commands = listOperatorCommands('leastwise')
 
 const code = (text) => `\`${text.replaceAll('|', '\\|')}\``
 

@@ -225,7 +225,7 @@ describe('connections to a manager', () => {
     expect(running.server.sessions()).toEqual([])
   })
 
-  it('closes a connection that sends only pings until the timeout for the first request', async () => {
+  it('closes a connection that sends only pings when the timeout for the first request expires', async () => {
     const running = await startManager({ limits: { firstCallTimeoutMs: 300 } })
     const session = await rawHttp2(running.port, { ALPNProtocols: ['h2'] })
     const pings = setInterval(() => session.ping(() => undefined), 50)

@@ -8,11 +8,15 @@ import {
   linkSignals,
   listenForAbort,
 } from '../../packages/swarm/src/abortable.ts'
-import { nextSessionBackoff, randomFraction, statusPollBackoff } from '../../packages/swarm/src/agent/backoff.ts'
+import {
+  computeMaxStatusPollPauseMs,
+  nextSessionBackoff,
+  randomFraction,
+} from '../../packages/swarm/src/agent/backoff.ts'
 import { createEventQueue } from '../../packages/swarm/src/agent/event-queue.ts'
 import { raceJobs } from '../../packages/swarm/src/agent/first-of.ts'
 import { createManagerPool } from '../../packages/swarm/src/agent/manager-pool.ts'
-import { type PreparedSession, runConsecutiveSessions } from '../../packages/swarm/src/agent/succession.ts'
+import { type PreparedSession, runSessionsWithHandover } from '../../packages/swarm/src/agent/succession.ts'
 import { isCollected } from '../support/garbage.ts'
 import { seededRandom } from '../support/seeded-random.ts'
 
@@ -26,7 +30,7 @@ describe('backoff', () => {
   })
 
   it('the delay between status polls grows up to 30 s', () => {
-    expect([1, 2, 3, 5, 6, 100].map(statusPollBackoff)).toEqual([2000, 3000, 5000, 17_000, 30_000, 30_000])
+    expect([1, 2, 3, 5, 6, 100].map(computeMaxStatusPollPauseMs)).toEqual([2000, 3000, 5000, 17_000, 30_000, 30_000])
   })
 
   it('the jitter uses random numbers in [0, 1)', () => {
@@ -67,7 +71,7 @@ describe('session handover', () => {
       seen.push((error as Error).message)
       await Promise.resolve()
     }
-    const error: unknown = await runConsecutiveSessions(new AbortController().signal, next, pause).catch(
+    const error: unknown = await runSessionsWithHandover(new AbortController().signal, next, pause).catch(
       (thrown: unknown) => thrown,
     )
     return { seen, error }
@@ -93,7 +97,7 @@ describe('session handover', () => {
 })
 
 describe('the pool of manager addresses', () => {
-  it('avoids a failing manager, and selects that manager again when the other managers fail more often', () => {
+  it('avoids a manager that has failed, and selects that manager again when the other managers have failed more often', () => {
     const pool = createManagerPool(['a:1', 'b:1'])
     pool.observe('a:1', 'bad')
     expect([0, 0.99].map(pool.pick)).toEqual(['b:1', 'b:1'])
@@ -131,7 +135,7 @@ describe('the pool of manager addresses', () => {
     expect(pool.pick(0)).toBe('nat:1')
   })
 
-  it('tries a newly added address when the other addresses do not answer, and keeps the new address', () => {
+  it('selects an added address when the other addresses do not answer, even after the list of managers has been replaced', () => {
     const pool = createManagerPool(['old:1'])
     pool.observe('old:1', 'bad')
     pool.add(['old:1', 'new:1'])

@@ -585,7 +585,7 @@ describe('the trust bundle of an agent', () => {
 })
 
 describe('eviction', () => {
-  it("an eviction closes the agent's streams within a second, and ends the agent with one event", async () => {
+  it('an eviction closes the agent\'s streams within a second, and the agent ends with the event "evicted"', async () => {
     const { address, member, manager, server } = await startManager()
     const credentials = await member()
     const agent = probeAgent({ credentials, managers: [address] })

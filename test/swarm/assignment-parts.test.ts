@@ -5,7 +5,7 @@ import { describe, expect, it } from 'vitest'
 import { AssignmentsMessageSchema } from '../../packages/swarm/src/gen/docker/swarmkit/v1/dispatcher_pb.ts'
 import {
   createAssignmentSetAssembler,
-  readFailureCode,
+  readAssignmentFailureCode,
   splitAssignmentSet,
 } from '../../packages/swarm/src/wire/assignment-parts.ts'
 import { encodeAssignmentSet } from '../../packages/swarm/src/wire/assignments.ts'
@@ -79,16 +79,16 @@ describe('large assignment sets', () => {
     expect(join(next)).toBe(next)
   })
 
-  it('a set of type "complete" is not split for a Docker engine, because the engine would stop the tasks that are missing from a part', () => {
+  it('a complete assignment set is not split for a Docker engine, because the engine would stop the tasks missing from each part', () => {
     const changes = Array.from({ length: 9 }, (_, at) => secret(`s${at}`, 400_000))
     expect([...splitAssignmentSet(setOf('complete', changes), false)]).toEqual([setOf('complete', changes)])
     expect([...splitAssignmentSet(setOf('incremental', changes), false)].length).toBeGreaterThan(1)
   })
 
-  it("the manager ignores a node's failure header if the header's value is not a valid error code", () => {
-    expect(readFailureCode('MOUNT_FULL')).toBe('MOUNT_FULL')
+  it("the manager ignores the header that reports a node's failed assignment set if the header's value is not a valid error code", () => {
+    expect(readAssignmentFailureCode('MOUNT_FULL')).toBe('MOUNT_FULL')
     for (const header of [null, '', 'none', 'mount full', 'MOUNT_FULL\u001b[2J', 'X'.repeat(65)])
-      expect(readFailureCode(header)).toBe(null)
+      expect(readAssignmentFailureCode(header)).toBe(null)
   })
 
   it('a node receives a set with more than 64 MiB of secrets, and then accepts the next set', async () => {

@@ -168,7 +168,7 @@ describe('a server', () => {
     expect(await rawCall(session, 'CA/GetRootCACertificate')).toMatchObject({ grpcStatus: 0 })
   })
 
-  it('refuses oversized requests, tokens and bodies before they reach the application', async () => {
+  it('refuses an oversized CSR, join token or request body before the request reaches the application', async () => {
     const { port, manager } = await startManager()
     const session = await rawHttp2(port, { ALPNProtocols: ['h2'] })
     expect(await rawCall(session, 'NodeCA/IssueNodeCertificate', field(2, 'x'.repeat(65_537)))).toMatchObject({

@@ -260,7 +260,7 @@ describe('an agent', () => {
     expect(again.view.sequence).toBe(2)
   })
 
-  it('reports an expired eviction list and rechecks all peers, even without a session', async () => {
+  it('reports that its eviction list has expired and checks all connected peers again, even without a manager session', async () => {
     const manager = await pushing()
     manager.evict(VICTIM)
     const evictions = holding(manager)

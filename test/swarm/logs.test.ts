@@ -124,7 +124,7 @@ describe('the output of a task', () => {
     expect(agent.events.filter(({ type }) => type === 'session')).toHaveLength(2)
   })
 
-  it('a second manager can read the output through the manager that the node is connected to, but a worker cannot', async () => {
+  it("another manager can read a task's output through the node's manager, but a worker cannot read the output", async () => {
     const { logs, task, address, member } = await scene((taskId) => (taskId === 'task' ? all() : null))
     async function* all(): AsyncGenerator<readonly TaskOutput[]> {
       yield await Promise.resolve([line(0), line(1)])

@@ -4,7 +4,7 @@ import { describe, expect, it } from 'vitest'
 import {
   addressGroupOf,
   createConnectionSlots,
-  MAX_UNKNOWN_PEERS,
+  MAX_UNAUTHENTICATED_CONNECTIONS,
 } from '../../packages/swarm/src/node/server/connection-slots.ts'
 
 let port = 0
@@ -47,13 +47,13 @@ describe('unauthenticated connections', () => {
   })
 
   it('at the total connection limit, the server closes a connection from the IP address that has the most connections', () => {
-    const places = createConnectionSlots({ ...LIMITS, maxConnectionsPerAddress: MAX_UNKNOWN_PEERS })
-    const crowd = several(MAX_UNKNOWN_PEERS - 2)
+    const places = createConnectionSlots({ ...LIMITS, maxConnectionsPerAddress: MAX_UNAUTHENTICATED_CONNECTIONS })
+    const crowd = several(MAX_UNAUTHENTICATED_CONNECTIONS - 2)
     const few = several(2, '10.0.0.2')
     const late = several(3, '10.0.0.3')
     for (const { socket } of [...few, ...crowd, ...late]) expect(places.take(socket)).toBe(true)
     expect(openOf(few) + openOf(late)).toBe(5)
-    expect(openOf(crowd)).toBe(MAX_UNKNOWN_PEERS - 5)
+    expect(openOf(crowd)).toBe(MAX_UNAUTHENTICATED_CONNECTIONS - 5)
     expect(openOf(crowd.slice(0, 1000)) + openOf(crowd.slice(-1000))).toBe(2000)
   })
 

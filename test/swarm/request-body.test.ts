@@ -62,7 +62,7 @@ it("a request that exceeds the sender's memory quota is refused as soon as its l
   expect(error).toMatchObject({ code: Code.InvalidArgument, rawMessage: 'request is too large' })
 })
 
-it('reading a unary request fails on a second message, and returns an incomplete first message unchanged', async () => {
+it('reading a unary request fails if the body has a second message, and returns the received bytes if the only message is incomplete', async () => {
   expect((await read([message(3), message(3)])).error).toMatchObject({ code: Code.InvalidArgument })
   expect(await read([message(9).subarray(0, 8)])).toMatchObject({ pieces: [{ length: 8 }], error: null })
   expect(await read([])).toEqual({ pieces: [], held: [], error: null })
@@ -128,7 +128,7 @@ describe('a streaming request', () => {
     await expect(read(slow, { requestMs: 20 }).messages.next()).rejects.toMatchObject({ code: Code.DeadlineExceeded })
   })
 
-  it('the timeout does not apply between messages, and the server can respond before the request ends', async () => {
+  it('the request timeout does not apply between messages, and the server can respond before the request ends', async () => {
     const stream = new PassThrough()
     stream.write(message(3))
     const { messages } = read(stream, { requestMs: 20 })

@@ -13,7 +13,7 @@ const STEP = fc.oneof(
   fc.record({ kind: fc.constant('take' as const), ms: fc.integer({ min: 0, max: 3 * MAX_PAUSE_MS }) }),
 )
 
-it('after saves have failed, the newest value is saved within a minute after saving works again, and an older value never overwrites it', async () => {
+it('the retrying saver saves the newest value within a minute after a failure ends, and never overwrites it with an older value', async () => {
   await fc.assert(
     fc.asyncProperty(fc.integer(), fc.array(STEP, { maxLength: 30 }), async (seed, steps) => {
       const clock = manualClock()

@@ -39,7 +39,7 @@ const deaf: AsyncIterable<string> = {
 const replaced = new SwarmError('SESSION_REPLACED', 'listen there')
 
 describe('ServerStream', () => {
-  it('yields every encoded message, and creates no abort signal if the server calls return()', async () => {
+  it('yields every encoded message, and creates no abort signal if the gRPC server ends the stream by calling return()', async () => {
     const { context, seen } = call()
     const stream = new ServerStream(context, (scope) => ({
       values: letters('ab', '', 'c')(scope.options()),
@@ -54,7 +54,7 @@ describe('ServerStream', () => {
     expect(seen).toEqual({ cut: 0, signals: 0 })
   })
 
-  it("ends when the request's abort signal fires, if the server does not call return()", async () => {
+  it("ends when the request's abort signal fires, if the gRPC server does not end streams by calling return()", async () => {
     const { context, seen, over } = call({ returns: false })
     const stream = new ServerStream(context, () => ({ values: deaf, encode: String }))
     const waiting = stream.next()

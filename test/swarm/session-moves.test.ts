@@ -15,7 +15,7 @@ const HOUR_MS = 3_600_000
 const periodMs = 22_000
 const count = ({ events }: AgentProbe, kind: string): number => events.filter(({ type }) => type === kind).length
 
-it("the timeout for a replacement session starts only after the new connection's TLS handshake", async () => {
+it('when an agent replaces its session, the session timeout starts only after the TLS handshake of the new connection', async () => {
   let passOn = (pass: () => void): void => {
     pass()
   }

@@ -91,7 +91,7 @@ describe('sessions over a real connection', () => {
     return { clock, running, credentials, session, register }
   }
 
-  it('a session and its streams end only when the heartbeats stop', async () => {
+  it('a session and its streams stay open while heartbeats arrive, and end when the heartbeats stop', async () => {
     const { clock, running, session, register } = await start()
     const { stream, answer, sessionId } = await register()
     const assignments = openCall(session, 'Dispatcher/Assignments', field(1, sessionId))

@@ -48,7 +48,7 @@ describe('ten thousand nodes that reconnect at the same moment', () => {
     expect(Math.min(...spread)).toBeGreaterThan(0.6 * even)
   })
 
-  it("without a random delay at the start, the heartbeats stay synchronized despite the manager's jitter", () => {
+  it("without a random initial delay, the nodes' heartbeats stay synchronized even though the manager varies the heartbeat period", () => {
     expect(Math.max(...load(() => (periodMs) => periodMs))).toBeGreaterThan(4 * even)
   })
 })

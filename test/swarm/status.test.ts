@@ -84,7 +84,7 @@ describe('an error that a node receives', () => {
     })
   })
 
-  it('derives a missing error code from the gRPC status and Docker’s error text', () => {
+  it('if the response has no Leastwise error code, the node derives the code from the gRPC status and Docker’s error text', () => {
     expect(sent(Code.InvalidArgument, undefined, 'A valid join token is necessary to join this cluster')).toMatchObject(
       { code: 'JOIN_TOKEN_REJECTED' },
     )

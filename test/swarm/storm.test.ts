@@ -87,7 +87,7 @@ describe('a manager with many new connections at once', () => {
     expect(begun).toEqual(['63', '69'])
   })
 
-  it('skips connections that are closed or have sent nothing, without spending an event loop iteration on them', () => {
+  it('the handshake queue skips connections that are closed or have sent nothing, without using an event loop iteration for each', () => {
     const { come, turn, begun } = turns()
     come('silent', false)
     come('gone').destroy()
@@ -193,7 +193,7 @@ it("a node keeps its session if a heartbeat times out because the node's own pro
   expect(agent.events.some(({ type }) => type === 'disconnected')).toBe(false)
 })
 
-it('a node doubles its session timeout with each attempt, and resets the timeout when a session starts', () => {
+it('a node doubles its timeout for opening a session after each failed attempt, and resets the timeout when a session starts', () => {
   const { take, reset } = createSessionTimeout()
   expect([take(), take(), take(), take(), take(), take()]).toEqual([5000, 10_000, 20_000, 40_000, 60_000, 60_000])
   reset()

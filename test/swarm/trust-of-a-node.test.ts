@@ -1,7 +1,7 @@
 import { systemVerifier } from '@leastwise/identity/node'
 import type { PendingKey } from '@leastwise/swarm/node'
 import { describe, expect, it } from 'vitest'
-import { acceptTrustBundle } from '../../packages/swarm/src/agent/acceptance.ts'
+import { validateReceivedTrustBundle } from '../../packages/swarm/src/agent/acceptance.ts'
 import { createPendingKeyStore } from '../../packages/swarm/src/node/agent/next-key.ts'
 import { credentialsOf } from '../support/swarm-server.ts'
 import { testCluster } from '../support/test-authority.ts'
@@ -15,7 +15,7 @@ describe('a trust bundle from a manager', () => {
     const [fit, expired] = [await testCluster(), await testCluster({ now: Date.now() - 40 * YEAR_MS })]
     const credentials = credentialsOf(await cluster.issue(), cluster)
     const pushed = async (other: string) =>
-      await acceptTrustBundle(Buffer.from(cluster.root.pem + other), credentials, {
+      await validateReceivedTrustBundle(Buffer.from(cluster.root.pem + other), credentials, {
         now: cluster.now,
         verifier: systemVerifier,
       })

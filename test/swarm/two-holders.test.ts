@@ -51,7 +51,7 @@ describe('one machine that registers several times', () => {
     expect(rival(third)).toBeNull()
   })
 
-  it('a node that restarts before its old session expires waits a few seconds, and is not reported as a duplicate', () => {
+  it('a node that restarts before its old session expires waits a few seconds, and is not reported as a duplicate identity', () => {
     const { open, beat, rival } = registry()
     beat(open(null))
     const restarted = open(null)

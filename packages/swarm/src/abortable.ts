@@ -1,4 +1,7 @@
-/** A promise that rejects with the signal's reason. Disposing it removes the listener. */
+/**
+ * Holds a promise that rejects with the signal's reason when the signal aborts. Disposing this object removes its
+ * listener from the signal.
+ */
 interface AbortListener extends Disposable {
   readonly aborted: Promise<never>
 }
@@ -80,7 +83,7 @@ export async function* iterateUntilAborted<T>(
       yield next.value
     }
   } finally {
-    // Not awaited, because a blocked source would also block the caller.
+    // `return` is not awaited, because a blocked source would then block the caller too.
     if (!ended) void Promise.resolve(iterator.return?.()).catch(() => undefined)
   }
 }

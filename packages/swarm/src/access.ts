@@ -119,7 +119,7 @@ export const serverStopsIteratorContextKey: ContextKey<boolean> = createContextK
   description: 'the server calls return on an answer when its call ends',
 })
 
-async function* convertErrors<T>(messages: AsyncIterable<T>): AsyncGenerator<T, void, void> {
+async function* mapErrorsToConnectErrors<T>(messages: AsyncIterable<T>): AsyncGenerator<T, void, void> {
   try {
     yield* messages
   } catch (error) {
@@ -128,7 +128,7 @@ async function* convertErrors<T>(messages: AsyncIterable<T>): AsyncGenerator<T, 
 }
 
 /** Refuses a caller whose certificate has expired. A connection can stay open after its certificate expires. */
-function checkExpiry(caller: PeerIdentity | null, now: number): void {
+function checkCallerCertificateNotExpired(caller: PeerIdentity | null, now: number): void {
   if (caller !== null && now > caller.notAfter)
     throw new IdentityError(
       'PEER_EXPIRED',
@@ -136,8 +136,11 @@ function checkExpiry(caller: PeerIdentity | null, now: number): void {
     )
 }
 
-/** Checks access again for each message. A caller could delay its message until it has lost its rights. */
-async function* checkEachMessage<T>(
+/**
+ * Checks the caller's access again for each request message. The caller may have lost its rights between the start of
+ * the call and the message.
+ */
+async function* checkAccessForEachMessage<T>(
   messages: AsyncIterable<T>,
   checkCaller: () => void,
 ): AsyncGenerator<T, void, void> {
@@ -165,7 +168,7 @@ export const accessCheckOf = (interceptor: Interceptor): AccessCheck | undefined
  */
 export function createAccessInterceptor(rules: AccessRules & { readonly clock: Pick<Clock, 'now'> }): Interceptor {
   const gate: AccessCheck = (method, caller) => {
-    checkExpiry(caller, rules.clock.now())
+    checkCallerCertificateNotExpired(caller, rules.clock.now())
     checkAccess(method, caller, rules)
   }
   const interceptor: Interceptor = (next) => async (request) => {
@@ -175,9 +178,9 @@ export function createAccessInterceptor(rules: AccessRules & { readonly clock: P
       }
       checkCaller()
       const response = await next(
-        request.stream ? { ...request, message: checkEachMessage(request.message, checkCaller) } : request,
+        request.stream ? { ...request, message: checkAccessForEachMessage(request.message, checkCaller) } : request,
       )
-      return response.stream ? { ...response, message: convertErrors(response.message) } : response
+      return response.stream ? { ...response, message: mapErrorsToConnectErrors(response.message) } : response
     } catch (error) {
       throw toConnectError(error)
     }
@@ -195,7 +198,7 @@ export interface ContextWithRawHeaders extends HandlerContext {
 export const requestHeaderOf = (context: HandlerContext | ContextWithRawHeaders, name: string): string | null =>
   'rawHeader' in context ? context.rawHeader(name) : context.requestHeader.get(name)
 
-/** Returns the caller of a method that is closed to anonymous callers. */
+/** Returns the authenticated caller. Throws `CALLER_ANONYMOUS` if the caller has no client certificate. */
 export function requireCaller(context: HandlerContext): PeerIdentity {
   const caller = context.values.get(callerKey)
   if (caller === null)

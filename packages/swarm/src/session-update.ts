@@ -27,7 +27,7 @@ export interface NetworkKey {
 
 /** The data that a node receives on its session stream, at the start and again at each change. */
 export interface SessionUpdate {
-  /** `rotate` asks the node to renew its certificate now. */
+  /** The state of the node's certificate. The state `rotate` asks the node to renew its certificate now. */
   readonly certificate: IssuanceState
   readonly availability: Availability
   readonly managers: ManagerList

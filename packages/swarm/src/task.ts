@@ -113,8 +113,8 @@ export interface AssignmentSet {
   readonly resultsIn: string
   readonly changes: readonly AssignmentChange[]
   /**
-   * The items that could not be read, so no update contains them. Absent if there are none. The agent itself reports
-   * such tasks as rejected.
+   * The tasks and secrets that could not be decoded. `changes` contains no update for these items. Absent if there are
+   * none. The agent itself reports such tasks as rejected.
    */
   readonly unreadable?: readonly UnreadableItem[]
 }
@@ -138,6 +138,6 @@ export interface TaskStatusUpdate {
   readonly error: string
   /** The exit code; `null` while the task runs, or if it never ran. */
   readonly exitCode: number | null
-  /** Process id, or 0. */
+  /** The process id of the task, or 0 if there is none. */
   readonly pid: number
 }

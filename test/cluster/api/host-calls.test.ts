@@ -91,7 +91,7 @@ describe('the manager API', () => {
     await manager.close()
   })
 
-  it('updates and rolls back a secret that a task uses, without returning any secret value', async () => {
+  it('secrets.update and secrets.rollback work while a task uses the secret, and their results contain no secret value', async () => {
     const { manager, worker } = await cluster()
     const first = await manager.secrets.create({ name: 'db', value: 'heron' })
     const node = await worker('a')

@@ -115,7 +115,7 @@ it.each([
   for (const _attempt of [1, 2]) await expect(sum()).rejects.toMatchObject({ code: 'LOG_MISSING' })
 })
 
-it('openJournal creates the journal again if the first creation was interrupted', async () => {
+it('openJournal creates a new journal if an earlier openJournal call was interrupted while creating the journal', async () => {
   await (await sum()).close()
   rmSync(join(directory, 'log'), { recursive: true })
   writeFileSync(join(directory, 'creating'), '')

@@ -76,7 +76,7 @@ describe("application state in the manager's state log", () => {
 })
 
 describe('an embedded manager', () => {
-  it('a running manager answers operator requests, and holds an exclusive lock on its data directory', async () => {
+  it('a running manager answers operator requests, and no second manager can open the same data directory', async () => {
     await using manager = await found('operated')
     await expect(found('operated')).rejects.toMatchObject({ code: 'ALREADY_RUNNING' })
     await manager.secrets.create({ name: 'db', value: 'kingfisher', labels: { team: 'shop' } })

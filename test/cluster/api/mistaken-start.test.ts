@@ -39,7 +39,7 @@ it.each(['127.0.0.1:0', 'manager.example:0', '0.0.0.0:4242', '[::]:4242', '[::ff
   },
 )
 
-it('if a cluster was created while the clock was two days ahead, nodes can join only after a root rotation', async () => {
+it('if the clock was two days ahead when the cluster was created, nodes can join only after a root rotation', async () => {
   const { now } = Date
   const ahead = vi.spyOn(Date, 'now').mockImplementation(() => now() + 2 * 86_400_000)
   await (await open('manager')).close()
@@ -121,7 +121,7 @@ describe('a join token for a data directory that already has an identity', () =>
     expect(await reported(used)).toBe(true)
   })
 
-  it('a node emits the token-unused event if the manager belongs to another cluster with the same CA', async () => {
+  it('a node that already has an identity emits token-unused if its manager now belongs to another cluster with the same CA', async () => {
     const { certificate, privateKey } = await createRoot({ now: Date.now(), serial: new Uint8Array(20).fill(7) })
     const ownCa = { certificates: certificate.pem, privateKey }
     const former = await open('former', { ownCa })
@@ -133,7 +133,7 @@ describe('a join token for a data directory that already has an identity', () =>
     await expect.poll(() => events, { timeout: 60_000 }).toContain('token-unused')
   })
 
-  it('a node that needs no token does not read the token from a named pipe, because the read could block', () => {
+  it('if the join token is optional, a token file that is a named pipe is not read, because the read could block', () => {
     execFileSync('mkfifo', [at('pipe')])
     const given = { options: { 'token-file': at('pipe') }, positionals: [], rest: [] }
     expect(() => readJoinToken(given, 'optional')).toThrowCode('TOKEN_NEEDED')

@@ -77,7 +77,7 @@ describe('node.leave', () => {
 })
 
 describe('a permanent node with a certificate lifetime of one day', () => {
-  it('a node keeps its identity when its certificate has expired and the manager no longer knows the node', async () => {
+  it('a node keeps its stored identity if its certificate has expired and the manager answers NODE_UNKNOWN', async () => {
     await using bed = createTestbed()
     const { manager, open } = await cluster(bed)
     await manager.settings.update({ nodeCertificateLifetimeMs: DAY_MS })

@@ -30,7 +30,7 @@ describe('openNode', () => {
     await expect.poll(shown, { timeout: 20_000 }).toBe('Würfel 2')
   })
 
-  it('reports each failed attempt to join', async () => {
+  it('emits a join-failed event for each failed join attempt that will be retried', async () => {
     const events: NodeEvent[] = []
     const silent = createServer((socket) => socket.destroy()).listen(0, '127.0.0.1')
     onTestFinished(() => {

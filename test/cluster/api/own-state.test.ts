@@ -28,7 +28,7 @@ const push = (list: unknown[], event: unknown): unknown[] => {
 }
 
 describe('the encoding of application state', () => {
-  it('a value is unchanged after encodeState and decodeState, and isPlain tells whether encodePlainData also preserves the value', () => {
+  it('encodeState and decodeState preserve any value, and isPlain is true only if encodePlainData also preserves that value', () => {
     const options = { withBigInt: true, withDate: true, withMap: true, withSet: true, withNullPrototype: true }
     fc.assert(
       fc.property(fc.anything(options), (value) => {
@@ -47,7 +47,7 @@ describe('the encoding of application state', () => {
     expect(() => encodeState(nested(MAX_NESTING_DEPTH + 1))).toThrow(TypeError)
   })
 
-  it('the encoded size counts a shared object once for each reference to the object', () => {
+  it('an object that is referenced several times counts toward the encoded size once per reference', () => {
     const doubled = Array.from({ length: 40 }).reduce<unknown>((inner) => [inner, inner], 0)
     expect(encodeState(doubled).bytes).toBeGreaterThan(2 ** 40)
   })
@@ -120,7 +120,7 @@ describe('a large application state', () => {
 })
 
 describe('the storage format of application state', () => {
-  it('if a snapshot from release 0.2 lacks the application state, reading the state requires a recover function', () => {
+  it('application state that is missing from a snapshot of release 0.2 can be read only with a "recover" function', () => {
     const stored = [
       { part: 'host', event: { type: 'host-kept', name: 'jobs' } },
       { part: 'host', event: { type: 'host-recorded', name: 'jobs', event: 'later' } },

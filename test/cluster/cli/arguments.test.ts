@@ -59,11 +59,14 @@ describe('the command line', () => {
     expect(refusalCode(outcome)).toBe('MANAGER_NOT_RUNNING')
   })
 
-  it.each(COMMANDS)('also accepts the options of "%s" if they come before the command name', async (name, words) => {
-    expect(refusalCode(await ask(...name.split(' '), '--json', '--data', tempDir(), ...words))).toBe(
-      'MANAGER_NOT_RUNNING',
-    )
-  })
+  it.each(COMMANDS)(
+    'accepts the options of the command "%s" even if the options come before the command name',
+    async (name, words) => {
+      expect(refusalCode(await ask(...name.split(' '), '--json', '--data', tempDir(), ...words))).toBe(
+        'MANAGER_NOT_RUNNING',
+      )
+    },
+  )
 
   it.each([...COMMANDS, ...READERS])('refuses an extra argument for "%s"', async (name, words) => {
     const outcome = await ask(...name.split(' '), ...words, MARK, '--data', tempDir(), '--json')

@@ -95,7 +95,9 @@ async function misbehave({ privateKey, certificateChain, trustBundle, nodeId }: 
   return made
 }
 
-it('a manager keeps answering requests, regardless of when workers abort their RPCs', { timeout: 60_000 }, async () => {
+it('a manager keeps answering requests while workers abort their RPCs at arbitrary moments', {
+  timeout: 60_000,
+}, async () => {
   const { signal } = new AbortController()
   const join = {
     addresses: [manager.address] as const,

@@ -23,7 +23,7 @@ function projectJwt(jwt: string): string {
   return join(directory, 'token')
 }
 
-it('a worker joins with a JWT file that its tasks cannot read, and stays one node after a kill or a stop', async () => {
+it('a worker joins with a JWT file that its tasks cannot read, and keeps its node id after SIGKILL or SIGTERM and a restart', async () => {
   await using sandbox = new Sandbox()
   const manager = await sandbox.manager()
   const signer = createJwtSigner()
@@ -76,7 +76,7 @@ it('a worker joins with a JWT file that its tasks cannot read, and stays one nod
   expect(twice.stderr).toContain('--claim has the same name twice')
 })
 
-it("a JWT file is refused if tasks need its directory, or if the file's mode is the only protection and lets tasks read the file", () => {
+it('a JWT file is refused if the file cannot be hidden from tasks, either by hiding its directory or by its file mode', () => {
   const file = projectJwt('a.b.c')
   expect(listJwtDirectoriesToHide(file, [])).toEqual([dirname(file)])
   expect(listJwtDirectoriesToHide(file, [], dirname(file))).toEqual([])

@@ -5,7 +5,7 @@ import { answerOf, operate } from '../support/operator-command.ts'
 
 const PATIENCE = { timeout: 30_000, interval: 20 }
 
-it('"leastwise manager" creates a cluster without creating join tokens, and prints the next steps even if the manager is locked', async () => {
+it('"leastwise manager" creates a cluster but no join token, and prints the command to run next, even when the manager is locked', async () => {
   await using sandbox = new Sandbox()
   const data = sandbox.path('manager')
   const start = () => sandbox.start(['manager', '--data', data, '--listen', '127.0.0.1:0'], { asLeastwise: true })

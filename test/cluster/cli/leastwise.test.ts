@@ -6,7 +6,7 @@ import { text } from 'node:stream/consumers'
 import { stripVTControlCharacters } from 'node:util'
 import { openManager } from '@leastwise/cluster'
 import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest'
-import { operatorCommands } from '../../../packages/cluster/src/cli/commands/commands.ts'
+import { listOperatorCommands } from '../../../packages/cluster/src/cli/commands/commands.ts'
 import { formatEventLine } from '../../../packages/cluster/src/cli/output/announce.ts'
 import { COMMAND_PROFILES } from '../../../packages/cluster/src/cli/profile.ts'
 import type { NewTokenAnswer } from '../../../packages/cluster/src/contract/answers/tokens.ts'
@@ -38,7 +38,7 @@ describe('the help of leastwise', () => {
   it('lists every subcommand, in lines of at most 100 characters', async () => {
     const text = await shown('help')
     const names = ['manager', 'worker', 'restore', 'operator request']
-    for (const name of [...names, ...operatorCommands(COMMAND_PROFILES.leastwise).map((command) => command.name)])
+    for (const name of [...names, ...listOperatorCommands(COMMAND_PROFILES.leastwise).map((command) => command.name)])
       expect(text).toMatch(new RegExp(`^  ${name}  `, 'm'))
     for (const line of text.split('\n')) expect(line.length).toBeLessThanOrEqual(100)
     expect(text).not.toContain('leastwise-orchestrator')
@@ -108,12 +108,12 @@ describe('the help of leastwise', () => {
     expect(await usage('task', 'run', '--node', 'x', 'echo', 'hi')).toContain('put the command after --')
   })
 
-  it('if the help of an operator subcommand describes any option, the help describes all options of that subcommand', async () => {
-    const [{ formatHelp }, { operatorCommands }] = await Promise.all([
+  it('the help of an operator subcommand describes either all options of that subcommand or none', async () => {
+    const [{ formatHelp }, { listOperatorCommands }] = await Promise.all([
       import('../../../packages/cluster/src/cli/help/help-on.ts'),
       import('../../../packages/cluster/src/cli/commands/commands.ts'),
     ])
-    const explained = operatorCommands(COMMAND_PROFILES.leastwise).flatMap(({ name, options }) => {
+    const explained = listOperatorCommands(COMMAND_PROFILES.leastwise).flatMap(({ name, options }) => {
       const shown = Array.from(
         formatHelp(COMMAND_PROFILES.leastwise, name.split(' ')).matchAll(/^ {2}--([a-z-]+)/gm),
         ([, option]) => option,
@@ -221,7 +221,7 @@ describe('the leastwise CLI with a running manager', () => {
     expect(text).toContain(`leastwise worker --data worker --join ${manager.address} --token-file FILE`)
   })
 
-  it('shows an overview of the cluster with warnings first, and the same data with --json', async () => {
+  it('"status" prints a cluster overview with warnings first, and "status --json" prints the same data', async () => {
     const directory = join(tempDir(), 'manager')
     await using manager = await openManager({ directory, listen: '127.0.0.1:0' })
     const quiet = await shown('status', '--data', directory)
@@ -272,7 +272,7 @@ describe('the leastwise CLI with a running manager', () => {
     expect(await shown('task', 'ls', '--filter', 'id=x', '--data', directory)).toBe('Nothing matches the filter.\n')
   })
 
-  it("the leastwise CLI prints a secret's details with readable times, and the leastwise-orchestrator CLI prints them as JSON", async () => {
+  it('"secret inspect" prints text with readable times in the leastwise CLI, and JSON in the leastwise-orchestrator CLI', async () => {
     const directory = join(tempDir(), 'manager')
     await using manager = await openManager({ directory, listen: '127.0.0.1:0' })
     const { id } = await manager.secrets.create({ name: 'db', value: 'x', labels: { team: 'a' } })

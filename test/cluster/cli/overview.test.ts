@@ -12,12 +12,15 @@ import { COMMAND_PROFILES } from '../../../packages/cluster/src/cli/profile.ts'
 import type { RootAnswer } from '../../../packages/cluster/src/contract/answers/ca.ts'
 import type { OverviewAnswer } from '../../../packages/cluster/src/contract/answers/health.ts'
 import { ClusterError } from '../../../packages/cluster/src/errors.ts'
-import { duplicatedIdentityCommands } from '../../../packages/cluster/src/manager/nodes/two-holders.ts'
+import { buildDuplicatedIdentityCommands } from '../../../packages/cluster/src/manager/nodes/two-holders.ts'
 import {
   createHealthConditionTracker,
   type HealthConditionTrackerOptions,
 } from '../../../packages/cluster/src/manager/operations/health/condition-board.ts'
-import { buildOverview, currentOverview } from '../../../packages/cluster/src/manager/operations/health/overview.ts'
+import {
+  buildOverview,
+  buildOverviewWithLiveWarnings,
+} from '../../../packages/cluster/src/manager/operations/health/overview.ts'
 import type { OperationContext } from '../../../packages/cluster/src/manager/operations/operation-context.ts'
 import { createNewCluster } from '../../../packages/cluster/src/manager/startup/genesis.ts'
 import { createPresenceTracker } from '../../../packages/cluster/src/manager/state/presence-board.ts'
@@ -76,7 +79,7 @@ it('the cluster overview shows warnings first, and counts workers by zone and st
     { zone: null, state: 'ready', count: 1 },
   ])
 
-  await store.commit((state) => duplicatedIdentityCommands(state, cloned, now))
+  await store.commit((state) => buildDuplicatedIdentityCommands(state, cloned, now))
   now += 28 * DAY_MS
   const seen = overview()
   expect(seen.warnings).toEqual([
@@ -135,7 +138,7 @@ it('the cluster overview warns if the state log is unreachable or certificate si
       keeper: { conditions: () => [] },
       announce: () => undefined,
     } as unknown as HealthConditionTrackerOptions & OperationContext
-    const overview = currentOverview({ ...parts, conditions: createHealthConditionTracker(parts) })
+    const overview = buildOverviewWithLiveWarnings({ ...parts, conditions: createHealthConditionTracker(parts) })
     await clock.advance(2000)
     return await overview
   }

@@ -39,7 +39,7 @@ describe('printing of untrusted strings', () => {
     expect(escapeToOneLine('Zoë’s 服务器 👩‍💻 \\n "x"')).toBe('Zoë’s 服务器 👩‍💻 \\n "x"')
   })
 
-  it('an untrusted string takes only one row in a table', () => {
+  it('an untrusted string with line breaks or control codes stays within one table row', () => {
     const show = taskCommands.find(({ name }) => name === 'task ls')?.show as (
       answer: unknown,
       style: OutputStyle,

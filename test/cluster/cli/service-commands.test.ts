@@ -63,7 +63,7 @@ describe('the service commands', () => {
     expect((await run('rm shop')).stderr).toContain('NOT_FOUND')
   })
 
-  it('after a restore, a service runs with the version and the number of copies from the backup', async () => {
+  it('after a backup is restored, a service runs with the definition and the number of copies that the backup contains', async () => {
     const directory = tempDir()
     const [file, unlockKey] = [join(directory, 'backup'), createUnlockKey()]
     const manager = await openManager({ directory: join(directory, 'manager'), listen: '127.0.0.1:0' })

@@ -71,7 +71,7 @@ describe.skipIf(missing !== null)(`an operator${missing === null ? '' : ` (skipp
     expect(refusalCode(await askForData(['task', 'run', ...options, '--', 'true']))).toBe('TASK_KEY_IN_USE')
   })
 
-  it('"task run --handler" runs a named handler, except between "node drain" and "node undrain"', async () => {
+  it('"task run --handler" runs a named handler on a node, but a drained node gets no task until "node undrain"', async () => {
     const human = async (...args: readonly string[]) =>
       (await operate([...args, '--data', join(directory, 'manager')], '', 'leastwise')).stdout
     node.run<{ readonly code: number }>('exit', ({ spec }) => ({ exitCode: spec.code }))

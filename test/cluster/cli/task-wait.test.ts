@@ -17,7 +17,7 @@ import { emptyCluster } from '../../../packages/cluster/src/manager/state/cluste
 import { tasksStatePart } from '../../../packages/cluster/src/manager/state/parts/task-list.ts'
 import { readTaskLines } from '../../../packages/cluster/src/manager/tasks/task-lines.ts'
 import { followTaskUntilEnd } from '../../../packages/cluster/src/manager/tasks/task-to-its-end.ts'
-import { createFollowFunction } from '../../../packages/cluster/src/storage/follow.ts'
+import { createStateFollowFunction } from '../../../packages/cluster/src/storage/follow.ts'
 import { tmpfsMissing } from '../../secrets/tmpfs-root.ts'
 import { tempDir } from '../../support/temp-dir.ts'
 import { until } from '../../support/until.ts'
@@ -178,7 +178,7 @@ it('"task run --wait" reports a node that disconnects before accepting the task'
     {
       store: {
         state: () => state,
-        follow: createFollowFunction(() => state, new Set()),
+        follow: createStateFollowFunction(() => state, new Set()),
       },
       ...{ logs: { read: vi.fn<LogBroker['read']>() }, now: () => 3 },
       answerOf: (task) => ({ ...toTaskAnswer(task), ...(isAway ? { nodeState: 'down' } : {}) }),
@@ -237,7 +237,7 @@ it.each([
     const state = { ...emptyCluster, tasks }
     const store = {
       state: () => state,
-      follow: createFollowFunction(() => state, new Set()),
+      follow: createStateFollowFunction(() => state, new Set()),
     }
     const read: LogBroker['read'] = async function* (_task, { follow = false, since = 0, signal }) {
       if (since <= 1 && (!follow || followedLines > 0))
@@ -275,7 +275,7 @@ it('if the worker refuses the task, "task run --wait" prints the reason and exit
   const options = {
     store: {
       state: () => state,
-      follow: createFollowFunction(() => state, new Set()),
+      follow: createStateFollowFunction(() => state, new Set()),
     },
     ...{ logs: { read }, now: () => 3, answerOf: toTaskAnswer },
   }

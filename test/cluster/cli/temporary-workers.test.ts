@@ -8,7 +8,7 @@ import type { NewTokenAnswer } from '../../../packages/cluster/src/contract/answ
 import { loadCredentials } from '../../../packages/cluster/src/system/credentials.ts'
 import { copyData, Sandbox } from '../support/cluster-processes.ts'
 
-it('a worker with --leave-on-stop leaves the cluster, and a copy of its data directory cannot reconnect', async () => {
+it('a worker with --leave-on-stop leaves the cluster on SIGTERM, so a worker started from a copy of its data directory is refused', async () => {
   await using sandbox = new Sandbox()
   const manager = await sandbox.manager()
   const flags = ['--uses', 'unlimited', '--ttl', 'unlimited', '--remove-after', '10m', '--data', manager.data, '--json']

@@ -43,7 +43,7 @@ describe('the CLI commands for signing', () => {
     expect(await run('/bin/echo', 'bye')).toMatchObject({ state: 'rejected' })
   })
 
-  it('the CLI can delegate names to other TUF roles, rotate signing keys, and show when each role expires', async () => {
+  it('the CLI can delegate the signing of task names to another TUF role, rotate signing keys, and show when each role expires', async () => {
     const directory = join(tempDir(), 'trust')
     const policy = join(tempDir(), 'policy.json')
     writeFileSync(policy, JSON.stringify({ rules: [{ names: ['nightly-*'], signers: ['build'] }] }))
@@ -61,7 +61,7 @@ describe('the CLI commands for signing', () => {
     expect(shown).toMatch(/^build +3 +20.* 1 +1$/m)
   })
 
-  it('the CLI warns that the trust root expires soon, refuses to publish with an expired root, and lists the signatures that a key rotation renews', async () => {
+  it('the CLI warns before the trust root expires, publishes nothing after the expiry, and lists what a key rotation signs again', async () => {
     const madeAgo = async (days: number): Promise<string> => {
       const directory = tempDir()
       await createPublisher({ directory, wrapper: clearWrapper, now: () => Date.now() - days * 86_400_000 })

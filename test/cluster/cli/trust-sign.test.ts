@@ -94,7 +94,7 @@ describe('trust sign and trust ls', () => {
 })
 
 it.skipIf(tmpfsMissing() !== null)(
-  'a refused task can run after an operator runs the suggested "trust sign" command, and gets no new secret values after "trust revoke"',
+  'a refused task runs after the suggested "trust sign" command, and gets no new secret values after "trust revoke"',
   async () => {
     const [directory, home] = [await initTrust(), tempDir()]
     const manager = await openManager({ directory: join(home, 'manager'), listen: '127.0.0.1:0' })

@@ -28,7 +28,7 @@ describe('durations', () => {
     },
   )
 
-  it('parses every whole number with a unit exactly, and refuses any other text', () => {
+  it('parses a positive integer followed by s, m, h or d to the exact milliseconds, and refuses any other text', () => {
     const units = { s: 1_000, m: 60_000, h: 3_600_000, d: 86_400_000 } as const
     const unit = fc.constantFrom(...(Object.keys(units) as (keyof typeof units)[]))
     fc.assert(
@@ -134,7 +134,7 @@ describe('a table', () => {
     expect(formatTable(['ID', 'NAME'], [])).toBe('ID  NAME')
   })
 
-  it('prints milliseconds only if a timestamp has them, and prints a dash for a missing timestamp', () => {
+  it('a formatted timestamp omits the milliseconds if they are zero, and a missing timestamp is printed as a dash', () => {
     expect(formatIsoTime(Date.UTC(2026, 10, 21, 12))).toBe('2026-11-21T12:00:00Z')
     expect(formatIsoTime(Date.UTC(2026, 10, 21, 12) + 5)).toBe('2026-11-21T12:00:00.005Z')
     expect(formatIsoTime(null)).toBe('-')

@@ -2,7 +2,7 @@ import { mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
-import { operatorCommands } from '../../../packages/cluster/src/cli/commands/commands.ts'
+import { listOperatorCommands } from '../../../packages/cluster/src/cli/commands/commands.ts'
 import { COMMAND_PROFILES } from '../../../packages/cluster/src/cli/profile.ts'
 import { validateMethodInput } from '../../../packages/cluster/src/contract/caller.ts'
 import type { FieldTypes } from '../../../packages/cluster/src/contract/field-kinds.ts'
@@ -83,7 +83,7 @@ it('every operation has a unique path', () => {
 describe.each(operations)('the operation $path', (operation) => {
   const { path, method } = operation
 
-  it('the operation is documented and, unless it is listed as an exception, has a manager method and a client method', () => {
+  it('the operation is documented, and has a method on the manager and on the client unless its definition gives a reason not to', () => {
     if (typeof method !== 'string') expect(method.reason).not.toBe('')
     else {
       expect(methodOf(client, method)).toBeTypeOf('function')
@@ -112,10 +112,13 @@ describe.each(operations)('the operation $path', (operation) => {
   })
 })
 
-it.each(operatorCommands(COMMAND_PROFILES.leastwise))('the command $name refuses an unknown flag', async ({ name }) => {
-  const { code, stderr } = await operate([...name.split(' '), '--data', directory, '--bogus'], '', 'leastwise')
-  expect([code, stderr]).toEqual([2, expect.stringContaining('the option --bogus is unknown')])
-})
+it.each(listOperatorCommands(COMMAND_PROFILES.leastwise))(
+  'the command $name refuses an unknown flag',
+  async ({ name }) => {
+    const { code, stderr } = await operate([...name.split(' '), '--data', directory, '--bogus'], '', 'leastwise')
+    expect([code, stderr]).toEqual([2, expect.stringContaining('the option --bogus is unknown')])
+  },
+)
 
 it('every method of the manager and the client refuses an unknown option', async () => {
   const calls: readonly (readonly [string, ...unknown[]])[] = [

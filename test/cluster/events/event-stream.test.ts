@@ -72,7 +72,7 @@ describe('a stream of events', () => {
     expect((await reader.next()).value).toMatchObject(told(11))
   })
 
-  it('a read rejects with the abort reason when its signal fires, and the stream refuses an unknown option', async () => {
+  it('read() rejects with the abort reason when its abort signal fires, and throws for an unknown option', async () => {
     const stream = createEventStream<Told>('node')
     const stop = new AbortController()
     const next = stream.read({ signal: stop.signal }).next()

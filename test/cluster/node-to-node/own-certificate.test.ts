@@ -11,7 +11,7 @@ import { tempDir } from '../../support/temp-dir.ts'
 import { testCluster } from '../../support/test-authority.ts'
 
 describe('a server with an extra certificate from addContext', () => {
-  it('serves the extra certificate by SNI, still serves nodes, and does not treat clients of the extra CA as nodes', async () => {
+  it('the server selects the extra certificate by SNI, still accepts nodes, and does not treat a client of the extra CA as a node', async () => {
     await using manager = await openManager({ directory: join(tempDir(), 'manager'), listen: '127.0.0.1:0' })
     const other = await testCluster()
     const site = secureContextOptions(await other.issue({ role: 'worker' }))

@@ -88,7 +88,7 @@ describe('request proofs (DPoP)', () => {
     expect(await ask('https://two.example/jobs')).toBe('PROOF_MISMATCH')
   })
 
-  it('rejects a duplicate or oversized DPoP header, and the size of a proof does not depend on the length of the query', async () => {
+  it('a repeated or oversized DPoP header is rejected, and a long query string does not make a proof larger', async () => {
     const port = await serveVerdicts()
     const { dpop = '' } = await prove('GET', '/jobs')
     expect(await send(port, { path: '/jobs', headers: { dpop: [dpop, dpop] } })).toBe('PROOF_MALFORMED')
@@ -145,7 +145,7 @@ describe('the body of a request with a DPoP proof', () => {
     expect(await post('', 'added')).toMatch(/^PROOF_MISMATCH/)
   })
 
-  it('a proof without a body digest is accepted with any request body, unless the verifier sets the "body" option', async () => {
+  it('a proof without a body digest is accepted with any request body, unless http.peerOf is called with the "body" option', async () => {
     const request = new Request(ORIGIN, { method: 'POST', headers: await prove('POST', '/'), body: 'any' })
     expect(await verdictOf(manager, request)).toBe(agent.id)
     expect(await verdictOf(manager, request, { body: 'any' })).toBe('PROOF_MISMATCH')

@@ -181,7 +181,7 @@ describe('DPoP request proofs after changes in the cluster', () => {
     ])
   })
 
-  it('a certificate renewal does not invalidate a recent proof, and peer.signal aborts only when the old certificate expires', async () => {
+  it('after a node renews its certificate, its recent proofs stay valid, and peer.signal aborts only when the old certificate expires', async () => {
     const { testbed, agent, verdicts, signals, renew } = await openCluster({ issueFrom: 'intermediate' })
     const [crossing, open] = [await proveRequest(agent), await signals()]
     const [leaf = ''] = await chainOf(agent)
@@ -195,7 +195,7 @@ describe('DPoP request proofs after changes in the cluster', () => {
     expect(open.map(({ aborted }) => aborted)).toEqual([true, true])
   })
 
-  it('after a certificate renewal and the following grace period, a proof that is signed with the old key is rejected', async () => {
+  it("a proof that is signed with a node's old key is rejected once 30 seconds have passed after the certificate renewal", async () => {
     const { manager, agent, forge } = await openOnDisk()
     expect(await verdictOf(manager, requestWith(await forge({})))).toBe(agent.id)
     const [former] = await chainOf(agent)

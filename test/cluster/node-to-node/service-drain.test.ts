@@ -129,7 +129,7 @@ describe.skipIf(!existsSync('/dev/shm'))('connections between services', () => {
     for (const { ask } of lines) expect(await ask()).toBe('ok')
   })
 
-  it('when autolock or a role change revokes a key, the open connections are closed and an event is emitted', async () => {
+  it("if autolock or a role change revokes a node's key, that node's open connections are closed and the peer emits an event", async () => {
     const { api, web, hub, manager, order, refusals } = await openCluster()
     const ofManager = await holdAll(await openLines(hub, api, { onlyNodes: true }))
     await manager.autolock.on({ unlockKey: createUnlockKey() })

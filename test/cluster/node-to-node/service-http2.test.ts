@@ -110,7 +110,7 @@ describe('services between nodes over HTTP/2', () => {
     expect(callers).toEqual([])
   })
 
-  it('a gRPC service sees null as the peer identity of an admitted client that has no certificate', async () => {
+  it('a gRPC service gets null as the peer identity if the admit callback accepts a client without a certificate', async () => {
     const { target, callers } = await serveGrpc(() => true)
     const trust = grpc.credentials.createSsl(Buffer.from(manager.trustBundle))
     const stranger = new grpc.Client(target, trust, { 'grpc.ssl_target_name_override': 'swarm-worker' })

@@ -152,7 +152,7 @@ describe.skipIf(!existsSync('/dev/shm'))('services between the nodes of a cluste
     expect(heard).toEqual(['/', '/'])
   })
 
-  it('a service is notified of a failed TLS handshake, but not of a client that only opens a TCP connection', async () => {
+  it('onRefused is called for a failed TLS handshake, but not for a client that only opens a TCP connection', async () => {
     const { port, refusals } = await serve(() => true)
     const knock = createConnection(port, '127.0.0.1')
     knock.end()
@@ -238,7 +238,7 @@ describe.skipIf(!existsSync('/dev/shm'))('services between the nodes of a cluste
     expect(answer).toBe('')
   })
 
-  it("onRefused and the node's events report who was refused, from which address and why", async () => {
+  it("onRefused and the peer-refused event report the refused peer, the peer's address and the cause of the refusal", async () => {
     const since = Date.now()
     const refusals: Refusal[] = []
     const server = createServer(api.tls.serverOptions())

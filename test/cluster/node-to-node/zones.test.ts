@@ -40,7 +40,7 @@ describe.skipIf(missing !== null)(`zones${missing === null ? '' : ` (skipped: ${
     return node
   }
 
-  it('a task for a zone is assigned to the ready node with the fewest tasks in that zone, and is refused if no node is ready', async () => {
+  it("a task for a zone is assigned to the zone's ready node with the fewest tasks, and is refused if the zone has no ready node", async () => {
     const sleep = { zone: 'busy', command: ['/bin/sleep', '60'] }
     await expect(manager.tasks.create(sleep)).rejects.toMatchObject({ code: 'NO_NODE_READY' })
     await using _elsewhere = await joined('elsewhere', 'other')
@@ -78,7 +78,7 @@ describe.skipIf(missing !== null)(`zones${missing === null ? '' : ` (skipped: ${
     expect(manager.secrets.list()).toMatchObject([{ name: 'any-key' }, { name: 'inner-key', zones: ['inner'] }])
   })
 
-  it('a Docker engine in a zone gets no task, because the engine would reject the task', async () => {
+  it('a task that runs a command in a zone is not assigned to a Docker engine in that zone, because the engine would reject the task', async () => {
     const credentials = await joinCluster({
       ...{ addresses: [manager.address], token: await tokenFor('docker') },
       ...{ clock: systemClock, random: systemRandom, signal: AbortSignal.timeout(30_000) },

@@ -215,7 +215,7 @@ it("root.rotated resolves for a remote operator, although the rotation invalidat
   await expect(client.secrets.list()).rejects.toThrow()
 })
 
-it('a remote client can have at most 48 waiting requests, and those requests fail when the operator is removed', async () => {
+it('a remote client can have at most 48 pending waits, such as tasks.ended, and those waits fail when the operator is removed', async () => {
   const { manager, connect, joinWorker } = await openCluster()
   const [client] = [await connect('identity'), await joinWorker()]
   const { id } = await client.tasks.create({ spec: 1, service: 'shop' }, { readyWithinMs: 20_000 })

@@ -49,7 +49,7 @@ describe('planService', () => {
     expect(plan(2, { nodes })).toMatchObject({ said: 'start 1b', lacksNode: false })
   })
 
-  it('a failed copy restarts immediately, and further failures double the restart delay up to five minutes', () => {
+  it('a copy restarts immediately after its first failure, and after further failures with a delay that doubles up to five minutes', () => {
     const pauses = [1, 2, 3, 4, 11, 12].map((failures) => {
       const failed = copy(1, 'a', { state: 'waiting', endedAt: NOW, failedOn: Array<string>(failures).fill('a') })
       return (plan(1, { copies: [failed] }).wakeAt ?? NOW) - NOW
@@ -57,7 +57,7 @@ describe('planService', () => {
     expect(pauses).toEqual([0, 1000, 2000, 4000, 300_000, 300_000])
   })
 
-  it("a copy's failure count resets after the copy has run for five minutes, and a recorded end time in the future does not delay a restart", () => {
+  it("a copy's failure count resets after five minutes of running, and an end time in the future does not delay the copy's restart", () => {
     const failed = copy(1, 'a', { state: 'failed', startedAt: NOW - 300_000, endedAt: NOW, failedOn: ['a', 'a'] })
     expect(plan(1, { copies: [failed] }).steps).toMatchObject([{ type: 'wait', copy: { failedOn: ['a'] } }])
     expect(plan(1, { copies: [{ ...failed, state: 'waiting', endedAt: NOW + 3_600_000 }] }).said).toBe('start 1a')
@@ -83,7 +83,7 @@ describe('planService', () => {
     expect(plan(2, { nodes, copies: [copy(1, 'b', { state: 'starting' }), copy(2, 'a')] }).said).toBe('')
   })
 
-  it('a drain stops no copy while the drained node is offline, a moved copy is still being monitored, or no other node has free capacity', () => {
+  it('a drained node keeps its copies while the node is offline, a moved copy is still monitored, or no other node has capacity', () => {
     const drained = node('a', { isDrained: true })
     const copies = [copy(1, 'a'), copy(2, 'a')]
     expect(plan(2, { copies, nodes: [{ ...drained, state: 'away' }, node('b')] }).said).toBe('')
@@ -95,7 +95,7 @@ describe('planService', () => {
     expect([after({ startedAt: NOW }), after(failing), after({})]).toEqual(['', '', 'stop 2a'])
   })
 
-  it("only the time in which a new copy's node is connected counts toward monitorMs", () => {
+  it("a new copy's monitoring period (monitorMs) runs only while the copy's node is connected", () => {
     const copies = [copy(1, 'a', { revision: 2 }), copy(2, 'b')]
     const beside = (more: Partial<ServiceNode>) =>
       plan(2, { update: 'running', copies, nodes: [node('a', more), node('b')] }, 2)
@@ -111,7 +111,7 @@ describe('planService', () => {
     expect(plan(2, { ...actual, copies: [copy(1, 'a', { state: 'waiting' }), copy(2, 'b')] }, 2).said).toBe('')
   })
 
-  it('after an update has stopped, additional copies use the old revision, and draining a node still moves copies of the old revision', () => {
+  it('after a service update has stopped, added copies use the old revision, and old copies still move away from a drained node', () => {
     const copies = [copy(1, 'b', { revision: 2, startedAt: NOW }), copy(2, 'a')]
     expect(plan(3, { update: 'stopped', copies }, 2).steps).toMatchObject([{ copy: { slot: 3, revision: 1 } }])
     const nodes = [node('a', { isDrained: true }), node('b')]
@@ -123,7 +123,7 @@ describe('planService', () => {
     expect(plan(2, { copies }).said).toBe('stop 3a, forget 1a')
   })
 
-  it('an update stops the next old copy only after the last new copy has run for monitorMs, and only if a node can run the replacement', () => {
+  it('an update stops the next old copy only if the previous new copy has run for monitorMs and a node can run the replacement', () => {
     const young = { update: 'running', copies: [copy(1, 'a', { revision: 2, startedAt: NOW }), copy(2, 'b')] } as const
     expect(plan(2, young, 2)).toMatchObject({ said: '', wakeAt: NOW + MONITOR_MS })
     const later = { ...young, now: NOW + MONITOR_MS }
@@ -133,7 +133,7 @@ describe('planService', () => {
     expect(plan(2, { ...later, nodes: unable }, 2)).toMatchObject({ said: '', lacksNode: true })
   })
 
-  it('an update stops when a new copy fails, and afterwards each copy restarts with the revision that the copy already has', () => {
+  it('a service update stops when a new copy fails, and afterwards each copy keeps its own revision when it restarts', () => {
     const copies = [copy(1, 'a', { revision: 2, state: 'failed' }), copy(2, 'b')]
     expect(plan(2, { update: 'running', copies }, 2).said).toBe('stop-update 1a')
     const waiting = copies.map((one) => ({ ...one, state: 'waiting' as const }))
@@ -144,7 +144,7 @@ describe('planService', () => {
     expect(plan(2, { update: 'stopped', copies: [copy(1, 'a', { revision: 2 }), copy(2, 'b')] }, 2).said).toBe('')
   })
 
-  it('from any state, repeated calls reach exactly the desired set of copies, and no call mutates its arguments', () => {
+  it('from any state, repeated planService calls reach exactly the desired set of copies, and no call mutates its arguments', () => {
     const states = fc.constantFrom('failed', 'running', 'starting', 'stopped', 'stopping', 'waiting' as const)
     const anyCopy = fc.record({
       state: states,

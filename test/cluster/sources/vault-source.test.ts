@@ -56,7 +56,7 @@ describe('reading secrets from Vault', () => {
   })
 
   it.each([403, 404])(
-    'after HTTP %i, checks the Vault mount and reports that the cause is a KV version 1 secrets engine',
+    'after HTTP %i, the source queries the Vault mount, and the error says that the mount is a KV version 1 secrets engine',
     async (status) => {
       const { vault, read } = await open()
       vault.instead = (request, response) => {
@@ -91,7 +91,7 @@ describe('reading secrets from Vault', () => {
     expect(await read()).toBe('heron')
   })
 
-  it('if an application copies the source object and overrides read, readGroup calls the overriding function', async () => {
+  it("readGroup calls the application's own read function if the application has copied the source object and overridden read", async () => {
     const { vault, source } = await open()
     const copy = { ...source, read: async () => await Promise.resolve(secretOf('of the host')) }
     expect([await copy.readGroup?.(['db#user'], { signal }), vault.asked]).toMatchObject([[{ sizeBytes: 11 }], []])
@@ -107,7 +107,7 @@ describe('reading secrets from Vault', () => {
 })
 
 describe('the Vault token', () => {
-  it('the token is renewed after half of its lifetime, and earlier when the token is close to its maximum lifetime', async () => {
+  it('the token is renewed after half of its current lease, so renewals come sooner as the token nears its maximum lifetime', async () => {
     const { vault, renew } = await open()
     vault.instead = answer(200, { auth: { lease_duration: 60 } })
     expect([await renew(0), await renew(10_000)]).toEqual([30_000, 20_000])
@@ -124,7 +124,7 @@ describe('the Vault token', () => {
     expect(vault.asked).toHaveLength(1)
   })
 
-  it('a new token in the token file is renewed within a second', async () => {
+  it('when the token file changes, the source renews the new token at Vault within a second', async () => {
     const { vault, tokenFile, renew } = await open({ isInFile: true })
     vault.instead = answer(200, { auth: { lease_duration: 3600 } })
     expect([await renew(0), await renew(1000)]).toEqual([1000, 1000])

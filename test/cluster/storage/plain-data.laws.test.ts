@@ -3,8 +3,8 @@ import { describe, expect, it } from 'vitest'
 import {
   createListWriter,
   decodePlainData,
+  decodePlainDataListItems,
   encodePlainData,
-  readList,
 } from '../../../packages/cluster/src/storage/plain-data.ts'
 import { codePoint } from '../../support/code-point.ts'
 
@@ -99,7 +99,7 @@ describe('a list in a journal', () => {
         for (const item of items) list.add(item)
         const bytes = list.end()
         expect(text(bytes)).toBe(text(encodePlainData(items)))
-        expect([...readList(bytes)]).toEqual(items)
+        expect([...decodePlainDataListItems(bytes)]).toEqual(items)
       }),
       { numRuns: 300 },
     )
@@ -125,7 +125,7 @@ describe('a list in a journal', () => {
           const value = decodePlainData(utf8(json))
           return Array.isArray(value) ? (value as unknown) : 'JOURNAL_UNREADABLE'
         })
-        expect(outcome(() => [...readList(utf8(json))])).toEqual(whole)
+        expect(outcome(() => [...decodePlainDataListItems(utf8(json))])).toEqual(whole)
       }),
       { numRuns: 500 },
     )

@@ -17,7 +17,7 @@ import {
   type TlsIdentity,
 } from '@leastwise/identity/node'
 import { decodeIssuer, ISSUER_ENTRY_NAME } from '../../../packages/cluster/src/manager/ca/issuing/issuer-key.ts'
-import { unwrapSealedValues } from '../../../packages/cluster/src/manager/keys/manager-keys.ts'
+import { decryptKeyFileEntries } from '../../../packages/cluster/src/manager/keys/manager-keys.ts'
 import { authorityKeyId, basicConstraints, type Forgery, forge, keyUsage, subjectKeyId } from '../../identity/forge.ts'
 import { leafNamed, subjectOf } from '../../identity/intermediate-support.ts'
 import { rawCall, rawHttp2 } from '../../support/swarm-raw.ts'
@@ -58,7 +58,7 @@ export interface ThiefLeaf {
 /** Reads the issuing key out of the data directory of a manager that is not locked. */
 export async function stealIssuer(managerData: string): Promise<Thief> {
   const content = await contentOfKeyFile(join(managerData, 'state', 'node.key'))
-  const { current } = decodeIssuer((await unwrapSealedValues(content, clearWrapper)).get(ISSUER_ENTRY_NAME) ?? null)
+  const { current } = decodeIssuer((await decryptKeyFileEntries(content, clearWrapper)).get(ISSUER_ENTRY_NAME) ?? null)
   const intermediate = parseCertificate(current!.certificate)
   const key = openSigner(current!.privateKey)
   const { trustBundle, certificateChain } = content

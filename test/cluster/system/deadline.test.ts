@@ -18,7 +18,7 @@ it('a deadline signal still aborts after a garbage collection', async () => {
   await over
 })
 
-it('a deadline signal aborts when the parent signal aborts, and disposing of the deadline removes its listener from the parent', () => {
+it("a deadline's signal aborts with the parent signal, and disposing of the deadline removes the listener from the parent signal", () => {
   const control = new AbortController()
   const reason = new Error('stopped')
   const first = createDeadline(control.signal, 60_000)

@@ -9,7 +9,7 @@ describe('unsupported runtimes', () => {
   it.each([
     ['Bun', async (directory: string) => await openManager({ directory, listen: '127.0.0.1:0' })],
     ['Deno', async (directory: string) => await openNode({ directory, managers: ['127.0.0.1:1'] })],
-  ])('refuses to run on %s before creating any directory', async (name, open) => {
+  ])('on %s, opening fails with UNSUPPORTED_SYSTEM before any directory is created', async (name, open) => {
     process.versions[name.toLowerCase()] = '1.0.0'
     onTestFinished(() => {
       Reflect.deleteProperty(process.versions, name.toLowerCase())

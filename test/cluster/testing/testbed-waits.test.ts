@@ -37,7 +37,7 @@ describe('testbed.advance', () => {
     await expect.poll(created).toMatchObject({ code: 'NO_NODE_READY' })
   })
 
-  it('advancing the clock completes the renewals of a root rotation, and then ends the overlap period of the join tokens', async () => {
+  it('advancing the clock lets all nodes renew during a root rotation, and then ends the period in which old join tokens stay valid', async () => {
     await using bed = createTestbed()
     const { manager } = await cluster(bed)
     await manager.root.rotate()

@@ -209,7 +209,7 @@ describe('a testbed', () => {
     await (await openManager(second)).close()
   })
 
-  it('accepts the options of a real manager, except the options for joining another manager', async () => {
+  it('testbed.openManager accepts the options of a real manager, except the options for joining another manager', async () => {
     await using bed = createTestbed()
     const stop = new AbortController()
     const manager = await bed.openManager({

@@ -45,7 +45,7 @@ async function serve(node: Node): Promise<(caller: Node) => Promise<string>> {
 }
 
 describe('a node with the multiProcess option', () => {
-  it("a named handler runs in the node's main process, and in the second process after the main process closes", async () => {
+  it("a named handler runs in the node's main process, and runs in another process of the node after the main process closes", async () => {
     await using manager = await startManager()
     const options = { ...(await nodeOptions(manager)), multiProcess: true }
     await using holder = await openNode(options)
@@ -157,7 +157,7 @@ describe('a node with the multiProcess option', () => {
     expect([sent, sleep.mock.calls[0]?.[0]]).toEqual([['get', 'cancel'], 35_000])
   })
 
-  it('multiProcess is refused in a directory that another user can write to, and in a testbed', async () => {
+  it('openNode refuses multiProcess if another user can write to the data directory, or if the node runs in a testbed', async () => {
     const options = { directory: join(tempDir(), 'node'), managers: ['127.0.0.1:9'], multiProcess: true }
     mkdirSync(options.directory)
     writeFileSync(join(options.directory, 'notes'), '')
@@ -167,7 +167,7 @@ describe('a node with the multiProcess option', () => {
     await expect(testbed.openNode(options)).rejects.toThrow('multiProcess')
   })
 
-  it('worker processes of node:cluster share one node, and another process becomes the main process when the main process is killed', async () => {
+  it("processes forked by node:cluster share one node, and another process takes over when the node's main process is killed", async () => {
     const events: ManagerEvent[] = []
     await using manager = await startManager(events)
     const options = { ...(await nodeOptions(manager)), multiProcess: true }

@@ -63,7 +63,7 @@ async function connectInMemory(window = 65_535): Promise<InMemory> {
 
 const times = (count: number, one: Buffer): Buffer => Buffer.alloc(count * one.length, one)
 
-it('the server acknowledges a new window size before using it, and uses only the last value in a SETTINGS frame', async () => {
+it('the server acknowledges a new window size before using it, and uses only the last window size that a SETTINGS frame lists', async () => {
   const { calls, written, send } = await connectInMemory(0)
   await send(open(1))
   calls[0]!.write(Buffer.alloc(100))
@@ -73,7 +73,7 @@ it('the server acknowledges a new window size before using it, and uses only the
   expect(written).toEqual([SETTINGS, SETTINGS, DATA])
 })
 
-it('the server sends WINDOW_UPDATE if a request filled the window before the client acknowledged the settings', async () => {
+it("the server sends WINDOW_UPDATE if a request filled the flow-control window before the client acknowledged the server's SETTINGS", async () => {
   const { calls, written, send } = await connectInMemory()
   await send(open(1), frame(DATA, 0, 1, Buffer.alloc(16_384)))
   calls[0]!.take()
@@ -90,7 +90,7 @@ it('the server finishes a large response to a client that has sent GOAWAY', asyn
   expect(socket.writableFinished).toBe(true)
 })
 
-it('the server disconnects a client that does not read, once more than 1,024 replies are queued', async () => {
+it('the server disconnects a client that does not read when more than 1,024 PING and SETTINGS replies are queued', async () => {
   const { socket, client, send } = await connectInMemory()
   client.isDeaf = true
   await send(times(512, frame(PING, 0, 0, Buffer.alloc(8))), times(512, frame(SETTINGS, 0, 0)))

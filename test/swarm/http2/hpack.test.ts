@@ -141,7 +141,7 @@ describe('HPACK compatibility with node:http2', () => {
     server.close()
   })
 
-  it('decodes the headers of a node:http2 client to the same objects as a node:http2 server', async () => {
+  it('decodes the headers from a node:http2 client to the same objects that a node:http2 server produces', async () => {
     const name = fc.constantFrom('accept', 'cookie', 'set-cookie', 'x-a', 'x-b', 'via', '__proto__', '1', 'constructor')
     const single = fc.constantFrom('authorization', 'content-type', 'user-agent', 'grpc-timeout', 'date')
     const value = fc

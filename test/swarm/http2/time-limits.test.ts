@@ -121,7 +121,7 @@ describe('the idle timeout for an anonymous client', () => {
     expect(await isServed(peer)).toBe(false)
   })
 
-  it('the timeout restarts when the client reads part of a response, and expires if the client stops reading', async () => {
+  it('the idle timeout restarts when the client reads part of a response, and expires if the client stops reading', async () => {
     const manager = await managerWithTimers('a stranger')
     const peer = await greetedPeer(manager.port, manager.options, setting(INITIAL_WINDOW_SIZE, 1))
     const reply = peer.replyOn(1)

@@ -5,9 +5,9 @@ import { createLog, fileKeyStore, type LogOptions, openLog } from '@leastwise/ra
 import { parseUnlockKey } from '@leastwise/tokens'
 import { ClusterError } from '../errors.ts'
 import { applyEntry, decodeSnapshot, encodeEntry, encodeSnapshot } from '../storage/journal-records.ts'
-import { createLockWrapper } from '../storage/lock-wrapper.ts'
+import { createWrapperForParsedUnlockKey } from '../storage/lock-wrapper.ts'
 import { type LogStore, openLogStore } from '../storage/log-store.ts'
-import { type AppStateRecord, StateHistory, versionField } from '../storage/own-state/history.ts'
+import { type AppStateRecord, StateHistory, versionFieldOf } from '../storage/own-state/history.ts'
 import { AppState, MAX_STATE_BYTES } from '../storage/own-state/own-state.ts'
 import { parseVersionedDeciders, type Versioned, type VersionedDeciders } from '../storage/own-state/rules.ts'
 import { decodeState } from '../storage/own-state/state-text.ts'
@@ -76,7 +76,7 @@ const JOURNAL_LOG_ID = 'journal'
 /** Returns the key wrapper (which encrypts other keys) for an unlock key, and wipes the parsed unlock key. */
 function createUnlockKeyWrapper(unlockKey: string) {
   using key = parseUnlockKey(extractCredential('unlock key', unlockKey))
-  return createLockWrapper(key)
+  return createWrapperForParsedUnlockKey(key)
 }
 
 const hasLogErrorCode = (error: unknown, code: RaftLogErrorCode): boolean =>
@@ -97,8 +97,8 @@ async function refuseUnlockKeyIfNotLocked(options: LogOptions): Promise<void> {
 const CREATION_MARKER_FILE = 'creating'
 
 /**
- * Opens the log. A log is created only if no journal existed here, so a journal that has lost files does not open
- * empty.
+ * Opens the journal's log, or creates the log if the directory never held a journal. A journal that has lost files is
+ * refused, so that it does not reopen as an empty journal.
  */
 async function openOrCreateLog(directory: string, wrapper: LogOptions['wrapper']): Promise<SealedLog> {
   const [folder, keys, mark] = [join(directory, 'log'), join(directory, 'keys'), join(directory, CREATION_MARKER_FILE)]
@@ -146,7 +146,7 @@ async function openJournalStore(
   const first = {
     type: 'host-kept',
     state: decodeState(current.initial.text),
-    ...versionField(current.version),
+    ...versionFieldOf(current.version),
   } as const
   return await openLogStore<StateHistory, AppStateRecord, AppStateRecord>(log, {
     initial: StateHistory.EMPTY,
@@ -206,8 +206,8 @@ export async function openJournal<State, Event>(options: JournalOptions<State, E
         return forReaders(store.state()).value as State
       },
       append: (event) => {
-        // This check throws synchronously. `evolve` cannot await a promise, so a rejection would be unhandled and would
-        // end the process.
+        // This check throws synchronously if `evolve` calls `append`. `evolve` cannot await a promise, so a rejected
+        // promise would be unhandled and would end the process.
         own.checkNotEvolving('journal.append')
         return append(event)
       },

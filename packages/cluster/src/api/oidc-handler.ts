@@ -30,7 +30,7 @@ function readIssuerPath(documents: OidcDocuments): string {
  * Returns the OIDC document for a URL. Returns an HTTP status code if the documents cannot be read, and null if the URL
  * is not the URL of a document.
  */
-function findDocument(documents: () => OidcDocuments, url: string): number | string | null {
+function findOidcDocumentOrHttpStatus(documents: () => OidcDocuments, url: string): number | string | null {
   const [, prefix, path] = DOCUMENT_PATH_PATTERN.exec(url) ?? []
   if (path === undefined) return null
   try {
@@ -49,7 +49,7 @@ export function createOidcHandler(documents: () => OidcDocuments): OidcHandler {
       response.end(method === 'HEAD' ? '' : body)
     }
     // `originalUrl` is used, because an Express router removes its own prefix from `url`.
-    const found = findDocument(documents, originalUrl)
+    const found = findOidcDocumentOrHttpStatus(documents, originalUrl)
     if (found === null) {
       if (next !== undefined) next()
       // The handler answers 404 only if the server has no other listener that could answer this request.

@@ -10,7 +10,7 @@ import type { ServingManager } from '../manager/startup/serving.ts'
 import { type RunningManager, startManager } from '../manager/startup/start-manager.ts'
 import { requireFoundedAuthority } from '../manager/state/founded-cluster.ts'
 import type { ServiceTls } from '../node-to-node/service-types.ts'
-import { createManagerCalls, type ManagerCalls } from '../operator/manager-calls.ts'
+import { createManagerMethods, type ManagerCalls } from '../operator/manager-calls.ts'
 import type { AnyDecider } from '../storage/own-state/any-decider.ts'
 import { createSharedAbortController } from '../system/shared-abort.ts'
 import { createOidcHandler, type OidcHandler } from './oidc-handler.ts'
@@ -35,9 +35,9 @@ export interface Manager<States extends Readonly<Record<string, AnyDecider>> = R
   /** Lets nodes reach the manager through the application's own HTTP server. This requires the option `url`. */
   readonly http: ManagerHttp
   /**
-   * The keys that sign the identities of tasks. `handler` serves OIDC discovery at the URL in the option `issuer`. The
-   * handler leaves other paths to `next` or to the server's other listeners. Without `next` and other listeners, the
-   * handler answers 404 for those paths.
+   * The methods for the keys that sign the identities of tasks. `handler` serves OIDC discovery at the URL in the
+   * option `issuer`. The handler passes requests for other paths to its `next` callback, or leaves them to the server's
+   * other listeners. If there is no `next` and no other listener, the handler answers 404.
    */
   readonly oidc: ManagerCalls['oidc'] & { readonly handler: OidcHandler }
   /** Yields events for operators: first the recent events, and then each new event until the manager is closed. */
@@ -113,7 +113,7 @@ export function toPublicManager<const States extends Readonly<Record<string, Any
   })
   // Prevents an unhandled rejection if the program never awaits this promise.
   end.catch(() => undefined)
-  const calls = createManagerCalls(operations.caller(closed.signal), { clock, closed: closed.signal })
+  const calls = createManagerMethods(operations.caller(closed.signal), { clock, closed: closed.signal })
   const handler = createOidcHandler(() => {
     closed.signal.throwIfAborted()
     return calls.oidc.documents()

@@ -9,8 +9,8 @@ import type { Journal, JournalOptions } from './journal.ts'
 import type { Manager } from './open-manager.ts'
 import type { Node } from './open-node.ts'
 
-// Each function loads its code on demand. So a program spends no start time or memory on the functions that it does not
-// call.
+// Each function in this file imports its implementation on demand. So a program spends no start time or memory on the
+// functions that it does not call.
 
 /**
  * Opens the manager in a directory. The first call creates a new cluster. While the manager is open, you can send
@@ -125,8 +125,8 @@ export async function restoreManager(options: RestoreOptions): Promise<Restored>
 /**
  * Verifies the receipts that `secrets.signedReceipts` returned. The check needs no manager.
  *
- * @param options - `trustBundle` is the cluster's root certificate in PEM. `after` is the `hash` from an earlier check.
- * The hash chain of the receipts must contain that hash.
+ * @param options - `trustBundle` is the cluster's root certificate in PEM. `after` is the `hash` that an earlier call
+ * of this function returned. The hash chain of the receipts must contain that hash.
  * @throws ClusterError `RECEIPTS_ALTERED`
  */
 export async function verifyReceipts(
@@ -139,6 +139,6 @@ export async function verifyReceipts(
     trustBundle: 'a string',
   })
   refuseUndefinedOptions('verifyReceipts', options)
-  const { checkReceipts } = await import('../manager/secrets/receipts-file.ts')
-  return await checkReceipts(receipts, trustBundle, after)
+  const { verifySignedReceipts } = await import('../manager/secrets/receipts-file.ts')
+  return await verifySignedReceipts(receipts, trustBundle, after)
 }

@@ -46,7 +46,7 @@ const RUN_OPTION_TYPES = {
 const RUN_DIRECTORY_NAME = 'run'
 
 /** The error with which `spawn` of Node.js reports an abort. */
-const abortError = ({ reason }: AbortSignal): Error =>
+const createSpawnAbortError = ({ reason }: AbortSignal): Error =>
   Object.assign(new Error('The operation was aborted', { cause: reason }), { name: 'AbortError', code: 'ABORT_ERR' })
 
 /**
@@ -79,7 +79,8 @@ export async function runWithSecrets(
     stopGraceMs = DEFAULT_STOP_GRACE_MS,
     signal = new AbortController().signal,
   } = validateOptions('runWithSecrets', options, RUN_OPTION_TYPES)
-  // A JavaScript caller may pass the command as one string by mistake, as for a shell.
+  // The type of `command` is checked at run time, because a JavaScript caller may pass one shell-style string instead
+  // of an array.
   const isWord = (word: unknown): boolean => typeof word === 'string' && !word.includes('\0')
   if (!Array.isArray(command) || command.length === 0 || !command.every(isWord) || command[0] === '')
     throw new TypeError("runWithSecrets: command has to be a list, such as ['psql', '-l']")
@@ -111,7 +112,7 @@ export async function runWithSecrets(
     const directory = await deliver(mount, planned, { read }, { signal })
     for (const value of values.values()) value.fill(0)
     const [program, ...words] = command
-    if (isAborted()) throw abortError(signal)
+    if (isAborted()) throw createSpawnAbortError(signal)
     const child = spawn(program, words, {
       ...(cwd === undefined ? {} : { cwd }),
       env: { ...env, [SECRETS_DIR_VARIABLE]: directory },
@@ -125,7 +126,7 @@ export async function runWithSecrets(
     const [code, name] = (await exited.finally(() => {
       signal.removeEventListener('abort', stop)
     })) as [number | null, NodeJS.Signals | null]
-    if (isAborted()) throw abortError(signal)
+    if (isAborted()) throw createSpawnAbortError(signal)
     return { code, signal: name }
   } finally {
     await mount.remove()

@@ -46,7 +46,7 @@ type DecisionOutcome =
   | { readonly refusal: unknown }
 
 /** Copies the command now, because the caller may change the object before the command is decided. */
-function captureCommand(command: unknown): () => unknown {
+function snapshotCommand(command: unknown): () => unknown {
   const text = typeof command === 'object' ? tryEncodeState(command) : null
   return () => (text === null || tryEncodeState(command) === text ? command : decodeState(text))
 }
@@ -93,9 +93,9 @@ function openAppState(
   const copyTop = createShallowCopier()
   let isInUse = false
   /**
-   * Returns the state after a commit. A commit changes a large state in place and does not copy the state. So the
-   * events of the next commit wait for one turn of the event loop. In that turn, the previous caller can read its
-   * result.
+   * Returns the state after a commit. A large state is not copied, and the next commit changes it in place. So the
+   * events of the next commit are applied one turn of the event loop later. The previous caller can read its result
+   * before that change.
    */
   const resultAt = async (after: StateHistory): Promise<unknown> =>
     await inTurn(async () => {
@@ -126,7 +126,7 @@ function openAppState(
   return {
     own,
     state: (): unknown => forReaders(historyOfAppState(store.state().host, name)).value,
-    /** @param deciding - Runs `decide`. */
+    /** @param deciding - A wrapper that runs the decision, and records meanwhile that `decide` is running. */
     commit: async (
       command: () => unknown,
       deciding: (work: () => DecisionOutcome) => DecisionOutcome,
@@ -135,8 +135,8 @@ function openAppState(
       let after = historyOfAppState(store.state().host, name)
       await store.commit(({ host }) => {
         const before = historyOfAppState(host, name)
-        // A shared log calls this function again if another manager has written an entry first. `decide` runs again
-        // only if this state has changed.
+        // With a shared log, `store.commit` calls this callback again if another manager has written an entry first.
+        // `decide` runs again only if this decider's state has changed.
         if (last?.before !== before) last = { before, outcome: deciding(() => decideOn(host, command())) }
         const { outcome } = last
         if ('refusal' in outcome) throw outcome.refusal
@@ -163,7 +163,7 @@ export function createAppStateMethods(deciders: DecidersByName, parts: AppStateD
     return outcome
   }
   const commit = async (name: string, given: unknown): Promise<unknown> => {
-    const [state, command] = [stateOf(name), captureCommand(given)]
+    const [state, command] = [stateOf(name), snapshotCommand(given)]
     // If `decide` calls `commit`, the new commit waits until the current command is decided.
     if (isDeciding) await Promise.resolve()
     parts.closed.throwIfAborted()
@@ -172,8 +172,8 @@ export function createAppStateMethods(deciders: DecidersByName, parts: AppStateD
   return {
     state: (name) => stateOf(name).state(),
     commit: (name, command) => {
-      // This check throws synchronously. `evolve` cannot await a promise, so a rejection would be unhandled and would
-      // end the process.
+      // This check throws synchronously if `evolve` calls `commit`. `evolve` cannot await a promise, so a rejected
+      // promise would be unhandled and would end the process.
       for (const { own } of states.values()) own.checkNotEvolving('commit')
       return commit(name, command)
     },

@@ -17,7 +17,7 @@ import {
   toTerminalSafeJson,
 } from '../system/print.ts'
 import { setStrictFileRules } from '../system/volumes/file-rules.ts'
-import { operatorCommands } from './commands/commands.ts'
+import { listOperatorCommands } from './commands/commands.ts'
 import { describeUsageProblem, type OperatorCommand, type ParsedArguments } from './flags/command.ts'
 import { readStandardInput } from './flags/standard-input.ts'
 import { readTargetManager, targetManagerOptions } from './flags/target.ts'
@@ -64,10 +64,14 @@ function parseCommandArguments(
 }
 
 /**
- * Adds a warning for key files that every user can read. `leastwise-orchestrator` accepts such files, because the first
- * release accepted any file mode.
+ * Adds a callback that warns about a key file that every user can read, if the profile accepts such files.
+ * `leastwise-orchestrator` accepts such files, because the first release accepted any file mode.
  */
-function addKeyFileWarning(given: ParsedArguments, profile: CommandProfile, stderr: Writable): ParsedArguments {
+function withKeyFilePermissionWarning(
+  given: ParsedArguments,
+  profile: CommandProfile,
+  stderr: Writable,
+): ParsedArguments {
   if (profile.refusesOpenKeyFiles) return given
   const warnOfOpenFile = (message: string): void => {
     stderr.write(`${profile.command}: warning: ${message}\n`)
@@ -123,7 +127,7 @@ async function runOperatorCommand(
   streams: StandardStreams,
 ): Promise<number> {
   const options = { ...command.options, ...targetManagerOptions, json: BOOLEAN_FLAG, postgres: BOOLEAN_FLAG } as const
-  const given = addKeyFileWarning(
+  const given = withKeyFilePermissionWarning(
     parseCommandArguments(profile, command.name, args, options, command.takesRest),
     profile,
     streams.stderr,
@@ -208,7 +212,7 @@ async function dispatchCommand(
     parseCommandArguments(profile, args.slice(0, words).join(' '), args.slice(words), options)
   if (args[0] === 'manager') {
     const { managerOptions, runManager } = await import('./processes/run-manager.ts')
-    return await runManager(addKeyFileWarning(given(1, managerOptions), profile, streams.stderr), profile)
+    return await runManager(withKeyFilePermissionWarning(given(1, managerOptions), profile, streams.stderr), profile)
   }
   if (args[0] === 'worker') {
     const { runWorker, workerOptions } = await import('./processes/run-worker.ts')
@@ -216,7 +220,7 @@ async function dispatchCommand(
   }
   if (args[0] === 'restore') {
     const { restoreOptions, runRestore } = await import('./processes/run-restore.ts')
-    return await runRestore(addKeyFileWarning(given(1, restoreOptions), profile, streams.stderr), profile)
+    return await runRestore(withKeyFilePermissionWarning(given(1, restoreOptions), profile, streams.stderr), profile)
   }
   if (args[0] === 'operator' && args[1] === 'request') {
     const { requestIdentity, identityRequestOptions } = await import('./commands/request.ts')
@@ -226,7 +230,7 @@ async function dispatchCommand(
     const { runTrustCommand } = await import('./commands/trust-commands.ts')
     return await runTrustCommand(args[1], (options) => given(2, options), profile, streams.stdout)
   }
-  const all = operatorCommands(profile)
+  const all = listOperatorCommands(profile)
   const found = all.find(({ name }) => name.split(' ').every((word, at) => args[at] === word))
   if (found === undefined) {
     const { unknownCommandError } = await import('./help/unknown-command.ts')
@@ -237,8 +241,8 @@ async function dispatchCommand(
 }
 
 /**
- * Returns the code and message to print for an error. The library never repeats an address in an error, so the command
- * adds the address that the user typed.
+ * Returns the code and message to print for an error. Error messages of the library never contain an address. So for
+ * `ADDRESS_INVALID`, this function adds the address that the user typed.
  */
 async function describeErrorForUser(error: unknown, profile: CommandProfile, args: readonly string[]) {
   const face = error instanceof RefusedError ? { code: error.code, message: error.message } : toPublicError(error)

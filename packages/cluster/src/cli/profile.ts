@@ -8,8 +8,8 @@ export interface CommandProfile {
   /** The program name that messages use when they suggest a command. */
   readonly command: CommandName
   /**
-   * If true, a missing flag gets its preset value, such as one hour for a token. Otherwise the manager's default
-   * applies.
+   * If true, a missing flag gets the `preset` value of its field, such as a lifetime of one hour for a token. Otherwise
+   * the manager's default applies.
    */
   readonly hasPresets: boolean
   /** A new cluster prints a join token that never expires for each of these roles. */

@@ -11,10 +11,10 @@ import type { ClientSideCall, ParsedArguments } from './flags/command.ts'
 import { readPostgresFlags } from './flags/postgres-flags.ts'
 
 /**
- * Whether one of the keys in `others` opens the database. A key also counts if an earlier run of this command has
- * retired that key.
+ * Whether one of the unlock keys in `others` opens the database. Also true if an earlier change to the unlock key
+ * `next` has retired one of those keys.
  */
-async function isAnyOtherKeyKnownToDatabase(
+async function isAnyOldUnlockKeyKnownToDatabase(
   log: ReplicaLog,
   next: ReplicaKey,
   others: readonly ReplicaKey[],
@@ -29,7 +29,7 @@ async function isAnyOtherKeyKnownToDatabase(
  * Makes the first key in `LEASTWISE_UNLOCK_KEY` the only unlock key of the replicas. The answer omits the key, because
  * the operator already has the key.
  *
- * @throws ClusterError `USAGE` if the first key would not replace any other key in that variable.
+ * @throws ClusterError `USAGE` if the first key would not replace any other key in `LEASTWISE_UNLOCK_KEY`.
  */
 export async function* rotateReplicaKey(
   given: ParsedArguments,
@@ -37,7 +37,7 @@ export async function* rotateReplicaKey(
 ): AsyncGenerator<AutolockAnswer, void, void> {
   const { log, unlockKey: keys } = readPostgresFlags(given)
   const [next = '', ...others] = keys.map((key) => extractCredential('unlock key', key))
-  if (!(await isAnyOtherKeyKnownToDatabase(log, deriveReplicaKey(next), others.map(deriveReplicaKey))))
+  if (!(await isAnyOldUnlockKeyKnownToDatabase(log, deriveReplicaKey(next), others.map(deriveReplicaKey))))
     throw new ClusterError(
       'USAGE',
       'the first key in LEASTWISE_UNLOCK_KEY replaces no other; make a key with createUnlockKey, roll out NEXT,OLD to the replicas, and give both keys in that order',

@@ -16,13 +16,13 @@ const LOCK_POLL_MS = 50
  */
 export async function lockOperatorDirectory(directory: string): Promise<() => void> {
   const keys = join(directory, 'keys')
-  // `held.path` is a short alias for the open directory. With this alias, the socket's path stays within the length
-  // limit, even if the real path is long.
+  // `held` keeps the directory open, and `held.path` is a short alias for that directory. With this alias, the socket's
+  // path stays within the length limit, even if the real path is long.
   const held = await systemFiles.hold?.(keys)
   const path = join(held?.path ?? keys, 'turn.sock')
   for (let waited = 0; waited < LOCK_TIMEOUT_MS; waited += LOCK_POLL_MS) {
-    // If the socket cannot be created, the command continues without the lock. Some file systems have no sockets, and a
-    // missing directory is refused later.
+    // If the lock's socket cannot be created, the command continues without the lock. Some file systems do not support
+    // sockets. If the directory is missing, a later step reports that error.
     const leave = await acquireSocketLock(path).catch(() => () => undefined)
     if (leave !== null)
       return () => {

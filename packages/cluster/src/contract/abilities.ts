@@ -22,8 +22,8 @@ export const MAX_HANDLER_NAMES_CHARS = 4000
  */
 export interface NodeAbilities {
   /**
-   * `engine` is an unmodified Docker engine. `older` is a worker of an earlier release, which does not report what it
-   * can run.
+   * The kind of node. `engine` is an unmodified Docker engine. `older` is a worker of an earlier release, which does
+   * not report what it can run.
    */
   readonly kind: 'engine' | 'older' | 'worker'
   readonly programs: boolean

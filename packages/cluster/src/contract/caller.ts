@@ -3,11 +3,11 @@ import { type FieldKindRules, RULES_BY_FIELD_KIND } from './field-kinds.ts'
 import {
   type AnyOperation,
   type CallOperation,
-  type HandlerInput,
   type ListInput,
   type ListOperation,
   listOperationFields,
   type OperationDefinition,
+  type OperationHandlerInput,
   type ReadOperation,
   type StreamOperation,
 } from './operation.ts'
@@ -54,9 +54,9 @@ export interface OperationCaller<Where extends Place> {
   ) => AsyncGenerator<Part, void, void>
 }
 
-/** The option of a call that waits. */
+/** The option that lets a caller abort a call that waits. */
 export interface Abortable {
-  /** Ends the wait. The call then rejects with the signal's reason. */
+  /** Aborting this signal ends the wait. The call then rejects with the signal's reason. */
   readonly signal?: AbortSignal
 }
 
@@ -72,7 +72,7 @@ export function validateMethodInput<Input>(
   operation: OperationDefinition<Input, unknown>,
   [args, ...rest]: readonly [args: object, options?: unknown],
   more: Readonly<Record<string, `${ExpectedType}?`>> = {},
-): HandlerInput<Input> {
+): OperationHandlerInput<Input> {
   const [method, fields] = [methodNameOf(operation), listOperationFields(operation)]
   const wanted: Record<string, ExpectedType | `${ExpectedType}?`> = { ...more }
   const isLifted = (name: string): boolean => Reflect.get(Object(rest[0]) as object, name) === Infinity
@@ -81,7 +81,8 @@ export function validateMethodInput<Input>(
     else if (!(name in args))
       wanted[name] = optional === true ? `${RULES_BY_FIELD_KIND[kind].wanted}?` : RULES_BY_FIELD_KIND[kind].wanted
     else checkArgument(method, name, Reflect.get(args, name), RULES_BY_FIELD_KIND[kind].wanted)
-  // For a method without options, `rest` is empty. If a program omits required options, `rest` holds `undefined`.
+  // An empty `rest` means that the method has no options. `rest[0]` is `undefined` if the caller has omitted required
+  // options, and the validation then fails.
   const options = validateOptions(method, (rest.length === 0 ? {} : rest[0]) as object, wanted)
   if (operation.refusesUndefined === true) refuseUndefinedOptions(method, options)
   const input: Record<string, unknown> = {}
@@ -92,13 +93,14 @@ export function validateMethodInput<Input>(
     if (value !== undefined) input[name] = (RULES_BY_FIELD_KIND[kind] as FieldKindRules<unknown>).copy?.(value) ?? value
   }
   operation.validate?.(input as Input)
-  return input as HandlerInput<Input>
+  return input as OperationHandlerInput<Input>
 }
 
 /**
  * Validates the filter of a list, and converts it to a request.
  *
- * @throws TypeError also for a filter that is undefined or empty, because such a filter would select everything.
+ * @throws TypeError for an invalid filter. A filter value that is undefined or empty is invalid too, because it would
+ * select everything.
  */
 export function validateListFilter<Filter>(
   operation: ListOperation<Filter, unknown>,

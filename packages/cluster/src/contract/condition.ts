@@ -62,7 +62,7 @@ export const CONDITION_KINDS: readonly Condition['kind'][] = [
  * Returns the fields that identify a health condition. Two conditions are the same if these fields are equal, even if
  * their causes differ.
  */
-export function conditionSubject({
+export function conditionIdentityFieldsOf({
   kind,
   nodeId,
   secretId,

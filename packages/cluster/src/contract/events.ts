@@ -34,7 +34,8 @@ type SharedAnnouncement =
 export type ManagerAnnouncement =
   | SharedAnnouncement
   /**
-   * The manager serves its cluster. `repaired` counts the bytes of an unfinished write that were dropped from its log.
+   * The manager has started and serves its cluster. `repaired` is the number of bytes of an unfinished write that were
+   * dropped from the manager's log.
    */
   | {
       readonly event: 'ready'
@@ -65,10 +66,10 @@ export type ManagerAnnouncement =
    */
   | { readonly event: 'node-removed'; readonly nodeId: string; readonly reason: string }
   /**
-   * A task has ended. `state` is `complete`, `failed`, `rejected` or `shutdown` as its node reported, `orphaned` if its
-   * node was removed, or `remove` if the task was removed before its end. Each running manager emits this event once. A
-   * manager that could not reach etcd may have missed the task's end. If the task no longer exists, that manager
-   * reports `remove`.
+   * A task has ended. `state` is the state that the task's node reported: `complete`, `failed`, `rejected` or
+   * `shutdown`. It is `orphaned` if the node was removed, and `remove` if the task was removed before its end. Each
+   * running manager emits this event once. A manager that could not reach etcd may have missed the task's end. If the
+   * task no longer exists, that manager reports `remove`.
    */
   | {
       readonly event: 'task-ended'
@@ -79,8 +80,9 @@ export type ManagerAnnouncement =
       readonly exitCode: number | null
     }
   /**
-   * A JWT was refused, at a join or at the renewal of `nodeId`. `rule` is null if no rule has the given name. In 10
-   * seconds, a manager reports at most 16 different refusals for each rule and reason, and repeats none.
+   * A JWT was refused, at a join or at the certificate renewal of the node `nodeId`. `rule` is null if the node named a
+   * join rule that does not exist. Within 10 seconds, a manager reports each refusal only once, and reports at most 16
+   * refusals for each rule and reason.
    */
   | {
       readonly event: 'join-refused'
@@ -102,7 +104,10 @@ export type ManagerAnnouncement =
   | { readonly event: 'renewed'; readonly nodeId: string; readonly notAfter: number }
   /** The manager could not renew its own certificate. */
   | { readonly event: 'renewal-failed'; readonly code: string; readonly nextRenewalAt: number | null }
-  /** Certificates of nodes wait to be signed. `retryable` means that a later attempt may succeed without any change. */
+  /**
+   * Certificate requests of nodes could not be signed yet. `retryable` means that a later attempt may succeed even if
+   * nothing is changed.
+   */
   | { readonly event: 'signing-delayed'; readonly code: string; readonly retryable: boolean }
   /** The root rotation has reached this phase. The phase `idle` means that the rotation has ended. */
   | { readonly event: 'root-rotation'; readonly phase: string }
@@ -169,8 +174,8 @@ export type ManagerAnnouncement =
       readonly zone?: string
     }
   /**
-   * This machine's clock shows a time before this manager joined the cluster. Until the clock is right, the manager
-   * takes the time from its own certificate.
+   * This machine's clock is wrong: it shows a time before this manager joined the cluster. Until the clock is
+   * corrected, the manager derives the time from its own certificate.
    */
   | { readonly event: 'clock-doubted'; readonly clock: string; readonly memberSince: string }
   /** The clock of this machine is plausible again, so the manager uses the clock again. */
@@ -189,7 +194,7 @@ export type ManagerAnnouncement =
 /**
  * Converts the type of an agent's event to the type of the event that the node emits. The field `type` becomes `event`.
  */
-type Told<Event> = Event extends { readonly type: infer Kind }
+type AgentEventAsAnnouncement<Event> = Event extends { readonly type: infer Kind }
   ? { readonly event: Kind } & { readonly [Fact in Exclude<keyof Event, 'type'>]: Event[Fact] }
   : never
 
@@ -213,13 +218,15 @@ export type NodeAnnouncement =
       readonly notAfter: number
     }
   /**
-   * With the option `multiProcess`, the role of this process has changed. The `holder` keeps the session and runs the
-   * tasks. Every other process of the node is a `follower`.
+   * This process has a new role among the processes that share one node (option `multiProcess`). The `holder` keeps the
+   * session and runs the tasks. Every other process of the node is a `follower`.
    */
   | { readonly event: 'process-role'; readonly role: 'follower' | 'holder' }
-  /** The node could not join through this manager, and tries again. */
+  /** The node could not join through the manager at `address`, and tries again. */
   | { readonly event: 'join-failed'; readonly code: string; readonly address: string; readonly retryInMs: number }
-  | Told<Exclude<AgentEvent, { readonly type: 'managers' | 'renewal-scheduled' | 'renewed' | 'trust-bundle' }>>
+  | AgentEventAsAnnouncement<
+      Exclude<AgentEvent, { readonly type: 'managers' | 'renewal-scheduled' | 'renewed' | 'trust-bundle' }>
+    >
   /** The node will renew its certificate at this time. */
   | { readonly event: 'renewal-scheduled'; readonly when: number }
   /**
@@ -237,8 +244,8 @@ export type NodeAnnouncement =
   /** The list of evicted nodes on disk could not be read. The node starts without that list. */
   | { readonly event: 'evictions-lost'; readonly code: string }
   /**
-   * `root` is the directory for the secrets of tasks. `swappable` means that the system can write the secrets to its
-   * swap space. `isolation` is the isolation level of tasks.
+   * The node has prepared the directory `root`, in which tasks get their secrets. `swappable` means that the system can
+   * write the secrets to its swap space. `isolation` is the isolation level of tasks.
    */
   | {
       readonly event: 'delivery'
@@ -287,8 +294,8 @@ export type NodeAnnouncement =
       readonly code: string
       readonly message: string
       /**
-       * For a task that is not signed: the command line that signs the task. Read the command line before you run it,
-       * because a manager chose the task.
+       * The command line that signs the task. Present if the task was refused because it is not signed. Review the
+       * command line before you run it, because its task definition comes from a manager.
        */
       readonly signWith?: string
     }
@@ -297,8 +304,8 @@ export type NodeAnnouncement =
   /** A running task has new values of its secrets. */
   | { readonly event: 'secrets-updated'; readonly taskId: string }
   /**
-   * New values could not be delivered to a running task yet. The task keeps its current values. The delivery is tried
-   * again, unless a template refuses the value. A task that is no longer signed has the code `TASK_UNTRUSTED`.
+   * New secret values could not be delivered to a running task yet. The task keeps its current values. The delivery is
+   * tried again, unless a template refuses the value. `code` is `TASK_UNTRUSTED` if the task is no longer signed.
    */
   | { readonly event: 'secrets-delayed'; readonly taskId: string; readonly code: string; readonly message: string }
   /**
@@ -307,8 +314,8 @@ export type NodeAnnouncement =
    */
   | { readonly event: 'signal-unhandled'; readonly taskId: string }
   /**
-   * The node has refused a secret from a manager. `older` means that the node has a newer version. `not-granted` means
-   * that none of the node's tasks may have the secret.
+   * The node has refused a secret from a manager. The reason `older` means that the node already has a newer version.
+   * The reason `not-granted` means that none of the node's tasks may have the secret.
    */
   | {
       readonly event: 'secret-refused'
@@ -336,8 +343,9 @@ export type NodeAnnouncement =
   /** The node removes the containers that a killed worker has left. */
   | { readonly event: 'leftover-containers'; readonly count: number }
   /**
-   * The container engine is unreachable, or has failed to remove a container. The node tries again. With
-   * `IMAGE_UNAVAILABLE`, the task runs the image that the engine has already stored.
+   * The container engine is unreachable, or has failed to remove a container. The node tries again. The code
+   * `IMAGE_UNAVAILABLE` means that an image could not be pulled, and that the task runs the engine's stored copy of the
+   * image.
    */
   | {
       readonly event: 'container-engine-failed'
@@ -345,25 +353,28 @@ export type NodeAnnouncement =
       readonly code: string
       readonly message: string
     }
-  /** The node has ended. `held` and `files` count the secrets and files that could not be removed. */
+  /**
+   * The node has stopped and has wiped its secrets. `held` is the number of secrets that could not be removed, and
+   * `files` is the number of files that could not be removed.
+   */
   | { readonly event: 'wiped'; readonly held: number; readonly files: number }
 
 /** An event with its timestamp, in epoch milliseconds. */
-type At<Announcement> = Announcement & { readonly at: number }
+type WithTimestamp<Announcement> = Announcement & { readonly at: number }
 
 export type PeerRefusedEvent = Extract<SharedAnnouncement, { readonly event: 'peer-refused' }>
 
 /** The event that a slow consumer gets in place of the events that the consumer has missed. */
-export type Missed = At<Extract<SharedAnnouncement, { readonly event: 'missed' }>>
+export type MissedEventsNotice = WithTimestamp<Extract<SharedAnnouncement, { readonly event: 'missed' }>>
 
 /** An event of a manager. `event` names the kind. */
-export type ManagerEvent = At<ManagerAnnouncement>
+export type ManagerEvent = WithTimestamp<ManagerAnnouncement>
 
 /** An event of a node. `event` names the kind. */
-export type NodeEvent = At<NodeAnnouncement>
+export type NodeEvent = WithTimestamp<NodeAnnouncement>
 
 /** The function with which the components of a manager emit events. */
-export type Announce = (announcement: ManagerAnnouncement) => void
+export type AnnounceManagerEvent = (announcement: ManagerAnnouncement) => void
 
 /** The function with which the components of a node emit events. */
 export type AnnounceNodeEvent = (announcement: NodeAnnouncement) => void

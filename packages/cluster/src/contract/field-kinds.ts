@@ -26,7 +26,7 @@ export interface FieldTypes {
   readonly names: string | readonly string[]
   readonly number: number
   readonly pem: string
-  /** True if the field occurs in the query, with any value. */
+  /** A boolean that is true if the field occurs in the query string, with any value. */
   readonly presence: boolean
   readonly role: 'manager' | 'worker'
   readonly string: string
@@ -39,8 +39,8 @@ export interface FieldTypes {
 export type FieldKind = keyof FieldTypes
 
 /**
- * The rules for the values of one kind of field. Each function except `decode` gets a value that already has the type
- * which the field `wanted` names.
+ * The rules for the values of one kind of field. `wanted` names the type of these values. Every function except
+ * `decode` receives a value that already has this type.
  */
 export interface FieldKindRules<Value> {
   readonly wanted: ExpectedType

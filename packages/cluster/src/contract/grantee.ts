@@ -22,8 +22,8 @@ export const NODE_READER_LABEL = 'leastwise.reader'
 export const valueIdForNodeReader = (readerId: string, secretId: string): string => `${readerId}.${secretId}`
 
 /**
- * The maximum number of secrets that one node may read without a task. This limits the size of the log entry that ends
- * all of the node's reads.
+ * The maximum number of secrets that one node may read without a task. One log entry records that a node has stopped
+ * reading all of its secrets, so this maximum limits the size of that entry.
  */
 // Limit (Secrets and tasks): secrets that one node reads without a task | $ | `NODE_FULL`
-export const MAX_SECRETS_READ_BY_NODE = 500
+export const MAX_SECRETS_READ_WITHOUT_TASK = 500

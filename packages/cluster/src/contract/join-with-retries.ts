@@ -5,7 +5,7 @@ import { errorCodeOf } from '../errors.ts'
 
 const JOIN_RETRY_PAUSE_MS = 2000
 
-/** The options with which a first join waits for a manager that is not running yet. */
+/** The options that let a joining node wait for a manager that is not running yet. */
 export interface JoinWaitOptions {
   readonly waitForManagerMs?: number | undefined
   /** Returns the current addresses of managers. The function is called before each new round of join attempts. */
@@ -13,8 +13,8 @@ export interface JoinWaitOptions {
 }
 
 /**
- * Makes one attempt to join. For a node that joins by a join rule, `CA_DIGEST_MISMATCH` gets a different message,
- * because that node has no token.
+ * Makes one attempt to join. If the node joins by a join rule, the message of a `CA_DIGEST_MISMATCH` error is replaced,
+ * because the usual message assumes a join token.
  */
 async function joinOnce(options: JoinOptions): Promise<NodeCredentials> {
   try {

@@ -23,13 +23,13 @@ export const IDENTITY_LABEL = 'leastwise.identity'
 export const TEMPLATES_LABEL = 'leastwise.templates'
 
 /** The label that holds the environment variables with placeholders for secrets, as a JSON object by variable name. */
-export const ENV_LABEL = 'leastwise.env'
+export const ENV_TEMPLATES_LABEL = 'leastwise.env'
 
 /** The label that names the signal which notifies a task's program of new secret values. */
-export const SIGNAL_LABEL = 'leastwise.signal'
+export const SECRET_SIGNAL_LABEL = 'leastwise.signal'
 
 /**
  * A special secret id with which a node reports that it has wiped every version of every secret. Managers before
  * release 0.3 ignore it.
  */
-export const ALL_SECRETS_ID = 'all'
+export const ALL_SECRETS_WILDCARD_ID = 'all'

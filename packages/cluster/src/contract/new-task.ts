@@ -7,8 +7,8 @@ export interface PinnedSecret {
 }
 
 /**
- * A secret's file with a version, an owner or a mode. An object with only a name is equivalent to passing that name as
- * a string.
+ * The settings of a secret's file in a task: the secret's name, and optionally a version, an owner and a mode. An
+ * object with only a name is equivalent to passing that name as a string.
  */
 export interface SecretFile extends Partial<PinnedSecret> {
   readonly name: string
@@ -104,16 +104,17 @@ export interface NewTask {
    */
   readonly secretSignal?: string
   /**
-   * The time that the task gets to stop, after SIGTERM or after its abort signal fires. The default is ten seconds, and
-   * the maximum is one hour. With 0 the task is killed at once.
+   * The grace period: the time that the task gets to stop, after SIGTERM or after its abort signal fires. The default
+   * is ten seconds, and the maximum is one hour. With 0 the task is killed at once.
    *
-   * If a shell or `npm start` has started the program, that parent is paused until the program has ended. So the parent
-   * starts no further command. The task gets the program's exit code. A worker that runs as root needs `CAP_SYS_PTRACE`
-   * to read the exit code in that case. A signed task can have any grace period, unless the signature specifies a grace
-   * period.
+   * If a shell or `npm start` has started the program, that parent process is paused until the program has ended. So
+   * the parent starts no further command. The program's exit code becomes the task's exit code. A worker that runs as
+   * root needs `CAP_SYS_PTRACE` to read that exit code.
    *
-   * During an upgrade, a worker of release 0.2 kills at once, and a manager of release 0.2 gives every task two
-   * seconds.
+   * A signed task can have any grace period, unless the signature specifies a grace period.
+   *
+   * During an upgrade, a worker of release 0.2 kills the task at once, and a manager of release 0.2 gives every task
+   * two seconds.
    */
   readonly stopGraceMs?: number
   /**
@@ -132,9 +133,9 @@ export interface NewTask {
    */
   readonly templates?: Readonly<Record<string, string | { readonly text: string; readonly format: string }>>
   /**
-   * The environment variables of the command. `{{ FILE }}` is replaced with the secret's value. Every process that the
-   * command starts then has that value, and crash reports often include it. `/run/secrets/FILE` gives the program only
-   * the path of the secret's file.
+   * The environment variables of the command. `{{ FILE }}` in a value is replaced with the secret of that file name.
+   * Every process that the command starts then has the secret, and crash reports often include it. To pass only the
+   * path of the secret's file, use the value `/run/secrets/FILE`.
    */
   readonly env?: Readonly<Record<string, string>>
 }

@@ -10,8 +10,8 @@ export interface OperationField {
    */
   readonly wire?: string
   /**
-   * The value that a method or `leastwise` sends if the caller gives none. The manager does not apply this value to a
-   * request that lacks the field.
+   * A client-side default: the value that a method or the `leastwise` command sends if the caller gives none. The
+   * manager does not apply this value to a request that lacks the field.
    */
   readonly preset?: unknown
   /**
@@ -70,8 +70,8 @@ export interface AnyOperation {
    */
   readonly inQuery?: true
   /**
-   * If set, the method refuses an option that is `undefined`. Otherwise an unset variable could remove a limit by
-   * mistake.
+   * If set, the method refuses an option whose value is `undefined`. Without this check, a caller that passes an unset
+   * variable could remove a limit by mistake.
    */
   readonly refusesUndefined?: true
 }
@@ -126,7 +126,7 @@ export type NoFields = object
  * The input in the form that a handler receives. A secret's value is copied into bytes, and the handler's caller wipes
  * that copy.
  */
-export type HandlerInput<Input> = {
+export type OperationHandlerInput<Input> = {
   readonly [Name in keyof Input]: unknown extends Input[Name]
     ? unknown
     : Uint8Array extends Input[Name]

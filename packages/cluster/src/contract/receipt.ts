@@ -11,9 +11,9 @@ export interface Receipt {
   /** The time at which the manager recorded the receipt, in epoch milliseconds. */
   readonly at: number
   /**
-   * `granted` means that the manager gives the version to the task, node or zone that the receipt names. If the receipt
-   * names none of these, the version goes to all tasks and nodes that read the secret. The node reports the other
-   * states.
+   * What happened to the version. `granted` means that the manager gives the version to the task, node or zone that the
+   * receipt names. If a `granted` receipt names no task, node or zone, the version goes to all tasks and nodes that
+   * read the secret. All other states come from the node's reports.
    */
   readonly state: SecretReportState | 'granted'
   readonly secretId: string
@@ -28,7 +28,7 @@ export interface Receipt {
   readonly nodeId?: string
   /** The zone to which `secrets.grant` has granted the secret. */
   readonly zone?: string
-  /** The time of the event on the node's clock. */
+  /** The time of the reported state change, according to the node's clock. */
   readonly nodeAt?: number
   /** The reason why the node refused the version. */
   readonly reason?: string

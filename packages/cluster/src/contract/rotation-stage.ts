@@ -2,9 +2,12 @@ import type { SecretVersion } from '@leastwise/secrets'
 
 /** The progress of a secret's rotation. */
 export interface SecretRotationStage {
-  /** `offered`: tasks get `version` in addition to the version that they use. `switched`: tasks must use `version`. */
+  /**
+   * The current step of the rotation. At `offered`, tasks get `version` in addition to the version that they use. At
+   * `switched`, tasks must use `version`.
+   */
   readonly step: 'offered' | 'switched'
-  /** `version` remains after the rotation, and `former` is erased. */
+  /** The version that remains after the rotation. The version `former` is then erased. */
   readonly version: number
   readonly former: number
   /** True if the rotation is being undone. `version` then has the value from before the rotation. */
@@ -15,14 +18,15 @@ export interface SecretRotationStage {
  * Returns the version that first had the value of `version`. A rollback copies an earlier value into a new version, so
  * the function follows these copies. Returns `version` itself if there was no rollback.
  */
-export function findOriginalVersion(versions: readonly SecretVersion[], version: number): number {
+export function findFirstVersionWithSameValue(versions: readonly SecretVersion[], version: number): number {
   const from = versions.find(({ valueVersion }) => valueVersion === version)?.from
-  return from === undefined ? version : findOriginalVersion(versions, from)
+  return from === undefined ? version : findFirstVersionWithSameValue(versions, from)
 }
 
 /**
- * Returns the stage of a rotation; null if the secret is not being rotated. The direction is derived from the stored
- * versions: a rotation is being undone if its version was copied from an older version.
+ * Returns the stage of a secret's rotation; null if the secret is not being rotated. `isBack` is derived from the
+ * stored versions: it is true if the current version is a copy of a value that is older than the previous version's
+ * value.
  */
 export function findSecretRotationStage(versions: readonly SecretVersion[]): SecretRotationStage | null {
   const numberOf = (wanted: SecretVersion['state']): number | null =>
@@ -30,13 +34,15 @@ export function findSecretRotationStage(versions: readonly SecretVersion[]): Sec
   const [next, current, previous] = [numberOf('next'), numberOf('current') ?? 0, numberOf('previous')]
   if (next !== null) return { step: 'offered', version: next, former: current, isBack: false }
   if (previous === null) return null
-  const isBack = findOriginalVersion(versions, current) < findOriginalVersion(versions, previous)
+  const isBack = findFirstVersionWithSameValue(versions, current) < findFirstVersionWithSameValue(versions, previous)
   return { step: 'switched', version: current, former: previous, isBack }
 }
 
 /**
- * Returns the erased version if the last change of a secret was undone; otherwise null. @param versions - Sorted with
- * the newest first.
+ * If the last change of a secret was undone, returns the number of the version that was erased as a result. Otherwise
+ * returns null.
+ *
+ * @param versions - Sorted with the newest first.
  */
 export function findUndoneVersion([newest, before]: readonly SecretVersion[]): number | null {
   if (newest?.state === 'retired') return newest.valueVersion
@@ -45,7 +51,7 @@ export function findUndoneVersion([newest, before]: readonly SecretVersion[]): n
 }
 
 /** A task or a node that a step of a rotation waits for. */
-export interface TaskAwaitedByRotation {
+export interface ReaderAwaitedByRotation {
   readonly taskId: string
   readonly nodeId: string
   /** Present if a node reads the secret without a task. `taskId` is then the id of the node. */
@@ -56,8 +62,8 @@ export interface TaskAwaitedByRotation {
    */
   readonly hasIt: boolean
   /**
-   * Present if the task has the secret's other value in an environment variable. A variable cannot change while the
-   * task runs.
+   * Present if an environment variable of the task holds the value that the rotation replaces. A variable cannot change
+   * while the task runs.
    */
   readonly inVariable?: true
   /** The reason why the node does not deliver the value to the task. */
@@ -66,7 +72,7 @@ export interface TaskAwaitedByRotation {
 
 /** A rotation in progress. The secret has two valid values until the rotation ends. */
 export interface SecretRotation extends SecretRotationStage {
-  readonly waitsFor: readonly TaskAwaitedByRotation[]
+  readonly waitsFor: readonly ReaderAwaitedByRotation[]
 }
 
 /** How a rotation has ended. */
@@ -84,14 +90,15 @@ export interface RotationEnd {
  * Options for the rotation of a secret.
  *
  * If a rotation is continued before tasks have switched to the new value, `change` runs again with another new value.
- * After the switch, `continue` does not wait for a task that has the value and does not confirm the use of the value.
- * The command names those tasks in its last line.
+ * After the switch, `continue` does not wait for tasks that have received the value but have not confirmed using it.
+ * The command `secret rotate` names those tasks in its last line.
  *
- * A rotation that is being undone keeps that direction: another `back` waits again, and `continue` ends the rotation
- * with the old value. The manager's log stores the step and the direction, so you can repeat a command that was killed,
- * also at another manager. `rotation.value` of the answer says which value tasks have, `new` or `former`. The command
- * prints that result in its last line. If standard input stays open, the command reports after two seconds that it is
- * waiting for input.
+ * Once a rotation is being undone, its direction no longer changes. Another `back` waits for the tasks again, and
+ * `continue` ends the rotation with the old value. The manager's log stores the step and the direction. So if the
+ * command was killed, you can repeat it, also on another manager.
+ *
+ * `rotation.value` of the answer says which value tasks have, `new` or `former`. The command prints that result in its
+ * last line. If standard input stays open, the command reports after two seconds that it is waiting for input.
  */
 export interface RotateSecret<Value extends string | Uint8Array = string> {
   /**
@@ -102,8 +109,8 @@ export interface RotateSecret<Value extends string | Uint8Array = string> {
   /** The new value. The default is a random string of 25 letters and digits. */
   readonly value?: Value
   /**
-   * Selects how to finish a rotation that has stopped. `continue` keeps the current direction, so after `back` it
-   * continues to undo the rotation.
+   * Selects how to finish a rotation that has stopped. `back` undoes the rotation. `continue` keeps the current
+   * direction, so after an earlier `back` it continues to undo the rotation.
    */
   readonly unfinished?: 'back' | 'continue'
   readonly signal?: AbortSignal

@@ -12,8 +12,8 @@ export const TIME_LIMIT_ERROR_TEXT = 'after its time limit'
 export const formatTimeLimit = (ms: number): string => (ms % 1000 === 0 ? formatDuration(ms) : `${ms} ms`)
 
 /** Workers and managers keep at most this many characters of a task's message. */
-export const MAX_MESSAGE_CHARS = 512
+export const MAX_TASK_MESSAGE_CHARS = 512
 
 /** Truncates a task's message to the limit, without splitting a character. */
 export const truncateTaskMessage = (message: string): string =>
-  message.slice(0, MAX_MESSAGE_CHARS).replace(/[\uD800-\uDBFF]$/, '')
+  message.slice(0, MAX_TASK_MESSAGE_CHARS).replace(/[\uD800-\uDBFF]$/, '')

@@ -11,7 +11,7 @@ import { type ParsedJoinToken, parseJoinToken, trustDigestOf } from '@leastwise/
 import { ClusterError, errorCodeOf } from '../errors.ts'
 
 /** Options for checking the join token of a node or manager that already has an identity. */
-export interface UnusedTokenOptions extends LinkOptions {
+export interface UnusedJoinTokenCheckOptions extends LinkOptions {
   /** Returns the join token. Throws if there is no token. */
   readonly token: () => string
   /** The addresses that were given with the token. */
@@ -19,7 +19,10 @@ export interface UnusedTokenOptions extends LinkOptions {
   readonly clusterId: string
   readonly trustBundle: Uint8Array
   readonly announce: (announcement: { readonly event: 'token-unused'; readonly clusterId: string }) => void
-  /** Called with `TOKEN_OF_ANOTHER_CLUSTER`. The process must not continue in its former cluster. */
+  /**
+   * Called with a `TOKEN_OF_ANOTHER_CLUSTER` error if a manager is verified to belong to the token's cluster instead of
+   * this node's cluster. The process must then not continue in its former cluster.
+   */
   readonly refuse: (error: ClusterError) => void
   readonly clock: Clock
   readonly signal: AbortSignal
@@ -34,8 +37,11 @@ const STARTUP_TOKEN_CHECK_WAIT_MS = 2000
 const FIRST_PAUSE_MS = 1000
 const MAX_PAUSE_MS = 60_000
 
-/** Returns null for a missing or invalid token. That is not an error, because the node needs no token. */
-function tryReadToken({ token }: UnusedTokenOptions): ParsedJoinToken | null {
+/**
+ * Reads and parses the join token. Returns null for a missing or invalid token. That is not an error, because a node
+ * that already has an identity needs no token.
+ */
+function tryParseJoinToken({ token }: UnusedJoinTokenCheckOptions): ParsedJoinToken | null {
   try {
     return parseJoinToken(token())
   } catch {
@@ -43,7 +49,7 @@ function tryReadToken({ token }: UnusedTokenOptions): ParsedJoinToken | null {
   }
 }
 
-function isTokenForKnownRoot({ trustDigest }: ParsedJoinToken, { trustBundle }: UnusedTokenOptions): boolean {
+function isTokenForKnownRoot({ trustDigest }: ParsedJoinToken, { trustBundle }: UnusedJoinTokenCheckOptions): boolean {
   const bundles = [trustBundle, ...parseTrustBundle(trustBundle).roots.map(({ pem }) => Buffer.from(pem))]
   return bundles.some((bundle) => Buffer.compare(trustDigest, trustDigestOf(bundle, systemDigest)) === 0)
 }
@@ -52,7 +58,7 @@ function isTokenForKnownRoot({ trustDigest }: ParsedJoinToken, { trustBundle }: 
 async function isVerifiedManager(
   address: string,
   trust: LinkTrust,
-  given: UnusedTokenOptions,
+  given: UnusedJoinTokenCheckOptions,
 ): Promise<boolean | null> {
   const done = new AbortController()
   try {
@@ -73,7 +79,7 @@ async function isVerifiedManager(
 async function identifyClusterAtAddress(
   address: string,
   token: string,
-  given: UnusedTokenOptions,
+  given: UnusedJoinTokenCheckOptions,
 ): Promise<'own' | 'token' | null> {
   const { clusterId, trustBundle, clock, signal, openLink = openManagerLink } = given
   const isOwn = async (): Promise<boolean | null> =>
@@ -81,20 +87,20 @@ async function identifyClusterAtAddress(
   const before = await isOwn()
   if (before !== false) return before === null ? null : 'own'
   const bundle = await fetchTrustBundle({ address, token, clock, signal, openLink }).catch(() => null)
-  // Any server can send the trust bundle. Only a manager of the token's cluster has a certificate that chains to that
-  // bundle.
+  // The trust bundle alone proves nothing, because any server can send it. So the server's certificate must also chain
+  // to that bundle. Only a manager of the token's cluster has such a certificate.
   if (
     bundle === null ||
     (await isVerifiedManager(address, { kind: 'bundle', trustBundle: bundle.pem }, given)) !== true
   )
     return null
-  // The check against this node's own cluster is repeated. The first attempt may have failed on an expired certificate,
-  // which a manager of this cluster has since replaced.
+  // The server is checked against this node's own cluster a second time. The first check may have failed only because a
+  // manager of this cluster had an expired certificate, which the manager has since renewed.
   return (await isOwn()) === false ? 'token' : null
 }
 
 /** Asks the managers which cluster they belong to. Returns false if no answer could be verified. */
-async function checkTokenWithManagers(token: string, given: UnusedTokenOptions): Promise<boolean> {
+async function checkTokenWithManagers(token: string, given: UnusedJoinTokenCheckOptions): Promise<boolean> {
   const found = await Promise.all(
     given.addresses.map(async (address) => await identifyClusterAtAddress(address, token, given)),
   )
@@ -114,12 +120,12 @@ async function checkTokenWithManagers(token: string, given: UnusedTokenOptions):
  * rotation can also cause that difference. So the start is refused only if a manager is verified to belong to another
  * cluster.
  *
- * @returns A function that emits the event if it was not emitted yet. Comparing roots is not enough, because two
- * clusters under one CA have the same root.
+ * @returns A function that emits the event if it was not emitted yet. Call this function when a manager turns out to be
+ * untrusted. Comparing roots cannot detect every foreign token, because two clusters under one CA have the same root.
  */
-export async function checkUnusedToken(given: UnusedTokenOptions): Promise<() => void> {
+export async function checkUnusedJoinToken(given: UnusedJoinTokenCheckOptions): Promise<() => void> {
   const { clusterId, announce, clock, signal } = given
-  const parsed = tryReadToken(given)
+  const parsed = tryParseJoinToken(given)
   let isDue = parsed !== null
   const report = (): void => {
     if (isDue) announce({ event: 'token-unused', clusterId })

@@ -1,7 +1,12 @@
 import { ClusterError } from '../errors.ts'
 import { hasExpectedType } from '../system/options.ts'
 import { type FieldKindRules, RULES_BY_FIELD_KIND } from './field-kinds.ts'
-import { type AnyOperation, type HandlerInput, listOperationFields, type OperationDefinition } from './operation.ts'
+import {
+  type AnyOperation,
+  listOperationFields,
+  type OperationDefinition,
+  type OperationHandlerInput,
+} from './operation.ts'
 
 // Limit (Connections to a manager): request of an operator | $ | `INPUT_TOO_LARGE`
 export const MAX_BODY_BYTES: number = 1024 * 1024
@@ -40,7 +45,7 @@ const hasBytesField = (operation: AnyOperation): boolean =>
 /** Converts the input of an operation to its request. */
 export function encodeRequest<Input>(
   operation: OperationDefinition<Input, unknown>,
-  input: HandlerInput<Input>,
+  input: OperationHandlerInput<Input>,
 ): OperatorCall {
   const { path } = operation
   const sent: Record<string, unknown> = {}
@@ -66,22 +71,23 @@ function parseBody(bytes: Uint8Array): ReadonlyMap<string, unknown> {
     const value: unknown = JSON.parse(new TextDecoder('utf-8', { fatal: true }).decode(bytes))
     if (hasExpectedType(value, 'an object')) return new Map(Object.entries(value as object))
   } catch {
-    // The generic error below is thrown instead, because it does not quote the request's content.
+    // The parser's error is discarded, because it may quote the request's content. The generic error below is thrown
+    // instead.
   }
   throw new ClusterError('USAGE', 'the request is not a JSON object')
 }
 
 /** Matches field names that are safe to repeat in an error message. Any other string may be a misplaced secret. */
-const FIELD_NAME_PATTERN = /^[A-Za-z]{1,24}$/
+const SAFE_TO_ECHO_FIELD_NAME_PATTERN = /^[A-Za-z]{1,24}$/
 
 /**
- * Refuses a field that the operation does not know. Such a field often sets a limit, and without this check the limit
- * would be silently ignored.
+ * Refuses a field that the operation does not know. An unknown field is often meant to set a limit, and without this
+ * check that limit would be silently ignored.
  */
 function refuseUnknownFields(place: string, given: Iterable<string>, known: readonly string[]): void {
   for (const name of given) {
     if (known.includes(name)) continue
-    const field = FIELD_NAME_PATTERN.test(name) ? `no field ${name}` : 'no such field'
+    const field = SAFE_TO_ECHO_FIELD_NAME_PATTERN.test(name) ? `no field ${name}` : 'no such field'
     const remedy = known.length === 0 ? 'leave it out' : `its fields are ${known.join(', ')}`
     throw new ClusterError('USAGE', `the ${place} has ${field}; ${remedy}`)
   }
@@ -95,7 +101,7 @@ function refuseUnknownFields(place: string, given: Iterable<string>, known: read
 export function decodeRequest<Input>(
   operation: OperationDefinition<Input, unknown>,
   { query, bytes, isLocal }: OperatorRequest,
-): HandlerInput<Input> {
+): OperationHandlerInput<Input> {
   const { path } = operation
   if (operation.isLocalOnly === true && !isLocal)
     throw new ClusterError('OPERATOR_REFUSED', "this writes a file of the manager's machine; run the command there")
@@ -121,5 +127,5 @@ export function decodeRequest<Input>(
     if (!hasExpectedType(input[name], wanted))
       throw new ClusterError('USAGE', `the field ${wire} of ${path} has to be ${wanted}`)
   }
-  return input as HandlerInput<Input>
+  return input as OperationHandlerInput<Input>
 }

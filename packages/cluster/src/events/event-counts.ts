@@ -9,12 +9,12 @@ export interface EventCount {
 }
 
 /**
- * At most this many combinations of event kind and code are counted separately. A limit is needed because peers can
- * influence the number of codes: an application may refuse peers with codes that the application defines.
+ * The maximum number of separate counters, one for each combination of event kind and code. The number of codes has no
+ * other bound, because an application may refuse peers with error codes of its own.
  */
 const MAX_EVENT_COUNTERS = 1000
 const ERROR_CODE_PATTERN = /^[A-Z][A-Z0-9_]{0,63}$/
-const OVERFLOW_CODE = 'OTHER'
+const CATCH_ALL_ERROR_CODE = 'OTHER'
 
 /** Counts events by kind and code. */
 export function createEventCounts(): {
@@ -25,7 +25,7 @@ export function createEventCounts(): {
   const codeIn = ({ event, code }: Announcement): string | null => {
     if (typeof code !== 'string') return null
     const isKnown = counts.has(`${event} ${code}`)
-    return ERROR_CODE_PATTERN.test(code) && (isKnown || counts.size < MAX_EVENT_COUNTERS) ? code : OVERFLOW_CODE
+    return ERROR_CODE_PATTERN.test(code) && (isKnown || counts.size < MAX_EVENT_COUNTERS) ? code : CATCH_ALL_ERROR_CODE
   }
   return {
     add: (told) => {

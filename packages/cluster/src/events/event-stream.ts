@@ -1,5 +1,5 @@
 import { channel } from 'node:diagnostics_channel'
-import type { Announcement, Missed } from '../contract/events.ts'
+import type { Announcement, MissedEventsNotice } from '../contract/events.ts'
 import { validateOptions } from '../system/options.ts'
 import { sleepUntilWoken } from '../system/sleepers.ts'
 import { createEventCounts, type EventCount } from './event-counts.ts'
@@ -18,9 +18,9 @@ export interface EventStream<Told extends Announcement> {
   readonly announce: (announcement: Told) => void
   /** Yields the recent events, and then each new one until the stream is closed. */
   readonly read: (options?: {
-    /** Ends the iteration by throwing the signal's reason. */
+    /** Aborting this signal ends the iteration, which then throws the signal's reason. */
     readonly signal?: AbortSignal
-  }) => AsyncGenerator<(Told & { readonly at: number }) | Missed, void, void>
+  }) => AsyncGenerator<(Told & { readonly at: number }) | MissedEventsNotice, void, void>
   /** Returns only the recent events. */
   readonly recent: () => readonly (Told & { readonly at: number })[]
   /** Returns how many events of each kind and code have occurred. */
@@ -30,8 +30,10 @@ export interface EventStream<Told extends Announcement> {
 }
 
 /**
- * @param name - The events are also published on the diagnostics channel `leastwise:NAME`.
- * @param onEvent - Is called with each event at once.
+ * Creates the event stream of a manager or a node.
+ *
+ * @param name - Selects the diagnostics channel `leastwise:NAME`, on which the events are also published.
+ * @param onEvent - Called immediately with each event.
  */
 export function createEventStream<Told extends Announcement>(
   name: 'manager' | 'node',
@@ -57,8 +59,9 @@ export function createEventStream<Told extends Announcement>(
     else kinds.set(kind, left)
   }
   /**
-   * Drops one event from the buffer. If events of this kind fill more than half of the buffer, the oldest event of this
-   * kind is dropped. So a burst, such as the refusals of a peer that keeps retrying, does not replace all other events.
+   * Drops one event from the buffer, normally the oldest. If events of the given kind fill more than half of the
+   * buffer, the oldest event of that kind is dropped instead. So a burst, such as the refusals of a peer that keeps
+   * retrying, does not replace all other events.
    */
   const makeRoom = (kind: string): void => {
     const isSame = ({ event }: (typeof kept)[number]): boolean => event.event === kind
@@ -70,7 +73,7 @@ export function createEventStream<Told extends Announcement>(
     tally(gone.event.event, -1)
   }
 
-  const read = async function* (signal: AbortSignal): AsyncGenerator<Event | Missed, void, void> {
+  const read = async function* (signal: AbortSignal): AsyncGenerator<Event | MissedEventsNotice, void, void> {
     for (let next = kept[0]?.number ?? total; ; ) {
       signal.throwIfAborted()
       const entry = kept.find(({ number }) => number >= next)

@@ -1,2 +1,2 @@
-// The only import of this library in the package.
+// This is the only import of `lru-cache` in the package.
 export { LRUCache } from 'lru-cache'

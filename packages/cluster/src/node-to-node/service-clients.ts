@@ -54,7 +54,7 @@ interface RequestAwaitingSocket {
  * Sets the error code `PEER_HUNG_UP` when a connection closes before the response arrives. In TLS 1.3, a client that
  * the server refuses sees only a closed connection.
  */
-function addHangUpErrorCode(request: ClientRequest): void {
+function tagHangUpErrorsWithCode(request: ClientRequest): void {
   let isAnswered = false
   request.once('response', () => {
     isAnswered = true
@@ -64,7 +64,8 @@ function addHangUpErrorCode(request: ClientRequest): void {
   })
   request.prependOnceListener('error', (error: NodeJS.ErrnoException) => {
     if (isAnswered || request.reusedSocket || (error.code !== 'ECONNRESET' && error.code !== 'EPIPE')) return
-    // Node uses the same code when the program itself has aborted the request, for example after a timeout.
+    // Ignores a request that the program itself has aborted, for example after a timeout. Node.js also reports that
+    // case as `ECONNRESET`.
     if (error.syscall === undefined && request.socket?.readableEnded !== true) return
     error.code = 'PEER_HUNG_UP'
     error.message =
@@ -76,7 +77,7 @@ function addHangUpErrorCode(request: ClientRequest): void {
  * Sets the error code `PEER_WRONG_ZONE` when the peer has the wrong role. TLS itself reports that case as a mismatch of
  * the server name.
  */
-function addWrongRoleErrorCode(hot: HotTls, role: Role): void {
+function tagWrongRoleErrorsWithCode(hot: HotTls, role: Role): void {
   const { dial } = hot
   Object.assign(hot, {
     dial: (where: DialOptions) =>
@@ -102,7 +103,7 @@ const createNodeIdCheck =
  * Returns a function that wraps one shared `HotTls` with a peer check. The shared `HotTls` holds no reference to these
  * wrappers. So the wrapper for a node that is no longer called can be garbage-collected.
  */
-function createSharedTlsViews(guardedBy: (check: PeerCheck) => HotTls): (check: PeerCheck) => HotTls {
+function createPeerCheckedTlsFactory(guardedBy: (check: PeerCheck) => HotTls): (check: PeerCheck) => HotTls {
   const checks = new WeakMap<object, PeerCheck>()
   let shared: HotTls | null = null
   return (check) => {
@@ -155,7 +156,7 @@ export function createServiceClients(
   /** One entry for each target (a zone or a role). */
   const callers = new Map<string, SharedClientResources>()
   let nodeCallers: LRUCache<string, SharedClientResources> | null = null
-  const tlsFor = createSharedTlsViews(guardedBy)
+  const tlsFor = createPeerCheckedTlsFactory(guardedBy)
 
   const createAgent = (hot: HotTls, options: HotAgentOptions): Agent => {
     const { agent } = hotAgent(hot, options)
@@ -164,7 +165,7 @@ export function createServiceClients(
     asked.addRequest = (request, ...rest) => {
       const reason = ended()
       if (reason === null) {
-        addHangUpErrorCode(request)
+        tagHangUpErrorsWithCode(request)
         addRequest(request, ...rest)
       } else (request as unknown as RequestAwaitingSocket).onSocket(undefined, reason)
     }
@@ -225,7 +226,7 @@ export function createServiceClients(
       if (peer === null || (zone !== null && peer.zone !== zone))
         throw new ClusterError('PEER_WRONG_ZONE', `the peer is not in the zone ${zone ?? ''}; nothing was sent to it`)
     })
-    addWrongRoleErrorCode(hot, role)
+    tagWrongRoleErrorsWithCode(hot, role)
     const servername = `swarm-${role}` as const
     const caller = { hot, servername, agent: createAgent(hot, { servername }), dispatchers: new WeakMap() }
     callers.set(name, caller)

@@ -183,9 +183,12 @@ export function createServiceConnections(first: TlsIdentity, door: CreateConnect
 
 /** The trusted roots and related data, which can change. */
 export interface CurrentTrustProvider<Trust> {
-  /** Returns the current trust. The result is the same object until the trust changes. */
+  /** Returns the current trusted roots and related data. The result is the same object until that data changes. */
   readonly present: () => Trust
-  /** True if the last root was removed by a planned rotation. False if its key was exposed. */
+  /**
+   * True if the most recently removed root was removed by a planned rotation. False if it was removed because its key
+   * was exposed.
+   */
   readonly formerRootsDrain: () => boolean
 }
 

@@ -42,8 +42,8 @@ export function createGrpcService(
       const server: Server = createServer(tls.serverOptions(['h2']), (socket) => {
         if (socket.destroyed) return
         remember(socket)
-        // The credentials are "insecure" because the socket already has TLS. Each connection gets its own injector,
-        // because an injector can only drain all its connections together.
+        // The gRPC credentials are "insecure" because the socket already has TLS. Each connection gets its own gRPC
+        // connection injector, because an injector cannot drain only one of its connections.
         const injector = service.createConnectionInjector(grpc.ServerCredentials.createInsecure() as never)
         const finish = (): void => {
           if (finishers.delete(finish)) injector.destroy()

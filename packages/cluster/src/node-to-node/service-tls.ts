@@ -18,7 +18,7 @@ import { createGrpcService } from './service-grpc.ts'
 import type { Admission, Connection, Refusal, ServiceTls } from './service-types.ts'
 
 /** A {@link ServiceTls} with additional internal methods for the node or manager that owns it. */
-export interface ServiceTlsWithControls extends Pick<ServiceConnections, 'end' | 'recheck' | 'update'> {
+export interface InternalServiceTls extends Pick<ServiceConnections, 'end' | 'recheck' | 'update'> {
   readonly tls: ServiceTls
 }
 
@@ -26,7 +26,7 @@ const DEFAULT_ALPN_PROTOCOLS: readonly AlpnProtocol[] = ['http/1.1']
 
 /** The servers for which {@link ServiceTls.serve} was called, by any node or manager of this process. */
 const registeredServers = new WeakSet<Server>()
-const warnedServers = new WeakSet<Server>()
+const serversWarnedAsUnregistered = new WeakSet<Server>()
 
 /** Node stores the contexts from `server.addContext` in this private field. */
 type ServerWithContexts = Server & { readonly _contexts?: readonly (readonly [RegExp, SecureContext])[] }
@@ -37,8 +37,8 @@ type ServerWithContexts = Server & { readonly _contexts?: readonly (readonly [Re
  */
 function selectSecureContext(this: unknown, name: string, done: (error: null, context?: SecureContext) => void): void {
   const { server } = this as { readonly server?: ServerWithContexts }
-  if (server !== undefined && !registeredServers.has(server) && !warnedServers.has(server)) {
-    warnedServers.add(server)
+  if (server !== undefined && !registeredServers.has(server) && !serversWarnedAsUnregistered.has(server)) {
+    serversWarnedAsUnregistered.add(server)
     process.emitWarning(
       'A server with tls.serverOptions accepts no caller until tls.serve(server, { admit }) is called.',
     )
@@ -49,19 +49,23 @@ function selectSecureContext(this: unknown, name: string, done: (error: null, co
   done(null, contexts?.findLast(([pattern]) => pattern.test(name))?.[1])
 }
 
-/** Uses OpenSSL's readable `reason`, because its full messages contain memory addresses and source lines. */
+/**
+ * Creates the error for a failed TLS handshake. The message uses OpenSSL's short `reason`, because OpenSSL's full
+ * messages contain memory addresses and source lines.
+ */
 const toHandshakeError = (error: Error & { readonly reason?: string }): Error =>
   Object.assign(new Error(`the TLS handshake failed: ${error.reason ?? error.message}`), { code: errorCodeOf(error) })
 
 /** Throws unless the application's `admit` returns `true`. */
-function requirePeerAdmitted(admit: Admission['admit'], peer: Peer | null): void {
+function checkPeerIsAdmitted(admit: Admission['admit'], peer: Peer | null): void {
   let answer: unknown
   try {
     answer = admit(peer)
   } catch (error) {
     if (isError(error)) throw error
   }
-  // A rejection without a handler would end the process.
+  // `admit` may have returned a promise by mistake. Its rejection is caught, because an unhandled rejection would end
+  // the process.
   Promise.resolve(answer).catch(() => undefined)
   if (answer !== true) throw new ClusterError('PEER_NOT_ADMITTED', 'the service does not admit this peer')
 }
@@ -72,7 +76,7 @@ export function createServiceTls(
     door,
     announce,
   }: { readonly door: CreateConnectionVerifier; readonly announce: (refused: PeerRefusedEvent) => void },
-): ServiceTlsWithControls {
+): InternalServiceTls {
   const connections = createServiceConnections(first, door)
   const refusing =
     (onRefused: (refusal: Refusal) => void = () => undefined): ReportRefusal =>
@@ -103,7 +107,7 @@ export function createServiceTls(
       if (registeredServers.has(server)) throw new TypeError('tls.serve was called for this server already')
       const refused = refusing(onRefused)
       const guarded = connections.guardedBy((peer) => {
-        requirePeerAdmitted(admit, toPublicPeer(peer))
+        checkPeerIsAdmitted(admit, toPublicPeer(peer))
       }, refused)
       const leave = guarded.serve(server)
       registeredServers.add(server)

@@ -79,18 +79,19 @@ async function resolveManagerTransport(target: string | RemoteManager): Promise<
       failure: (error) => translateLocalSocketError(error, target),
     }
   checkArgument('callManager', 'target', target, 'an object')
-  // The address is validated, because without one Node would connect to the web server on this machine. A `URL` object
-  // also has `host` and `port`, but must be parsed as a URL and not be used as a TCP address.
+  // The address is validated, because with a missing address Node.js would connect to the web server on this machine. A
+  // `URL` object is converted to a string and parsed. It also has `host` and `port`, but must not be used as a TCP
+  // address.
   const given: unknown = target.address instanceof URL ? target.address.href : target.address
   const address = typeof given === 'string' && isUrl(given) ? parseAddress(given) : target.address
   checkArgument('callManager', 'address', address, 'an address { host, port }')
   checkArgument('callManager', 'identity', target.identity, 'an object')
   // These modules load lazily, since most commands are local and do not need them.
-  const [{ request: send }, { translateRemoteConnectionError, remoteRequestOptions, tunnelRequestOptions }] =
+  const [{ request: send }, { translateRemoteConnectionError, buildRemoteRequestOptions, buildTunnelRequestOptions }] =
     await Promise.all([import('node:https'), import('./remote-manager.ts')])
   const remote = { ...target, address }
   const where =
-    address.url === undefined ? remoteRequestOptions(remote) : await tunnelRequestOptions(remote, address.url)
+    address.url === undefined ? buildRemoteRequestOptions(remote) : await buildTunnelRequestOptions(remote, address.url)
   return { send, where, failure: (error) => translateRemoteConnectionError(error, remote) }
 }
 

@@ -75,7 +75,7 @@ export function buildTaskCreateMethod(
     const isWorthWaiting = (code: string | null): boolean =>
       code === 'NO_NODE_READY' ||
       (code === 'SECRET_WRONG_ZONE' && givenMs !== undefined && (nodeId ?? zone) === undefined)
-    /** Returns null if the call has to wait. */
+    /** Tries once to create the task. Returns null if the caller should wait and try again. */
     const attempt = async (isLastTry: boolean): Promise<TaskAnswer | null> => {
       until.throwIfAborted()
       try {

@@ -11,13 +11,13 @@ import { ClusterError } from '../errors.ts'
 import { readPrivateFile, writePrivateFile } from '../system/own-file.ts'
 import { formatPrivateKey, parsePrivateKeyFile } from '../system/private-key.ts'
 import { decodeText } from '../system/typed-text.ts'
-import { readEvictions } from './known-evictions.ts'
+import { readEvictionsPemBlock } from './known-evictions.ts'
 
 /**
  * The size limit of an identity file. A key, a certificate and two roots take less than 8 KiB. Each eviction adds 16
  * bytes.
  */
-const MAX_FILE_BYTES = 32 * 1024 * 1024
+const MAX_IDENTITY_FILE_BYTES = 32 * 1024 * 1024
 
 const invalidIdentityError = (problem: string, options?: ErrorOptions): ClusterError =>
   new ClusterError('OPERATOR_IDENTITY_UNFIT', `the identity file ${problem}`, options)
@@ -62,7 +62,7 @@ function parseIdentityCertificates(text: string): readonly Certificate[] {
  */
 export function readIdentityFile(path: string, now: number): OperatorTlsIdentity {
   const unreadable = 'cannot be read; name the one that operator request made'
-  const text = decodeText(readPrivateFile(path, MAX_FILE_BYTES, invalidIdentityError, unreadable))
+  const text = decodeText(readPrivateFile(path, MAX_IDENTITY_FILE_BYTES, invalidIdentityError, unreadable))
   const privateKey = parsePrivateKeyFile(text, 'the identity file', 'OPERATOR_IDENTITY_UNFIT')
   const [leaf, ...roots] = parseIdentityCertificates(text)
   if (leaf === undefined || leaf.isCa || roots.length === 0 || !roots.every(({ isCa }) => isCa))
@@ -71,6 +71,6 @@ export function readIdentityFile(path: string, now: number): OperatorTlsIdentity
     throw invalidIdentityError('has a certificate that has ended; ask for a new one with a new operator request')
   const trustBundle = roots.map(({ pem }) => pem).join('')
   const identity = { privateKey, certificateChain: formatCertificateChain([leaf]), trustBundle }
-  const evictions = readEvictions(text, leaf)
+  const evictions = readEvictionsPemBlock(text, leaf)
   return evictions === null ? identity : { ...identity, managers: { evictions: { view: evictions } } }
 }

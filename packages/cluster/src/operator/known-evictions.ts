@@ -15,7 +15,7 @@ const EVICTIONS_BLOCK_PATTERN = /-----BEGIN LEASTWISE EVICTIONS-----([^-]*)-----
 const ORGANIZATION_OID = '2.5.4.10'
 
 /** Formats the evictions of a cluster as a block for an operator's identity file. */
-export function formatEvictions(book: EvictionBook, clusterId: ClusterId): string {
+export function formatEvictionsPemBlock(book: EvictionBook, clusterId: ClusterId): string {
   // `validUntil` is 0, because the block only lists peers to distrust, and no code checks its expiry.
   const bytes = encodeEvictionView({ ...viewOf(book), validUntil: 0 }, clusterId, systemDigest)
   const lines =
@@ -31,7 +31,7 @@ export function formatEvictions(book: EvictionBook, clusterId: ClusterId): strin
  *
  * @throws ClusterError `OPERATOR_IDENTITY_UNFIT` if the stored evictions are damaged.
  */
-export function readEvictions(text: string, { subject }: Certificate): EvictionView | null {
+export function readEvictionsPemBlock(text: string, { subject }: Certificate): EvictionView | null {
   const [, block] = EVICTIONS_BLOCK_PATTERN.exec(text) ?? []
   // A truncated evictions block is an error. It must not be treated like the missing block in a file from an earlier
   // release, because evicted managers would then be trusted again.

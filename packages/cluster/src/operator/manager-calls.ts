@@ -1,20 +1,20 @@
 import type { Clock } from '@leastwise/identity'
 import type { OperationCaller, Place } from '../contract/caller.ts'
-import { type CaMethods, createCaCalls } from '../contract/operations/ca.ts'
-import { createHealthCalls, type HealthMethods } from '../contract/operations/health.ts'
-import { createJoinRuleCalls, type JoinRuleMethods } from '../contract/operations/join-rules.ts'
-import { createKeyCalls, type KeyMethods } from '../contract/operations/keys.ts'
-import { createNodeCalls, type NodeMethods } from '../contract/operations/nodes.ts'
-import { createOidcCalls, type OidcMethods } from '../contract/operations/oidc.ts'
-import { createOperatorCalls, type OperatorMethods } from '../contract/operations/operators.ts'
-import { createRootCalls, type RootMethods } from '../contract/operations/root.ts'
-import { createSecretCalls, type SecretMethods } from '../contract/operations/secrets.ts'
-import { applyService, createServiceCalls, type ServiceMethods } from '../contract/operations/services.ts'
-import { createSettingsCalls, type SettingsMethods } from '../contract/operations/settings.ts'
-import { createTaskCalls, type TaskMethods } from '../contract/operations/tasks.ts'
-import { createTokenCalls, type TokenMethods } from '../contract/operations/tokens.ts'
+import { type CaMethods, createCaMethods } from '../contract/operations/ca.ts'
+import { createHealthMethods, type HealthMethods } from '../contract/operations/health.ts'
+import { createJoinRuleMethods, type JoinRuleMethods } from '../contract/operations/join-rules.ts'
+import { createKeyMethods, type KeyMethods } from '../contract/operations/keys.ts'
+import { createNodeMethods, type NodeMethods } from '../contract/operations/nodes.ts'
+import { createOidcMethods, type OidcMethods } from '../contract/operations/oidc.ts'
+import { createOperatorMethods, type OperatorMethods } from '../contract/operations/operators.ts'
+import { createRootMethods, type RootMethods } from '../contract/operations/root.ts'
+import { createSecretMethods, type SecretMethods } from '../contract/operations/secrets.ts'
+import { applyService, createServiceMethods, type ServiceMethods } from '../contract/operations/services.ts'
+import { createSettingsMethods, type SettingsMethods } from '../contract/operations/settings.ts'
+import { createTaskMethods, type TaskMethods } from '../contract/operations/tasks.ts'
+import { createTokenMethods, type TokenMethods } from '../contract/operations/tokens.ts'
 import { buildTaskCreateMethod, withSecretReferences } from './create-task.ts'
-import { createRotateMethod } from './rotate-method.ts'
+import { createSecretRotateMethod } from './rotate-method.ts'
 
 /**
  * The methods with which a program calls a manager. For a manager in this process, a read-only method returns
@@ -41,25 +41,29 @@ export type ManagerCalls = ManagerMethods
 /** The methods for secrets of a manager in this process. See {@link SecretMethods}. */
 export type SecretCalls = SecretMethods
 
-/** @param waiting - The clock and the abort signal for methods that send several operations. */
-export const createManagerCalls = <Where extends Place>(
+/**
+ * Creates the methods with which a program calls a manager.
+ *
+ * @param waiting - The clock and the abort signal for methods that send several operations.
+ */
+export const createManagerMethods = <Where extends Place>(
   caller: OperationCaller<Where>,
   waiting: { readonly clock: Clock; readonly closed: AbortSignal },
 ): ManagerMethods<Where> => ({
-  ...createHealthCalls(caller),
-  ...createKeyCalls(caller),
-  secrets: { ...createSecretCalls(caller), rotate: createRotateMethod(caller, waiting) },
-  tasks: { ...createTaskCalls(caller), create: buildTaskCreateMethod(caller, waiting) },
+  ...createHealthMethods(caller),
+  ...createKeyMethods(caller),
+  secrets: { ...createSecretMethods(caller), rotate: createSecretRotateMethod(caller, waiting) },
+  tasks: { ...createTaskMethods(caller), create: buildTaskCreateMethod(caller, waiting) },
   services: {
-    ...createServiceCalls(caller),
+    ...createServiceMethods(caller),
     apply: async (service) => await caller.call(applyService, {}, withSecretReferences('services.apply', service)),
   },
-  tokens: createTokenCalls(caller),
-  joinRules: createJoinRuleCalls(caller),
-  nodes: createNodeCalls(caller),
-  operators: createOperatorCalls(caller),
-  ca: createCaCalls(caller),
-  oidc: createOidcCalls(caller),
-  root: createRootCalls(caller),
-  settings: createSettingsCalls(caller),
+  tokens: createTokenMethods(caller),
+  joinRules: createJoinRuleMethods(caller),
+  nodes: createNodeMethods(caller),
+  operators: createOperatorMethods(caller),
+  ca: createCaMethods(caller),
+  oidc: createOidcMethods(caller),
+  root: createRootMethods(caller),
+  settings: createSettingsMethods(caller),
 })

@@ -11,7 +11,7 @@ import { checkArgument, validateOptions } from '../system/options.ts'
 import { createSharedAbortController } from '../system/shared-abort.ts'
 import type { NodeTrust } from '../trust/node-trust.ts'
 import type { OperatorTlsIdentity } from './identity-file.ts'
-import { createManagerCalls, type ManagerMethods } from './manager-calls.ts'
+import { createManagerMethods, type ManagerMethods } from './manager-calls.ts'
 import { createRemoteCaller } from './remote-caller.ts'
 import type { RemoteManager } from './remote-manager.ts'
 
@@ -67,11 +67,11 @@ async function resolveTargetManager(
     if (trust !== undefined) throw new TypeError('connectManager: trust needs the path of an identity file')
     return { address: where, identity }
   }
-  const [{ openOperatorIdentity }, { findTrustProblem }] = await Promise.all([
+  const [{ openOperatorIdentity }, { describeInvalidTrustOption }] = await Promise.all([
     import('./signed-identity.ts'),
     import('../trust/node-trust.ts'),
   ])
-  const problem = trust === undefined ? null : findTrustProblem(trust)
+  const problem = trust === undefined ? null : describeInvalidTrustOption(trust)
   if (problem !== null) throw new TypeError(`connectManager: ${problem}`)
   if (trust !== undefined && trust.source === undefined)
     throw new TypeError('connectManager: trust.source is missing; give systemTrust a source')
@@ -110,7 +110,7 @@ export async function connectManager(options: ConnectOptions): Promise<ManagerCl
     const caller = createRemoteCaller(await resolveTargetManager(options, closed.signal), closed.signal, timeoutMs)
     await caller.call(readStatus, {})
     return {
-      ...createManagerCalls(caller, { clock: systemClock, closed: closed.signal }),
+      ...createManagerMethods(caller, { clock: systemClock, closed: closed.signal }),
       events: (given) => caller.follow(followEvents, { follow: true }, given),
       unlock: async (given) => await caller.call(unlockManager, { unlockKey: readUnlockKeyOption('unlock', given) }),
       close,

@@ -1,6 +1,6 @@
 import { joinSignals } from '@leastwise/base'
 import { type OperationCaller, validateListFilter, validateMethodInput, wipeSecretFields } from '../contract/caller.ts'
-import type { HandlerInput, OperationDefinition } from '../contract/operation.ts'
+import type { OperationDefinition, OperationHandlerInput } from '../contract/operation.ts'
 import { encodeRequest } from '../contract/wire-form.ts'
 import { ClusterError } from '../errors.ts'
 import { createDeadline } from '../system/deadline.ts'
@@ -12,7 +12,7 @@ import type { RemoteManager } from './remote-manager.ts'
 // Limit (Connections to a manager): calls that a client sends at once | $ | the others wait for their turn
 const MAX_CONCURRENT_CALLS = 12
 // Limit (Connections to a manager): waits and streams of a client that connects by address | $ | `TOO_MANY_WAITS`
-const MAX_CONCURRENT_WAITS = 48
+const MAX_CONCURRENT_WAITS_AND_STREAMS = 48
 
 /** Returns a function that runs at most `limit` jobs at once, in the order of their arrival. */
 function createConcurrencyLimit(limit: number): <Result>(job: () => Promise<Result>) => Promise<Result> {
@@ -37,9 +37,10 @@ function createConcurrencyLimit(limit: number): <Result>(job: () => Promise<Resu
 /**
  * Sends operations to a manager in another process. Each call opens its own connection.
  *
- * @param target - The data directory of a manager on this machine, or a manager elsewhere.
- * @param closed - Aborting it rejects pending and new calls.
- * @param timeoutMs - The longest wait for the answer to a call, from when it is sent. Streams have no limit.
+ * @param target - The data directory of a manager on this machine, or a remote manager.
+ * @param closed - When this signal aborts, pending and new calls are rejected.
+ * @param timeoutMs - The longest wait for the answer to a call, counted from the time when the call is sent. Streams
+ * have no limit.
  */
 export function createRemoteCaller(
   target: string | RemoteManager,
@@ -63,7 +64,7 @@ export function createRemoteCaller(
     })
   const ask = async <Input, Answer>(
     operation: OperationDefinition<Input, Answer>,
-    input: HandlerInput<Input>,
+    input: OperationHandlerInput<Input>,
   ): Promise<Answer> => {
     try {
       const request = encodeRequest(operation, input)
@@ -88,10 +89,10 @@ export function createRemoteCaller(
       using joined = joinSignals(closed, options.signal)
       const until = joined.signal
       until.throwIfAborted()
-      if (typeof target !== 'string' && waits >= MAX_CONCURRENT_WAITS)
+      if (typeof target !== 'string' && waits >= MAX_CONCURRENT_WAITS_AND_STREAMS)
         throw new ClusterError(
           'TOO_MANY_WAITS',
-          `this client has ${MAX_CONCURRENT_WAITS} waits and streams open; to wait for more tasks, read task-ended from events()`,
+          `this client has ${MAX_CONCURRENT_WAITS_AND_STREAMS} waits and streams open; to wait for more tasks, read task-ended from events()`,
         )
       waits += 1
       try {

@@ -16,7 +16,7 @@ export interface RemoteManager {
  * Returns the request options for a remote manager. The options accept only a manager of the operator's cluster. They
  * refuse managers that were already evicted when the operator's identity was issued.
  */
-export const remoteRequestOptions = ({
+export const buildRemoteRequestOptions = ({
   address,
   identity,
 }: RemoteManager): RequestOptions & { ALPNProtocols: string[] } => ({
@@ -28,9 +28,9 @@ export const remoteRequestOptions = ({
 })
 
 /** Returns the request options for a remote manager that has a URL. The TLS connection runs inside a WebSocket. */
-export async function tunnelRequestOptions(manager: RemoteManager, url: string): Promise<RequestOptions> {
+export async function buildTunnelRequestOptions(manager: RemoteManager, url: string): Promise<RequestOptions> {
   const { openTunnel } = await import('@leastwise/swarm/node')
-  const options = remoteRequestOptions(manager)
+  const options = buildRemoteRequestOptions(manager)
   return {
     ...options,
     agent: undefined,

@@ -8,7 +8,7 @@ import { checkArgument, validateOptions } from '../system/options.ts'
 import { createSecretRotationCalls, rotateSecret } from './rotate-secret.ts'
 
 /** Returns the method `secrets.rotate`. */
-export const createRotateMethod =
+export const createSecretRotateMethod =
   (
     caller: Pick<OperationCaller<Place>, 'call' | 'follow'>,
     { clock, closed }: { readonly clock: Clock; readonly closed: AbortSignal },

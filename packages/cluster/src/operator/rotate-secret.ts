@@ -6,10 +6,10 @@ import { readSecretVersions, retireSecretVersion, rollBackSecret } from '../cont
 import {
   findSecretRotationStage,
   findUndoneVersion,
+  type ReaderAwaitedByRotation,
   type RotationEnd,
   type SecretRotation,
   type SecretRotationStage,
-  type TaskAwaitedByRotation,
 } from '../contract/rotation-stage.ts'
 import { ClusterError } from '../errors.ts'
 
@@ -81,7 +81,7 @@ const STEP_TIMEOUT_MS = 60_000
 const MAX_LISTED_TASKS = 3
 
 function describeBlockingTask(
-  { hasIt, inVariable, refused, isNode }: TaskAwaitedByRotation,
+  { hasIt, inVariable, refused, isNode }: ReaderAwaitedByRotation,
   isBack: boolean,
 ): readonly [what: string, remedy: string] {
   const [wanted, other] = isBack ? ['former', 'new'] : ['new', 'former']
@@ -133,7 +133,7 @@ interface WaitForAllTasksOptions
  * Waits until a step has reached all tasks, and yields its progress. With `trusting`, the result lists the tasks that
  * have not confirmed that they use the value.
  */
-async function* waitForAllTasks(
+async function* waitUntilStepReachesAllTasks(
   calls: SecretRotationCalls,
   { step, version, isBack, clock, signal, trusting = false }: WaitForAllTasksOptions,
 ): AsyncGenerator<SecretRotation, SecretRotation, void> {
@@ -185,7 +185,7 @@ async function* offerAndSwitchValue(
 ): AsyncGenerator<SecretRotation, number, void> {
   const { value, change } = await prepare()
   const version = await calls.offer(value, replaced)
-  yield* waitForAllTasks(calls, { step: 'offered', version, isBack: false, clock, signal })
+  yield* waitUntilStepReachesAllTasks(calls, { step: 'offered', version, isBack: false, clock, signal })
   await change()
   await calls.switchTo(version)
   return version
@@ -227,10 +227,10 @@ export async function* rotateSecret(
   let version: number
   if (before?.step !== 'switched') version = yield* offerAndSwitchValue(calls, options, before?.version ?? null)
   else version = isBack === before.isBack ? before.version : await calls.backTo(before.former)
-  // Some programs never confirm that they use a value. The stopped rotation has listed the tasks of such programs. An
-  // operator who continues the rotation is assumed to have checked those tasks.
+  // Some programs never confirm that they use a secret's new value. A rotation that stops for this reason lists their
+  // tasks. An operator who continues the rotation is assumed to have checked those tasks.
   const trusting = unfinished === 'continue' && before?.step === 'switched'
-  const { former, waitsFor } = yield* waitForAllTasks(calls, {
+  const { former, waitsFor } = yield* waitUntilStepReachesAllTasks(calls, {
     step: 'switched',
     version,
     isBack,

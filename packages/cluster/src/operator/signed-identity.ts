@@ -1,7 +1,7 @@
 import { existsSync, mkdirSync } from 'node:fs'
 import { type NodeTrust, openTrustPolicy } from '../trust/node-trust.ts'
 import { createSignedManagerCheck } from '../trust/signed-managers.ts'
-import { openTrustMarker } from '../trust/trust-mark.ts'
+import { openMetadataVerifiedMarker } from '../trust/trust-mark.ts'
 import { type OperatorTlsIdentity, readIdentityFile } from './identity-file.ts'
 
 /**
@@ -20,7 +20,7 @@ export async function openOperatorIdentity(
   const home = `${file}.trust`
   if (trust === null && !existsSync(home)) return identity
   mkdirSync(home, { recursive: true, mode: 0o700 })
-  const policy = await openTrustPolicy(trust?.(home), openTrustMarker(home), signal)
+  const policy = await openTrustPolicy(trust?.(home), openMetadataVerifiedMarker(home), signal)
   return policy === null
     ? identity
     : { ...identity, managers: { ...identity.managers, authorize: createSignedManagerCheck(policy) } }

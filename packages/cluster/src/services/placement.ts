@@ -3,7 +3,7 @@ import type { ServiceCopy, ServiceNode } from './plan-types.ts'
 /** After a copy of a service has failed this many times on one node, all other nodes are preferred for that copy. */
 const FAILURES_BEFORE_AVOIDING_NODE = 3
 
-export const hasTask = ({ state }: ServiceCopy): boolean =>
+export const hasActiveTask = ({ state }: ServiceCopy): boolean =>
   state === 'starting' || state === 'running' || state === 'stopping'
 
 /** Whether a node could run a revision of a service now. The node's task limit is ignored. */
@@ -36,7 +36,7 @@ export function createCopyPlacer(nodes: readonly ServiceNode[], copies: readonly
   const increment = (map: Map<string, number>, id: string): void => {
     map.set(id, (map.get(id) ?? 0) + 1)
   }
-  for (const copy of copies) if (hasTask(copy)) increment(counts, copy.nodeId)
+  for (const copy of copies) if (hasActiveTask(copy)) increment(counts, copy.nodeId)
   const accepts = (node: ServiceNode, revision: number): boolean =>
     canNodeRunRevision(node, revision) && (added.get(node.id) ?? 0) < (node.room ?? Infinity)
   return {
@@ -75,7 +75,15 @@ export function chooseCopiesToRemove(
 ): ReadonlySet<ServiceCopy> {
   if (copies.length <= replicas) return new Set()
   const worthOf = (copy: ServiceCopy): number =>
-    copy.state === 'stopping' ? 0 : !hasTask(copy) ? 1 : !isReachable(copy) ? 2 : copy.state === 'starting' ? 3 : 4
+    copy.state === 'stopping'
+      ? 0
+      : !hasActiveTask(copy)
+        ? 1
+        : !isReachable(copy)
+          ? 2
+          : copy.state === 'starting'
+            ? 3
+            : 4
   const seen = new Map<string, number>()
   const ranked = copies
     .map((copy) => ({ copy, rank: [-worthOf(copy), Number(copy.revision !== revision)] }))

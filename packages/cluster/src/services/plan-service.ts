@@ -1,10 +1,16 @@
-import { type CopyPlacer, canNodeRunRevision, chooseCopiesToRemove, createCopyPlacer, hasTask } from './placement.ts'
+import {
+  type CopyPlacer,
+  canNodeRunRevision,
+  chooseCopiesToRemove,
+  createCopyPlacer,
+  hasActiveTask,
+} from './placement.ts'
 import type { ActualService, DesiredService, ServiceCopy, ServiceNode, ServicePlan, ServiceStep } from './plan-types.ts'
 
 const BASE_RESTART_PAUSE_MS = 1000
 /**
- * The longest pause before a restart. A task that has run for this long also resets its copy's failure count. So a copy
- * that keeps failing starts about once in this period, regardless of how long each task runs.
+ * The longest pause before a copy of a service restarts. The copy's failure count is reset when its task has run for
+ * this long. So a copy that keeps failing starts about once in this period, regardless of how long each task runs.
  */
 // Limit (Secrets and tasks): pause before a copy of a service starts again | none, then 1 second, doubled up to $ | -
 const MAX_RESTART_PAUSE_MS = 300_000
@@ -39,7 +45,7 @@ const restartPauseMs = ({ failedOn: { length } }: ServiceCopy): number =>
  * Returns the service copy in the state `waiting`, without a task. If the task has failed, the failure is added to
  * `failedOn`.
  */
-function toWaitingCopyAfterFailure(copy: ServiceCopy, now: number): ServiceCopy {
+function toWaitingCopyAfterTaskEnd(copy: ServiceCopy, now: number): ServiceCopy {
   const { state, nodeId, startedAt } = copy
   const endedAt = copy.endedAt ?? now
   const earlier = startedAt !== null && endedAt - startedAt >= MAX_RESTART_PAUSE_MS ? [] : copy.failedOn
@@ -69,16 +75,17 @@ function planStepsForEndedTasks(
   const steps = copies.flatMap((copy): readonly ServiceStep[] => {
     if (copy.state === 'waiting') return []
     const node = nodeOf(copy)
-    if (!hasTask(copy) || node === undefined) return [{ type: 'wait', copy: toWaitingCopyAfterFailure(copy, now) }]
+    if (!hasActiveTask(copy) || node === undefined)
+      return [{ type: 'wait', copy: toWaitingCopyAfterTaskEnd(copy, now) }]
     if (node.state !== 'lost') return []
     // The task on the lost node may still be running. The task is abandoned only if it was being stopped, or if another
     // node can run the copy.
     const isUseless = copy.state === 'stopping' || placement.hasNodeFor(nextRevisionOf(copy, situation))
-    return isUseless ? [{ type: 'abandon', copy: toWaitingCopyAfterFailure(copy, now) }] : []
+    return isUseless ? [{ type: 'abandon', copy: toWaitingCopyAfterTaskEnd(copy, now) }] : []
   })
   return update === 'running' && failed !== undefined
     ? [
-        { type: 'stop-update', copy: toWaitingCopyAfterFailure(failed, now) },
+        { type: 'stop-update', copy: toWaitingCopyAfterTaskEnd(failed, now) },
         ...steps.filter((step) => !isStepForCopy(step, failed)),
       ]
     : steps
@@ -89,7 +96,7 @@ const isStepForCopy = (step: ServiceStep, { slot }: ServiceCopy): boolean => 'co
 /** Yields the copies without a task: those that wait, and new ones in the lowest free slots. */
 function* listCopiesWithoutTask(copies: readonly ServiceCopy[], situation: PlanningContext): Generator<ServiceCopy> {
   const { replicas, update } = situation
-  // After a failed update, an added copy gets the revision that has worked.
+  // After a failed update, a new copy gets the revision of the copies that were not updated.
   const outdated = update === 'stopped' ? copies.filter((copy) => copy.revision !== situation.revision) : []
   const { revision } = outdated.find(({ state }) => state === 'running') ?? outdated[0] ?? situation
   yield* copies.filter(({ state }) => state === 'waiting')
@@ -168,16 +175,19 @@ function planUpdate(copies: readonly ServiceCopy[], situation: PlanningContext) 
   if (update === 'none' && outdated.length === 0) return none
   const isOnItsWay = (copy: ServiceCopy): boolean =>
     copy.state === 'stopping' ||
-    (hasTask(copy) && copy.revision === revision && !hasRunForMonitorPeriod(copy, situation))
+    (hasActiveTask(copy) && copy.revision === revision && !hasRunForMonitorPeriod(copy, situation))
   if (copies.some(isOnItsWay)) return none
   if (outdated.length === 0)
-    return copies.filter(hasTask).length === replicas ? { ...none, steps: [{ type: 'end-update' } as const] } : none
-  const reachable = outdated.filter((copy) => hasTask(copy) && nodeOf(copy)?.state === 'ready')
+    return copies.filter(hasActiveTask).length === replicas
+      ? { ...none, steps: [{ type: 'end-update' } as const] }
+      : none
+  const reachable = outdated.filter((copy) => hasActiveTask(copy) && nodeOf(copy)?.state === 'ready')
   if (update === 'stopped' || reachable.length === 0) return none
   const hasOtherNode = placement.hasNodeFor(revision)
-  // If a task is already waiting on a full node, that task gets the capacity that the stopped copy frees. The
-  // replacement copy must then wait. Only one copy at a time may wait in this way.
-  const mayWait = copies.every(hasTask)
+  // The node of an outdated copy may be full, with another task already waiting on it. That task then gets the capacity
+  // that the stopped copy frees, and the replacement copy must wait. This is allowed only if no other copy of the
+  // service is waiting.
+  const mayWait = copies.every(hasActiveTask)
   const replaceable = reachable.filter((copy) => {
     const node = nodeOf(copy)
     return (
@@ -246,7 +256,7 @@ export function planService(desired: DesiredService, { now, update, nodes, ...ac
 
   const surplus = chooseCopiesToRemove(all, desired, (copy) => situation.nodeOf(copy)?.state === 'ready')
   const removals = [...surplus].flatMap((copy): readonly ServiceStep[] =>
-    copy.state === 'stopping' ? [] : [hasTask(copy) ? toStopStep(copy) : { type: 'forget', copy }],
+    copy.state === 'stopping' ? [] : [hasActiveTask(copy) ? toStopStep(copy) : { type: 'forget', copy }],
   )
   if (removals.length > 0) return { steps: removals, wakeAt, lacksNode: false, isSettled: false }
 

@@ -1,7 +1,7 @@
 /** The state that a service should have. */
 export interface DesiredService {
   readonly replicas: number
-  /** Identifies what the copies should run. A copy with another number is replaced. */
+  /** The revision number, which identifies what the copies should run. A copy with another revision is replaced. */
   readonly revision: number
   /** How long a new copy must run before the next one is replaced or moved. */
   readonly monitorMs: number
@@ -52,7 +52,7 @@ export interface ServiceNode {
    * fewer tasks is preferred.
    */
   readonly tasks: number
-  /** How many more tasks it accepts. The default is no limit. */
+  /** How many more tasks the node accepts. The default is no limit. */
   readonly room?: number
   /** A drained node gets no copy, and its copies move. */
   readonly isDrained?: boolean
@@ -100,6 +100,9 @@ export interface ServicePlan {
   readonly wakeAt: number | null
   /** True if a copy should start or move, and no node can take it. */
   readonly lacksNode: boolean
-  /** True if exactly the wanted copies run. */
+  /**
+   * True if no update is in progress or stopped, and exactly the desired number of copies is running stably with the
+   * desired revision.
+   */
   readonly isSettled: boolean
 }

@@ -16,7 +16,7 @@ export interface AgeSourceOptions {
 }
 
 /** The size limit for an encrypted file: the largest value, plus the header and the ASCII encoding of `age`. */
-const MAX_FILE_BYTES: number = 2 * MAX_SECRET_BYTES
+const MAX_AGE_ENCRYPTED_FILE_BYTES: number = 2 * MAX_SECRET_BYTES
 
 const AGE_ARMOR_PATTERN =
   /^\s*-----BEGIN AGE ENCRYPTED FILE-----\s*([A-Za-z0-9+/=\s]+?)\s*-----END AGE ENCRYPTED FILE-----\s*$/
@@ -59,7 +59,7 @@ export function ageSource(options: AgeSourceOptions): ReadingSource {
     identityFile: 'a string',
   })
   const readGroup = async (paths: readonly string[], signal: AbortSignal): Promise<readonly (Error | Secret)[]> => {
-    const files = await readFilesConsistently(directory, paths, { maxBytes: MAX_FILE_BYTES, signal })
+    const files = await readFilesConsistently(directory, paths, { maxBytes: MAX_AGE_ENCRYPTED_FILE_BYTES, signal })
     if (files.every((file) => file instanceof Error)) return files
     const identities = parseIdentities(await readCredentialFile(identityFile, 'the identity file of the source'))
     const results: (Error | Secret)[] = []

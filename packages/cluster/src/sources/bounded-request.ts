@@ -36,7 +36,7 @@ export function createSizeLimitedRequester(serverRoots: string | undefined): Sen
     ...pool,
     ...patientConnect,
     minVersion: 'TLSv1.2',
-    // Overrides `NODE_TLS_REJECT_UNAUTHORIZED`.
+    // Always verifies the server's certificate, even if `NODE_TLS_REJECT_UNAUTHORIZED` disables the verification.
     rejectUnauthorized: true,
     ...(serverRoots === undefined ? {} : { ca: serverRoots }),
   })

@@ -7,10 +7,10 @@ import { decodeText } from '../system/typed-text.ts'
 const MAX_CREDENTIAL_FILE_BYTES = 64 * 1024
 
 /**
- * Reads a token file or an identity file. A pipe or a device is refused, because a running manager reads the file
- * repeatedly, and such a read would block the whole process.
+ * Reads a token file or an identity file. A pipe or a device is refused. A running manager reads the file repeatedly,
+ * and reading a pipe or a device would block the whole process.
  *
- * @param read - The default refuses a file that every user can read.
+ * @param read - The function that reads the file. The default function refuses a file that every user can read.
  * @throws ClusterError `USAGE`
  */
 export async function readCredentialFile(

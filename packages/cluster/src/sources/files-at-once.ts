@@ -7,7 +7,7 @@ import { wipeAllSecrets } from './grouped-source.ts'
 import { sourceFailedError } from './source-failed.ts'
 
 /** The maximum length of a file name. */
-const MAX_NAME_BYTES = 255
+const MAX_FILE_NAME_BYTES = 255
 /** Linux follows at most this many links in one path. */
 const MAX_SYMLINKS_FOLLOWED = 40
 /** The maximum number of files that are open at the same time. */
@@ -62,7 +62,7 @@ const readFileVersionStamp = async (file: string): Promise<string> =>
 const isPathInsideDirectory = (path: string): boolean =>
   path !== '' &&
   !/[\0\p{Surrogate}]/u.test(path) &&
-  path.split('/').every((name) => Buffer.byteLength(name) <= MAX_NAME_BYTES) &&
+  path.split('/').every((name) => Buffer.byteLength(name) <= MAX_FILE_NAME_BYTES) &&
   // This check also excludes the internal directories of Kubernetes volumes, such as `..data`.
   !normalize(path).startsWith('..') &&
   !isAbsolute(path)
@@ -77,7 +77,10 @@ async function mapInBatches<Item, Result>(
   return results
 }
 
-/** Returns the same string for each path that leads to one file, even after the kubelet has swapped `..data`. */
+/**
+ * Returns the canonical location of a file: the same string for all paths that lead to the file. The location stays the
+ * same when Kubernetes updates a volume by replacing its `..data` link.
+ */
 export async function locateFile(directory: string, path: string): Promise<string> {
   const file = await followLinks(join(resolve(directory), path), new Map())
   const names = file.split(sep).filter((name) => name !== '' && !name.startsWith('..'))

@@ -10,8 +10,8 @@ export function wipeAllSecrets(results: Iterable<Error | Secret>): void {
 }
 
 /**
- * Creates a source that reads groups of paths. An application may copy the source with another `read`, as in
- * `{ ...source, read }`. The copy then reads each path with that function.
+ * Creates a secret source that reads the paths of one group together. An application may copy the source and replace
+ * `read`, as in `{ ...source, read }`. The copied source then reads each path with the new `read`.
  */
 export function createGroupedSource(
   groupOf: (path: string) => string,

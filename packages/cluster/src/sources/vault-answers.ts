@@ -59,25 +59,25 @@ export const isAccessDenied = ({ status }: VaultAnswer): boolean => status === 4
 const isTokenInvalid = (answer: VaultAnswer): boolean =>
   isAccessDenied(answer) && hasErrorContaining(answer, 'invalid token')
 
-/** Whether the answer could come from a key-value engine of version 1. */
+/** Whether Vault's answer could be caused by a key-value secrets engine of version 1. */
 export const looksLikeKvVersion1Answer = (answer: VaultAnswer): boolean =>
   answer.status === 404
     ? getNestedField(answer.json, 'data') === undefined
     : isAccessDenied(answer) && !isTokenInvalid(answer)
 
-const kvVersion1Error = (): Error =>
+const mountIsKvVersion1Error = (): Error =>
   sourceFailedError(
     'the mount is a key-value engine of version 1 (KV v1); upgrade it with vault kv enable-versioning, or name a mount of version 2',
   )
 
-const notKvVersion2Error = (): Error =>
+const mountIsNotKvVersion2Error = (): Error =>
   sourceFailedError('the mount is not a key-value engine of version 2; name another mount')
 
 /** Returns an error if the mount in the answer is not a key-value engine of version 2; otherwise null. */
 export function findMountTypeError({ json }: VaultAnswer): Error | null {
   const type = getNestedField(json, 'data', 'type')
   if (type === undefined || getNestedField(json, 'data', 'options', 'version') === '2') return null
-  return type === 'kv' || type === 'generic' ? kvVersion1Error() : notKvVersion2Error()
+  return type === 'kv' || type === 'generic' ? mountIsKvVersion1Error() : mountIsNotKvVersion2Error()
 }
 
 /** Returns the error for an HTTP status that concerns the server, not the requested path. */
@@ -100,7 +100,7 @@ export function toServerError(answer: VaultAnswer): Error {
 }
 
 /** Returns the reason why the newest version has no data; null if the answer gives none. */
-function deletionReason({ json }: VaultAnswer): string | null {
+function describeVersionDeletion({ json }: VaultAnswer): string | null {
   const metadata = getNestedField(json, 'data', 'metadata')
   if (getNestedField(metadata, 'destroyed') === true)
     return 'the newest version of the secret in Vault was destroyed; write a new version'
@@ -122,7 +122,7 @@ export function readSecretFields(answer: VaultAnswer): JsonObject {
   if (status !== 200 && status !== 404) throw toServerError(answer)
   const fields = getNestedField(json, 'data', 'data')
   if (status === 200 && isObject(fields)) return fields
-  const deletion = deletionReason(answer)
+  const deletion = describeVersionDeletion(answer)
   if (deletion !== null) throw new SecretsError('SECRET_UNKNOWN', deletion)
   if (status === 404)
     throw new SecretsError(
@@ -132,7 +132,7 @@ export function readSecretFields(answer: VaultAnswer): JsonObject {
         : 'Vault has no secret at this path; write the path without the mount and without data/',
     )
   if (json === null) throw sourceFailedError('the answer of the server is not a JSON object; check that it is a Vault')
-  throw isObject(json['data']) && fields === undefined ? kvVersion1Error() : notKvVersion2Error()
+  throw isObject(json['data']) && fields === undefined ? mountIsKvVersion1Error() : mountIsNotKvVersion2Error()
 }
 
 export function readSecretField(fields: JsonObject, name: string): Error | Secret {

@@ -33,8 +33,8 @@ export interface VaultSourceOptions {
 }
 
 /**
- * The size limit for an answer. It fits a value of the largest size, which JSON may escape to six times its size, and
- * the other fields.
+ * The size limit for an answer from Vault. The limit fits the largest secret value and the other fields of the answer.
+ * JSON escaping can make a value six times as large.
  */
 const MAX_ANSWER_BYTES: number = 8 * MAX_SECRET_BYTES
 
@@ -123,7 +123,8 @@ export function vaultSource(options: VaultSourceOptions): ReadingSource {
   const get = async (path: string, signal: AbortSignal): Promise<VaultAnswer> => {
     const first = await access.current()
     const answer = await ask('GET', path, { token: first, signal })
-    // A Vault Agent may have replaced the token while the request was in progress.
+    // If access is denied, the token is read again. A Vault Agent may have replaced the token while the request was in
+    // progress.
     const second = isAccessDenied(answer) ? await access.current() : first
     return second === first ? answer : await ask('GET', path, { token: second, signal })
   }

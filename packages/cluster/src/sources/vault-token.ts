@@ -52,7 +52,7 @@ export function createVaultToken(
   const extend = async (own: string, signal: AbortSignal): Promise<number> => {
     const answer = await ask('POST', 'auth/token/renew-self', { token: own, signal })
     if (isAccessDenied(answer)) return RETRY_AFTER_REFUSAL_MS
-    // The token is not renewable, for example a root token or a batch token.
+    // Status 400 or 404 means that the token is not renewable, such as a root token or a batch token.
     if (answer.status === 400 || answer.status === 404) return MAX_RENEWAL_PAUSE_MS
     if (answer.status !== 200) throw toServerError(answer)
     const seconds = getNestedField(answer.json, 'auth', 'lease_duration')

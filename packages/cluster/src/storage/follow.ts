@@ -16,11 +16,11 @@ export interface Follower<State, Value> {
 }
 
 /**
- * Yields a follower's values: once at the start, and after each state change that affects the follower. `concerned` is
- * called once per change, and only the followers whose names it returns are woken. This requires that all followers
- * pass the same `concerned` function.
+ * Yields a follower's values: once at the start, and after each state change that affects the follower. Only the
+ * followers whose names `concerned` returns are woken. `concerned` is called only once per change, provided that all
+ * followers pass the same function.
  *
- * @param begin - Is awaited before the first `look`.
+ * @param begin - Is awaited before the first call of `follower.look`.
  */
 export type FollowState<State> = <Value>(
   concerned: FindAffectedFollowers<State>,
@@ -155,8 +155,11 @@ class FollowerIterator<State, Value> implements AsyncIterableIterator<Value, voi
   }
 }
 
-/** Returns the {@link FollowState} of a state whose changes wake `sleepers`. */
-export function createFollowFunction<State>(state: () => State, sleepers: Set<() => void>): FollowState<State> {
+/**
+ * Creates the {@link FollowState} function for a state. The owner of the state must call the callbacks in `sleepers`
+ * after each change.
+ */
+export function createStateFollowFunction<State>(state: () => State, sleepers: Set<() => void>): FollowState<State> {
   const groups = new Map<FindAffectedFollowers<State>, FollowerGroup<State>>()
   return (concerned, follower, begin = null) => {
     const group = groups.get(concerned) ?? new FollowerGroup(state, sleepers, concerned)

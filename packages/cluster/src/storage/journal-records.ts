@@ -1,6 +1,6 @@
 import { ClusterError } from '../errors.ts'
 import { type AppStateRecord, FIRST_VERSION, StateHistory } from './own-state/history.ts'
-import { createListWriter, decodePlainData, encodePlainData, readList } from './plain-data.ts'
+import { createListWriter, decodePlainData, decodePlainDataListItems, encodePlainData } from './plain-data.ts'
 
 // Table (records of a journal):
 // - manager | Each record also has the `name` of its state.
@@ -30,7 +30,7 @@ const unreadableJournalError = (): ClusterError =>
 
 function applyRecords(before: StateHistory, bytes: Uint8Array): StateHistory {
   let history = before
-  for (const record of readList(bytes.subarray(JOURNAL_V2_PREFIX.length))) {
+  for (const record of decodePlainDataListItems(bytes.subarray(JOURNAL_V2_PREFIX.length))) {
     const { type } = Object(record) as { readonly type?: unknown }
     if (type !== 'host-recorded' && type !== 'host-kept') throw unreadableJournalError()
     history = history.after(record as AppStateRecord)
@@ -47,7 +47,7 @@ export function encodeEntry(records: readonly AppStateRecord[]): Uint8Array {
 
 export function applyEntry(before: StateHistory, entry: Uint8Array): StateHistory {
   if (hasV2Prefix(entry)) return applyRecords(before, entry)
-  return [...readList(entry)].reduce<StateHistory>(
+  return [...decodePlainDataListItems(entry)].reduce<StateHistory>(
     (history, event) => history.after({ type: 'host-recorded', event }),
     before,
   )

@@ -8,14 +8,14 @@ import { systemRandom } from '@leastwise/tokens/node'
 const sha512 = (data: Uint8Array): Uint8Array => hash('sha512', data, 'buffer')
 
 /** Returns a key wrapper that uses the unlock key until `forget` is called. */
-export const createLockWrapper = (key: UnlockKey): DerivedKeyWrapper =>
+export const createWrapperForParsedUnlockKey = (key: UnlockKey): DerivedKeyWrapper =>
   key.expose((bytes) => derivedKeyWrapper(bytes, systemRandom, sha512))
 
 /**
  * Returns the key wrapper for an unlock key as the operator types it: one line, with surrounding spaces ignored. The
  * input bytes are wiped.
  */
-export function wrapperFromUnlockKey(unlockKey: Uint8Array): DerivedKeyWrapper {
+export function createWrapperFromUnlockKeyInput(unlockKey: Uint8Array): DerivedKeyWrapper {
   let text: string
   try {
     text = new TextDecoder('utf-8', { fatal: true }).decode(unlockKey).trim()
@@ -24,5 +24,5 @@ export function wrapperFromUnlockKey(unlockKey: Uint8Array): DerivedKeyWrapper {
   }
   unlockKey.fill(0)
   using key = parseUnlockKey(text)
-  return createLockWrapper(key)
+  return createWrapperForParsedUnlockKey(key)
 }

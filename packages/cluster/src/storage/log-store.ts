@@ -2,7 +2,7 @@ import { MAX_ENTRY_BYTES, RaftLogError, type SealedLog, type Snapshot } from '@l
 import { asError, ClusterError } from '../errors.ts'
 import { isDiskFullError } from '../system/data-directory.ts'
 import { createBatchedWakeUp, createWatchFunction } from '../system/sleepers.ts'
-import { createFollowFunction, type FollowState } from './follow.ts'
+import { createStateFollowFunction, type FollowState } from './follow.ts'
 import { encodePlainData } from './plain-data.ts'
 
 /** One change of a durable state. */
@@ -32,7 +32,7 @@ export interface LogStore<State, Command, Event = unknown> {
   readonly follow: FollowState<State>
   /** Calls the listener for every later change, in order. Each call happens after `state` includes that change. */
   readonly onChange: (listener: (change: StateChange<State, Event>) => void) => void
-  /** Returns a snapshot of the state. Its index is `atLeast` or later. */
+  /** Returns a snapshot of the state. The snapshot's log index is `atLeast` or higher. */
   readonly snapshot: (atLeast: bigint) => Promise<Snapshot>
 }
 
@@ -47,23 +47,26 @@ export interface LogStoreRules<State, Command, Event> {
   readonly replay: (state: State, entry: Uint8Array) => State
   readonly restore: (snapshot: Uint8Array) => State
   readonly snapshotOf: (state: State, index: bigint, term: bigint) => Promise<Snapshot>
-  /** Returns how many bytes of a snapshot belong to data that can be removed again. */
+  /**
+   * Returns the size in a snapshot of the state's removable data, in bytes. If this size shrinks, the next snapshot is
+   * due earlier.
+   */
   readonly sizeOf: (state: State) => number
 }
 
 const FIXED_LOG_TERM = 1n
 
 /** After this many entries the state is saved as a snapshot, and the log before it is dropped. */
-export const ENTRIES_PER_SNAPSHOT = 1_000n
+export const LOG_ENTRIES_BETWEEN_SNAPSHOTS = 1_000n
 /** A snapshot is also saved after this many bytes of entries, so that a few large entries cannot fill the disk. */
-const BYTES_PER_SNAPSHOT: number = 16 * 1024 * 1024
+const LOG_BYTES_BETWEEN_SNAPSHOTS: number = 16 * 1024 * 1024
 
 /**
  * Whether the next snapshot is due. A snapshot is due only if the total size of the entries since the last snapshot has
  * reached the size of that snapshot. So the average snapshot cost per command does not depend on the size of the state.
  */
 const isSnapshotDue = (size: number, entries: bigint, bytes: number): boolean =>
-  bytes >= size && (entries >= ENTRIES_PER_SNAPSHOT || bytes >= BYTES_PER_SNAPSHOT)
+  bytes >= size && (entries >= LOG_ENTRIES_BETWEEN_SNAPSHOTS || bytes >= LOG_BYTES_BETWEEN_SNAPSHOTS)
 
 /**
  * Encodes the events of one commit as an entry.
@@ -84,6 +87,8 @@ export function encodeLogEntry<Event>(
 }
 
 /**
+ * Opens the store whose state is derived from a log.
+ *
  * @param onBroken - Is called once, when a write has failed. From then on the store serves its durable state and
  * accepts no more writes.
  */
@@ -177,8 +182,8 @@ export async function openLogStore<State, Command, Event>(
         events = decide(ahead, plan(ahead))
         entry = encodeLogEntry(events, MAX_ENTRY_BYTES, encode)
       } catch (refusal) {
-        // Waits for the last write before it rejects. The refusal may be based on a change that is not durable yet, and
-        // the write of that change may still fail.
+        // Waits for the last write before the refusal is thrown. The refusal may be based on a change that is not
+        // durable yet, and the write of that change may still fail.
         await lastWrite
         throw refusal
       }
@@ -202,7 +207,8 @@ export async function openLogStore<State, Command, Event>(
           keepSnapshot().catch(fail)
         })()
       }
-      // A command that changed nothing also waits, since the state that it saw may not be durable yet.
+      // Waits for the last write even if this commit has changed nothing. The state that the commands were decided on
+      // may not be durable yet.
       await lastWrite
       return durable
     },
@@ -210,6 +216,6 @@ export async function openLogStore<State, Command, Event>(
       listeners.push(listener)
     },
     watch: createWatchFunction(() => durable, sleepers),
-    follow: createFollowFunction(() => durable, sleepers),
+    follow: createStateFollowFunction(() => durable, sleepers),
   }
 }

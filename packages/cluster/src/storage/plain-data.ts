@@ -15,8 +15,8 @@ const BYTES_TAG = '$bytes'
 const MAP_TAG = '$map'
 const SET_TAG = '$set'
 const BIGINT_TAG = '$big'
-const PLAIN_TAG = '$plain'
-const TYPE_TAGS: ReadonlySet<string> = new Set([BYTES_TAG, MAP_TAG, SET_TAG, BIGINT_TAG, PLAIN_TAG])
+const PLAIN_OBJECT_OR_DATE_TAG = '$plain'
+const TYPE_TAGS: ReadonlySet<string> = new Set([BYTES_TAG, MAP_TAG, SET_TAG, BIGINT_TAG, PLAIN_OBJECT_OR_DATE_TAG])
 
 function formatDate(date: Date): string {
   if (Number.isNaN(date.getTime())) throw new TypeError('an invalid date cannot be kept')
@@ -31,7 +31,7 @@ function toJson(value: unknown): Json {
   }
   if (typeof value === 'bigint') return { [BIGINT_TAG]: value.toString() }
   // Dates use the same tag as plain objects. The tagged value is a date if it is a string.
-  if (isDate(value)) return { [PLAIN_TAG]: formatDate(value) }
+  if (isDate(value)) return { [PLAIN_OBJECT_OR_DATE_TAG]: formatDate(value) }
   if (value instanceof Uint8Array) return { [BYTES_TAG]: Buffer.from(value).toString('base64') }
   if (isMap(value)) return { [MAP_TAG]: [...value].map(([key, item]) => [toJson(key), toJson(item)]) }
   if (isSet(value)) return { [SET_TAG]: [...value].map(toJson) }
@@ -39,8 +39,9 @@ function toJson(value: unknown): Json {
   if (typeof value === 'object' && (plainClassOf(value) === 'Object' || Object.getPrototypeOf(value) === null)) {
     const entries = Object.entries(value).filter(([, item]) => item !== undefined)
     const object = Object.fromEntries(entries.map(([key, item]) => [key, toJson(item)]))
-    // A user's object with a key that looks like a tag must not be decoded as another type.
-    return entries.some(([key]) => TYPE_TAGS.has(key)) ? { [PLAIN_TAG]: object } : object
+    // An object with a key that equals a type tag is wrapped in `PLAIN_OBJECT_OR_DATE_TAG`. Otherwise it would be decoded as another
+    // type.
+    return entries.some(([key]) => TYPE_TAGS.has(key)) ? { [PLAIN_OBJECT_OR_DATE_TAG]: object } : object
   }
   throw new TypeError(
     `${typeof value === 'object' ? value.constructor.name : typeof value} cannot be kept; give strings, numbers, lists and plain objects`,
@@ -79,8 +80,8 @@ function decodeTaggedValue(tag: string, item: Json): unknown {
   if (tag === BYTES_TAG && typeof item === 'string') return new Uint8Array(Buffer.from(item, 'base64'))
   if (tag === BIGINT_TAG && typeof item === 'string' && /^-?\d+$/.test(item)) return BigInt(item)
   if (tag === SET_TAG && Array.isArray(item)) return new Set(item.map(fromJson))
-  if (tag === PLAIN_TAG && typeof item === 'string') return new Date(item)
-  if (tag === PLAIN_TAG && typeof item === 'object' && item !== null && !Array.isArray(item))
+  if (tag === PLAIN_OBJECT_OR_DATE_TAG && typeof item === 'string') return new Date(item)
+  if (tag === PLAIN_OBJECT_OR_DATE_TAG && typeof item === 'object' && item !== null && !Array.isArray(item))
     return objectFromJson(item)
   if (tag === MAP_TAG && Array.isArray(item)) {
     return new Map(
@@ -206,7 +207,7 @@ function findEndOfJsonString(bytes: Buffer, from: number): number {
  *
  * @throws {@link ClusterError} `JOURNAL_UNREADABLE` at the first invalid item.
  */
-export function* readList(list: Uint8Array): Generator<unknown, void, void> {
+export function* decodePlainDataListItems(list: Uint8Array): Generator<unknown, void, void> {
   const bytes = Buffer.from(list.buffer, list.byteOffset, list.length)
   const end = bytes.length - 1
   if (end < 1 || bytes[0] !== OPEN_LIST || bytes[end] !== CLOSE_LIST) throw unreadableRecordError()

@@ -96,7 +96,8 @@ function createDirectory(path: string): readonly string[] {
     const parent = dirname(path)
     if (errorCodeOf(error) !== 'ENOENT' || hasStrictFileRules() || parent === path) throw error
     const above = createDirectory(parent)
-    // A link to a missing directory stays an error, because its volume may not be mounted.
+    // Throws if the parent is a symbolic link to a missing directory. That directory is not created, because it may be
+    // on a volume that is not mounted.
     if (!existsSync(parent)) throw error
     try {
       mkdirSync(path, { mode: 0o700 })

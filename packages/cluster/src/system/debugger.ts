@@ -2,11 +2,11 @@
  * The delay after which the Node.js inspector is closed a second time. A signal that arrived before this program
  * started can still open the inspector shortly afterwards.
  */
-const DEBUGGER_RECHECK_DELAY_MS = 500
+const INSPECTOR_SECOND_CLOSE_DELAY_MS = 500
 
 /**
- * Matches the debugging options that are respected when the user passes them on the command line. Options from
- * NODE_OPTIONS do not appear in `execArgv`.
+ * Matches the Node.js debugging options that stay in effect if the user has passed them on the command line. The same
+ * options in NODE_OPTIONS are not matched, because they do not appear in `execArgv`.
  */
 const EXPLICIT_DEBUG_OPTION_PATTERN = /^--(inspect(-brk|-wait)?|heapsnapshot-signal|report-on-signal)(=|$)/
 
@@ -32,5 +32,5 @@ export function keepDebuggerShut(): void {
     process.stderr.write('the debugger of node was closed again; if NODE_OPTIONS opens it, take that out\n')
   }
   shut()
-  setTimeout(shut, DEBUGGER_RECHECK_DELAY_MS).unref()
+  setTimeout(shut, INSPECTOR_SECOND_CLOSE_DELAY_MS).unref()
 }

@@ -78,7 +78,8 @@ async function claimSocketName(own: string, path: string): Promise<boolean> {
  */
 export async function listenExclusively(server: Server, path: string): Promise<boolean> {
   if (isWindows()) return await listenOnPipe(server, path)
-  // The name is random, because processes in two containers can have the same id.
+  // The temporary socket name is random, and not the process id, because processes in two containers can have the same
+  // id.
   const own = temporaryPathBeside(path, randomBytes(4).toString('hex'))
   await new Promise<void>((resolve, reject) => {
     server.once('error', reject)

@@ -19,7 +19,7 @@ function isRecordOf(value: unknown, isMember: ValueCheck): boolean {
   return (prototype === null || Object.getPrototypeOf(prototype) === null) && Object.values(value).every(isMember)
 }
 
-/** False for a function, a big integer, or a circular structure. */
+/** Whether `JSON.stringify` can encode the value. False for a function, a big integer, or a circular structure. */
 function isJson(value: unknown): boolean {
   try {
     return typeof JSON.stringify(value) === 'string'
@@ -110,7 +110,11 @@ export function checkArgument(call: string, name: string, value: unknown, wanted
   throw new TypeError(`${call}: ${name} is ${isOneOf ? 'another string' : describeType(value)}; give ${wanted}`)
 }
 
-/** @throws TypeError if an object from the caller, such as a module, lacks the property that is needed. */
+/**
+ * Checks that an object from the caller, such as a module, has the property `member`.
+ *
+ * @throws TypeError if the property is missing.
+ */
 export function checkHasProperty(call: string, wanted: string, value: unknown, member: string): void {
   if ((Object(value ?? {}) as Readonly<Record<string, unknown>>)[member] === undefined)
     throw new TypeError(`${call}: give ${wanted}`)
@@ -141,7 +145,10 @@ export function validateOptions<Options extends object>(
   return options
 }
 
-/** Refuses options that are `undefined`. They may come from environment variables that are not set. */
+/**
+ * Refuses options that are explicitly set to `undefined`. Such a value may come from an environment variable that is
+ * not set.
+ */
 export function refuseUndefinedOptions(call: string, options: object): void {
   const missing = Object.entries(options).find(([, value]) => value === undefined)?.[0]
   if (missing !== undefined) throw new TypeError(`${call}: ${missing} is undefined; leave it out, or give a value`)

@@ -1,7 +1,7 @@
 import { closeSync, fsyncSync, openSync, readFileSync, type Stats, statSync, writeSync } from 'node:fs'
 import { hasModeBits, isWindows } from '@leastwise/base/node'
 import { ClusterError, errorCodeOf } from '../errors.ts'
-import { acceptMountedKey, restrictKeyPermissionsInVolume } from './volumes/mounted-key.ts'
+import { acceptKeyModeSetByMount, restrictKeyPermissionsInVolume } from './volumes/mounted-key.ts'
 
 /**
  * Whether a user other than the owner can access a key file. If root owns the file and this process is not root, the
@@ -26,7 +26,7 @@ export function readPrivateFile(
   try {
     if (isAccessibleToOtherUsers(statSync(path))) restrictKeyPermissionsInVolume(path)
     const stat = statSync(path)
-    if (isAccessibleToOtherUsers(stat) && !acceptMountedKey(path, `the key file ${path}`))
+    if (isAccessibleToOtherUsers(stat) && !acceptKeyModeSetByMount(path, `the key file ${path}`))
       throw refuse('can be read by others; run chmod 600 on it')
     if (stat.size > maxBytes) throw refuse('is too large; name the right one')
     return readFileSync(path)

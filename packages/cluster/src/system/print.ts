@@ -28,7 +28,7 @@ export const toTerminalSafeJson = (value: unknown, indent = 0): string =>
 /**
  * Returns a manager's answer with each string escaped to one line, for display to people.
  *
- * @param pem - The fields that keep their line breaks, such as PEM.
+ * @param pem - The names of the fields that keep their line breaks, such as fields with PEM text.
  */
 export function escapeAnswerStrings<T>(answer: T, pem: readonly string[] = []): T {
   const read = (value: unknown): unknown => {

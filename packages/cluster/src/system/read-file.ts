@@ -2,10 +2,10 @@ import { readFileSync, realpathSync, statSync } from 'node:fs'
 import { dirname } from 'node:path'
 import { ClusterError, errorCodeOf } from '../errors.ts'
 import { decodeText } from './typed-text.ts'
-import { acceptMountedKey } from './volumes/mounted-key.ts'
+import { acceptKeyModeSetByMount } from './volumes/mounted-key.ts'
 
-/** The default size limit. PEM files and keys are far smaller. */
-const MAX_FILE_BYTES = 64 * 1024
+/** The default size limit for a file that is read. PEM files and keys are far smaller. */
+const DEFAULT_MAX_FILE_BYTES = 64 * 1024
 
 const READ_ERROR_TEXTS: Readonly<Record<string, string>> = {
   ENOENT: 'does not exist',
@@ -22,7 +22,7 @@ export const describeReadError = (cause: unknown): string =>
  *
  * @param name - What the file is called in error messages.
  */
-export function readLimitedFile(path: string, name: string, maxBytes: number = MAX_FILE_BYTES): Uint8Array {
+export function readLimitedFile(path: string, name: string, maxBytes: number = DEFAULT_MAX_FILE_BYTES): Uint8Array {
   let bytes: Uint8Array
   try {
     bytes = readFileSync(path)
@@ -58,7 +58,7 @@ export function isFileOpenToOtherUsers(path: string): boolean {
  */
 export function readSecretFile(path: string, name: string, warn?: (message: string) => void): Uint8Array {
   const content = readLimitedFile(path, name)
-  if (!isFileOpenToOtherUsers(path) || acceptMountedKey(path, name)) return content
+  if (!isFileOpenToOtherUsers(path) || acceptKeyModeSetByMount(path, name)) return content
   const message = `every user of this machine can read or change ${name}; run chmod 600 on it (for a secret of Kubernetes set defaultMode: 0400), and replace what is in it if others may have seen it`
   if (warn === undefined) throw new ClusterError('USAGE', message)
   warn(message)

@@ -9,7 +9,10 @@ const UNUSED_DESCRIPTOR = 0x7fff_ffff
 const permissionModelError = (what: string, cause: unknown): ClusterError =>
   new ClusterError('UNSUPPORTED_SYSTEM', `Node's permission model forbids ${what}; run without --permission`, { cause })
 
-/** Newer versions of Node.js forbid `fsync` under the permission model, regardless of which files are allowed. */
+/**
+ * Throws if the Node.js permission model forbids `fsync`. Newer versions of Node.js forbid it under that model,
+ * regardless of which files are allowed.
+ */
 function requireFsync(): void {
   if (!('permission' in process)) return
   try {
@@ -21,23 +24,24 @@ function requireFsync(): void {
 }
 
 /** The calls that fail or hang under other runtimes, by the runtime's name in `process.versions`. */
-const UNSUPPORTED_RUNTIME_CALLS = [
+const CALLS_UNSUPPORTED_BY_RUNTIME = [
   { version: 'bun', runtime: 'Bun', call: 'openManager', reason: 'nodes cannot connect to it' },
   { version: 'deno', runtime: 'Deno', call: 'openNode', reason: 'it cannot connect to a manager' },
 ] as const
 
 function requireSupportedRuntime(call: string): void {
-  const found = UNSUPPORTED_RUNTIME_CALLS.find((each) => each.call === call && each.version in process.versions)
+  const found = CALLS_UNSUPPORTED_BY_RUNTIME.find((each) => each.call === call && each.version in process.versions)
   if (found === undefined) return
   const { runtime, reason } = found
   throw new ClusterError('UNSUPPORTED_SYSTEM', `${call} does not work under ${runtime}, since ${reason}; use Node`)
 }
 
 /**
- * Runs a call that opens a manager, node or journal. If a limit of the runtime makes the call fail, the error names
- * that limit instead of reporting a disk problem.
+ * Runs a call that opens a manager, node or journal. The call may fail because of a restriction of the JavaScript
+ * runtime, such as the Node.js permission model. The error then names that restriction instead of reporting a disk
+ * problem.
  *
- * @param options - The caller's options, not validated yet. With a `directory`, the call needs durable files.
+ * @param options - The caller's options, not validated yet. If they have a `directory`, the runtime must allow `fsync`.
  */
 export async function openWithRuntimeChecks<Opened>(
   call: string,

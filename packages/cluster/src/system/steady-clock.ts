@@ -9,7 +9,10 @@ export interface SteadyClock extends Clock {
   readonly isSteady?: boolean
 }
 
-/** Sleeps, and returns a lower bound for how long the process was running during the sleep. */
+/**
+ * Sleeps, and returns a lower bound for how long the process was running (not suspended) during the sleep. With a
+ * steady clock this is the measured time, and otherwise `ms`.
+ */
 export async function sleepAndMeasure(clock: SteadyClock, ms: number, signal: AbortSignal): Promise<number> {
   const before = clock.now()
   await clock.sleep(ms, { signal })

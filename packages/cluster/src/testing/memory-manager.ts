@@ -1,20 +1,24 @@
 import { clearWrapper, openKeyFile } from '@leastwise/identity/node'
 import { memoryLog, type SealedLog } from '@leastwise/raftlog'
 import { listNodeIdsAwaitingSigning } from '../manager/ca/issuing/unsigned.ts'
-import { createManagerKeys, type ManagerKeys, unwrapSealedValues } from '../manager/keys/manager-keys.ts'
+import { createManagerKeys, decryptKeyFileEntries, type ManagerKeys } from '../manager/keys/manager-keys.ts'
 import { createFileEngine } from '../manager/log/engine.ts'
 import type { LastSeenFile } from '../manager/nodes/sightings-file.ts'
 import type { LogEngine } from '../manager/ports/engine.ts'
 import { createNewCluster, type NewClusterOptions } from '../manager/startup/genesis.ts'
 import { readClusterAndNodeId, type UnlockedManager } from '../manager/startup/unlocking.ts'
 import { openStore } from '../manager/state/store.ts'
-import { wrapperFromUnlockKey } from '../storage/lock-wrapper.ts'
+import { createWrapperFromUnlockKeyInput } from '../storage/lock-wrapper.ts'
 import { createMemoryFiles } from './memory-files.ts'
 
 /** The state of a manager that has no data directory. */
 export interface InMemoryManagerStorage {
   readonly isLocked: () => Promise<boolean>
-  /** @param unlockKey - Null if the manager is not locked. */
+  /**
+   * Opens the manager's in-memory key file and log.
+   *
+   * @param unlockKey - Null if the manager is not locked.
+   */
   readonly open: (unlockKey: Uint8Array | null) => Promise<UnlockedManager>
 }
 
@@ -69,10 +73,10 @@ export async function createClusterInMemory(now: number, options: NewClusterOpti
   return {
     isLocked: async () => (await file.inspect())?.locked === true,
     open: async (unlockKey) => {
-      const wrapper = unlockKey === null ? clearWrapper : wrapperFromUnlockKey(unlockKey)
+      const wrapper = unlockKey === null ? clearWrapper : createWrapperFromUnlockKeyInput(unlockKey)
       const content = await file.load(wrapper)
       if (content === null) throw new TypeError('the key file was saved when the cluster was founded')
-      const keys = createManagerKeys({ file, wrapper, content, sealed: await unwrapSealedValues(content, wrapper) })
+      const keys = createManagerKeys({ file, wrapper, content, sealed: await decryptKeyFileEntries(content, wrapper) })
       return { ...readClusterAndNodeId(content), keys, sightingsFile, engine: engineOf(keys) }
     },
   }

@@ -10,19 +10,19 @@ export interface NodeConnections extends Required<LinkOptions> {
   readonly cut: () => () => void
 }
 
-/** A network in memory. It finds a manager by its port alone, or by its URL. */
+/** An in-memory network for a testbed. A manager is found by its port, regardless of the host, or by its URL. */
 export interface MemoryNetwork {
   /** Returns a listener for a manager. Nodes also reach that manager at the port of `advertise`, and at `url`. */
   readonly listenerFor: (advertise: Address | null, url: string | undefined) => OpenNodeListener
   readonly connectNode: () => NodeConnections
 }
 
-const FIRST_FREE_PORT = 49_152
+const FIRST_EPHEMERAL_PORT = 49_152
 
 export function createMemoryNetwork(): MemoryNetwork {
   const servers = new Map<number | string, LocalSwarmServer>()
   const advertised = new Map<number, number>()
-  let nextPort = FIRST_FREE_PORT
+  let nextPort = FIRST_EPHEMERAL_PORT
   return {
     listenerFor: (advertise, url) => async (where, options) => {
       while (servers.has(nextPort)) nextPort += 1

@@ -20,7 +20,7 @@ import type { TestClock } from './test-clock.ts'
  * When a temporary node is closed, its eviction list is dropped if the list is longer than this. Temporary nodes are
  * rarely reopened, and thousands of copies of the list would use too much memory.
  */
-const MAX_KEPT_EVICTIONS = 100
+const MAX_EVICTIONS_KEPT_AFTER_CLOSE = 100
 
 /** The state of a node that has no data directory. */
 export interface InMemoryNodeState {
@@ -149,7 +149,7 @@ export async function openInMemoryNodeStorage(
     },
     leave: async (end) => {
       if (end === 'evicted') Object.assign(memory, createEmptyInMemoryNodeState())
-      else if (credentials.temporary === true && (memory.evictions?.set.size ?? 0) > MAX_KEPT_EVICTIONS)
+      else if (credentials.temporary === true && (memory.evictions?.set.size ?? 0) > MAX_EVICTIONS_KEPT_AFTER_CLOSE)
         memory.evictions = null
       await place.mount.remove()
     },

@@ -1,5 +1,5 @@
 import { setTimeout as pause } from 'node:timers/promises'
-import { pauseBetweenSteps } from '../manager/ca/root/rotation-driver.ts'
+import { sleepBetweenRotationSteps } from '../manager/ca/root/rotation-driver.ts'
 import { requireFoundedAuthority } from '../manager/state/founded-cluster.ts'
 import type { ClusterStore } from '../manager/state/store.ts'
 
@@ -25,8 +25,8 @@ export interface RootRotationPacer {
 export function createRootRotationPacer(now: () => number): RootRotationPacer {
   let waking = new AbortController()
   /**
-   * The state in which the rotation last made no progress. While this state is unchanged, later calls try one step and
-   * do not wait.
+   * The cluster state in which the root rotation last made no progress. While this state is unchanged, `catchUp` tries
+   * one step and does not wait.
    */
   let stalledIn: unknown = null
   return {
@@ -37,7 +37,7 @@ export function createRootRotationPacer(now: () => number): RootRotationPacer {
       }
       if (signal.aborted) return
       signal.addEventListener('abort', wake)
-      await pauseBetweenSteps(ms, waking.signal)
+      await sleepBetweenRotationSteps(ms, waking.signal)
       signal.removeEventListener('abort', wake)
     },
     catchUp: async (store) => {

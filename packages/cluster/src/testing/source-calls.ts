@@ -9,15 +9,17 @@ import type { SecretSource } from '../sources/secret-source.ts'
 export interface SourceCallTracker {
   /** Wraps the sources, so that their calls are tracked. */
   readonly watch: (sources: SourcesByName) => SourcesByName
-  /** Tracks another call that takes real time, such as the request for the identity of a task. */
+  /**
+   * Tracks a call that takes real time but does not go to a secret source, such as the request for a task's identity.
+   */
   readonly track: <Result>(key: string, call: () => Result) => Promise<Awaited<Result>>
-  /** Resolves when each call has ended or has exceeded its waiting time. */
+  /** Resolves when each tracked call has ended, or has run longer than its time limit. */
   readonly settled: () => Promise<void>
 }
 
 /** How long to wait for a call, in real time. A slower call is assumed to hang, or to wait for the test clock. */
 const SOURCE_CALL_WAIT_MS = 2000
-/** The waiting time for a call whose previous attempt with the same arguments was too slow. */
+/** How long to wait for a call, in real time, if the previous call with the same arguments was too slow. */
 const SLOW_SOURCE_CALL_WAIT_MS = 20
 
 const TRACKED_SOURCE_METHODS = ['read', 'readGroup', 'lease', 'renew', 'revoke', 'locate', 'renewAccess'] as const

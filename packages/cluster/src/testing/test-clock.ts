@@ -35,9 +35,10 @@ const LONG_WAIT_THRESHOLD_MS = 20_000
 /** The maximum number of long waits that one call of `advance` ends exactly at their due time. */
 const MAX_EXACT_WAKEUPS_PER_ADVANCE = 100
 /**
- * The maximum size of one clock step, as a fraction of the time that was advanced so far. The clock cannot stop at the
- * due time of every wait, because one year contains six million heartbeats. Within a step, the heartbeat waits end
- * first, and the other waits then end in order. Otherwise the manager would report missing heartbeats.
+ * The maximum size of one clock step, as a fraction of the time that was advanced so far. The clock moves in steps
+ * because it cannot stop at the due time of every wait: one year contains six million heartbeats. Within a step, the
+ * waits for heartbeats end first, so that the manager does not report missing heartbeats. The other waits then end in
+ * order.
  */
 const MAX_CLOCK_STEP_FRACTION = 1 / 4
 
@@ -52,7 +53,10 @@ const wakeOrderOf = ({ kind, ms }: PendingSleep): number =>
 const compareSleepers = (a: PendingSleep, b: PendingSleep): number =>
   wakeOrderOf(a) - wakeOrderOf(b) || a.dueAt - b.dueAt
 
-/** Keeps the process alive while the test waits for this work, which may wait on the test clock. */
+/**
+ * Keeps the process alive until `work` settles. `work` may be waiting on the test clock, and not all timers of that
+ * clock keep the process alive.
+ */
 export async function keepProcessAlive<Result>(work: Promise<Result>): Promise<Result> {
   const timer = setInterval(() => undefined, LONGEST_TIMER_MS)
   try {
@@ -117,7 +121,7 @@ export function createTestClock(): TestClock {
       await sleep(ms, signal, 'program')
     },
     advance: async (ms, stops) => {
-      // Lets calls that were made just before this one register their waits first.
+      // Yields to the event loop, so that calls made just before `advance` register their waits before the clock moves.
       await turn()
       const began = now()
       const until = began + ms

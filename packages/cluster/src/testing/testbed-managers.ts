@@ -31,7 +31,7 @@ interface TestbedManagerDependencies {
    * the clock was advanced.
    */
   readonly rotations: Set<() => Promise<void>>
-  /** Reserves a name, and returns the function that releases it. */
+  /** Locks a name, so that a manager with that name is open only once. Returns the function that releases the name. */
   readonly take: (name: string) => () => void
 }
 

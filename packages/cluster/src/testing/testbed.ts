@@ -39,7 +39,7 @@ export interface Testbed extends AsyncDisposable {
   readonly openNode: typeof openNode
   /** The testbed's time, in epoch milliseconds. It also advances in real time. */
   readonly now: () => number
-  /** Waits on this clock. Pass it to a program that sleeps between its jobs. */
+  /** Waits on the testbed's clock. Pass this function to a program that sleeps between its jobs. */
   readonly sleep: (ms: number, options?: { readonly signal?: AbortSignal }) => Promise<void>
   /**
    * Moves the clock forward. While the clock moves, each `sleep` ends at its due time, certificates are renewed, and
@@ -74,7 +74,10 @@ function createNameLock(): (name: string) => () => void {
   }
 }
 
-/** Lets `advance` wait for the renewal of a task's JWT or certificate. */
+/**
+ * Wraps `openLink` so that requests for task identities are tracked. `advance` can then wait for the renewal of a
+ * task's JWT or certificate.
+ */
 const withIdentityRequestTracking =
   (openLink: NodeConnections['openLink'], { track }: SourceCallTracker): NodeConnections['openLink'] =>
   (address, trust) => {

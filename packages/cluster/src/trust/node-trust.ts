@@ -5,7 +5,7 @@ import type { MetadataSource, Repository, TrustParts } from '@leastwise/trust'
 import { ClusterError, toPublicError } from '../errors.ts'
 import { isFingerprint } from '../system/key-fingerprint.ts'
 import type { ManagerMetadataSourceOptions } from './manager-source.ts'
-import type { TrustMarker } from './trust-mark.ts'
+import type { MetadataVerifiedMarker } from './trust-mark.ts'
 
 /** The operators that a node trusts, and the source of the metadata that they have signed. */
 export interface NodeTrust extends Omit<TrustParts, 'source'> {
@@ -57,7 +57,7 @@ interface PollingTrustOptions extends NodeTrust, Partial<Pick<Clock, 'sleep'>> {
 }
 
 /** A sleep that does not keep the process alive. */
-const sleepUnreferenced: Clock['sleep'] = async (ms, { signal }) => {
+const sleepWithoutKeepingProcessAlive: Clock['sleep'] = async (ms, { signal }) => {
   await pause(ms, undefined, { signal, ref: false })
 }
 
@@ -77,7 +77,7 @@ const POLL_INTERVAL_MS = 5 * 60_000
  */
 export async function openTrustPolicy(
   trust: PollingTrustOptions | undefined,
-  mark: TrustMarker,
+  mark: MetadataVerifiedMarker,
   signal: AbortSignal,
   managers?: ManagerMetadataSourceOptions,
 ): Promise<SignedPolicy | null> {
@@ -99,7 +99,7 @@ export async function openTrustPolicy(
 async function openPolicyFromManagers(
   managers: ManagerMetadataSourceOptions,
   trust: PollingTrustOptions,
-  mark: TrustMarker,
+  mark: MetadataVerifiedMarker,
   signal: AbortSignal,
 ): Promise<SignedPolicy> {
   await managers.credentials()
@@ -116,8 +116,14 @@ async function openPolicyFromManagers(
 }
 
 async function openPolicyFromSource(
-  { root, zone, sleep = sleepUnreferenced, onRefresh, ...given }: PollingTrustOptions & Pick<TrustParts, 'source'>,
-  mark: TrustMarker,
+  {
+    root,
+    zone,
+    sleep = sleepWithoutKeepingProcessAlive,
+    onRefresh,
+    ...given
+  }: PollingTrustOptions & Pick<TrustParts, 'source'>,
+  mark: MetadataVerifiedMarker,
   signal: AbortSignal,
   /** Called after each refresh. */
   refreshed: () => void = () => undefined,
@@ -132,7 +138,8 @@ async function openPolicyFromSource(
   }
   const parts = { ...given, memory: { load: given.memory.load, save } }
   const known = mark.isSet() || (await parts.memory.load()) !== null ? await openTrust(parts) : null
-  // If nothing was verified yet, the stored root is replaced by the given one. The earlier root may have been wrong.
+  // If no metadata was verified yet, the stored root is replaced by the option `root`. The stored root may have been
+  // wrong.
   const isNew = known === null || (!mark.isSet() && known.repository() === null)
   const withoutMemory = { ...parts, memory: { load: async () => await Promise.resolve(null), save } }
   const trust = isNew ? await createTrust(root, withoutMemory) : known
@@ -210,7 +217,7 @@ async function openPolicyFromSource(
 const isMetadataSource = (source: Partial<MetadataSource> | null): boolean => typeof source?.fetch === 'function'
 
 /** Returns what is wrong with the option `trust`, or null. JavaScript callers can pass any value. */
-export function findTrustProblem(trust: Partial<NodeTrust> | null): string | null {
+export function describeInvalidTrustOption(trust: Partial<NodeTrust> | null): string | null {
   const whole = 'trust has to be { root, ...systemTrust({ file, source }) }'
   if (typeof trust !== 'object' || trust === null) return whole
   const { root, memory, source } = trust

@@ -37,7 +37,8 @@ export function restrictLinksToSignedManagers(
       }
   })
   const openSigned: typeof open = (address, trust) => {
-    // An unverified connection only fetches the root certificates, whose digest the node already knows.
+    // An unverified connection needs no signed manager. It only fetches the root certificates, whose digest the node
+    // already knows.
     if (trust.kind === 'unverified') return open(address, trust)
     let judge = (): void => undefined
     const opened = open(address, {

@@ -29,7 +29,7 @@ export function quoteForShell(word: string): string {
   return `$'${escaped}'`
 }
 
-/** Joins the parts of a flag such as `source=db,mode=0444`. */
+/** Joins key-value pairs to a flag value such as `source=db,mode=0444`. Undefined values are left out. */
 const joinKeyValuePairs = (parts: Readonly<Record<string, number | string | undefined>>): string =>
   Object.entries(parts)
     .flatMap(([name, value]) => (value === undefined ? [] : `${name}=${value}`))
@@ -45,8 +45,9 @@ function toSecretFlag([file, given]: readonly [string, SigningFlagValues['secret
 }
 
 /**
- * Formats a template flag with the placeholder `PATH`, which the operator must replace. A task has only the name of the
- * target file, not the path of the template. So a pasted command never signs a template that the operator has not seen.
+ * Formats a `--template` flag with the placeholder `PATH`, which the operator must replace with the path of the
+ * template. A task stores only the name of the target file, not that path. The placeholder also ensures that a pasted
+ * command never signs a template that the operator has not seen.
  */
 const toTemplateFlag = ([file, given]: readonly [string, SigningFlagValues['templates'][string]]): Flag => [
   'template',

@@ -7,14 +7,14 @@ import { systemFiles } from '@leastwise/identity/node'
  * A marker that records that a node has verified its operators' metadata. The marker is stored separately from the
  * metadata, so that a loss of the metadata is detected.
  */
-export interface TrustMarker {
+export interface MetadataVerifiedMarker {
   readonly isSet: () => boolean
   /** Sets the marker. The change is durable when the call resolves. */
   readonly set: () => Promise<void>
 }
 
 /** Opens the marker file in a node's data directory. */
-export function openTrustMarker(dataDirectory: string): TrustMarker {
+export function openMetadataVerifiedMarker(dataDirectory: string): MetadataVerifiedMarker {
   const path = join(dataDirectory, 'trust-begun')
   return {
     isSet: () => existsSync(path),

@@ -10,7 +10,8 @@ export function createAbilityLabels(
   { containers, handlers, maxTasks, trust }: NodeSettings,
   refreshes: TrustRefreshTracker,
 ): NonNullable<Worker['labels']> {
-  // With `trust`, the unnamed handler may not run, because a handler needs a name to be signed.
+  // A node with the option `trust` runs only signed work. The unnamed handler may not run there, because only a handler
+  // with a name can be signed.
   const mayRun = (name: string): boolean => trust === undefined || name !== UNNAMED_HANDLER
   return {
     current: () => ({

@@ -6,14 +6,17 @@ const STOP_NOTICE_TIMEOUT_MS = 1000
 
 /** Tells the managers that a node stops or leaves the cluster. */
 export interface DepartureAnnouncer extends Required<Pick<RunAgentOptions, 'onDeparture'>> {
-  /** Call it once, after the node's tasks have ended. It does not reject. */
+  /**
+   * Tells the managers that the node leaves the cluster, or that a temporary node stops. Call this function once, after
+   * the node's tasks have ended. It never rejects.
+   */
   readonly announce: (leaves: boolean) => Promise<void>
   /**
    * Call it with each event of the node's agent. Returns true if the event shows that the node was removed from the
    * cluster.
    */
   readonly showsRemoval: (event: AgentEvent) => boolean
-  /** Resolves to true if the node has left. Rejects if it tried and failed. */
+  /** Resolves to true if the node has left the cluster. Rejects if the attempt to leave has failed. */
   readonly hasLeft: () => Promise<boolean>
 }
 

@@ -10,7 +10,10 @@ const MANAGER_TIME_TIMEOUT_MS = 5000
 export interface ManagerSyncedClock extends Clock {
   /** Records a measurement of the manager's clock. Null means that the manager does not report its time. */
   readonly measure: (skew: ClockSkew | null) => void
-  /** Resolves after the first measurement, or when the wait for it is over. Until then `now` is the node's own time. */
+  /**
+   * Resolves after the first measurement of the manager's clock, or after a timeout. Until the first measurement, `now`
+   * returns the node's local time.
+   */
   readonly settled: () => Promise<void>
   /** Returns when the node started, by the manager's clock. @throws ClusterError `PROOF_TIME_UNKNOWN` */
   readonly startedAt: () => Promise<number>

@@ -20,7 +20,7 @@ import { lockDataDirectory } from '../system/volumes/take-directory.ts'
 import { retryUntilDirectoryFree } from '../system/volumes/wait-for-directory.ts'
 import type { SignedPolicy } from '../trust/node-trust.ts'
 import { restrictLinksToSignedManagers } from '../trust/signed-managers.ts'
-import { openTrustMarker } from '../trust/trust-mark.ts'
+import { openMetadataVerifiedMarker } from '../trust/trust-mark.ts'
 import { deleteEvictionsFile, openEvictions } from './evictions.ts'
 import type { NodeSettings, NodeStorage, OpenTrustPolicy } from './node-settings.ts'
 import { createRuleJoin, isExpiredTemporaryIdentity } from './rule-join.ts'
@@ -48,8 +48,8 @@ function loadKnownManagers(path: string, given: readonly [string, ...string[]]):
 }
 
 /**
- * Returns the file access for the node's directory. Write access for the group is allowed here. The directory was
- * checked when it was prepared, and may be a volume that its group can write.
+ * Opens a key file in the node's data directory. The directory may be writable for its group, as some volumes are. The
+ * directory was already checked when it was prepared.
  */
 const openNodeKeyFile = async (path: string): Promise<KeyFile> => await openKeyFile(path, { allowGroupWrite: true })
 
@@ -160,7 +160,7 @@ export async function openNodeDirectory(settings: NodeSettings, beginTrust: Open
     const identity = async () => {
       const joined = async (by: SignedPolicy | null): Promise<StoredIdentity> =>
         await (joining ??= loadIdentityOrJoin(settings, home.path, by))
-      const policy = await beginTrust(home.path, openTrustMarker(home.path), {
+      const policy = await beginTrust(home.path, openMetadataVerifiedMarker(home.path), {
         credentials: async () => newest ?? (await joined(null)).credentials,
         managers: () => [...managersNow(), ...(settings.findManagers?.() ?? [])],
         ...(settings.openLink === undefined ? {} : { openLink: settings.openLink }),
@@ -171,7 +171,7 @@ export async function openNodeDirectory(settings: NodeSettings, beginTrust: Open
       await early?.remove()
       throw error
     })
-    // From here on the directory is in use, and is not removed after a failure.
+    // The data directory is now in use, so a later failure must not remove it.
     undo = leave
     const { nodeId } = credentials
     const place = await openDeliveryLocation({
@@ -209,7 +209,8 @@ export async function openNodeDirectory(settings: NodeSettings, beginTrust: Open
       saveCredentials: async (next) => {
         await save(next)
         newest = next
-        // If only the trust bundle is new, a pending recovery request stays valid.
+        // A new private key makes the saved recovery key obsolete. If only the trust bundle has changed, the pending
+        // recovery request stays valid.
         if (!Buffer.from(next.privateKey).equals(ownKey)) rmSync(recoveryPath, { force: true })
         ownKey = next.privateKey
       },

@@ -11,7 +11,7 @@ import type { NodeCredentials } from '@leastwise/swarm'
 import type { AnnounceNodeEvent } from '../contract/events.ts'
 import type { NodeHttp } from '../node-to-node/proofs/proof-types.ts'
 import { createSigningHttpClient } from '../node-to-node/proofs/proving-client.ts'
-import { createRequestVerifier, type RequestVerifierWithControls } from '../node-to-node/proofs/request-verifier.ts'
+import { createRequestVerifier, type InternalRequestVerifier } from '../node-to-node/proofs/request-verifier.ts'
 import type { CurrentTrustProvider } from '../node-to-node/service-connections.ts'
 import type { SignedPolicy } from '../trust/node-trust.ts'
 import { createSignedManagerCheck } from '../trust/signed-managers.ts'
@@ -22,7 +22,7 @@ export interface NodeHttpOptions {
   readonly announce: AnnounceNodeEvent
   /** Decides which managers are accepted; null accepts every manager that the CA has certified. */
   readonly policy: SignedPolicy | null
-  /** The origins at which other nodes reach this one. */
+  /** The URL origins at which other nodes reach this node. */
   readonly origins: readonly string[]
   readonly credentials: () => NodeCredentials
   readonly roots: CurrentTrustProvider<readonly Certificate[]>
@@ -35,7 +35,7 @@ export interface NodeHttpOptions {
  */
 export function createNodeHttp(
   options: NodeHttpOptions,
-): Pick<RequestVerifierWithControls, 'end' | 'recheck'> & { readonly http: NodeHttp } {
+): Pick<InternalRequestVerifier, 'end' | 'recheck'> & { readonly http: NodeHttp } {
   const { credentials, roots, time, origins, evictions, policy, announce } = options
   const listed = { readView: () => evictions.view, now: time.now }
   const isRevokedIssuer = listedIssuers(listed)

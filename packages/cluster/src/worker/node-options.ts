@@ -1,7 +1,7 @@
 import type { NodeEvent } from '../contract/events.ts'
 import { parseOrigins } from '../node-to-node/proofs/proof-url.ts'
 import { validateOptions } from '../system/options.ts'
-import { findTrustProblem, type NodeTrust } from '../trust/node-trust.ts'
+import { describeInvalidTrustOption, type NodeTrust } from '../trust/node-trust.ts'
 import type { ContainerOptions } from './containers/container-options.ts'
 import { type RuleJoinOptions, validateRuleJoinOptions } from './rule-join.ts'
 import type { dangerouslyWriteSecretsToDisk } from './secrets/disk-mount.ts'
@@ -91,9 +91,11 @@ export interface NodeOptions {
   /** Directories that tasks may access when this process does not run as root. */
   readonly share?: readonly string[]
   /**
-   * Runs only tasks that these operators have signed: `{ root, ...systemTrust({ file, source }) }`. `root` is their
-   * `root.json`, or its SHA-256. Without `source` the node asks its managers, which need the option `trustPublic`. A
-   * function needs a name to be signed. `zone` is the node's zone, for tasks that are allowed only in certain zones.
+   * Makes the node run only tasks that its operators have signed. Pass `{ root, ...systemTrust({ file, source }) }`.
+   *
+   * `root` is the operators' `root.json`, or the SHA-256 of that file. Without `source`, the node gets the signed
+   * metadata from its managers, which then need the option `trustPublic`. A task's function can be signed only if the
+   * function has a name. `zone` is the node's zone, for tasks that are allowed only in certain zones.
    */
   readonly trust?: NodeTrust
   /** Allows secrets on the disk if the system has no in-memory file system. Read the symbol's warning first. */
@@ -132,8 +134,8 @@ export function validateNodeOptions(options: NodeOptions): NodeOptions {
   if (join !== undefined) validateRuleJoinOptions(join)
   if (name !== undefined && !NODE_NAME_PATTERN.test(name))
     throw new TypeError('openNode: name has 1 to 253 printable characters')
-  // This check comes before the node joins and uses up its token.
-  const problem = trust === undefined ? null : findTrustProblem(trust)
+  // The option `trust` is checked now, before the node joins and uses up its join token.
+  const problem = trust === undefined ? null : describeInvalidTrustOption(trust)
   if (problem !== null) throw new TypeError(`openNode: ${problem}`)
   parseOrigins('openNode', options.origin)
   return options

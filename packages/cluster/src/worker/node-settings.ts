@@ -5,7 +5,7 @@ import type { Clock, ClockSkew, EvictionView, HeldEvictions } from '@leastwise/i
 import type { AgentOptions, NodeCredentials } from '@leastwise/swarm'
 import type { LinkOptions, PendingKey, RunAgentOptions } from '@leastwise/swarm/node'
 import type { AnnounceNodeEvent } from '../contract/events.ts'
-import { createTokenWithoutSecret } from '../contract/joining/rule-join.ts'
+import { createJoinTokenWithZeroSecret } from '../contract/joining/rule-join.ts'
 import { ClusterError } from '../errors.ts'
 import type { NodeHttp } from '../node-to-node/proofs/proof-types.ts'
 import type { ServiceTls } from '../node-to-node/service-types.ts'
@@ -13,7 +13,7 @@ import { type Address, formatAddress, parseAddress } from '../system/address.ts'
 import { extractCredential } from '../system/typed-text.ts'
 import type { ManagerMetadataSourceOptions } from '../trust/manager-source.ts'
 import type { NodeTrust, SignedPolicy } from '../trust/node-trust.ts'
-import type { TrustMarker } from '../trust/trust-mark.ts'
+import type { MetadataVerifiedMarker } from '../trust/trust-mark.ts'
 import type { NodeOptions } from './node-options.ts'
 import type { SecretDeliveryLocation } from './secrets/delivery-place.ts'
 import { dangerouslyWriteSecretsToDisk } from './secrets/disk-mount.ts'
@@ -32,7 +32,7 @@ export interface JoinedNode {
 
 /** Receives each change of the node's state that must be sent to the node's other processes. */
 export interface NodeObserver {
-  /** Another process has connected to the socket in the node's directory. */
+  /** Called when another process connects to the socket in the node's directory. */
   readonly onConnection: (caller: Socket) => void
   readonly onCredentials: (credentials: NodeCredentials) => void
   readonly onEvictions: (view: EvictionView) => void
@@ -83,7 +83,7 @@ export interface NodeSettings extends LinkOptions, Omit<NodeOptions, 'managers' 
   readonly kill?: AbortSignal
   /** The function that opens the node's stored state. The default is {@link openNodeDirectory}. */
   readonly openHome?: (settings: NodeSettings, beginTrust: OpenTrustPolicy) => Promise<NodeStorage>
-  /** The default is the system clock. */
+  /** The node's clock. The default is the system clock. */
   readonly clock?: Clock
 }
 
@@ -93,7 +93,7 @@ export interface NodeSettings extends LinkOptions, Omit<NodeOptions, 'managers' 
  */
 export type OpenTrustPolicy = (
   home: string,
-  mark: TrustMarker,
+  mark: MetadataVerifiedMarker,
   managers: ManagerMetadataSourceOptions,
 ) => Promise<SignedPolicy | null>
 
@@ -134,7 +134,7 @@ export function resolveNodeOptions(options: NodeOptions): Omit<NodeSettings, 'an
       ? {}
       : { join: join.jwtFile === undefined ? { ...join } : { ...join, jwtFile: resolve(join.jwtFile) } }),
     token: () => {
-      if (join !== undefined) return createTokenWithoutSecret(join.cluster)
+      if (join !== undefined) return createJoinTokenWithZeroSecret(join.cluster)
       if (token === undefined)
         throw new ClusterError('TOKEN_NEEDED', 'this node has not joined yet; give it a join token')
       return extractCredential('join token', token)

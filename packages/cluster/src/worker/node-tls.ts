@@ -3,7 +3,7 @@ import { createPeerGate, peerOf, type TlsIdentity } from '@leastwise/identity/no
 import type { NodeCredentials } from '@leastwise/swarm'
 import type { NodeHttp } from '../node-to-node/proofs/proof-types.ts'
 import { type CreateConnectionVerifier, createConnectionTrustCheck } from '../node-to-node/service-connections.ts'
-import { createServiceTls, type ServiceTlsWithControls } from '../node-to-node/service-tls.ts'
+import { createServiceTls, type InternalServiceTls } from '../node-to-node/service-tls.ts'
 import { createSignedManagerCheck } from '../trust/signed-managers.ts'
 import { createNodeHttp, type NodeHttpOptions } from './node-http.ts'
 
@@ -11,13 +11,13 @@ import { createNodeHttp, type NodeHttpOptions } from './node-http.ts'
  * The TLS configuration and the request proofs of a node. Both use only data that managers have already sent, and never
  * send a request to a manager.
  */
-export interface NodeTls extends Pick<ServiceTlsWithControls, 'end' | 'tls'> {
+export interface NodeTls extends Pick<InternalServiceTls, 'end' | 'tls'> {
   readonly http: NodeHttp
-  /** Call it when the node has a new certificate or trusts other roots. */
+  /** Switches to new credentials. Call this function when the node has a new certificate or a new trust bundle. */
   readonly adopt: (credentials: NodeCredentials) => void
   /**
-   * Called for each message from a manager. `drain` says whether connections under a former root may finish their
-   * requests.
+   * Called for each session message from a manager. `drain` says whether connections that were verified with a former
+   * root certificate may finish their requests.
    */
   readonly onFormerRoots: (drain: boolean) => void
   readonly close: () => void

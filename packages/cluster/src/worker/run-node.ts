@@ -2,7 +2,7 @@ import { hostname } from 'node:os'
 import { systemClock, systemRandom } from '@leastwise/identity/node'
 import { type NodeCredentials, type NodeDescription, SwarmError } from '@leastwise/swarm'
 import { runAgent } from '@leastwise/swarm/node'
-import { checkUnusedToken } from '../contract/unused-token.ts'
+import { checkUnusedJoinToken } from '../contract/unused-token.ts'
 import { ClusterError } from '../errors.ts'
 import { parseOrigins } from '../node-to-node/proofs/proof-url.ts'
 import { serveIdentityEndpoint } from '../node-to-node/service.ts'
@@ -59,7 +59,7 @@ const checkTokenMatchesCluster = async (
   signal: AbortSignal,
   refused: AbortController,
 ): Promise<() => void> =>
-  await checkUnusedToken({
+  await checkUnusedJoinToken({
     announce,
     clock,
     signal,
@@ -128,7 +128,9 @@ export async function runNode(settings: NodeSettings): Promise<'evicted' | 'stop
     let evicted = false
     const byRule = join === undefined || credentials.temporary !== true ? null : createRuleJoin(join, clock)
     const departure = createDepartureAnnouncer(credentials, clock.now)
-    // A restart may find the used JWT in its file, and other processes may still use a node with `multiProcess`.
+    // A node that joined by a rule normally leaves the cluster when it stops. With `jwtFile` the node stays a member,
+    // because after a restart the file may still hold the used JWT. With `multiProcess` the node stays a member,
+    // because other processes may still use the node.
     const staysMember = byRule === null || join?.jwtFile !== undefined || settings.multiProcess === true
     const leavesByRule = (): boolean => !staysMember && settings.signal.aborted
     // The session stays open after the tasks have ended. So the manager learns how they ended, and the node learns of

@@ -20,7 +20,10 @@ export interface ExpectedCertificateFields {
   readonly publicKey: Uint8Array
   readonly nodeId: string
   readonly bundle: TrustBundle
-  /** `null` accepts any cluster. A joining node learns its cluster from the first certificate. */
+  /**
+   * The expected cluster id; `null` accepts any cluster. A joining node learns its cluster id from its first
+   * certificate.
+   */
   readonly clusterId: string | null
   readonly role: NodeRole | null
   /** The current time, in epoch milliseconds. */
@@ -42,7 +45,7 @@ const unacceptableCertificateError = (why: string, cause?: unknown): SwarmError 
  *
  * @throws {@link SwarmError} `CERTIFICATE_UNACCEPTABLE`
  */
-export async function acceptCertificate(
+export async function validateIssuedCertificate(
   pem: Uint8Array,
   expected: ExpectedCertificateFields,
 ): Promise<AcceptedCertificate> {
@@ -77,7 +80,7 @@ export async function acceptCertificate(
  *
  * @throws {@link SwarmError} `TRUST_BUNDLE_UNRELATED`
  */
-export async function acceptTrustBundle(
+export async function validateReceivedTrustBundle(
   pem: Uint8Array,
   credentials: NodeCredentials,
   { now, verifier }: { readonly now: number; readonly verifier: SignatureVerifier },

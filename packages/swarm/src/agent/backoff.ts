@@ -6,8 +6,8 @@
 /** The upper limit of the random pause between two sessions, in milliseconds. */
 export const MAX_SESSION_BACKOFF_MS = 8000
 
-/** After a session that lasted this long, the backoff is reset. */
-export const STABLE_SESSION_MS = 8000
+/** If a session has lasted at least this many milliseconds, the reconnect backoff is reset. */
+export const MIN_SESSION_MS_FOR_BACKOFF_RESET = 8000
 
 /** Returns the next upper limit of the pause between sessions. As in Docker: 100 ms, 300 ms, 700 ms … 8 s. */
 export function nextSessionBackoff(previousMs: number): number {
@@ -15,7 +15,7 @@ export function nextSessionBackoff(previousMs: number): number {
 }
 
 /** Returns the upper limit of the pause before status poll number `attempt` (from 1): 2 s, 3 s, 5 s … 30 s. */
-export function statusPollBackoff(attempt: number): number {
+export function computeMaxStatusPollPauseMs(attempt: number): number {
   return Math.min(30_000, 1000 + 1000 * 2 ** Math.min(attempt - 1, 10))
 }
 

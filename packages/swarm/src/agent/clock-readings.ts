@@ -5,8 +5,11 @@ import type { Clock } from '../ports.ts'
  * The longest round trip for which a measurement of the manager's clock counts as exact. After a slower answer, the
  * next heartbeat asks for the time again.
  */
-const MAX_EXACT_ROUND_TRIP_MS = 100
-/** If a pause differs this much from its planned duration, the clock was changed or the machine was suspended. */
+const MAX_ROUND_TRIP_FOR_EXACT_CLOCK_MS = 100
+/**
+ * If the measured pause between heartbeats differs this much from the planned pause, the clock was changed or the
+ * machine was suspended.
+ */
 const CLOCK_JUMP_THRESHOLD_MS = 1000
 /** Clocks drift, so the manager's clock is measured again after this many heartbeats. */
 const HEARTBEATS_PER_CLOCK_READING = 60
@@ -38,7 +41,7 @@ export function createManagerClockSampler(
     },
     end: (timeMs) => {
       answeredAt = clock.now()
-      const isExact = answeredAt >= askedAt && answeredAt - askedAt <= MAX_EXACT_ROUND_TRIP_MS
+      const isExact = answeredAt >= askedAt && answeredAt - askedAt <= MAX_ROUND_TRIP_FOR_EXACT_CLOCK_MS
       if (beatsLeft > 0) {
         beatsLeft = Math.abs(answeredAt - askedAt) > CLOCK_JUMP_THRESHOLD_MS ? 0 : beatsLeft - 1
         return

@@ -169,7 +169,10 @@ export interface AgentOptions {
    * node was not connected.
    */
   readonly findManagers?: () => readonly string[]
-  /** The node's description for the manager. With `tls: null`, the agent fills in its own trust bundle and issuer. */
+  /**
+   * The node's description for the manager. If its field `tls` is null, the agent fills in the node's trust bundle and
+   * certificate issuer.
+   */
   readonly description: NodeDescription
   readonly worker: Worker
   /**

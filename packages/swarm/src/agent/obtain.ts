@@ -3,7 +3,7 @@ import { SwarmError } from '../errors.ts'
 import type { Clock, RandomSource } from '../ports.ts'
 import type { IssuanceState } from '../session-update.ts'
 import { errorCodeOf } from '../wire/status.ts'
-import { randomFraction, statusPollBackoff } from './backoff.ts'
+import { computeMaxStatusPollPauseMs, randomFraction } from './backoff.ts'
 
 /** A manager's answer to a certificate status request. */
 export interface CertificateStatusAnswer {
@@ -29,10 +29,10 @@ export interface ObtainCertificateOptions {
 }
 
 /**
- * The limit on answers that contain another CSR. Such an answer may belong to an earlier request. At the limit, the
- * request fails.
+ * The limit on status answers that contain a different CSR than the one that was sent. Such an answer may belong to an
+ * earlier request. At the limit, the request fails.
  */
-const MAX_ANSWERS_FOR_OTHER_CSR = 5
+const MAX_ANSWERS_WITH_MISMATCHED_CSR = 5
 
 /**
  * Requests a certificate and waits until it is issued.
@@ -58,24 +58,24 @@ export async function obtainCertificate(
     if (answer !== null && equalBytes(answer.csr, csr)) {
       if (answer.state === 'failed')
         throw new SwarmError('CERTIFICATE_FAILED', 'the manager could not issue the certificate; look at its output')
-      // The state `rotate` asks for another renewal. The node still accepts this certificate, because the next renewal
-      // request needs this certificate.
+      // The state `rotate` means that the certificate is issued but must be renewed again. The node accepts the
+      // certificate, because it needs the certificate for the next renewal request.
       if ((answer.state === 'issued' || answer.state === 'rotate') && answer.certificate.length > 0)
         return { ...answer, nodeId }
     } else if (answer?.state === 'issued') {
       foreign += 1
-      if (foreign >= MAX_ANSWERS_FOR_OTHER_CSR)
+      if (foreign >= MAX_ANSWERS_WITH_MISMATCHED_CSR)
         throw new SwarmError(
           'CERTIFICATE_UNACCEPTABLE',
           'the manager answers for another certificate request; join through another manager',
         )
     }
-    await clock.sleep(statusPollBackoff(attempt) * randomFraction(random), { signal })
+    await clock.sleep(computeMaxStatusPollPauseMs(attempt) * randomFraction(random), { signal })
   }
 }
 
 /**
- * The limit on status polls. From this poll on, a timeout means that the manager is unreachable. Each poll waits a few
- * seconds.
+ * The number of certificate status polls after which a timeout means that the manager is unreachable. Each poll waits a
+ * few seconds.
  */
 const MAX_STATUS_POLLS = 24

@@ -1,6 +1,8 @@
 import { MAX_REGISTRATIONS, REGISTRATION_WINDOW_MS } from '../manager/sessions.ts'
 
-/** Tracks when a node has recently opened sessions, in epoch milliseconds of its own clock. */
+/**
+ * Tracks the times at which a node has recently opened sessions. The times are epoch milliseconds on the node's clock.
+ */
 export interface RegistrationRateLimit {
   /** Records a registration that a manager has accepted. Call it when the answer arrives. */
   readonly note: (now: number) => void

@@ -3,7 +3,7 @@ import type { Clock, RandomSource } from '../ports.ts'
 import type { NodeCredentials } from './events.ts'
 import { raceJobs } from './first-of.ts'
 import type { RegistrationRateLimit } from './registration-pace.ts'
-import { REGISTRATION_SPREAD_MS, randomUpTo } from './spread.ts'
+import { pickRandomDurationUpTo, REREGISTRATION_JITTER_MS } from './spread.ts'
 import { buildTlsReport, isSameTlsReport } from './tls-report.ts'
 
 // Table (rules of a session):
@@ -12,8 +12,8 @@ import { buildTlsReport, isSameTlsReport } from './tls-report.ts'
 //   The manager cuts the connection of a former certificate 30 s after the node has used the next one.
 
 /**
- * After a certificate renewal, a session keeps its old connection for one to two times this duration. Managers accept
- * the old certificate for 30 seconds.
+ * After a certificate renewal, a session keeps its old connection for a random time between this value and twice this
+ * value. Managers accept the old certificate for 30 seconds.
  */
 const SESSION_RECONNECT_DELAY_MS = 7000
 
@@ -36,7 +36,10 @@ export interface SessionReconnectPlan {
   readonly request: () => void
 }
 
-/** Plans when a new session must move to a new connection. The session begins now, with the current credentials. */
+/**
+ * Decides when a session must move to a new connection. Call this function when the session begins, because later
+ * credentials are compared with the credentials at that time.
+ */
 export function planSessionReconnect({
   current,
   trustChanged,
@@ -50,14 +53,17 @@ export function planSessionReconnect({
   const { request, wake } = createTrigger()
   const waitForTrustChange = async (signal: AbortSignal): Promise<void> => {
     while (isSameTlsReport(reported, buildTlsReport(current()))) await trustChanged.wake({ signal })
-    const pauseMs = Math.max(randomUpTo(REGISTRATION_SPREAD_MS, random), registrations.pauseMs(clock.now()))
+    const pauseMs = Math.max(
+      pickRandomDurationUpTo(REREGISTRATION_JITTER_MS, random),
+      registrations.pauseMs(clock.now()),
+    )
     await clock.sleep(pauseMs, { signal })
   }
   // A connection keeps the certificate that it started with. A manager accepts that certificate for a short time after
   // the renewal. The delay lets reports that are in flight arrive before the move.
   const waitForRenewal = async (signal: AbortSignal): Promise<void> => {
     while (current().certificateChain === initial.certificateChain) await certified.wake({ signal })
-    const moveAt = clock.now() + SESSION_RECONNECT_DELAY_MS + randomUpTo(SESSION_RECONNECT_DELAY_MS, random)
+    const moveAt = clock.now() + SESSION_RECONNECT_DELAY_MS + pickRandomDurationUpTo(SESSION_RECONNECT_DELAY_MS, random)
     while (clock.now() < moveAt) await clock.sleep(moveAt - clock.now(), { signal })
   }
   const waitForRequest = async (signal: AbortSignal): Promise<void> => {

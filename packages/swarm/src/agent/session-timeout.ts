@@ -1,13 +1,13 @@
-/** The first timeout, in milliseconds. Docker's nodes use the same. */
-const FIRST_TIMEOUT_MS = 5000
+/** The timeout for the first attempt to begin a session, in milliseconds. Docker's nodes use the same timeout. */
+const INITIAL_SESSION_TIMEOUT_MS = 5000
 
-/** The longest timeout, in milliseconds. */
-const MAX_TIMEOUT_MS = 60_000
+/** The longest timeout for an attempt to begin a session, in milliseconds. */
+const MAX_SESSION_TIMEOUT_MS = 60_000
 
 /**
  * How long a node waits for a manager that is known to respond, in milliseconds. This timeout applies to the handshake
- * of a renewal, and to a session that replaces a running session. A manager keeps a session without a heartbeat for the
- * same time.
+ * of a renewal, and to a session that replaces a running session. A manager waits equally long for a heartbeat before
+ * it ends a session.
  */
 export const RESPONSIVE_MANAGER_TIMEOUT_MS = 15_000
 
@@ -25,15 +25,15 @@ export interface SessionTimeout {
  * Those retries would cost the manager more than answering the nodes.
  */
 export function createSessionTimeout(): SessionTimeout {
-  let nextMs = FIRST_TIMEOUT_MS
+  let nextMs = INITIAL_SESSION_TIMEOUT_MS
   return {
     take: () => {
       const ms = nextMs
-      nextMs = Math.min(2 * ms, MAX_TIMEOUT_MS)
+      nextMs = Math.min(2 * ms, MAX_SESSION_TIMEOUT_MS)
       return ms
     },
     reset: () => {
-      nextMs = FIRST_TIMEOUT_MS
+      nextMs = INITIAL_SESSION_TIMEOUT_MS
     },
   }
 }

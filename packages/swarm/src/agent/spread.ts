@@ -5,10 +5,11 @@ import { randomFraction } from './backoff.ts'
  * An agent whose trust bundle has changed registers again at a random moment within this time, in milliseconds. That
  * spreads the load, because a new bundle reaches all nodes at once.
  */
-export const REGISTRATION_SPREAD_MS = 2000
+export const REREGISTRATION_JITTER_MS = 2000
 
 /** Returns a uniform random duration in (0, `mostMs`], in milliseconds. */
-export const randomUpTo = (mostMs: number, random: RandomSource): number => mostMs * (1 - randomFraction(random))
+export const pickRandomDurationUpTo = (mostMs: number, random: RandomSource): number =>
+  mostMs * (1 - randomFraction(random))
 
 /**
  * Chooses the pauses between the heartbeats of one session. The first pause is a random fraction of the period, so the
@@ -24,6 +25,6 @@ export function createHeartbeatPauseChooser(random: RandomSource): (periodMs: nu
   return (periodMs) => {
     if (!first) return periodMs
     first = false
-    return randomUpTo(periodMs, random)
+    return pickRandomDurationUpTo(periodMs, random)
   }
 }

@@ -12,7 +12,7 @@ export interface PreparedSession {
     readonly takeOver: () => Promise<void>
     readonly formerEnd: Promise<void> | null
   }) => Promise<void>
-  /** Resolves when the next session is due. */
+  /** Resolves when this session must be replaced by a new session. */
   readonly due: (signal: AbortSignal) => Promise<void>
 }
 
@@ -67,7 +67,7 @@ function startSession({ run }: PreparedSession, former: StartedSession | null, p
  * @param pause - Waits after a session has failed to start, while the previous one continues.
  * @throws the error that ended a session before its successor had started.
  */
-export async function runConsecutiveSessions(
+export async function runSessionsWithHandover(
   signal: AbortSignal,
   next: () => PreparedSession,
   pause: (error: unknown, signal: AbortSignal) => Promise<void>,

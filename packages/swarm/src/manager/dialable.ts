@@ -9,7 +9,7 @@ import type { ManagerList, ManagerPeer } from '../session-update.ts'
 
 const HOST_AND_PORT_PATTERN = /^(.*):(\d+)$/
 
-/** Whether a node cannot connect to an address, because it is a wildcard address or has port 0. */
+/** Whether an address is a wildcard address or has port 0. A node cannot connect to such an address. */
 export function isUndialable(address: string): boolean {
   const [, host = '', port = ''] = HOST_AND_PORT_PATTERN.exec(address) ?? []
   return Number(port) === 0 || classifyAddress(host.replace(/^\[(.*)\]$/, '$1')) === 'unspecified'

@@ -9,7 +9,7 @@ import type {
 import type { Clock } from '../ports.ts'
 import type { SessionUpdate } from '../session-update.ts'
 import type { AssignmentSet } from '../task.ts'
-import { ASSIGNMENT_PARTS_HEADER, readFailureCode, splitAssignmentSet } from '../wire/assignment-parts.ts'
+import { ASSIGNMENT_PARTS_HEADER, readAssignmentFailureCode, splitAssignmentSet } from '../wire/assignment-parts.ts'
 import { encodeAssignmentSet } from '../wire/assignments.ts'
 import { decodeDescription } from '../wire/description.ts'
 import { validateIdField } from '../wire/fields.ts'
@@ -33,8 +33,8 @@ const COMPLETE_ASSIGNMENT_SET_PAUSE_MS = 1000
 const DUPLICATE_IDENTITY_POLL_MS = 250
 
 /**
- * The encoders are defined at module level. An encoder that is a closure would keep the request in memory for as long
- * as the stream lasts.
+ * Creates the encoder for session updates. The encoders are defined outside the request handlers. A closure inside a
+ * handler would keep the request in memory for as long as the stream lasts.
  */
 const createSessionUpdateEncoder =
   ({ nodeId, sessionId }: Session, reached: string | null) =>
@@ -113,7 +113,8 @@ export function dispatcherService(
     new ServerStream(context, (stream) => {
       const { nodeId } = requireCaller(context)
       const description = decodeDescription(request.description)
-      // A node that has lost the stream, or has a new description, continues its current session.
+      // A node resumes its current session if it reopens the stream, either after losing the stream or to send a new
+      // description.
       const live = resumeSession(nodeId, request.sessionId) ?? sessions.register(nodeId, clock.now(), request.sessionId)
       stream.replace(sessionStreams, nodeId)
       nodes.add(known(live))
@@ -127,14 +128,14 @@ export function dispatcherService(
     new ServerStream(context, async (stream) => {
       const live = known(sessionOf(context, sessionId))
       stream.replace(assignmentStreams, live.nodeId)
-      // Nothing is sent while a second process may be using the node's identity.
+      // No assignments are sent while a second process may be using the node's identity.
       while (live.rival?.(clock.now()) === 'possible') await clock.sleep(DUPLICATE_IDENTITY_POLL_MS, stream)
       const earliest = (lastSetAt.get(live) ?? -Infinity) + COMPLETE_ASSIGNMENT_SET_PAUSE_MS
       const wait = Math.min(earliest - clock.now(), COMPLETE_ASSIGNMENT_SET_PAUSE_MS)
       if (wait > 0) await clock.sleep(wait, stream)
       lastSetAt.set(live, clock.now())
       const header = requestHeaderOf(context, ASSIGNMENT_PARTS_HEADER)
-      const failure = readFailureCode(header)
+      const failure = readAssignmentFailureCode(header)
       if (failure !== null) manager.assignmentsFailed?.(live.nodeId, failure)
       return {
         values: manager.assignments({ nodeId: live.nodeId, sessionId: live.sessionId }, stream.options()),

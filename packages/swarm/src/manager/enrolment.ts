@@ -22,8 +22,8 @@ export const RENEWAL_REFUSAL_DELAY_MS = 4000
 const SHA256_HEX_PATTERN = /^[0-9a-f]{64}$/
 
 /**
- * The refusals that are sent without the delay. The caller is no longer authorized, and a delay would only keep the
- * caller's connection open.
+ * The error codes for which a renewal is refused without `RENEWAL_REFUSAL_DELAY_MS`. The caller is no longer
+ * authorized, and a delay would only keep the caller's connection open.
  */
 const IMMEDIATE_REFUSAL_CODES: ReadonlySet<string> = new Set([
   'NODE_EVICTED',

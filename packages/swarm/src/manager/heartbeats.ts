@@ -15,7 +15,7 @@ const SHORTEST_SLEEP_MS = 100
 
 const sessionLostError = (): SwarmError => new SwarmError('SESSION_UNKNOWN', 'heartbeats stopped, open a new session')
 
-/** The sessions whose node has an open session stream. */
+/** Monitors the heartbeats of the nodes that have an open session stream. */
 export interface HeartbeatMonitor {
   readonly add: (session: Session) => void
   /** Ends the session of a node that has disconnected. */

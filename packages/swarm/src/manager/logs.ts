@@ -8,7 +8,7 @@ import type {
 import type { Logs } from '../gen/leastwise/v1/logs_pb.ts'
 import type { LogSubscription, PublishedLogs, TaskOutput } from '../task-output.ts'
 import { validateIdField } from '../wire/fields.ts'
-import { decodePublishedLogs, decodeRange, encodeOutput, encodeSubscription } from '../wire/task-output.ts'
+import { decodeOutputRange, decodePublishedLogs, encodeOutput, encodeSubscription } from '../wire/task-output.ts'
 import type { LogBroker } from './log-broker.ts'
 import { OneStreamPerNode, ServerStream } from './server-stream.ts'
 
@@ -59,7 +59,7 @@ export function logsService(logs: LogBroker): ServiceImpl<typeof Logs> {
         const nodeId = validateIdField(request.nodeId, 'caller', 'node id')
         const taskId = validateIdField(request.taskId, 'caller', 'task id')
         return {
-          values: logs.read({ nodeId, taskId }, { ...decodeRange(request.options), signal }),
+          values: logs.read({ nodeId, taskId }, { ...decodeOutputRange(request.options), signal }),
           encode: (output: TaskOutput) => [{ message: encodeOutput(nodeId, output) }],
         }
       }),

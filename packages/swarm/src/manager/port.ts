@@ -6,10 +6,10 @@ import type { AssignmentSet, TaskStatusUpdate } from '../task.ts'
 import type { TaskIdentityAnswer, TaskIdentityRequest } from '../task-identity.ts'
 
 /**
- * Options of calls that wait.
+ * The options of a call that may wait.
  *
- * A stream creates its signal on first use, which costs about 1 KB of memory. An iterator does not need the signal if
- * its `return` method also ends a pending `next` call.
+ * In a streaming call, the signal is created on first use, because it needs about 1 KB of memory. An iterator does not
+ * need the signal if its `return` method also ends a pending `next` call.
  */
 export interface Waiting {
   readonly signal: AbortSignal
@@ -171,7 +171,7 @@ export interface SwarmManager {
     description: NodeDescription,
     options: Waiting,
   ) => AsyncIterable<SessionUpdate>
-  /** Called when a node's description has changed during its session. Docker engines do not use it. */
+  /** Called when a node's description has changed during its session. Docker engines never cause this call. */
   readonly describe?: (session: NodeSession, description: NodeDescription) => void
   /** Yields the assignment sets for one registered node: first a complete set, and then incremental sets. */
   readonly assignments: (session: NodeSession, options: Waiting) => AsyncIterable<AssignmentSet>

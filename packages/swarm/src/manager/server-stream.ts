@@ -45,7 +45,7 @@ export class ServerStream<Value, Message> implements AsyncIterableIterator<Messa
   #begin: BeginStream<Value, Message> | null
   #values: AsyncIterator<Value> | null = null
   #encode: StreamContent<Value, Message>['encode'] | null = null
-  /** The unsent messages of the last value. */
+  /** The unsent messages that were encoded from the application's latest value. */
   #messages: Iterator<Message> | null = null
   #resolve: ((result: IteratorResult<Message, void>) => void) | null = null
   #reject: ((reason: unknown) => void) | null = null
@@ -77,7 +77,10 @@ export class ServerStream<Value, Message> implements AsyncIterableIterator<Messa
     return this.#controller.signal
   }
 
-  /** Returns the options for the application's callback, which may destructure them. */
+  /**
+   * Returns the options for the application's callback. They are a separate object, so that the callback can
+   * destructure them.
+   */
   options(): Waiting {
     const signal = (): AbortSignal => this.signal
     return {
@@ -200,7 +203,7 @@ export class ServerStream<Value, Message> implements AsyncIterableIterator<Messa
     else reject?.(failure.reason)
   }
 
-  /** Releases all references. */
+  /** Marks the stream as ended, aborts its signal, stops the application's iterator, and releases all references. */
   #close(reason: unknown): void {
     if (this.#isOver) return
     this.#isOver = true

@@ -9,7 +9,7 @@ export const HEARTBEAT_PERIOD_MS = 5000
  * Above this number of nodes the heartbeat period grows, so that the manager's total work for heartbeats stays the
  * same.
  */
-const MAX_NODES_AT_DEFAULT_HEARTBEAT = 10_000
+const MAX_NODES_AT_BASE_HEARTBEAT_PERIOD = 10_000
 
 /** The manager makes each heartbeat period up to this much shorter or longer, in milliseconds. */
 export const HEARTBEAT_SPREAD_MS = 500
@@ -87,9 +87,9 @@ export interface SessionRegistry {
 /** Settings of {@link createSessionRegistry}; durations in milliseconds. */
 export interface SessionRegistryOptions {
   readonly random: RandomSource
-  /** Default {@link HEARTBEAT_PERIOD_MS}. */
+  /** The time between two heartbeats. The default is {@link HEARTBEAT_PERIOD_MS}. */
   readonly periodMs?: number
-  /** Default {@link HEARTBEAT_SPREAD_MS}. */
+  /** The maximum random deviation of a heartbeat period. The default is {@link HEARTBEAT_SPREAD_MS}. */
   readonly spreadMs?: number
 }
 
@@ -109,7 +109,7 @@ class RegisteredSession implements Session {
   readonly replaced: readonly string[]
   /** True after the first heartbeat, which shows that the node's process is running and knows this session. */
   hasHeartbeat = false
-  /** True if the earlier session of this process was replaced by another running process with the same identity. */
+  /** True if this process reconnects after a second running process with the same identity has replaced its session. */
   readonly isReturn: boolean
   readonly rivalPossibleUntil: number
   endListeners: readonly SessionEndListener[] = NO_LISTENERS
@@ -156,8 +156,8 @@ class RegisteredSession implements Session {
 const NO_LISTENERS: readonly SessionEndListener[] = []
 
 /**
- * Calls the listener when a session ends. The session's abort signal is used for this only if the session comes from a
- * custom registry of the application.
+ * Calls the listener when a session ends. For a session from the application's own registry, this function listens to
+ * the session's abort signal. Built-in sessions call the listener directly.
  */
 export function onSessionEnd(session: Session, listener: SessionEndListener): void {
   if (session instanceof RegisteredSession) session.endListeners = [...session.endListeners, listener]
@@ -183,8 +183,8 @@ export function createSessionRegistry(options: SessionRegistryOptions): SessionR
   const attempts = new Map<string, RegistrationAttempts>()
 
   /**
-   * Draws a random start value once for each session. Using system randomness for each heartbeat would double the work
-   * for a heartbeat.
+   * Returns the random seed for a session's heartbeat periods. The seed is drawn once for each session, because system
+   * randomness for each heartbeat would double the cost of a heartbeat.
    */
   const randomSpread = (): number => {
     const [high = 0, low = 0] = random.bytes(2)
@@ -254,7 +254,7 @@ export function createSessionRegistry(options: SessionRegistryOptions): SessionR
       entry.lastHeartbeatAt = now
       entry.hasHeartbeat = true
       entry.spread = nextSpread(entry.spread)
-      const share = Math.max(1, entries.size / MAX_NODES_AT_DEFAULT_HEARTBEAT)
+      const share = Math.max(1, entries.size / MAX_NODES_AT_BASE_HEARTBEAT_PERIOD)
       entry.periodMs = Math.round(share * (periodMs + spreadMs * (entry.spread / 32_767.5 - 1)))
       return entry.periodMs
     },

@@ -1,5 +1,5 @@
-/** The largest number of names that are remembered at one time. */
-const MAX_TRACKED_NAMES = 1024
+/** The maximum number of names for which the rate limiter stores the time of the last log message. */
+const MAX_RATE_LIMITED_NAMES = 1024
 
 /**
  * Creates a rate limiter for log messages. It allows one message for each name in each pause, so that a peer cannot
@@ -13,11 +13,11 @@ export function createLogRateLimit(pauseMs: number, now: () => number): (name: s
     const at = now()
     const before = loggedAt.get(name)
     if (before !== undefined && at >= before && at - before < pauseMs) return false
-    if (loggedAt.size >= MAX_TRACKED_NAMES)
+    if (loggedAt.size >= MAX_RATE_LIMITED_NAMES)
       loggedAt = new Map([...loggedAt].filter(([, logged]) => at >= logged && at - logged < pauseMs))
     // The message is dropped if messages for this many different names were logged recently. One more message would add
     // no information.
-    if (loggedAt.size >= MAX_TRACKED_NAMES) return false
+    if (loggedAt.size >= MAX_RATE_LIMITED_NAMES) return false
     loggedAt.set(name, at)
     return true
   }

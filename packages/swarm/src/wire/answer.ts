@@ -13,7 +13,7 @@ const NODE_REMOVED_MESSAGE = 'this node was removed from the cluster; let it joi
 const TOKEN_REJECTED_MESSAGE =
   'the manager does not accept the join token, which may be expired, used up or revoked; get a new one'
 
-/** The node's error message for each code that a manager sends. */
+/** For each refusal code from a manager, the error message that the node shows. */
 const MESSAGES_BY_REFUSAL_CODE: Readonly<Record<string, string>> = {
   JOIN_TOKEN_REJECTED: TOKEN_REJECTED_MESSAGE,
   JOIN_JWT_REJECTED:
@@ -40,7 +40,7 @@ const MESSAGES_BY_REFUSAL_CODE: Readonly<Record<string, string>> = {
   UNLOCK_KEY_NOT_KEPT: 'the unlock key is not kept in the cluster',
 }
 
-/** The manager's codes that the node reports under another code. */
+/** Maps an error code from a manager to the code that the node reports instead. */
 const REPORTED_CODE_BY_MANAGER_CODE: Readonly<Record<string, SwarmErrorCode>> = {
   PEER_EVICTED: 'NODE_EVICTED',
   RECOVERY_PROOF_INVALID: 'RECOVERY_REFUSED',
@@ -55,7 +55,7 @@ const UNTRUSTED_CERTIFICATE_CODE_PATTERN =
 const VALIDITY_ERROR_CODE_PATTERN = /^(?:CERT_NOT_YET_VALID|CERT_HAS_EXPIRED|PEER_NOT_YET_VALID|PEER_EXPIRED)$/
 
 /** Yields the chain of causes. The error of a connection is nested several levels deep. */
-function* errorCauses(error: unknown): Generator<object, void, void> {
+function* iterateErrorCauses(error: unknown): Generator<object, void, void> {
   let at: unknown = error
   for (let depth = 0; depth < 8 && typeof at === 'object' && at !== null; depth += 1) {
     yield at
@@ -63,8 +63,8 @@ function* errorCauses(error: unknown): Generator<object, void, void> {
   }
 }
 
-function* causeCodes(error: unknown): Generator<string, void, void> {
-  for (const at of errorCauses(error)) {
+function* iterateErrorCauseCodes(error: unknown): Generator<string, void, void> {
+  for (const at of iterateErrorCauses(error)) {
     const code = errorCodeOf(at)
     if (code !== null) yield code
   }
@@ -78,15 +78,16 @@ const PLAIN_HTTP_MESSAGE_PATTERN = /^(?:unsupported content type|HTTP \d{3}$)/
 /** Whether the error shows that the server is not a manager. */
 function isWrongProtocolError(error: ConnectError): boolean {
   if (PLAIN_HTTP_MESSAGE_PATTERN.test(error.rawMessage)) return true
-  for (const code of causeCodes(error.cause)) if (TLS_MISMATCH_CODE_PATTERN.test(code)) return true
+  for (const code of iterateErrorCauseCodes(error.cause)) if (TLS_MISMATCH_CODE_PATTERN.test(code)) return true
   return false
 }
 
 /** Whether a manager's certificate was refused only because it is expired or not valid yet. */
-export const isValidityPeriodError = (error: unknown): boolean =>
-  error instanceof SwarmError && [...causeCodes(error.cause)].some((code) => VALIDITY_ERROR_CODE_PATTERN.test(code))
+export const isCertificateValidityPeriodError = (error: unknown): boolean =>
+  error instanceof SwarmError &&
+  [...iterateErrorCauseCodes(error.cause)].some((code) => VALIDITY_ERROR_CODE_PATTERN.test(code))
 
-const NO_ANSWER_CODES: ReadonlySet<Code> = new Set([
+const GRPC_CODES_MEANING_NO_ANSWER: ReadonlySet<Code> = new Set([
   Code.Unavailable,
   Code.DeadlineExceeded,
   Code.Canceled,
@@ -117,7 +118,7 @@ function errorFromStatus(error: ConnectError): SwarmError {
     return createError('SESSION_UNKNOWN', 'the manager does not know this node or session; register again')
   if (isWrongProtocolError(error))
     return createError('MANAGER_REFUSED', 'the server at this address is not a manager; check address and port')
-  return NO_ANSWER_CODES.has(error.code)
+  return GRPC_CODES_MEANING_NO_ANSWER.has(error.code)
     ? createError('MANAGER_UNREACHABLE', 'the manager did not answer; check its address, and that it runs')
     : createError('MANAGER_REFUSED', 'the manager refused the call; look at its output')
 }
@@ -147,10 +148,11 @@ export function toManagerCallError(error: unknown): Error {
       },
     )
   // The application's own `authorize` callback refused the manager. The callback's error is returned unchanged.
-  for (const at of errorCauses(error.cause)) if (at instanceof SwarmError && at.code === 'MANAGER_UNSIGNED') return at
-  // The error of a tunnel names its cause, such as the answer of a proxy.
-  for (const at of errorCauses(error.cause)) if (at instanceof TunnelError) return at
-  for (const code of causeCodes(error.cause)) {
+  for (const at of iterateErrorCauses(error.cause))
+    if (at instanceof SwarmError && at.code === 'MANAGER_UNSIGNED') return at
+  // A `TunnelError` is returned unchanged, because its message already names the cause, such as the answer of a proxy.
+  for (const at of iterateErrorCauses(error.cause)) if (at instanceof TunnelError) return at
+  for (const code of iterateErrorCauseCodes(error.cause)) {
     if (VALIDITY_ERROR_CODE_PATTERN.test(code))
       return new SwarmError(
         'MANAGER_UNTRUSTED',

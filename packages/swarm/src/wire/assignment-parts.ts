@@ -16,8 +16,11 @@ export const NO_FAILURE_HEADER_VALUE = 'none'
 
 const ERROR_CODE_PATTERN = /^[A-Z][A-Z0-9_]{0,63}$/
 
-/** Returns the error code from the header of a node that could not apply its assignments, or null. */
-export const readFailureCode = (header: string | null): string | null =>
+/**
+ * Returns the error code in the value of {@link ASSIGNMENT_PARTS_HEADER}, or null if there is none. A node sends a code
+ * after it has failed to apply its assignments.
+ */
+export const readAssignmentFailureCode = (header: string | null): string | null =>
   header !== null && ERROR_CODE_PATTERN.test(header) ? header : null
 
 /**

@@ -2,7 +2,7 @@ import { create } from '@bufbuild/protobuf'
 import { NodeDescriptionSchema, type NodeDescription as WireDescription } from '../gen/docker/swarmkit/v1/node_pb.ts'
 import type { NodeDescription } from '../node-description.ts'
 import { malformedFieldError, toSafeNumber, validateTextField } from './fields.ts'
-import { MAX_DESCRIPTION_ITEMS, MAX_TRUST_INFO_BYTES } from './limits.ts'
+import { MAX_DESCRIPTION_ITEMS, MAX_NODE_TLS_INFO_BYTES } from './limits.ts'
 
 /** Encodes a node's description. */
 export function encodeDescription(description: NodeDescription): WireDescription {
@@ -47,7 +47,7 @@ export function decodeDescription(wire: WireDescription | undefined): NodeDescri
   const tls = wire?.tlsInfo
   if (
     tls !== undefined &&
-    tls.trustRoot.length + tls.certIssuerSubject.length + tls.certIssuerPublicKey.length > MAX_TRUST_INFO_BYTES
+    tls.trustRoot.length + tls.certIssuerSubject.length + tls.certIssuerPublicKey.length > MAX_NODE_TLS_INFO_BYTES
   )
     throw malformedFieldError('caller', 'trust information')
   return {

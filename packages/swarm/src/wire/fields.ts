@@ -25,7 +25,7 @@ export function validateIdField(text: string, sender: MessageSender, what: strin
   return text
 }
 
-/** Validates the length of a string. It may be empty. */
+/** Validates that a string has at most {@link MAX_TEXT_CHARS} characters. An empty string is valid. */
 export function validateTextField(text: string, sender: MessageSender, what: string): string {
   if (text.length > MAX_TEXT_CHARS) throw malformedFieldError(sender, what)
   return text

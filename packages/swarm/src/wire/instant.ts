@@ -16,13 +16,13 @@ export function toWireDuration(ms: number): { readonly seconds: bigint; readonly
   return { seconds: BigInt(seconds), nanos: (whole - seconds * 1000) * 1_000_000 }
 }
 
-/** Largest number of seconds that is still exact in milliseconds. */
-const MAX_SECONDS = BigInt(Math.trunc(Number.MAX_SAFE_INTEGER / 1000) - 1)
+/** The largest number of seconds that is still a safe integer after conversion to milliseconds. */
+const MAX_SAFE_DURATION_SECONDS = BigInt(Math.trunc(Number.MAX_SAFE_INTEGER / 1000) - 1)
 
 /** Converts a duration or a timestamp to milliseconds. An absent value is 0. */
 export function wireDurationToMs(wire: SecondsAndNanos | undefined, sender: MessageSender): number {
   if (wire === undefined) return 0
-  if (wire.seconds > MAX_SECONDS || wire.seconds < -MAX_SECONDS)
+  if (wire.seconds > MAX_SAFE_DURATION_SECONDS || wire.seconds < -MAX_SAFE_DURATION_SECONDS)
     throw malformedFieldError(sender, 'duration or instant')
   return Number(wire.seconds) * 1000 + Math.trunc(wire.nanos / 1_000_000)
 }

@@ -5,9 +5,9 @@
 export const MAX_CSR_BYTES = 12_288
 
 /** The largest size of the TLS information in a node's description, in bytes. */
-export const MAX_TRUST_INFO_BYTES = 65_536
+export const MAX_NODE_TLS_INFO_BYTES = 65_536
 
-/** Longest join token, in characters. Docker's own have 85 or 87. */
+/** The maximum length of a join token, in characters. Docker's tokens have 85 or 87 characters. */
 // Limit (Node protocol): join token | $ characters | `JOIN_TOKEN_REJECTED`
 export const MAX_TOKEN_CHARS = 256
 
@@ -18,8 +18,8 @@ export const MAX_SIGNATURE_BYTES = 1024
 export const MAX_CHALLENGE_BYTES = 256
 
 /**
- * The longest id of a node, session, task, secret or service, in characters. Docker's ids have 25, and the ids of
- * secrets that are bound to a task have twice as many.
+ * The maximum length of the id of a node, session, task, secret or service, in characters. Docker's ids have 25
+ * characters. The id of a secret that is bound to a task is twice as long.
  */
 // Limit (Node protocol): id | $ characters | `REQUEST_MALFORMED`
 export const MAX_ID_CHARS = 128

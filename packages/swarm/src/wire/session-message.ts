@@ -52,7 +52,7 @@ export interface SessionNotice {
   readonly managers: readonly ManagerPeer[]
   readonly trustBundle: Uint8Array<ArrayBuffer> | null
   readonly networkKeys: readonly NetworkKey[]
-  /** See {@link SessionUpdate}. Absent means false. */
+  /** See `formerRootsDrain` in {@link SessionUpdate}. An absent value means false. */
   readonly formerRootsDrain?: boolean | undefined
 }
 

@@ -93,7 +93,10 @@ export function errorCodeOf(error: unknown): string | null {
   return typeof error.code === 'string' ? error.code : null
 }
 
-/** Returns the code that an event reports for an error. The error itself is not exposed. */
+/**
+ * Returns the error code to put into an event, or `UNEXPECTED` if the error has no code. Events do not expose the error
+ * itself.
+ */
 export const errorCodeForEvent = (error: unknown): string => errorCodeOf(error) ?? 'UNEXPECTED'
 
 /**

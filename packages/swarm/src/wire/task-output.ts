@@ -49,7 +49,8 @@ export const encodeOutput = (nodeId: string, { taskId, stream, at, data, missed 
  */
 export function decodeOutput(nodeId: string, { context, timestamp, stream, data, attrs }: LogMessage): TaskOutput {
   const { nodeId: from, taskId } = requireField(context, 'caller', 'origin of the output')
-  // The certificate, not the message, decides which node the output is from.
+  // A node may send only its own output. The node id from the caller's certificate is trusted, and the id in the
+  // message is not.
   if (from !== nodeId) throw malformedFieldError('caller', 'node of the output')
   const missed = attrs.find(({ key }) => key === MISSED_OUTPUT_ATTRIBUTE)?.value
   return {
@@ -72,10 +73,10 @@ export const decodePublishedLogs = (nodeId: string, message: PublishLogsMessage)
   close: message.close,
 })
 
-export const encodeRange = ({ since, follow }: OutputRange): LogSubscriptionOptions =>
+export const encodeOutputRange = ({ since, follow }: OutputRange): LogSubscriptionOptions =>
   create(LogSubscriptionOptionsSchema, { follow, ...(since === 0 ? {} : { since: toWireTimestamp(since) }) })
 
-export const decodeRange = (options: LogSubscriptionOptions | undefined): OutputRange => ({
+export const decodeOutputRange = (options: LogSubscriptionOptions | undefined): OutputRange => ({
   since: wireTimestampToMs(options?.since),
   follow: options?.follow === true,
 })
@@ -84,7 +85,7 @@ export const encodeSubscription = ({ id, taskIds, close, ...range }: LogSubscrip
   create(SubscriptionMessageSchema, {
     id,
     selector: { taskIds: [...taskIds] },
-    options: encodeRange(range),
+    options: encodeOutputRange(range),
     close,
   })
 
@@ -95,6 +96,6 @@ export const encodeSubscription = ({ id, taskIds, close, ...range }: LogSubscrip
 export const decodeSubscription = ({ id, selector, options, close }: SubscriptionMessage): LogSubscription => ({
   id,
   taskIds: selector?.taskIds ?? [],
-  ...decodeRange(options),
+  ...decodeOutputRange(options),
   close,
 })

@@ -45,8 +45,8 @@ export function encodeTaskStatus(update: TaskStatusUpdate): UpdateTaskStatusRequ
  * The limits for one call: the number of status updates, and their total number of characters. Both are far below the
  * manager's limits.
  */
-const STATUSES_PER_CALL = 1000
-const TEXT_CHARS_PER_CALL = MAX_REQUEST_BYTES / 8
+const MAX_TASK_STATUSES_PER_CALL = 1000
+const MAX_STATUS_TEXT_CHARS_PER_CALL = MAX_REQUEST_BYTES / 8
 
 /** Splits status updates into batches that each fit into one call. */
 export function* splitStatusesIntoBatches(
@@ -57,7 +57,7 @@ export function* splitStatusesIntoBatches(
   for (const update of updates) {
     batch.push(update)
     chars += Math.min(MAX_TEXT_CHARS, update.message.length) + Math.min(MAX_TEXT_CHARS, update.error.length)
-    if (batch.length < STATUSES_PER_CALL && chars < TEXT_CHARS_PER_CALL) continue
+    if (batch.length < MAX_TASK_STATUSES_PER_CALL && chars < MAX_STATUS_TEXT_CHARS_PER_CALL) continue
     yield batch
     batch = []
     chars = 0

@@ -32,10 +32,16 @@ const UNSUPPORTED_CONTAINER_FIELDS: ReadonlyMap<number, string> = new Map([
  */
 const UNSUPPORTED_TASK_SPEC_FIELDS: ReadonlyMap<number, string> = new Map([[2, 'resources']])
 
-/** The field numbers that are ignored, because they concern only the manager or the pulling of images. */
+/**
+ * The numbers of the protobuf fields that are ignored, because those fields concern only the manager or the pulling of
+ * images.
+ */
 const IGNORED_FIELD_NUMBERS = { container: new Set([10]), spec: new Set([4, 5, 6, 9, 11]) }
 
-/** The fields whose type is a message. Docker's manager sends them even if they are empty. */
+/**
+ * The unsupported protobuf fields whose type is a nested message. Docker's manager sends these fields even if they are
+ * empty.
+ */
 const MESSAGE_TYPED_FIELDS: ReadonlySet<string> = new Set([
   'dns_config',
   'healthcheck',

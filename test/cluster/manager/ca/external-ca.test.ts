@@ -115,7 +115,7 @@ describe('a cluster whose root key is held by an external CA', () => {
     expect(await managerSays(manager.address, identity, 'Dispatcher/Assignments')).not.toBe('PEER_UNKNOWN')
   })
 
-  it("the manager authenticates to the external CA with the manager's current certificate when renewing that certificate", async () => {
+  it('when the manager renews its certificate, the current certificate authenticates the manager to the external CA', async () => {
     const { serial } = (await kept(manager.data)).leaf
     await manager.call('node/renew', { node: manager.nodeId })
     expect((await kept(manager.data)).leaf.serial).not.toBe(serial)
@@ -162,7 +162,7 @@ describe('a cluster whose root key is held by an external CA', () => {
     },
   )
 
-  it('a worker can retry with its single-use token after the external CA has refused the request', async () => {
+  it("a worker's single-use join token stays usable after the external CA has refused the worker's certificate request", async () => {
     const made = await operate(['token', 'create', 'worker', '--uses', '1', '--data', manager.data])
     const token = answerOf(made, (text) => text).split('\n')[0]!
     ca.mood = 'refusing'
@@ -215,7 +215,7 @@ describe('a cluster whose root key is held by an external CA', () => {
     expect(refusalCode(await manager.operate(['root', 'rotate']))).toBe('ROOT_KEY_OUTSIDE')
   })
 
-  it('a manager restart requires the addresses of the external CA, and fails if a different root certificate is given', async () => {
+  it('a manager refuses to restart without the addresses of the external CA, or with a different root certificate for that CA', async () => {
     await manager.process.kill('SIGTERM')
     expect(await refused('manager', [])).toBe('EXTERNAL_CA_NEEDED')
     await using other = await FakeExternalCa.start()
@@ -281,7 +281,7 @@ describe('creating a cluster with an external CA', () => {
     expect(await refused('own', options(ca))).toBe('EXTERNAL_CA_DIFFERS')
   })
 
-  it('with --external-ca-for-next-root, the new cluster starts with its own root key', async () => {
+  it("with --external-ca-for-next-root, a new cluster starts with its own root key instead of the external CA's root", async () => {
     const more = [...options(ca), '--external-ca-for-next-root']
     const waiting = await sandbox.manager('waiting', '127.0.0.1:0', { more })
     const answer = await waiting.call<CaAnswer>('ca/info')

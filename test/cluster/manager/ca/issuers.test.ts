@@ -25,7 +25,7 @@ import { createId, hashPublicKey } from '@leastwise/tokens'
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { decodeIssuer, ISSUER_ENTRY_NAME } from '../../../../packages/cluster/src/manager/ca/issuing/issuer-key.ts'
 import {
-  REQUEST_LIFETIME_MS,
+  ISSUER_REQUEST_LIFETIME_MS,
   signIssuerRequest,
 } from '../../../../packages/cluster/src/manager/ca/issuing/issuer-request.ts'
 import { createCertificateIssuing } from '../../../../packages/cluster/src/manager/ca/issuing/issuing.ts'
@@ -36,7 +36,7 @@ import type { ManagerIdentity } from '../../../../packages/cluster/src/manager/k
 import { createNewCluster } from '../../../../packages/cluster/src/manager/startup/genesis.ts'
 import { decideCluster } from '../../../../packages/cluster/src/manager/state/cluster-decider.ts'
 import type { ClusterCommand } from '../../../../packages/cluster/src/manager/state/cluster-state.ts'
-import { evictionCommands } from '../../../../packages/cluster/src/manager/state/eviction-commands.ts'
+import { buildEvictionCommands } from '../../../../packages/cluster/src/manager/state/eviction-commands.ts'
 import { requireFoundedAuthority } from '../../../../packages/cluster/src/manager/state/founded-cluster.ts'
 import {
   issuersStatePart,
@@ -198,7 +198,7 @@ describe("a manager's intermediate CA", () => {
     // A request of earlier would be too old by now.
     await until(() => pendingAt(store, nodeId) === now())
     const asked = pendingAt(store, nodeId)
-    advance(REQUEST_LIFETIME_MS / 2 - 1)
+    advance(ISSUER_REQUEST_LIFETIME_MS / 2 - 1)
     for (let turns = 0; turns < 20; turns += 1) await turn()
     expect(pendingAt(store, nodeId)).toBe(asked)
     holder()
@@ -222,7 +222,7 @@ describe("a manager's intermediate CA", () => {
     expect(leaf.notAfter).toBe(authority.intermediates[0]!.notAfter)
   })
 
-  it('a manager that restarts after requesting an intermediate uses the certificate that was issued for that request', async () => {
+  it('a manager that restarts while its request for an intermediate is pending uses the certificate issued for that request', async () => {
     const { issuer, holder, store, nodeId, events, issued, parts } = await scene()
     const own = issuer()
     const before = own.start()
@@ -279,7 +279,7 @@ describe("a manager's intermediate CA", () => {
     await until(() => events('intermediate').length === 1)
   })
 
-  it("removing a manager revokes that manager's intermediate, and only certificates from that intermediate must be renewed", async () => {
+  it('removing a manager revokes its intermediate, and only the nodes with a certificate from that intermediate must renew', async () => {
     const { issuer, holder, store, events, admit, now, issued, signal, parts } = await scene()
     holder()
     const [second, worker, byRoot] = [await admit('manager'), await admit('worker'), await admit('worker')]
@@ -312,7 +312,7 @@ describe("a manager's intermediate CA", () => {
     ])
     // Nor does it help to strike itself off the list first.
     await store.commit(() => [{ part: 'issuers', command: { type: 'forget', managerId: second.nodeId } }])
-    await store.commit((state) => evictionCommands(state, second.nodeId, 'gone', now()))
+    await store.commit((state) => buildEvictionCommands(state, second.nodeId, 'gone', now()))
     const { membership, issuers, evictions } = store.state()
     const numbers = [...evictionsIn(evictions)].map((each) => (each.kind === 'node' ? '' : each.serial))
     expect(numbers).toContain(chain[1]!.serial)
@@ -348,7 +348,7 @@ describe("a manager's intermediate CA", () => {
         },
       ])
     await requestRenewalOfIssuedCertificates(store, second.nodeId, now())
-    const orders = evictionCommands(store.state(), second.nodeId, 'gone', now())
+    const orders = buildEvictionCommands(store.state(), second.nodeId, 'gone', now())
     expect(encodePlainData(decideCluster(store.state(), orders)).length).toBeLessThan(200_000)
     await store.commit(() => orders)
     const left = nodes.filter((id) => nodeOf(store.state().membership, id)?.status !== 'rotate')
@@ -362,10 +362,10 @@ describe('a certificate request for an intermediate CA', () => {
     await store.commit(() => [command])
   }
 
-  it('refuses a request that was signed by another manager, or by a node that is not a manager', async () => {
+  it('refuses a request unless the signer is a current manager that requests the intermediate for itself', async () => {
     const { store, clusterId, nodeId, admit, holder, events, issued, now } = await scene()
     const [thief, worker, gone] = [await admit('manager'), await admit('worker'), await admit('manager')]
-    await store.commit((state) => evictionCommands(state, gone.nodeId, 'gone', now()))
+    await store.commit((state) => buildEvictionCommands(state, gone.nodeId, 'gone', now()))
     const leave = holder()
     let refusals = 0
     const refused = async (managerId: string, by: ManagerIdentity, changes: Record<string, unknown>): Promise<void> => {
@@ -380,8 +380,8 @@ describe('a certificate request for an intermediate CA', () => {
     await refused(nodeId, thief.identity, { nodeId: thief.nodeId })
     await refused(worker.nodeId, worker.identity, {})
     await refused(gone.nodeId, gone.identity, {})
-    await refused(thief.nodeId, thief.identity, { at: now() - REQUEST_LIFETIME_MS - 1 })
-    await refused(thief.nodeId, thief.identity, { at: now() + REQUEST_LIFETIME_MS + 1 })
+    await refused(thief.nodeId, thief.identity, { at: now() - ISSUER_REQUEST_LIFETIME_MS - 1 })
+    await refused(thief.nodeId, thief.identity, { at: now() + ISSUER_REQUEST_LIFETIME_MS + 1 })
     await refused(thief.nodeId, thief.identity, { csr: 'another one' })
     await refused(thief.nodeId, thief.identity, { clusterId: 'z'.repeat(25) })
     const { pem: csr } = await createCsr(createNodeKey())

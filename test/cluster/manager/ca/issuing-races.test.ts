@@ -13,7 +13,7 @@ import { hashPublicKey } from '@leastwise/tokens'
 import { describe, expect, it } from 'vitest'
 import { createCertificateIssuing } from '../../../../packages/cluster/src/manager/ca/issuing/issuing.ts'
 import type { ClusterCommand } from '../../../../packages/cluster/src/manager/state/cluster-state.ts'
-import { evictionCommands } from '../../../../packages/cluster/src/manager/state/eviction-commands.ts'
+import { buildEvictionCommands } from '../../../../packages/cluster/src/manager/state/eviction-commands.ts'
 import { requireFoundedAuthority } from '../../../../packages/cluster/src/manager/state/founded-cluster.ts'
 import { type ClusterStore, openStore } from '../../../../packages/cluster/src/manager/state/store.ts'
 import { DAY, issuingManager } from '../../../identity/intermediate-support.ts'
@@ -130,7 +130,7 @@ describe('a cluster change while a certificate is being signed', () => {
     const issuer = await issuingManager({ cluster })
     const store = await storeOf(cluster, await cluster.issue({ role: 'manager' }), issuer.manager)
     const meanwhile = async (): Promise<void> => {
-      await store.commit((state) => evictionCommands(state, issuer.manager.nodeId, 'gone', now))
+      await store.commit((state) => buildEvictionCommands(state, issuer.manager.nodeId, 'gone', now))
     }
     const chain = await issue(store, { first: localAuthority(issuer.authority, tools), now, meanwhile })
     expect(chain.map(({ issuer: { der } }) => der)).toEqual([cluster.root.subject.der])

@@ -131,7 +131,7 @@ describe('an imported CA', () => {
     expect(refusalCode(again)).toMatch(/^(AUTHORITY_UNFIT|ROTATION_TARGET_UNFIT)$/)
   })
 
-  it("if the imported CA is an intermediate, nodes trust the root above that CA, and the state log holds only the intermediate's key", async () => {
+  it("if the imported CA is an intermediate, nodes trust its root CA, and the state log holds the intermediate's key but no root key", async () => {
     const more = files('below', [intermediate.certificate, company.certificate], intermediate.privateKey)
     const manager = await sandbox.manager('on-intermediate', '127.0.0.1:0', { more })
     const worker = await sandbox.worker(manager, 'w2')

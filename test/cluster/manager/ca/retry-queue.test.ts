@@ -2,8 +2,8 @@ import { IdentityError } from '@leastwise/identity'
 import { describe, expect, it } from 'vitest'
 import {
   createSigningRetryQueue,
-  FIRST_PAUSE_MS,
-  LONGEST_PAUSE_MS,
+  FIRST_SIGNING_RETRY_PAUSE_MS,
+  MAX_SIGNING_RETRY_PAUSE_MS,
 } from '../../../../packages/cluster/src/manager/ca/issuing/retry-queue.ts'
 
 const busy = (): IdentityError => new IdentityError('EXTERNAL_CA_UNREACHABLE', 'no answer', { retryable: true })
@@ -73,9 +73,11 @@ describe('the queue of postponed certificate requests', () => {
     stop.abort()
     await running
     expect(tried).toHaveLength(9)
-    expect(pauses[0]).toBe(FIRST_PAUSE_MS)
-    expect(pauses.every((pause, index) => pause >= (pauses[index - 1] ?? 0) && pause <= LONGEST_PAUSE_MS)).toBe(true)
-    expect(pauses.at(-1)).toBe(LONGEST_PAUSE_MS)
+    expect(pauses[0]).toBe(FIRST_SIGNING_RETRY_PAUSE_MS)
+    expect(
+      pauses.every((pause, index) => pause >= (pauses[index - 1] ?? 0) && pause <= MAX_SIGNING_RETRY_PAUSE_MS),
+    ).toBe(true)
+    expect(pauses.at(-1)).toBe(MAX_SIGNING_RETRY_PAUSE_MS)
     expect(putOff.state()).toEqual({ requests: 0, code: null })
   })
 })

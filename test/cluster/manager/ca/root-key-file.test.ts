@@ -87,7 +87,7 @@ describe('a cluster whose root key is in a file', () => {
     expect((await ca()).rootKey).toBe('file')
   })
 
-  it('the manager does not start if other users can read the root key file, if the file is invalid, or if an external CA is also configured', async () => {
+  it('the manager refuses to start with a root key file that is invalid, readable by other users, or combined with an external CA', async () => {
     await manager.process.kill('SIGTERM')
     expect(await refused(...withFile(), '--external-ca', 'https://127.0.0.1:1')).toBe('USAGE')
     chmodSync(file(), 0o640)
@@ -103,7 +103,7 @@ describe('a cluster whose root key is in a file', () => {
   })
 })
 
-it('a signer that stores root keys in files deletes the file of a discarded key, and never overwrites a file', async () => {
+it('the signer from openRootKeyFile deletes the file of a discarded root key, and never overwrites an existing file', async () => {
   const path = join(tempDir(), 'key.pem')
   writeFileSync(path, 'of somebody else', { mode: 0o600 })
   const rootSigner = openRootKeyFile(path)

@@ -5,9 +5,9 @@ import { unlockKeyWrapper } from '@leastwise/raftlog'
 import { describe, expect, it } from 'vitest'
 import {
   createManagerKeys,
+  decryptKeyFileEntries,
   type ManagerIdentity,
   type ManagerKeys,
-  unwrapSealedValues,
 } from '../../../../packages/cluster/src/manager/keys/manager-keys.ts'
 import { seededRandom } from '../../../support/seeded-random.ts'
 import { tempDir } from '../../../support/temp-dir.ts'
@@ -39,7 +39,7 @@ async function open(): Promise<{
 }
 
 describe("the manager's key file", () => {
-  it('the identity and the data keys can each be saved without changing the other', async () => {
+  it('saving the identity keeps the stored data keys, and saving the data keys keeps the stored identity', async () => {
     const { keys, stored } = await open()
     await keys.keyStore.save(RING, clearWrapper)
     await keys.saveIdentity(second)
@@ -126,21 +126,23 @@ describe("the manager's key file", () => {
     expect((await stored(clearWrapper))?.certificateChain).toBe(third.certificateChain)
   })
 
-  it('additional secrets in the key file are encrypted with the current unlock key each time the file is written', async () => {
+  it('every write of the key file encrypts the secrets from saveSealed with the current unlock key', async () => {
     const { keys, stored } = await open()
     const secret = new TextEncoder().encode('marked secret of this manager')
     const holds = (companion: KeyFileContent['companion'] | undefined): boolean =>
       Object.values(companion ?? {}).some((bytes) => Buffer.from(bytes).includes(Buffer.from(secret)))
     await keys.saveSealed('issuer', secret)
     expect(keys.sealed('issuer')).toEqual(secret)
-    expect(await unwrapSealedValues((await stored(clearWrapper))!, clearWrapper)).toEqual(new Map([['issuer', secret]]))
+    expect(await decryptKeyFileEntries((await stored(clearWrapper))!, clearWrapper)).toEqual(
+      new Map([['issuer', secret]]),
+    )
     // The very write that locks the file also locks this.
     await keys.keyStore.save(RING, locked)
     const content = (await stored(locked))!
     expect(holds(content.companion)).toBe(false)
-    expect(await unwrapSealedValues(content, locked)).toEqual(new Map([['issuer', secret]]))
+    expect(await decryptKeyFileEntries(content, locked)).toEqual(new Map([['issuer', secret]]))
     await expect(
-      unwrapSealedValues(content, unlockKeyWrapper(new Uint8Array(32).fill(8), seededRandom(2))),
+      decryptKeyFileEntries(content, unlockKeyWrapper(new Uint8Array(32).fill(8), seededRandom(2))),
     ).rejects.toThrowCode('JOURNAL_UNREADABLE')
     await keys.saveIdentity(second)
     expect(keys.sealed('issuer')).toEqual(secret)

@@ -3,7 +3,10 @@ import { createMemberKey, type EtcdClient, EtcdLogError, MAX_MEMBERS, type Share
 import { systemRandom } from '@leastwise/tokens/node'
 import { describe, expect, it } from 'vitest'
 import type { ManagerIdentity } from '../../../../packages/cluster/src/manager/keys/manager-keys.ts'
-import { signStatement, verifySigningManager } from '../../../../packages/cluster/src/manager/keys/signed-statements.ts'
+import {
+  signStatement,
+  verifySignedByManagerCertificate,
+} from '../../../../packages/cluster/src/manager/keys/signed-statements.ts'
 import { admitManagers, requestAdmission } from '../../../../packages/cluster/src/manager/log/etcd/admission.ts'
 import {
   decodeAdmissionAnswer,
@@ -12,7 +15,7 @@ import {
   encodeAdmissionAnswer,
   encodeAdmissionRequest,
   encodeSignedStatement,
-  MAX_REQUEST_AGE_MS,
+  MAX_ADMISSION_REQUEST_AGE_MS,
 } from '../../../../packages/cluster/src/manager/log/etcd/admission-statement.ts'
 import { openSharedStore } from '../../../../packages/cluster/src/manager/log/etcd/shared-store.ts'
 import { createNewCluster } from '../../../../packages/cluster/src/manager/startup/genesis.ts'
@@ -86,7 +89,7 @@ const ask = async (
   })
 
 describe('admission of a manager to the shared state log', () => {
-  it('a known manager becomes a member of the shared log, and receives the pinned identity of that log', async () => {
+  it("a known manager becomes a member of the shared log, and receives the key pin that identifies the log's current data key", async () => {
     const here = await setting()
     const pin = await ask(here)
     expect(pin).toEqual(here.log.membership.pin)
@@ -130,8 +133,8 @@ describe('admission of a manager to the shared state log', () => {
       ask(here, { identity: stranger.identity, nodeId: stranger.nodeId }),
       ask(here, { nodeId: other }),
       ask(here, { clusterId: stranger.clusterId }),
-      ask(here, { at: NOW - MAX_REQUEST_AGE_MS - 1 }),
-      ask(here, { at: NOW + MAX_REQUEST_AGE_MS + 1 }),
+      ask(here, { at: NOW - MAX_ADMISSION_REQUEST_AGE_MS - 1 }),
+      ask(here, { at: NOW + MAX_ADMISSION_REQUEST_AGE_MS + 1 }),
       ask(here, { memberId: `${other}.1` }),
       ask(here, { memberId: here.nodeId }),
     ]
@@ -169,7 +172,7 @@ describe('admission of a manager to the shared state log', () => {
     here.stop.abort()
   })
 
-  it("an admitted manager that repeats its request gets the log's current pinned identity, even if a second key is registered for its node id", async () => {
+  it("a repeated admission request returns the log's current key pin, even if the log has a second key for the manager's node id", async () => {
     const here = await setting()
     const own = { memberId: `${here.nodeId}.1`, boxKey: boxKey() }
     await ask(here, own)
@@ -191,7 +194,7 @@ describe('admission of a manager to the shared state log', () => {
     here.stop.abort()
   })
 
-  it('the requesting manager accepts only an answer that a manager of the cluster has signed for that request', async () => {
+  it('the requesting manager accepts an admission answer only if a manager of the same cluster has signed that exact answer', async () => {
     const here = await setting()
     const stranger = await createNewCluster(NOW)
     const key = boxKey()
@@ -205,15 +208,15 @@ describe('admission of a manager to the shared state log', () => {
     const answer = { ...request, generation: 1, mark: 'f'.repeat(64) }
     const forged = signStatement(encodeAdmissionAnswer(answer), stranger.identity)
     const trust = { trustBundle: here.identity.trustBundle, clusterId: here.clusterId as never, now: NOW }
-    expect(await verifySigningManager(forged, trust)).toBeNull()
+    expect(await verifySignedByManagerCertificate(forged, trust)).toBeNull()
     const genuine = signStatement(encodeAdmissionAnswer(answer), here.identity)
-    expect((await verifySigningManager(genuine, trust))?.nodeId).toBe(here.nodeId)
+    expect((await verifySignedByManagerCertificate(genuine, trust))?.nodeId).toBe(here.nodeId)
     for (let bit = 0; bit < 8 * 16; bit += 1) {
       const statement = Uint8Array.from(genuine.statement)
       statement[bit >> 3]! ^= 1 << (bit & 7)
-      expect(await verifySigningManager({ ...genuine, statement }, trust)).toBeNull()
+      expect(await verifySignedByManagerCertificate({ ...genuine, statement }, trust)).toBeNull()
     }
-    expect(await verifySigningManager({ ...genuine, chain: 'garbage' }, trust)).toBeNull()
+    expect(await verifySignedByManagerCertificate({ ...genuine, chain: 'garbage' }, trust)).toBeNull()
     // A request does not pass for an answer, nor the other way round.
     expect(decodeAdmissionAnswer(encodeAdmissionRequest(request))).toBeNull()
     expect(decodeAdmissionRequest(encodeAdmissionAnswer(answer))).toBeNull()

@@ -130,7 +130,7 @@ describe("replacing a manager's encryption key for the shared log", () => {
 })
 
 describe('removing a manager from the shared log', () => {
-  it("all keys of the removed manager are removed, including a key that this manager added under another manager's node id", async () => {
+  it("every key of the removed manager is removed, even a key that the removed manager added under another manager's node id", async () => {
     const here = await setting()
     const { cluster, log, store, nodeId, engine } = here
     const other = await createNewCluster(Date.now())
@@ -153,7 +153,7 @@ describe('removing a manager from the shared log', () => {
     await engine.close()
   })
 
-  it('a manager removes every extra key that was added under its own node id', async () => {
+  it("a manager removes from the shared log every key that has the manager's node id but is not the manager's own key", async () => {
     const here = await setting()
     const { cluster, log, store, nodeId, engine } = here
     const second = `${nodeId}.2`
@@ -174,7 +174,7 @@ describe('removing a manager from the shared log', () => {
 })
 
 describe('a manager whose disk is full', () => {
-  it('the manager keeps running, and saves its position in the shared log when the disk has space again', async () => {
+  it('the manager keeps running, and records its shared log position in the key file when the disk has space again', async () => {
     const here = await setting()
     const { engine, log, store, keys, nodeId } = here
     let isFull = true
@@ -217,7 +217,7 @@ describe('a manager whose disk is full', () => {
 })
 
 describe('the manager that is the leader', () => {
-  it('the leader removes members of the shared log that are not managers, but keeps a manager that joins during this cleanup', async () => {
+  it('the leader removes shared log members that are not managers, but keeps a new manager that joins during the removal', async () => {
     const here = await setting()
     const { log, store, engine, nodeId } = here
     const boxKey = (): Uint8Array => createMemberKey(systemRandom).publicKey
@@ -242,7 +242,7 @@ describe('the manager that is the leader', () => {
 })
 
 describe('removing members of the shared log', () => {
-  it('the removal succeeds for members that are already removed, but fails if the calling manager was itself removed', async () => {
+  it('removing an already removed member succeeds, but the call fails if the calling manager has itself been removed', async () => {
     const cluster = testCluster()
     const first = await cluster.create('m1')
     for (const id of ['m2', 'm3'])

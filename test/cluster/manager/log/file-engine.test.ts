@@ -119,7 +119,7 @@ describe('a manager with a local state log', () => {
     await engine.close()
   })
 
-  it('if the disk fails after the key file is saved, the new unlock key works and the next start finishes turning on autolock', async () => {
+  it('if the disk fails after autolock has encrypted the key file, the manager restarts with the new unlock key and completes autolock', async () => {
     const files = nodeFiles(join(tempDir(), 'log'))
     let isLocking = false
     const rename = async (from: string, to: string): Promise<void> => {

@@ -10,7 +10,7 @@ import { tempDir } from '../../../support/temp-dir.ts'
 
 const { signal } = new AbortController()
 
-it('an interrupted move of a restored state log into etcd can be retried as long as the cluster is not yet registered in etcd', async () => {
+it('an interrupted move of a restored state log into etcd can be retried until the cluster is registered in etcd', async () => {
   const directory = tempDir()
   const place = { directory: join(directory, 'log'), clusterId: 'c1', logId: 'n1' }
   await using source = await createLog({ ...place, keys: fileKeyStore(join(directory, 'keys')), wrapper: clearWrapper })

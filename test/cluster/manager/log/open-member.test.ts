@@ -7,7 +7,7 @@ import { listSecrets } from '@leastwise/secrets'
 import { expect, it } from 'vitest'
 import { createManagerKeys, type ManagerKeys } from '../../../../packages/cluster/src/manager/keys/manager-keys.ts'
 import { logMemberIdOf } from '../../../../packages/cluster/src/manager/log/etcd/member-id.ts'
-import { LOG_ID, openLogAsMember } from '../../../../packages/cluster/src/manager/log/etcd/open-member.ts'
+import { CLUSTER_LOG_ID, openLogAsMember } from '../../../../packages/cluster/src/manager/log/etcd/open-member.ts'
 import {
   encodeLogMembership,
   MEMBERSHIP_ENTRY_NAME,
@@ -35,7 +35,7 @@ async function setting() {
   const { identity, nodeId, clusterId, orders } = await createNewCluster(Date.now())
   const key = createMemberKey(systemRandom)
   const member = { id: logMemberIdOf(nodeId, 1), key }
-  const log = await createEtcdLog({ etcd: etcd.connect(), clusterId, logId: LOG_ID, member }, call)
+  const log = await createEtcdLog({ etcd: etcd.connect(), clusterId, logId: CLUSTER_LOG_ID, member }, call)
   const own = { number: 1, secretKey: key.secretKey, pin: log.membership.pin, head: log.head }
   const companion = { [MEMBERSHIP_ENTRY_NAME]: await encodeLogMembership(own, clearWrapper) }
   await log.close()

@@ -4,7 +4,7 @@ import { createUnlockKey, openManager } from '@leastwise/cluster'
 import { acceptRolledBackLog, memoryAnchor } from '@leastwise/raftlog'
 import { type EtcdClient, memoryEtcd } from '@leastwise/raftlog-etcd'
 import { expect, it, onTestFinished } from 'vitest'
-import { SKIP_EVICTION_NUMBERS_COMMAND } from '../../../../packages/cluster/src/manager/log/skip-eviction-numbers.ts'
+import { SKIP_EVICTION_LIST_NUMBERS_COMMAND } from '../../../../packages/cluster/src/manager/log/skip-eviction-numbers.ts'
 import { openReplica } from '../../../../packages/cluster/src/manager/startup/replicas/open-replica.ts'
 import { openManager as openDirectory } from '../../../../packages/cluster/src/manager/startup/unlocking.ts'
 import { stillClock } from '../../../raftlog-etcd/etcd-support.ts'
@@ -48,24 +48,24 @@ it.each([
   ['as long as', 1],
   ['longer than', 2],
 ])(
-  'a running replica stops if its state log has forked and is %s the log that the rollback anchor recorded',
+  'a running replica stops if its forked state log is %s the log that the rollback anchor recorded',
   async (_, ownFrames) => {
     const { first, second, rollbackAnchor } = await forkedReplicas()
     await first.store.commit(() => [createSecret('before')])
     // This event counts as a revocation, so the replica advances the anchor.
-    await first.store.commit(() => [SKIP_EVICTION_NUMBERS_COMMAND])
+    await first.store.commit(() => [SKIP_EVICTION_LIST_NUMBERS_COMMAND])
     const anchored = await rollbackAnchor.read()
     for (let at = 0; at < ownFrames; at += 1) await second.store.commit(() => [createSecret(`fork-${at}`)])
-    await expect(second.store.commit(() => [SKIP_EVICTION_NUMBERS_COMMAND])).rejects.toThrowCode('LOG_ROLLED_BACK')
+    await expect(second.store.commit(() => [SKIP_EVICTION_LIST_NUMBERS_COMMAND])).rejects.toThrowCode('LOG_ROLLED_BACK')
     expect(second.failures).toMatchObject([{ code: 'LOG_ROLLED_BACK' }])
     expect(await rollbackAnchor.read()).toEqual(anchored)
   },
 )
 
-it('a replica advances the eviction sequence number when it accepts a rollback, but not again after a restart', async () => {
+it("accepting a rollback advances a replica's eviction sequence number once, and a restart does not advance the number again", async () => {
   const { first, second, rollbackAnchor, restart } = await forkedReplicas()
   await second.close()
-  await first.store.commit(() => [SKIP_EVICTION_NUMBERS_COMMAND])
+  await first.store.commit(() => [SKIP_EVICTION_LIST_NUMBERS_COMMAND])
   await expect(restart()).rejects.toThrow('acceptRollback: 2 ')
   const { store } = await restart(2)
   expect(store.state().evictions.sequence).toBe(LEAP)

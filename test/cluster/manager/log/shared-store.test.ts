@@ -60,7 +60,7 @@ describe('the state store that several managers share', () => {
     expect(at(stores, 0).state()).toEqual(last)
   })
 
-  it('a commit is evaluated again on the new state if another manager committed first', async () => {
+  it('a commit is computed again from the newest state if another manager has committed first', async () => {
     const { stores, logs } = await managers(2)
     const [one, two] = [at(stores, 0), at(stores, 1)]
     await one.commit(() => [createSecret('taken')])
@@ -135,7 +135,7 @@ describe('the state store that several managers share', () => {
     expect(names(one.state())).toEqual(['a', 'b'])
   })
 
-  it('a commit that contains a revocation succeeds only if the manager has also saved its position in the shared log', async () => {
+  it('a commit with a revocation resolves only after the manager has saved its own position in the shared log', async () => {
     const log = await testCluster().create('m1')
     const kept: bigint[] = []
     let isFull = false

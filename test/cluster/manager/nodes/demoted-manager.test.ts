@@ -12,7 +12,7 @@ import { admitManagers, requestAdmission } from '../../../../packages/cluster/sr
 import { createEtcdEngine } from '../../../../packages/cluster/src/manager/log/etcd/etcd-engine.ts'
 import { openSharedStore } from '../../../../packages/cluster/src/manager/log/etcd/shared-store.ts'
 import type { OperationContext } from '../../../../packages/cluster/src/manager/operations/operation-context.ts'
-import { roleOperations } from '../../../../packages/cluster/src/manager/operations/role-operations.ts'
+import { createRoleHandlers } from '../../../../packages/cluster/src/manager/operations/role-operations.ts'
 import { createNewCluster } from '../../../../packages/cluster/src/manager/startup/genesis.ts'
 import { testCluster } from '../../../raftlog-etcd/etcd-support.ts'
 import { callerOf } from '../../support/handler-caller.ts'
@@ -71,7 +71,7 @@ it('a demoted manager loses access to the shared log, and is not readmitted with
     recheck: () => 0,
     connectionsOf: () => 0,
   } as unknown as OperationContext
-  await callerOf(roleOperations(context)).call(demoteNode, { id: other })
+  await callerOf(createRoleHandlers(context)).call(demoteNode, { id: other })
   expect(members()).toEqual(['m1'])
   await expect(enter(2, 400)).rejects.toThrowCode('ADMISSION_REFUSED')
   expect(members()).toEqual(['m1'])

@@ -117,7 +117,7 @@ describe('a node certificate forged with the root key', () => {
 })
 
 describe("a stolen key from before a node's promotion", () => {
-  it('the stolen key cannot get a manager certificate, but the real node gets one', async () => {
+  it('the stolen worker key cannot get a manager certificate, but the promoted node gets a manager certificate', async () => {
     const worker = await sandbox.worker(manager, 'promoted')
     const old = await stolen(worker)
     await manager.call('node/promote', { node: worker.nodeId })
@@ -132,7 +132,7 @@ describe("a stolen key from before a node's promotion", () => {
 })
 
 describe('a node that renews its certificate endlessly', () => {
-  it('renewal is refused when the node has the maximum number of valid certificates, and an eviction revokes all those certificates', async () => {
+  it('renewal is refused at the limit of valid certificates per node, and evicting the node revokes all of its certificates', async () => {
     const worker = await sandbox.worker(manager, 'endless')
     await worker.process.kill('SIGTERM')
     const had: TlsIdentity[] = [await stolen(worker)]
@@ -153,7 +153,7 @@ describe('a node that renews its certificate endlessly', () => {
 })
 
 describe('a manager key that was stolen before autolock was turned on', () => {
-  it("turning on autolock revokes the manager's previous certificate, and only one of two concurrent requests succeeds", async () => {
+  it("turning on autolock revokes the manager's previous certificate, and only one of two concurrent autolock requests succeeds", async () => {
     const { identity, chain } = await credentialsIn(join(manager.data, 'state'))
     expect(await managerSays(manager.address, identity, 'Dispatcher/Heartbeat')).not.toBe('PEER_UNKNOWN')
     /** Two ask at once; gives the keys that they were told. */

@@ -2,7 +2,7 @@ import { DEFAULT_ROTATION_POLICY, listNodes } from '@leastwise/identity'
 import { memoryLog } from '@leastwise/raftlog'
 import { expect, it } from 'vitest'
 import {
-  planExposedRootRotation,
+  planRootRotationForRemovedManager,
   shouldDrainOldRootConnections,
 } from '../../../../packages/cluster/src/manager/ca/root/exposed-root.ts'
 import { startRootRotation } from '../../../../packages/cluster/src/manager/ca/root/start-rotation.ts'
@@ -23,7 +23,7 @@ it.each<[readonly Step[], boolean]>([
   [['planned', 'finish', 'planned'], true],
   [['unplanned', 'finish', 'planned'], false],
   [['unplanned', 'finish', 'planned', 'finish'], true],
-])('after the root rotation steps %j, connections that use an old root close gracefully: %s', async (steps, drains) => {
+])('after the root rotation steps %j, shouldDrainOldRootConnections returns %s', async (steps, drains) => {
   const now = Date.now()
   const store = await openStore(memoryLog())
   const { orders } = await createNewCluster(now)
@@ -37,7 +37,7 @@ it.each<[readonly Step[], boolean]>([
       ])
     else if (step === 'remove a manager')
       await store.commit((state) =>
-        planExposedRootRotation(state, listNodes(state.membership)[0]!.nodeId, { kind: 'etcd' }, now),
+        planRootRotationForRemovedManager(state, listNodes(state.membership)[0]!.nodeId, { kind: 'etcd' }, now),
       )
     // Release 0.2.0 plans without `drains`.
     else

@@ -23,7 +23,7 @@ import {
   evolveCluster,
 } from '../../../../packages/cluster/src/manager/state/cluster-decider.ts'
 import type { ClusterCommand, ClusterState } from '../../../../packages/cluster/src/manager/state/cluster-state.ts'
-import { evictionCommands } from '../../../../packages/cluster/src/manager/state/eviction-commands.ts'
+import { buildEvictionCommands } from '../../../../packages/cluster/src/manager/state/eviction-commands.ts'
 import { DAY, deps, type IssuingManager, issuingManager, leafNamed } from '../../../identity/intermediate-support.ts'
 import { dial, identityOf, listen, type TestServer } from '../../../identity/tls-support.ts'
 import { type TestCluster, testCluster, testNodeId } from '../../../support/test-authority.ts'
@@ -141,7 +141,7 @@ async function scene() {
     enter,
     standing,
     evict: () => {
-      order(...evictionCommands(state, issuer.manager.nodeId, 'gone', Date.now()))
+      order(...buildEvictionCommands(state, issuer.manager.nodeId, 'gone', Date.now()))
     },
   }
 }
@@ -168,7 +168,7 @@ describe('a node whose issuing intermediate was revoked', () => {
     standing.authorizeConnection(again)
   })
 
-  it('a node with a revoked intermediate is treated as anonymous unless it presents its latest certificate', async () => {
+  it('the node is treated as anonymous unless the node presents its most recently issued certificate', async () => {
     const { first, second, order, enter, evict } = await scene()
     order(...second.orders)
     evict()

@@ -55,7 +55,7 @@ describe("the issuer's public keys for a join rule", () => {
     expect(requests).toEqual([DISCOVERY, '/keys', DISCOVERY, '/keys'])
   })
 
-  it('cached keys stay valid for an hour if the issuer fails, and for at most 10 minutes if the issuer withdraws the keys', async () => {
+  it('cached keys are used for an hour while the issuer is down, but a key that the issuer withdraws is refused within 10 minutes', async () => {
     const { world, check } = await issuerOnLoopback()
     await check()
     world.answers.set('/keys', (response) => response.writeHead(500).end())
@@ -89,7 +89,7 @@ describe("the issuer's public keys for a join rule", () => {
     },
   )
 
-  it("are unavailable if the issuer's certificate is not trusted, and the message names the flag for its root", async () => {
+  it("the keys are unavailable if the issuer's TLS certificate is not trusted, and the error message names --issuer-ca-file", async () => {
     const issuer = `https://${await listenForTest(createTlsServer(await serverIdentity()))}`
     const rule = { name: 'a', issuer, claims: {}, maxNodes: 1, createdAt: 0 }
     const jwt = createJwtSigner().sign(jobClaims(issuer, 'us', Date.now()))

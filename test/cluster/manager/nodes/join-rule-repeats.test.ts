@@ -3,12 +3,12 @@ import { type NodeOptions, openManager, openNode } from '@leastwise/cluster'
 import { openKeyFile, systemClock, systemRandom } from '@leastwise/identity/node'
 import { createPendingKey, joinCluster } from '@leastwise/swarm/node'
 import { expect, it } from 'vitest'
-import { createTokenWithoutSecret } from '../../../../packages/cluster/src/contract/joining/rule-join.ts'
+import { createJoinTokenWithZeroSecret } from '../../../../packages/cluster/src/contract/joining/rule-join.ts'
 import { saveRecoveryKey } from '../../../../packages/cluster/src/system/credentials.ts'
 import { tempDir } from '../../../support/temp-dir.ts'
 import { createJwtSigner, jobClaims } from '../../support/jwt-issuer.ts'
 
-it('a worker that is killed before storing its certificate gets the same node id on the next join, even with a JWT that has a new jti', async () => {
+it('a worker that is killed before saving its certificate gets the same node id when joining again, even with a new JWT (new jti)', async () => {
   await using manager = await openManager({ directory: tempDir(), listen: '127.0.0.1:0' })
   const signer = createJwtSigner()
   const rule = { name: 'builds', issuer: 'https://127.0.0.1:1', githubRepositoryId: '4711', keys: signer.keys }
@@ -19,7 +19,7 @@ it('a worker that is killed before storing its certificate gets the same node id
   await saveRecoveryKey(await openKeyFile(join(directory, 'joining.key')), pendingKey)
   const { nodeId } = await joinCluster({
     addresses: [manager.address],
-    token: createTokenWithoutSecret(cluster),
+    token: createJoinTokenWithZeroSecret(cluster),
     byRule: { rule: 'builds', jwt: async () => await Promise.resolve(sign({})) },
     pendingKey,
     clock: systemClock,

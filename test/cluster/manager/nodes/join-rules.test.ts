@@ -94,7 +94,7 @@ describe('joining a cluster with a JWT and a join rule', () => {
     expect([workers(), events]).toMatchObject([[], [{ event: 'join-refused', rule: null }]])
   })
 
-  it('reports different refusals of one reason, up to 16 in 10 seconds, and repeats none', async () => {
+  it('the manager reports up to 16 different refused joins per reason in 10 seconds, and does not report an identical refusal twice', async () => {
     await using bed = createTestbed()
     const { open, jwtWith, reasons } = await clusterWith(bed, { ...BUILDS, claims: { ref: 'refs/heads/main' } })
     const refuse = async (jwt: string): Promise<void> => {
@@ -110,7 +110,7 @@ describe('joining a cluster with a JWT and a join rule', () => {
     expect(reasons().filter((reason) => reason === 'reused')).toHaveLength(16)
   })
 
-  it('a node sends no JWT that is oversized or has the wrong audience, and obtains a JWT only after verifying the manager', async () => {
+  it('a node obtains a JWT only after verifying the manager, and does not send a JWT that is oversized or has the wrong audience', async () => {
     await using bed = createTestbed()
     const { open, jwtWith, reasons } = await clusterWith(bed, BUILDS)
     const fail = (): string => {
@@ -124,7 +124,7 @@ describe('joining a cluster with a JWT and a join rule', () => {
     expect(reasons()).toEqual([])
   })
 
-  it('the manager accepts a jti only once, even in a different JWT, under another join rule, or after a manager restart', async () => {
+  it('the manager refuses a reused JWT id (jti), even in a different JWT, under another join rule, or after a manager restart', async () => {
     await using bed = createTestbed()
     const { manager, openManager, open, jwtWith, refusalOf } = await clusterWith(bed, BUILDS)
     const jwt = jwtWith({ jti: 'job-1' })
@@ -139,7 +139,7 @@ describe('joining a cluster with a JWT and a join rule', () => {
     expect(await refusalOf(() => jwt, { rule: 'again' })).toBe('reused')
   })
 
-  it('a pod can have only one node at a time, and needs a newer JWT to join again', async () => {
+  it('a Kubernetes pod can have only one cluster node at a time, and needs a newer JWT to join again', async () => {
     await using bed = createTestbed()
     const { open, pod, refusalOf, workers } = await clusterWith(bed, { ...PODS, maxNodes: 2 })
     const first = pod('p1')()
@@ -157,7 +157,7 @@ describe('joining a cluster with a JWT and a join rule', () => {
     await open('f', pod('p1'))
   })
 
-  it("the pod of an evicted node cannot join again until the join rule is removed, and removing the rule evicts the rule's other nodes", async () => {
+  it('evicting a node bans its pod until the join rule is removed, and removing the rule evicts all nodes that joined by that rule', async () => {
     await using bed = createTestbed()
     const { manager, open, pod, refusalOf, workers } = await clusterWith(bed, PODS)
     const banned = await open('a', pod('p1'))
@@ -213,7 +213,7 @@ describe('joining a cluster with a JWT and a join rule', () => {
     expect([manager.nodes.inspect(node.id).serial, manager.nodes.waiting()]).toEqual([serial, []])
   })
 
-  it('a root rotation keeps the joined nodes, lists the affected join rule, and changes the CA digest that new nodes need', async () => {
+  it('a root rotation keeps existing nodes, names the affected join rule in its result, and changes the CA digest needed to join', async () => {
     await using bed = createTestbed()
     const { manager, open, jwtWith, workers } = await clusterWith(bed, BUILDS)
     const node = await open('a')
@@ -226,7 +226,7 @@ describe('joining a cluster with a JWT and a join rule', () => {
 })
 
 describe('a join rule', () => {
-  it('a rule is refused if it does not restrict the account, or has an invalid issuer, claim, key or path', async () => {
+  it('a rule is refused if it would accept any account of the issuer, or if its issuer, claims, keys or file path are invalid', async () => {
     await using bed = createTestbed()
     const manager = await bed.openManager(MANAGER)
     const privateKeys = signer.keys.replace('"kid"', '"d":"AAAA","kid"')
@@ -266,7 +266,7 @@ describe('a join rule', () => {
     await expect(wider).rejects.toThrowCode('JOIN_RULE_EXISTS')
   })
 
-  it('stored join rule events can be replayed, and the record of a pod or job expires only if it has no node and is not banned', () => {
+  it('stored join rule events can be replayed, and the record of a pod or CI job is kept while the pod or job has a node or is banned', () => {
     const sample = new URL('../../../vectors/cluster/join-rules.json', import.meta.url)
     const { events } = JSON.parse(readFileSync(sample, 'utf8')) as { readonly events: readonly JoinRuleEvent[] }
     const { initial, evolve, decide, history } = joinRulesStatePart

@@ -171,7 +171,7 @@ describe('a worker that has joined', () => {
     expect(again.process.events.some(({ event }) => event === 'joined')).toBe(false)
   })
 
-  it('a restarted worker removes the files that the previous, killed worker process left on tmpfs', async () => {
+  it('a worker that restarts after SIGKILL removes the secret files that the killed process left on tmpfs', async () => {
     const { token } = await tokenOf('create', 'worker')
     const worker = await sandbox.worker(manager, 'killed', { token })
     await manager.call('secret/create', new TextEncoder().encode('left behind'), { name: 'left-behind' })

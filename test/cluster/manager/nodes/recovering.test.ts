@@ -8,7 +8,7 @@ import { hashPublicKey } from '@leastwise/tokens'
 import { describe, expect, it } from 'vitest'
 import { createCertificateIssuing } from '../../../../packages/cluster/src/manager/ca/issuing/issuing.ts'
 import { createRecoveryPort } from '../../../../packages/cluster/src/manager/nodes/recovering.ts'
-import { evictionCommands } from '../../../../packages/cluster/src/manager/state/eviction-commands.ts'
+import { buildEvictionCommands } from '../../../../packages/cluster/src/manager/state/eviction-commands.ts'
 import { openStore } from '../../../../packages/cluster/src/manager/state/store.ts'
 import { loadRecoveryKey, saveRecoveryKey } from '../../../../packages/cluster/src/system/credentials.ts'
 import { tempDir } from '../../../support/temp-dir.ts'
@@ -96,14 +96,14 @@ describe('recovery of a node with an expired certificate', () => {
     expect(await recover(asked)).toEqual({ nodeId })
     expect(recoveryClaimOf(store.state().recoveries, nodeId)).toBe(null)
     const { commit } = store
-    await commit((state) => evictionCommands(state, nodeId, 'over', now))
+    await commit((state) => buildEvictionCommands(state, nodeId, 'over', now))
     await expect(recover(await request())).rejects.toThrowCode('NODE_EVICTED')
   })
 
   it('evicting a node cancels its pending approval request', async () => {
     const { now, store, nodeId, request, recover } = await scene(8 * DAY_MS)
     await expect(recover(await request())).rejects.toThrowCode('RECOVERY_AWAITS_APPROVAL')
-    await store.commit((state) => evictionCommands(state, nodeId, 'over', now))
+    await store.commit((state) => buildEvictionCommands(state, nodeId, 'over', now))
     expect(recoveryClaimOf(store.state().recoveries, nodeId)).toBe(null)
   })
 

@@ -48,7 +48,7 @@ describe('the offline time of a temporary node', () => {
     expect(isMember(node)).toBe(false)
   })
 
-  it('a node is not removed while the manager is paused, or while the manager cannot reach the state log or the other managers', async () => {
+  it('no node is removed while the manager process is suspended, or cannot reach the state log or the other managers', async () => {
     const { startManager, join, run, isMember } = await createFleetRig()
     using manager = startManager()
     const node = await join(1, AWAY_MS)
@@ -66,7 +66,7 @@ describe('the offline time of a temporary node', () => {
     expect(isMember(node)).toBe(false)
   })
 
-  it('a node that is connected to a second manager is not removed, even if the second manager stops reporting its connected nodes', async () => {
+  it("a node that another manager reported as connected is not removed, even if that manager's reports stop", async () => {
     const { startManager, join, run, isMember } = await createFleetRig()
     using manager = startManager()
     const [node, other] = [await join(1, AWAY_MS), idOf(99)]

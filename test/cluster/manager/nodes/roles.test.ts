@@ -128,7 +128,7 @@ describe('a change of role', () => {
 })
 
 describe('the certificate revocation list', () => {
-  it('lists the evictions, has a unique CRL number, and is the same after a restart', async () => {
+  it('the CRL lists the evicted certificates, even after a manager restart, and each generated CRL has a unique number', async () => {
     const { certificates } = await evictions()
     const crl = await manager.call<CrlAnswer>('cluster/crl')
     expect(crl.entries).toBe(certificates.length)

@@ -11,7 +11,7 @@ import {
   openLastSeenFile,
 } from '../../../../packages/cluster/src/manager/nodes/sightings-file.ts'
 import { createNewCluster } from '../../../../packages/cluster/src/manager/startup/genesis.ts'
-import { evictionCommands } from '../../../../packages/cluster/src/manager/state/eviction-commands.ts'
+import { buildEvictionCommands } from '../../../../packages/cluster/src/manager/state/eviction-commands.ts'
 import { createPresenceTracker } from '../../../../packages/cluster/src/manager/state/presence-board.ts'
 import { openStore } from '../../../../packages/cluster/src/manager/state/store.ts'
 import { manualClock } from '../../../support/manual-clock.ts'
@@ -95,14 +95,14 @@ describe('last-seen records of nodes', () => {
   it('the record of a removed node is dropped, even if another manager still reports that node', async () => {
     const { clock, store, presence, disk } = await setUp(encryptLastSeenRecords(SIGHTINGS, [KEY]))
     presence.elsewhere('other', { nodes: [WORKER], hosts: ['db-1'] })
-    await store.commit((state) => evictionCommands(state, WORKER, 'gone', clock.now()))
+    await store.commit((state) => buildEvictionCommands(state, WORKER, 'gone', clock.now()))
     presence.forget(WORKER)
     presence.elsewhere('other', null)
     await clock.advance(1000)
     expect([presence.seen(WORKER), disk.bytes]).toEqual([{ host: null, heardAt: null }, null])
   })
 
-  it("while the manager's node key is being replaced, both keys can decrypt the records, and afterwards only the new key can", async () => {
+  it("the manager's old and new node key can both decrypt the records during a key replacement, but afterwards only the new key can", async () => {
     const { keeper, disk, identity, onDisk } = await setUp(encryptLastSeenRecords(SIGHTINGS, [KEY]))
     await keeper.save({ ...identity, privateKey: NEXT_KEY })
     await keeper.save()

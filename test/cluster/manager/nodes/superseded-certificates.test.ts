@@ -112,7 +112,7 @@ describe("a connection that uses a node's previous certificate", () => {
     expect([...open]).toEqual([])
   })
 
-  it('a server gracefully closes a connection that was opened before the renewal, and refuses a connection that was opened afterwards', async () => {
+  it("a server gracefully closes the connection if it was opened before the node's renewal, and refuses it if it was opened later", async () => {
     const { members, standing, join, renew } = await start()
     const former = await join()
     const before = members()

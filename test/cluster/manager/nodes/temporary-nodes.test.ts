@@ -29,7 +29,7 @@ async function fleet(bed: Testbed, more: Partial<NewToken> = {}) {
 }
 
 describe('a join token for temporary nodes', () => {
-  it("a join token without an expiry or a use limit works after two years, and nodes can be listed by the token's id", async () => {
+  it("a join token with no expiry and no use limit still works after two years, and nodes.list can filter by that token's id", async () => {
     await using bed = createTestbed()
     const { manager, made, open } = await fleet(bed)
     const terms = { id: made.id, expiresAt: null, maxUses: null, removeAfterMs: AWAY_MS }
@@ -135,7 +135,7 @@ describe('removal of temporary nodes', () => {
     expect(workersOf(manager)).toEqual([])
   })
 
-  it('if the only worker connects by URL and goes offline, the manager does not remove the worker until a day has passed or another node joins', async () => {
+  it('if the only worker connects by URL and goes offline, that worker is not removed until a day has passed or another node joins', async () => {
     await using bed = createTestbed()
     const manager = await bed.openManager({ directory: 'manager', url: 'https://app.example/leastwise' })
     const terms = { role: 'worker', uses: Infinity, lifetimeMs: Infinity, removeAfterMs: AWAY_MS } as const

@@ -27,7 +27,7 @@ const ended: ClusterCommand = {
 const stolen = (state: ClusterState): readonly string[] =>
   listCompromiseRecoverySteps(state, nodeId(1), { node: null, locked: false, now: END }).map(({ id }) => id)
 
-it('the blast radius of a stolen node includes every secret value that was sent to the node and is still valid', () => {
+it('blastRadius lists each secret whose current value was ever sent to the stolen node', () => {
   const first = after(emptyCluster, createSecretWithId('s1', 'db'), ...runTask('t1', 's1'))
   const silent = after(first, update('two', START + 10), ended)
   expect(stolen(silent)).toEqual(['db'])

@@ -4,10 +4,10 @@ import type { SecretReport } from '@leastwise/swarm'
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { ClusterError } from '../../../../packages/cluster/src/errors.ts'
 import { createHealthConditionTracker } from '../../../../packages/cluster/src/manager/operations/health/condition-board.ts'
-import { refusedSecretConditions } from '../../../../packages/cluster/src/manager/operations/health/find-conditions.ts'
+import { listRefusedSecretConditions } from '../../../../packages/cluster/src/manager/operations/health/find-conditions.ts'
 import type { LogEngine } from '../../../../packages/cluster/src/manager/ports/engine.ts'
 import type { StaleSecret } from '../../../../packages/cluster/src/manager/secrets/sources/staleness.ts'
-import { secretReportCommands } from '../../../../packages/cluster/src/manager/secrets/take-reports.ts'
+import { buildSecretReportCommands } from '../../../../packages/cluster/src/manager/secrets/take-reports.ts'
 import { createNewCluster } from '../../../../packages/cluster/src/manager/startup/genesis.ts'
 import { createPresenceTracker } from '../../../../packages/cluster/src/manager/state/presence-board.ts'
 import { openStore } from '../../../../packages/cluster/src/manager/state/store.ts'
@@ -87,12 +87,12 @@ describe('health conditions: the condition-began and condition-ended events', ()
     expect(await news()).toEqual([{ event: 'condition-ended', kind: 'secret-stale', ...db }])
   })
 
-  it('reports a task that could not get a new secret value, until the task gets that value or the task is removed', async () => {
+  it('reports a task that could not get a new secret value, and ends that condition when the task gets the value or is removed', async () => {
     const { store, news, update } = await scene()
     await store.commit(() => runTask('t1', 's1'))
     const report = async (state: SecretReport['state'], version: number) =>
       await store.commit((now) =>
-        secretReportCommands(
+        buildSecretReportCommands(
           now,
           nodeId(1),
           [{ taskId: 't1', secretId: 's1', version, state, at: 1, reason: 'unfit' }],
@@ -105,7 +105,7 @@ describe('health conditions: the condition-began and condition-ended events', ()
     expect(await news()).toEqual([
       { event: 'condition-began', ...subject, version: 2, nodeId: nodeId(1), reason: 'unfit' },
     ])
-    expect(refusedSecretConditions(decodeClusterSnapshot((await store.snapshot(0n)).data))).toMatchObject([subject])
+    expect(listRefusedSecretConditions(decodeClusterSnapshot((await store.snapshot(0n)).data))).toMatchObject([subject])
     await report('held', 2)
     expect(await news()).toEqual([{ event: 'condition-ended', ...subject }])
     await update(3)
@@ -115,7 +115,7 @@ describe('health conditions: the condition-began and condition-ended events', ()
     expect(await news()).toEqual([{ event: 'condition-ended', ...subject }])
   })
 
-  it('reports a zone that has no ready worker, unless a new worker is still connecting', async () => {
+  it('reports a zone that has no ready worker, but not while a newly joined worker of that zone is still connecting', async () => {
     const { presence, board, news, admit } = await scene()
     const [one, two] = [await admit(1, 'db'), await admit(2, 'db')]
     expect(board.list()).toEqual([])

@@ -61,7 +61,7 @@ describe('reports on who can access secrets', () => {
     await manager.tasks.remove(task.id)
   })
 
-  it('"blast-radius" lists the identity and secrets of a stolen worker, and the --change flag evicts the worker', async () => {
+  it('"node blast-radius" lists the identity and the secrets that a stolen worker exposes, and with --change also evicts the worker', async () => {
     await using node = await joined('stolen', 'inner')
     const create = { nodeId: node.id, service: 'billing', spec: '', secrets: { a: 'card-key', b: 'any-key' } }
     const task = await manager.tasks.create(create, { readyWithinMs: 20_000 })
@@ -86,7 +86,7 @@ describe('reports on who can access secrets', () => {
     expect(await manager.nodes.blastRadius(node.id)).toEqual([secret('card-key')])
   })
 
-  it('for a stolen manager, "blast-radius" lists the manager\'s identity, the root key, the join tokens and all secrets', async () => {
+  it('for a stolen manager, "node blast-radius" lists the manager\'s identity, the root key, the join tokens and all secrets', async () => {
     const id = manager.nodes.list().find(({ role }) => role === 'manager')?.id ?? ''
     const token = await manager.tokens.create({ role: 'manager' })
     const steps = await manager.nodes.blastRadius(id)

@@ -57,7 +57,7 @@ it('a replaced secret stays restricted to the same zones and services, unless ne
   expect(manager.secrets.inspect('db')).toMatchObject({ sizeBytes: 5, zones: ['us'], services: ['shop'] })
 })
 
-it('a backup does not contain an old secret value that an update has just dropped', async () => {
+it('a backup does not contain an old secret version that an update removed from the version history just before the backup', async () => {
   await using here = await scene()
   const { manager, run, directory } = here
   await manager.autolock.on({ unlockKey: createUnlockKey() })

@@ -6,7 +6,7 @@ import { replaceEntriesWithSnapshot } from '../../../../packages/cluster/src/man
 import { openSharedStore } from '../../../../packages/cluster/src/manager/log/etcd/shared-store.ts'
 import { createDispatcher } from '../../../../packages/cluster/src/manager/operations/dispatch.ts'
 import type { OperationContext } from '../../../../packages/cluster/src/manager/operations/operation-context.ts'
-import { secretOperations } from '../../../../packages/cluster/src/manager/operations/secret-operations.ts'
+import { createSecretHandlers } from '../../../../packages/cluster/src/manager/operations/secret-operations.ts'
 import type { LogEngine } from '../../../../packages/cluster/src/manager/ports/engine.ts'
 import { createEraser, ERASE_AFTER_MS } from '../../../../packages/cluster/src/manager/secrets/eraser.ts'
 import { createExternalSources } from '../../../../packages/cluster/src/manager/secrets/sources/external-sources.ts'
@@ -47,7 +47,7 @@ async function start(log: SealedLog = memoryLog()) {
   const eraser = createEraser({ store, engine, ...clock, now, announce: ({ event }) => void seen.events.push(event) })
   eraser.run(stopping()).catch(() => undefined)
   const outside = createExternalSources({}, { store, ...clock, announce: () => undefined }, stopping())
-  const handlers = secretOperations({ store, eraser, outside, now: clock.now } as unknown as OperationContext)
+  const handlers = createSecretHandlers({ store, eraser, outside, now: clock.now } as unknown as OperationContext)
   const { find } = createDispatcher(handlers, () => Promise.resolve())
   const write = async (path: string, value: string, query: Record<string, string>) =>
     await find(path)!({ query: new URLSearchParams(query), bytes: Uint8Array.from(Buffer.from(value)), isLocal: true })
@@ -77,7 +77,7 @@ describe('erasure of old secret values from the state log', () => {
   })
 
   it.each(['time', 'flush', 'close'] as const)(
-    'after many secrets are removed in a row, the values that are not yet erased are erased in one batch (trigger: %s)',
+    'after many secrets are removed in quick succession, one batch erases all values that still await erasure (trigger: %s)',
     async (by) => {
       const { log, store, clock, eraser, seen, remove } = await start()
       const names = Array.from({ length: 20 }, (_, at) => `value-number-${at}`)

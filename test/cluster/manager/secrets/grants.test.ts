@@ -227,7 +227,7 @@ describe('a node that reads a granted secret', () => {
     await expect(read(node)).rejects.toMatchObject({ code: 'NODE_CLOSED' })
   })
 
-  it('a node returns the cached value while the manager is down, and gets updates after the manager restarts', async () => {
+  it('a node returns the cached secret value while the manager is down, and gets updates after the manager restarts', async () => {
     const { manager, join, openManager, drive } = await cluster()
     const node = await join('a')
     await read(node)
@@ -264,7 +264,7 @@ describe('a node that reads a granted secret', () => {
     expect(await read(node)).toBe('value one')
   })
 
-  it('the manager records at most ten delivery receipts for a node that reads the same secret version after each restart', async () => {
+  it('a node that reads the same secret version after every restart causes at most ten "granted" receipts', async () => {
     const { join, reopen, receiptsOf, drive } = await cluster()
     let node = await join('a')
     for (let start = 1; start <= 11; start += 1) {
@@ -275,7 +275,7 @@ describe('a node that reads a granted secret', () => {
     expect(receiptsOf(node).filter((one) => one === 'granted 1')).toHaveLength(10)
   })
 
-  it('"explain" and "blast-radius" include a node that has a grant, even if the node never confirmed receiving the value', async () => {
+  it('secrets.explain and nodes.blastRadius count a granted secret for a node, even if the node never confirmed receiving the value', async () => {
     const { testbed, manager, join } = await cluster()
     const [node, idle] = [await join('a'), await join('b')]
     const stolen = async ({ id }: Node): Promise<readonly string[]> =>

@@ -87,7 +87,7 @@ describe('secrets.import', () => {
     expect(manager.secrets.list()).toEqual(before)
   })
 
-  it('if an existing secret has different restrictions or is being rotated, the import names that secret in the error and changes nothing', async () => {
+  it('the import changes nothing and names the secret in the error if an existing secret has other restrictions or is being rotated', async () => {
     await manager.secrets.import('OPEN=1')
     await expect(manager.secrets.import('NEW=1\nOPEN=1', { zone: 'web' })).rejects.toThrow('OPEN: the secret exists')
     const change = async (): Promise<void> => {

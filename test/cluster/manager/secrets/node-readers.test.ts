@@ -8,7 +8,7 @@ import {
   answerSecretRequest,
   prepareStaleNodeReaderCleanup,
 } from '../../../../packages/cluster/src/manager/secrets/node-readers.ts'
-import { secretReportCommands } from '../../../../packages/cluster/src/manager/secrets/take-reports.ts'
+import { buildSecretReportCommands } from '../../../../packages/cluster/src/manager/secrets/take-reports.ts'
 import { followAssignmentSets } from '../../../../packages/cluster/src/manager/server/assignment-sets.ts'
 import {
   decideCluster,
@@ -17,7 +17,7 @@ import {
   snapshotEventsOf,
 } from '../../../../packages/cluster/src/manager/state/cluster-decider.ts'
 import type { ClusterCommand } from '../../../../packages/cluster/src/manager/state/cluster-state.ts'
-import { evictionCommands } from '../../../../packages/cluster/src/manager/state/eviction-commands.ts'
+import { buildEvictionCommands } from '../../../../packages/cluster/src/manager/state/eviction-commands.ts'
 import { activeNodeReadersOf, findGrant } from '../../../../packages/cluster/src/manager/state/parts/grant-book.ts'
 import { encodeClusterSnapshot, openStore } from '../../../../packages/cluster/src/manager/state/store.ts'
 import { applyEntry, decodeClusterSnapshot } from '../../../../packages/cluster/src/manager/state/validate-events.ts'
@@ -69,12 +69,12 @@ describe('nodes that read a granted secret', () => {
     await ask(nodeId(1))
     const id = `${READER}.s1`
     const report = { taskId: id, secretId: id, version: 1, state: 'taken', at: 1, reason: '' } as const
-    expect(secretReportCommands(store.state(), nodeId(2), [report], NOW)).toEqual([])
-    expect(secretReportCommands(store.state(), nodeId(1), [{ ...report, version: 2 }], NOW)).toEqual([])
-    expect(secretReportCommands(store.state(), nodeId(1), [report, report], NOW)).toHaveLength(2)
+    expect(buildSecretReportCommands(store.state(), nodeId(2), [report], NOW)).toEqual([])
+    expect(buildSecretReportCommands(store.state(), nodeId(1), [{ ...report, version: 2 }], NOW)).toEqual([])
+    expect(buildSecretReportCommands(store.state(), nodeId(1), [report, report], NOW)).toHaveLength(2)
   })
 
-  it('the records of which nodes read a secret are kept in snapshots, count toward the stored size, and are deleted with the secret', async () => {
+  it('the records of which nodes have read a secret are kept in snapshots, count toward storedBytes, and are deleted with the secret', async () => {
     const { store, ask } = await zoneOf(2)
     const before = store.state().storedBytes
     await Promise.all([ask(nodeId(1)), ask(nodeId(2))])
@@ -83,7 +83,7 @@ describe('nodes that read a granted secret', () => {
     expect(state.storedBytes - before).toBeGreaterThan(encodePlainData(stored).length)
     const restored = decodeClusterSnapshot((await encodeClusterSnapshot(state, 1n, 1n)).data)
     expect([restored.grants, restored.storedBytes]).toEqual([state.grants, state.storedBytes])
-    await store.commit((latest) => evictionCommands(latest, nodeId(1), 'removed', NOW))
+    await store.commit((latest) => buildEvictionCommands(latest, nodeId(1), 'removed', NOW))
     expect(activeNodeReadersOf(store.state().grants, 's1')).toMatchObject([{ nodeId: nodeId(2) }])
     const { grants, storedBytes } = await store.commit(() => [
       REVOKE,

@@ -28,7 +28,7 @@ describe('delivery receipts for secrets', () => {
     rmSync(directory, { recursive: true, force: true })
   })
 
-  it('the CLI prints the receipts, and --json prints a signed file that --verify accepts', async () => {
+  it('"secret receipts" prints the receipts, and with --json prints a signed file that "secret receipts --verify" accepts', async () => {
     const shown = await operate(['secret', 'receipts', '--data', data], '', 'leastwise')
     expect(shown.stdout).toMatch(/^\S+ \S+ {2}db version 1 {2}granted to task \w+ on node \w+\n/)
     const written = await operate(['secret', 'receipts', '--json', '--data', data])

@@ -1,10 +1,13 @@
 import type { SecretReport } from '@leastwise/swarm'
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
-import { checkReceipts, signedReceiptLines } from '../../../../packages/cluster/src/manager/secrets/receipts-file.ts'
 import {
+  generateSignedReceiptLines,
+  verifySignedReceipts,
+} from '../../../../packages/cluster/src/manager/secrets/receipts-file.ts'
+import {
+  buildSecretReportCommands,
   expandReportsAboutAllSecrets,
-  secretReportCommands,
 } from '../../../../packages/cluster/src/manager/secrets/take-reports.ts'
 import { createNewCluster } from '../../../../packages/cluster/src/manager/startup/genesis.ts'
 import {
@@ -31,7 +34,7 @@ const reportOf = (state: SecretReport['state'], more: Partial<SecretReport> = {}
   ...more,
 })
 const told = (state: ClusterState, reports: readonly SecretReport[], node = NODE): ClusterState =>
-  after(state, ...secretReportCommands(state, node, reports, 9))
+  after(state, ...buildSecretReportCommands(state, node, reports, 9))
 const linesOf = ({ receipts }: ClusterState) =>
   [...listStoredReceipts(receipts)].map(({ state, taskId = '-', version }) => `${state} ${taskId} ${version}`)
 
@@ -50,7 +53,7 @@ describe('delivery receipts for secrets', () => {
     })
   })
 
-  it("a node's report creates no receipt if the report names another node's task, a secret that the task does not have, or an unknown version", () => {
+  it("a node's report creates no receipt if it names another node's task, a secret that the task lacks, or an unknown secret version", () => {
     const others = [
       told(running, [reportOf('held')], nodeId(2)),
       told(running, [reportOf('held', { secretId: 's2' }), reportOf('held', { taskId: 't2' })]),
@@ -60,7 +63,7 @@ describe('delivery receipts for secrets', () => {
     for (const state of others) expect(linesOf(state)).toEqual(['granted t1 1'])
   })
 
-  it('after a task is removed, only a "wiped" report creates a receipt', () => {
+  it("for a removed task, a node's report creates a receipt only if the report says that the secret was wiped", () => {
     const removed = after(told(running, [reportOf('held')]), {
       part: 'tasks',
       command: { type: 'remove', id: 't1' },
@@ -122,23 +125,23 @@ describe('an exported receipts file', async () => {
   const { clusterId, identity, nodeId: managerId } = await createNewCluster(Date.now())
   const signer = { clusterId, identity, now: Date.now() }
   const fileOf = ({ receipts }: Pick<ClusterState, 'receipts'>): string =>
-    [...signedReceiptLines(receipts, signer)].map((line) => `${JSON.stringify(line)}\n`).join('')
+    [...generateSignedReceiptLines(receipts, signer)].map((line) => `${JSON.stringify(line)}\n`).join('')
   const full = told(running, [reportOf('held'), reportOf('taken'), reportOf('wiped')])
   const good = fileOf(full)
 
   it('verification shows which manager signed the file, and that no receipt is missing', async () => {
-    const check = await checkReceipts(good, identity.trustBundle)
+    const check = await verifySignedReceipts(good, identity.trustBundle)
     expect(check).toMatchObject({ clusterId, managerId, first: 1, last: 4, signedAt: signer.now })
     const fromWindows = `\uFEFF${good.replaceAll('\n', '\r\n')}\r\n`
-    expect(await checkReceipts(fromWindows, identity.trustBundle)).toEqual(check)
-    expect(await checkReceipts(fileOf(emptyCluster), identity.trustBundle)).toMatchObject({ first: 1, last: 0 })
+    expect(await verifySignedReceipts(fromWindows, identity.trustBundle)).toEqual(check)
+    expect(await verifySignedReceipts(fileOf(emptyCluster), identity.trustBundle)).toMatchObject({ first: 1, last: 0 })
   })
 
   it('verification detects a signed file that does not continue the hash chain of an earlier file', async () => {
-    const { hash } = await checkReceipts(fileOf(told(running, [reportOf('held')])), identity.trustBundle)
-    expect(await checkReceipts(good, identity.trustBundle, hash)).toMatchObject({ last: 4 })
+    const { hash } = await verifySignedReceipts(fileOf(told(running, [reportOf('held')])), identity.trustBundle)
+    expect(await verifySignedReceipts(good, identity.trustBundle, hash)).toMatchObject({ last: 4 })
     const other = fileOf(told(running, [reportOf('taken'), reportOf('wiped')]))
-    await expect(checkReceipts(other, identity.trustBundle, hash)).rejects.toThrowCode('RECEIPTS_ALTERED')
+    await expect(verifySignedReceipts(other, identity.trustBundle, hash)).rejects.toThrowCode('RECEIPTS_ALTERED')
   })
 
   it('verification fails if the file was modified, or was signed by another cluster', async () => {
@@ -159,19 +162,19 @@ describe('an exported receipts file', async () => {
       'null\n[]\n7',
     ]
     for (const text of changes)
-      await expect(checkReceipts(text, identity.trustBundle), text).rejects.toThrowCode('RECEIPTS_ALTERED')
+      await expect(verifySignedReceipts(text, identity.trustBundle), text).rejects.toThrowCode('RECEIPTS_ALTERED')
     const other = await createNewCluster(Date.now())
-    await expect(checkReceipts(good, other.identity.trustBundle)).rejects.toThrowCode('RECEIPTS_ALTERED')
+    await expect(verifySignedReceipts(good, other.identity.trustBundle)).rejects.toThrowCode('RECEIPTS_ALTERED')
   })
 
-  it('the hash chain stays the same when the oldest receipts are dropped', async () => {
+  it('dropping the oldest receipts does not change the hashes in the hash chain', async () => {
     const note = (number: number) =>
       ({
         type: 'receipt-noted',
         receipt: { at: number, state: 'granted', secretId: 's', secret: 'db', version: 1 },
       }) as const
     const two = [0, 1].map(note).reduce(receiptsStatePart.evolve, receiptsStatePart.initial)
-    const { hash } = await checkReceipts(fileOf({ receipts: two }), identity.trustBundle)
+    const { hash } = await verifySignedReceipts(fileOf({ receipts: two }), identity.trustBundle)
     // As if all numbers up to the limit had been used.
     const full = { ...two, next: MAX_RECEIPTS + 1 }
     const later = [2, 3].map(note).reduce(receiptsStatePart.evolve, full)

@@ -4,15 +4,15 @@ import type { SecretReport } from '@leastwise/swarm'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import type { OperationContext } from '../../../../packages/cluster/src/manager/operations/operation-context.ts'
 import { listSecretReaders } from '../../../../packages/cluster/src/manager/operations/reach/explain-secret.ts'
-import { secretRotationOperations } from '../../../../packages/cluster/src/manager/operations/rotation-operations.ts'
-import { secretOperations } from '../../../../packages/cluster/src/manager/operations/secret-operations.ts'
+import { createSecretRotationHandlers } from '../../../../packages/cluster/src/manager/operations/rotation-operations.ts'
+import { createSecretHandlers } from '../../../../packages/cluster/src/manager/operations/secret-operations.ts'
 import type { ManagerComponents } from '../../../../packages/cluster/src/manager/ports/parts.ts'
 import { findSecret } from '../../../../packages/cluster/src/manager/secrets/find-secret.ts'
 import {
+  computeSecretRotationProgress,
   listVersionHolders,
-  secretRotationProgress,
 } from '../../../../packages/cluster/src/manager/secrets/secret-holders.ts'
-import { secretReportCommands } from '../../../../packages/cluster/src/manager/secrets/take-reports.ts'
+import { buildSecretReportCommands } from '../../../../packages/cluster/src/manager/secrets/take-reports.ts'
 import type { ClusterCommand } from '../../../../packages/cluster/src/manager/state/cluster-state.ts'
 import { openStore } from '../../../../packages/cluster/src/manager/state/store.ts'
 import {
@@ -38,7 +38,10 @@ async function scene(does: { held: boolean; taken: boolean } = { held: true, tak
   await store.commit(() => [createSecretWithId('s1', 'db'), ...runTask('t1', 's1'), ...runTask('t2', 's1', nodeId(2))])
   const eraser = { erase: async () => undefined }
   const context = { store, now: Date.now, eraser } as unknown as Pick<ManagerComponents, 'sleep'> & OperationContext
-  const calls = createSecretRotationCalls('db', callerOf(secretOperations(context), secretRotationOperations(context)))
+  const calls = createSecretRotationCalls(
+    'db',
+    callerOf(createSecretHandlers(context), createSecretRotationHandlers(context)),
+  )
   const work = (async () => {
     for await (const { secrets } of store.watch({ signal })) {
       const reports = secretVersions(secrets, 's1').flatMap(({ state, valueVersion: version }) =>
@@ -48,7 +51,8 @@ async function scene(does: { held: boolean; taken: boolean } = { held: true, tak
             : ['t1', 't2'].map((taskId) => ({ taskId, secretId: 's1', version, state: told, at: 1, reason: '' })),
         ),
       )
-      for (const node of [1, 2]) await store.commit((state) => secretReportCommands(state, nodeId(node), reports, 1))
+      for (const node of [1, 2])
+        await store.commit((state) => buildSecretReportCommands(state, nodeId(node), reports, 1))
     }
   })()
   work.catch(() => undefined)
@@ -71,7 +75,7 @@ async function scene(does: { held: boolean; taken: boolean } = { held: true, tak
   /** Reports for the task t1. */
   const report = async (state: SecretReport['state'], version: number, reason = '') =>
     await store.commit((now) =>
-      secretReportCommands(now, nodeId(1), [{ taskId: 't1', secretId: 's1', version, state, at: 1, reason }], 1),
+      buildSecretReportCommands(now, nodeId(1), [{ taskId: 't1', secretId: 's1', version, state, at: 1, reason }], 1),
     )
   const states = () => secretVersions(store.state().secrets, 's1').map(({ state }) => state)
   const has = (value: string) => secretHasValue(store.state().secrets, 's1', bytes(value))
@@ -79,7 +83,7 @@ async function scene(does: { held: boolean; taken: boolean } = { held: true, tak
 }
 
 describe('secret rotation', () => {
-  it('changes the credential at its source after all tasks have the old and new values, and erases the old value after all tasks use the new value', async () => {
+  it('changes the credential at its source once all tasks hold both values, and erases the old value once all tasks use the new value', async () => {
     const { store, rotate, states, has } = await scene()
     let between: readonly unknown[] = []
     await rotate({
@@ -96,7 +100,7 @@ describe('secret rotation', () => {
     ])
     expect(states()).toEqual(['current', 'retired'])
     expect(has('new')).toBe(true)
-    expect(secretRotationProgress(store.state(), 's1')).toBeNull()
+    expect(computeSecretRotationProgress(store.state(), 's1')).toBeNull()
     expect(listVersionHolders(store.state(), 's1')[0]).toMatchObject({ valueVersion: 2, taken: both })
   })
 
@@ -142,7 +146,7 @@ describe('secret rotation', () => {
     const { store, rotate, has } = await scene({ held: true, taken: false })
     const begun = expect(rotate()).rejects.toThrowCode('ROTATION_STOPPED')
     await vi.waitFor(() => {
-      expect(secretRotationProgress(store.state(), 's1')?.step).toBe('switched')
+      expect(computeSecretRotationProgress(store.state(), 's1')?.step).toBe('switched')
     })
     const stop = new AbortController()
     const back = expect(rotate({ unfinished: 'back', signal: stop.signal })).rejects.toThrow('enough')
@@ -161,7 +165,7 @@ describe('secret rotation', () => {
       message: expect.stringContaining(`t1 on node ${nodeId(1)}, t2 on node ${nodeId(2)}`) as string,
     })
     await vi.waitFor(() => {
-      expect(secretRotationProgress(store.state(), 's1')?.waitsFor).toHaveLength(2)
+      expect(computeSecretRotationProgress(store.state(), 's1')?.waitsFor).toHaveLength(2)
     })
     await clock.advance(61_000)
     await waiting
@@ -171,7 +175,7 @@ describe('secret rotation', () => {
     does.held = true
     const using = expect(rotate({ change, unfinished: 'continue' })).rejects.toThrowCode('ROTATION_STOPPED')
     await vi.waitFor(() => {
-      expect(secretRotationProgress(store.state(), 's1')?.step).toBe('switched')
+      expect(computeSecretRotationProgress(store.state(), 's1')?.step).toBe('switched')
     })
     await clock.advance(61_000)
     await using
@@ -196,7 +200,7 @@ describe('secret rotation', () => {
     expect([states(), has('db')]).toEqual([['current', 'retired', 'former'], true])
   })
 
-  it('an interrupted rollback ends with the old value, whether the operator then chooses "back" or "continue"', async () => {
+  it('an interrupted rollback ends with the old value, whether the operator resumes with unfinished: "back" or unfinished: "continue"', async () => {
     const { clock, rotate, states, has } = await scene({ held: true, taken: false })
     const stops = async (unfinished: RotateSecretOptions['unfinished'], words: string) => {
       const over = expect(rotate({ unfinished })).rejects.toThrow(words)
@@ -229,7 +233,7 @@ describe('secret rotation', () => {
     ['switchTo', 'backTo', 'continue', 'former'],
     ['switchTo', 'withdraw', 'back', 'former'],
   ] as const)(
-    'after crashes at rotation step %s and rollback step %s, the choice "%s" ends the rotation with the %s value',
+    'after crashes at rotation step %s and rollback step %s, resuming with unfinished: "%s" leaves the secret with the %s value',
     async (first, second, unfinished, value) => {
       const { calls, rotate, states, has } = await scene()
       const killedAfter = (name: keyof SecretRotationCalls): SecretRotationCalls => ({

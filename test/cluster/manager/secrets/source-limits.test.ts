@@ -60,7 +60,7 @@ async function cluster() {
 }
 
 describe('zone and service restrictions on a secret from an external source', () => {
-  it('a task cannot bypass a zone restriction with another spelling of the path, or with another source for the same value', async () => {
+  it('a task cannot bypass a zone restriction by spelling the source path differently, or by using another source for the same value', async () => {
     const { manager, volume, run, setsOf } = await cluster()
     await manager.secrets.create({ name: 'db', from: 'k8s:db', zone: 'api' })
     await manager.secrets.create({ name: 'kept', from: 'kept:db', zone: 'api' })
@@ -72,7 +72,7 @@ describe('zone and service restrictions on a secret from an external source', ()
     await setsOf(await run('web', { db: 'above:plain/db' }), 'stork')
   })
 
-  it('a task that names a source path but no zone is placed in the zone to which that path is restricted', async () => {
+  it('a task without a zone that reads a zone-restricted source path is assigned to a node in the permitted zone', async () => {
     const { manager, run } = await cluster()
     await manager.secrets.create({ name: 'db', from: 'k8s:db', zone: 'api' })
     const { nodeId } = await run('api', { db: 'db' })
@@ -115,7 +115,7 @@ describe('zone and service restrictions on a secret from an external source', ()
     expect(second.asked).toEqual(['db'])
   })
 
-  it('a source path that is restricted to one zone becomes available in a second zone only if another secret allows the path in the second zone', async () => {
+  it('a task can read a zone-restricted source path in a second zone only if another secret allows that path in the second zone', async () => {
     const { manager, run } = await cluster()
     await manager.secrets.create({ name: 'db', from: 'k8s:db', zone: 'api' })
     await manager.secrets.create({ name: 'open', from: 'k8s:alias' })
@@ -128,7 +128,7 @@ describe('zone and service restrictions on a secret from an external source', ()
     expect((await run('web', { db: 'k8s:db' })).secrets).toEqual([{ name: 'k8s:db', target: 'db' }])
   })
 
-  it("a task outside a secret's zone gets no new values from the source, even if the task started before the zone restriction was set", async () => {
+  it("a task outside a secret's zone gets no new values from the source, even if the task started before the zone was restricted", async () => {
     const { bed, manager, kept, run, setsOf } = await cluster()
     const early = await run('web', { db: 'kept:db' })
     await manager.secrets.create({ name: 'db', from: 'kept:db', zone: 'api' })
@@ -144,7 +144,7 @@ describe('zone and service restrictions on a secret from an external source', ()
 })
 
 describe('secret files from one volume', () => {
-  it('a task gets a consistent set of files, at its start and after the volume is updated', async () => {
+  it("a task never gets a mix of old and new files, either at the task's start or after the volume is updated", async () => {
     const { bed, manager, volume, run, setsOf } = await cluster()
     await manager.secrets.create({ name: 'cert', from: 'k8s:cert' })
     await manager.secrets.create({ name: 'key', from: 'k8s:key' })

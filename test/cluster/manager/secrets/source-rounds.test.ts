@@ -64,7 +64,7 @@ describe('polling of a secret source', () => {
     expect(has('two', 'new')).toBe(true)
   })
 
-  it('splits an oversized update into several log entries, and keeps each group of secrets in one entry', async () => {
+  it('an update that is too large for one log entry is split, but the secrets of one group (groupOf) stay in the same entry', async () => {
     const { clock, start, create, steps, faults } = await sourceBench()
     let value = 'old'
     const manager = start({
@@ -93,7 +93,7 @@ describe('polling of a secret source', () => {
     expect([stale(), has('db', 'new')]).toEqual([[], true])
   })
 
-  it('creating a secret also updates the outdated secrets of the same group', async () => {
+  it('creating a secret also updates the outdated secrets that the source puts in the same group (groupOf)', async () => {
     const { start, create, has } = await sourceBench()
     let value = 'old'
     const readGroup = async (paths: readonly string[]) => await Promise.resolve(paths.map(() => secretOf(value)))
@@ -116,7 +116,7 @@ describe('a source that asks the manager to retry later', () => {
     expect([steps, stale()]).toEqual([[['a', 'b', 'c']], []])
   })
 
-  it("during a long retry delay, the manager reads no new secret and reports the source's secrets as stale", async () => {
+  it("during a long retry delay, creating a secret from the source fails, and the source's existing secrets are reported as stale", async () => {
     const { clock, source, manager, create, setAll, stale, has } = await following(['a', 'b'])
     setAll(busy(100_000))
     await clock.advance(ROUND_MS)
@@ -141,7 +141,7 @@ describe('a source that asks the manager to retry later', () => {
 })
 
 describe('the list of stale secrets', () => {
-  it('the start time of a failure is kept across a restart, and the list is empty after the source recovers', async () => {
+  it('the time since when a secret is stale is kept across a manager restart, and the list is empty after the source recovers', async () => {
     const { clock, source, manager, start, setAll, inspect, events } = await following(['db'])
     const { labels, updatedAt } = inspect('db') ?? {}
     source.values['db'] = ''
@@ -183,7 +183,7 @@ describe('the list of stale secrets', () => {
 })
 
 describe('several managers that poll the same secret source', () => {
-  it('a manager does not restore an old value from an outdated replica of the source', async () => {
+  it('a manager that reads an outdated replica of the source does not overwrite the new secret value with the old value', async () => {
     const { clock, start, setAll, steps, has } = await following(['db'])
     const late = storingSource({ db: 'old' })
     await clock.advance(ROUND_MS / 2)

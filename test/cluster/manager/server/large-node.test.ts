@@ -8,7 +8,7 @@ import {
   evolveCluster,
 } from '../../../../packages/cluster/src/manager/state/cluster-decider.ts'
 import type { ClusterCommand, ClusterState } from '../../../../packages/cluster/src/manager/state/cluster-state.ts'
-import { evictionCommands } from '../../../../packages/cluster/src/manager/state/eviction-commands.ts'
+import { buildEvictionCommands } from '../../../../packages/cluster/src/manager/state/eviction-commands.ts'
 import { countActiveTasksOnNode } from '../../../../packages/cluster/src/manager/state/parts/task-list.ts'
 import { encodePlainData } from '../../../../packages/cluster/src/storage/plain-data.ts'
 import { createSecretWithId, nodeId, runTask } from '../../support/cluster-support.ts'
@@ -37,7 +37,7 @@ describe('a node with two thousand tasks', () => {
   })
 
   it("evicting the node writes one small entry to the state log, and marks the secrets of the node's tasks as no longer in use", () => {
-    const events = decideCluster(full, evictionCommands(full, nodeId(1), 'removed by the operator', NOW))
+    const events = decideCluster(full, buildEvictionCommands(full, nodeId(1), 'removed by the operator', NOW))
     expect(encodePlainData(events).length).toBeLessThan(2_000)
     const left = events.reduce(evolveCluster, full)
     expect([countActiveTasksOnNode(left.tasks, nodeId(1)), countActiveTasksOnNode(left.tasks, nodeId(2))]).toEqual([

@@ -93,7 +93,7 @@ describe('the operator port', () => {
     },
   )
 
-  it('closes the connection of an operator whose request does not arrive in time', async () => {
+  it("closes an operator's connection if the request body does not arrive completely before the request timeout", async () => {
     const { dial } = await openPort({ requestMs: 200 })
     expect(await trickle(await dial('operator'), `${REQUEST}content-length: 100000\r\n\r\n`)).toMatch(/^HTTP\/1.1 408/)
   })

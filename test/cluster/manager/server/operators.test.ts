@@ -29,8 +29,8 @@ import type {
 import type { SecretAnswer } from '../../../../packages/cluster/src/contract/answers/secrets.ts'
 import { callManager, streamFromManager } from '../../../../packages/cluster/src/operator/client.ts'
 import { createIdentityFile, readIdentityFile } from '../../../../packages/cluster/src/operator/identity-file.ts'
-import { formatEvictions } from '../../../../packages/cluster/src/operator/known-evictions.ts'
-import { remoteRequestOptions } from '../../../../packages/cluster/src/operator/remote-manager.ts'
+import { formatEvictionsPemBlock } from '../../../../packages/cluster/src/operator/known-evictions.ts'
+import { buildRemoteRequestOptions } from '../../../../packages/cluster/src/operator/remote-manager.ts'
 import { parseAddress } from '../../../../packages/cluster/src/system/address.ts'
 import { bookWith, ofNode as evictionOf } from '../../../identity/eviction-support.ts'
 import { rawHttp2 } from '../../../support/swarm-raw.ts'
@@ -195,7 +195,7 @@ describe('a remote operator', () => {
     const text = readFileSync(hal, 'utf8')
     const { clusterId } = await manager.call<CaAnswer>('ca/info')
     const eviction = evictionOf(parseNodeId(manager.nodeId), Date.now())
-    const evictions = formatEvictions(bookWith(evictionBook.initial, eviction), parseClusterId(clusterId))
+    const evictions = formatEvictionsPemBlock(bookWith(evictionBook.initial, eviction), parseClusterId(clusterId))
     const before = text.slice(0, text.indexOf('-----BEGIN LEASTWISE EVICTIONS-----'))
     writeFileSync(hal, before + evictions)
     expect(refusalCode(await afar(hal, ['secret', 'create', 'for-nobody'], 'kingfisher'))).toBe('MANAGER_UNTRUSTED')
@@ -229,7 +229,7 @@ describe('a remote operator', () => {
     const gus = readIdentityFile(await operator('gus'), Date.now())
     const body = JSON.stringify({ name: 'another-name', csr: (await request('another')).csr })
     const asked = requestOverTls({
-      ...{ ...remoteRequestOptions({ address: parseAddress(endpoint), identity: gus }), method: 'POST' },
+      ...{ ...buildRemoteRequestOptions({ address: parseAddress(endpoint), identity: gus }), method: 'POST' },
       ...{ path: '/operator/issue', headers: { 'content-length': Buffer.byteLength(body) } },
     })
     const answered = once(asked, 'response')
@@ -345,7 +345,7 @@ describe('the operator endpoint', () => {
     ['a manager without an identity', { manager: '127.0.0.1:1' }],
     ['an identity without a manager', { identity: 'file' }],
     ['two managers', { manager: '127.0.0.1:1', identity: 'file', data: 'x' }],
-  ])('the CLI refuses options that name %s', async (_name, options) => {
+  ])('the CLI refuses connection options that specify %s', async (_name, options) => {
     await expect(readTargetManager({ options, positionals: [], rest: [] })).rejects.toThrowCode('USAGE')
   })
 

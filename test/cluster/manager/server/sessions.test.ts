@@ -12,7 +12,7 @@ import { openStore } from '../../../../packages/cluster/src/manager/state/store.
 import { DESCRIPTION } from '../../../support/swarm-probe.ts'
 import { mintToken } from '../../support/cluster-support.ts'
 
-it("a node's session is notified of a new manager, but not of changes that concern other nodes", async () => {
+it("a node's session gets an update when the list of managers changes, but not for unrelated changes of the cluster state", async () => {
   const now = Date.now()
   const store = await openStore(memoryLog())
   const { orders, nodeId } = await createNewCluster(now)

@@ -8,7 +8,7 @@ import { createCertificateIssuing } from '../../../../packages/cluster/src/manag
 import { prepareJoinToken } from '../../../../packages/cluster/src/manager/nodes/tokens.ts'
 import { createSwarmManager } from '../../../../packages/cluster/src/manager/server/swarm-manager.ts'
 import { createNewCluster } from '../../../../packages/cluster/src/manager/startup/genesis.ts'
-import { evictionCommands } from '../../../../packages/cluster/src/manager/state/eviction-commands.ts'
+import { buildEvictionCommands } from '../../../../packages/cluster/src/manager/state/eviction-commands.ts'
 import { requireFoundedAuthority } from '../../../../packages/cluster/src/manager/state/founded-cluster.ts'
 import { findTask } from '../../../../packages/cluster/src/manager/state/parts/task-list.ts'
 import { createPresenceTracker } from '../../../../packages/cluster/src/manager/state/presence-board.ts'
@@ -76,7 +76,7 @@ describe('a join request', () => {
     const mine = await request()
     const { nodeId } = await manager.enroll(mine, call())
     expect(await manager.enroll(mine, call())).toEqual({ nodeId })
-    await store.commit((state) => evictionCommands(state, nodeId, 'over', now()))
+    await store.commit((state) => buildEvictionCommands(state, nodeId, 'over', now()))
     await expect(manager.enroll(mine, call())).rejects.toThrowCode('NODE_EVICTED')
     expect(nodeOf(store.state().membership, nodeId)).toBeNull()
   })

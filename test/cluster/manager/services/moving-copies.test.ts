@@ -84,7 +84,7 @@ describe('placement and restart of service copies (replicas)', () => {
     expect(cluster.places()).toBe('bb')
   })
 
-  it('a service that is pinned to a node starts a new copy only after the removed copy with the same service name has stopped', async () => {
+  it('a service that is pinned to a node starts a replacement copy only after the removed copy has stopped', async () => {
     await using cluster = await openServiceBed({ a: 'api' })
     const { services, tasks } = cluster.manager
     const definition = { replicas: 1, spec: 'slow', nodeId: cluster.nodes['a']!.id, monitorMs: 0 }
@@ -199,7 +199,7 @@ describe('service updates', () => {
     expect(cluster.running().map(({ spec }) => spec)).toEqual([1, 1, 1])
   })
 
-  it('a manager outage does not count toward the time for which a service update monitors a new copy', async () => {
+  it('the time in which the manager is down does not count toward monitorMs, the monitoring period of a new service copy', async () => {
     await using cluster = await openServiceBed(API)
     await cluster.apply({ spec: 1 })
     await cluster.settled()
@@ -212,7 +212,7 @@ describe('service updates', () => {
     expect([cluster.runs.length, cluster.places()]).toEqual([4, 'abc'])
   })
 
-  it('a task that waits because its node has reached maxTasks reports that limit, and does not block a service update', async () => {
+  it('a task that waits on a node at its maxTasks limit names the limit in its status message, and does not block a service update', async () => {
     await using cluster = await openServiceBed({})
     await cluster.open('a', 'api', { maxTasks: 1 })
     await cluster.apply({ replicas: 1, spec: 1 })

@@ -16,7 +16,7 @@ describe('secrets of services', () => {
     )
   })
 
-  it('a service with a zone-limited secret starts no copy outside that zone, even if the zone has no nodes left', async () => {
+  it('a service whose secret is restricted to a zone starts no copy outside that zone, even if the zone has no nodes left', async () => {
     await using cluster = await openServiceBed({ a: 'api', w: 'web' })
     const { manager } = cluster
     await manager.secrets.create({ name: 'db', value: 'one', zone: 'api' })
@@ -46,7 +46,7 @@ describe('secrets of services', () => {
     await manager.secrets.remove('db')
   })
 
-  it("a service's secret stays in the blast radius of a lost node until the secret is updated, and the lost node does not get the updated value", async () => {
+  it("blastRadius lists a service's secret for a lost node until the secret is updated, and the lost node does not get the new value", async () => {
     await using cluster = await openServiceBed({ a: 'api', b: 'api' })
     const { manager } = cluster
     const { id } = cluster.nodes['a']!
@@ -98,7 +98,7 @@ describe('secrets of services', () => {
     expect(cluster.runs).toMatchObject([{ value: 'three' }])
   })
 
-  it('a service without a zone runs only in the zone to which the source path of its secret is restricted', async () => {
+  it('a service without a zone runs only in the permitted zone if the service reads a zone-restricted source path', async () => {
     let source = leasingSource()
     await using cluster = await openServiceBed({ a: 'api', w: 'web' }, (now) => ({
       sources: { vault: (source = leasingSource(now)) },

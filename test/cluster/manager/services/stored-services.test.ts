@@ -1,10 +1,10 @@
 import { readFileSync } from 'node:fs'
 import { describe, expect, it } from 'vitest'
 import {
+  buildServiceDefinitionCommands,
+  buildServiceRemovalCommands,
   parseServiceRequest,
   requireService,
-  serviceDefinitionCommands,
-  serviceRemovalCommands,
 } from '../../../../packages/cluster/src/manager/services/define-service.ts'
 import {
   decideCluster,
@@ -40,8 +40,8 @@ describe('stored services', () => {
       ])
       expect(listTasks(state.tasks).find(({ id }) => id === 't2')).toMatchObject({ slot: 2, isUnwanted: true })
       expect(listServicesUsingSecret(state.services, 's1')).toEqual(['shop'])
-      expect(serviceDefinitionCommands(state, same, 0)).toEqual([])
-      const { storedBytes, services } = decideCluster(state, serviceRemovalCommands(state, 'shop', 0)).reduce(
+      expect(buildServiceDefinitionCommands(state, same, 0)).toEqual([])
+      const { storedBytes, services } = decideCluster(state, buildServiceRemovalCommands(state, 'shop', 0)).reduce(
         evolveCluster,
         state,
       )
@@ -52,7 +52,11 @@ describe('stored services', () => {
   it('creating a service is refused while a manager of release 0.2 is in the cluster', async () => {
     const event = { type: 'manager-announced', nodeId: 'old', address: 'old:4242', reads: 2 } as const
     const mixed = evolveCluster(emptyCluster, { part: 'managers', event })
-    const commands = serviceDefinitionCommands(mixed, await parseServiceRequest({ name: 'shop', command: ['shop'] }), 0)
+    const commands = buildServiceDefinitionCommands(
+      mixed,
+      await parseServiceRequest({ name: 'shop', command: ['shop'] }),
+      0,
+    )
     expect(() => decideCluster(mixed, commands)).toThrowCode('MANAGER_TOO_OLD')
   })
 })

@@ -60,7 +60,7 @@ describe('a backup of a manager', () => {
     )
   })
 
-  it("after a restore, nodes accept the restored manager's eviction list even if the nodes already have a newer list", {
+  it('nodes accept the eviction list of a restored manager, even if the nodes received a newer list after the backup was made', {
     timeout: 60_000,
   }, async () => {
     await using sandbox = new Sandbox()

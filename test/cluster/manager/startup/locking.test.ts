@@ -169,7 +169,7 @@ describe.concurrent('a manager with autolock', () => {
     expect(open.nodeId).toBe(manager.nodeId)
   })
 
-  it('turning on autolock under load loses no acknowledged write, and invalidates the old keys', async () => {
+  it('turning on and rotating autolock during writes loses no acknowledged write, and the previous unlock key stops working', async () => {
     await using sandbox = new Sandbox()
     const manager = await sandbox.manager()
     const { data } = manager

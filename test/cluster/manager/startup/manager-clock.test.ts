@@ -35,7 +35,7 @@ describe('the clock of a manager', () => {
       expect(scene(said).clock.now()).toBe(said)
   })
 
-  it("counts time from the certificate's issue time while the system clock is wrongly set to the year 2000", () => {
+  it("uses the certificate's issue time plus the elapsed time while the system clock is wrongly set to the year 2000", () => {
     const { clock, world, told, pass } = scene(Date.UTC(2000, 0, 1))
     const { saidAt } = issuerClock(issued(ISSUED_AT))
     expect(clock.now()).toBe(Math.round(saidAt))
@@ -52,14 +52,14 @@ describe('the clock of a manager', () => {
     expect(clock.now()).toBeGreaterThan(ISSUED_AT)
   })
 
-  it('waits one minute before trusting a system time that is earlier than the time when the manager joined', () => {
+  it("waits one minute before trusting a system time that is earlier than the manager's join time", () => {
     const { clock, world, pass } = scene(MEMBER_SINCE - 30 * DAY_MS)
     expect(clock.now()).not.toBe(world.said)
     pass(CLOCK_CORRECTION_WAIT_MS + 1)
     expect(clock.now()).toBe(world.said)
   })
 
-  it("after a call to believe(), immediately trusts any system time that is not earlier than the software's release date", () => {
+  it("believe() ends the wait for a clock correction, but a system time before the software's release date stays untrusted", () => {
     const { clock, world } = scene(Date.UTC(2000, 0, 1))
     clock.believe()
     expect(clock.now()).toBeGreaterThan(ISSUED_AT)

@@ -8,7 +8,7 @@ import { createNewCluster } from '../../../../packages/cluster/src/manager/start
 import { announceRemovalsAndTaskEnds } from '../../../../packages/cluster/src/manager/state/announce-ends.ts'
 import { evolveCluster } from '../../../../packages/cluster/src/manager/state/cluster-decider.ts'
 import type { ClusterCommand } from '../../../../packages/cluster/src/manager/state/cluster-state.ts'
-import { evictionCommands } from '../../../../packages/cluster/src/manager/state/eviction-commands.ts'
+import { buildEvictionCommands } from '../../../../packages/cluster/src/manager/state/eviction-commands.ts'
 import { type ClusterStore, openStore } from '../../../../packages/cluster/src/manager/state/store.ts'
 import { nodeId } from '../../support/cluster-support.ts'
 
@@ -64,11 +64,11 @@ it('the manager emits task-ended even if one commit both ends and removes the ta
   ])
 })
 
-it('a manager that loads a newer snapshot emits events only for changes that are new to that manager', async () => {
+it('a manager that loads a newer snapshot emits events only for changes that the manager has not seen before', async () => {
   const store = await storeWith(run('old'), report('old', 'failed'), run('living'), admit(nodeId(3)))
-  const before = await store.commit((state) => evictionCommands(state, nodeId(3), 'earlier', now))
+  const before = await store.commit((state) => buildEvictionCommands(state, nodeId(3), 'earlier', now))
   await store.commit(() => [run('new'), report('new', 'failed'), admit(TWO)])
-  const after = await store.commit((state) => evictionCommands(state, TWO, 'later', now))
+  const after = await store.commit((state) => buildEvictionCommands(state, TWO, 'later', now))
   expect(announcedAt({ before, after, events: null })).toEqual([
     { event: 'node-removed', nodeId: TWO, reason: 'later' },
     { ...ended, taskId: 'new', state: 'failed', exitCode: 3 },
@@ -89,7 +89,7 @@ it("a task is reported as orphaned when a manager of release 0.2 removes the tas
   ])
 })
 
-it('the leastwise-orchestrator CLI prints task-ended events on a worker, but prints neither task-ended nor node-removed events on a manager', () => {
+it("the leastwise-orchestrator CLI prints a worker's task-ended events, but not a manager's task-ended or node-removed events", () => {
   const events = [{ event: 'task-ended', taskId: 'a' }, ended, { event: 'node-removed', nodeId: ONE }]
   expect(events.map((event) => shouldPrintEvent(event, COMMAND_PROFILES['leastwise-orchestrator']))).toEqual([
     true,

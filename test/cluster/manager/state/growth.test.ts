@@ -4,12 +4,12 @@ import { memoryLog, type SealedLog } from '@leastwise/raftlog'
 import { secretVersions } from '@leastwise/secrets'
 import { describe, expect, it } from 'vitest'
 import { followSecretRotation } from '../../../../packages/cluster/src/contract/operations/secret-rotation.ts'
-import { createTaskCalls } from '../../../../packages/cluster/src/contract/operations/tasks.ts'
+import { createTaskMethods } from '../../../../packages/cluster/src/contract/operations/tasks.ts'
 import type { ManagerKeys } from '../../../../packages/cluster/src/manager/keys/manager-keys.ts'
 import { createFileEngine } from '../../../../packages/cluster/src/manager/log/engine.ts'
-import { secretRotationOperations } from '../../../../packages/cluster/src/manager/operations/rotation-operations.ts'
-import { taskOperations } from '../../../../packages/cluster/src/manager/operations/task-operations.ts'
-import { secretReportCommands } from '../../../../packages/cluster/src/manager/secrets/take-reports.ts'
+import { createSecretRotationHandlers } from '../../../../packages/cluster/src/manager/operations/rotation-operations.ts'
+import { createTaskOperationHandlers } from '../../../../packages/cluster/src/manager/operations/task-operations.ts'
+import { buildSecretReportCommands } from '../../../../packages/cluster/src/manager/secrets/take-reports.ts'
 import type { ClusterCommand } from '../../../../packages/cluster/src/manager/state/cluster-state.ts'
 import { type ClusterStore, openStore } from '../../../../packages/cluster/src/manager/state/store.ts'
 import { isCollected } from '../../../support/garbage.ts'
@@ -41,7 +41,7 @@ describe('a cluster with many tasks', () => {
           },
         }),
     }
-    const tasks = createTaskCalls(callerOf(taskOperations({ store: watched, ...systemClock } as never)))
+    const tasks = createTaskMethods(callerOf(createTaskOperationHandlers({ store: watched, ...systemClock } as never)))
     const waiting = numbers(count).map(async (at) => (await tasks.ended(`t${at}`)).state)
     for (const at of numbers(count)) {
       const facts = { id: `t${at}`, nodeId: nodeId(1), exitCode: 0, message: '', now: 1 }
@@ -62,7 +62,7 @@ describe('a cluster with many tasks', () => {
     const { secrets } = await store.commit(() => [next])
     const version = secretVersions(secrets, 's1')[0]!.valueVersion
     const context = { store, ...systemClock }
-    const progress = callerOf(secretRotationOperations(context)).follow(followSecretRotation, { secret: 'db' })
+    const progress = callerOf(createSecretRotationHandlers(context)).follow(followSecretRotation, { secret: 'db' })
     const following = (async () => {
       let looks = 0
       for await (const now of progress) {
@@ -73,14 +73,14 @@ describe('a cluster with many tasks', () => {
     })()
     for (const at of numbers(count)) {
       const report = { taskId: `t${at}`, secretId: 's1', version, state: 'held', at: 1, reason: '' } as const
-      await store.commit((state) => secretReportCommands(state, nodeId(1), [report], 1))
+      await store.commit((state) => buildSecretReportCommands(state, nodeId(1), [report], 1))
       await turn()
     }
     expect(await following).toBeLessThan(count / 2)
   })
 })
 
-it('concurrent erase requests share data key rotations, and the last rotation starts after the last request', async () => {
+it('concurrent erase calls are batched into few data key rotations, and the last rotation starts after the last call', async () => {
   const log = memoryLog()
   const began: number[] = []
   let asked = 0

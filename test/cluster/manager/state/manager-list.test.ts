@@ -24,7 +24,7 @@ describe('the list of managers', () => {
     expect(managersStatePart.decide(managers, { ...announce, nodeId: 'm1' })).toHaveLength(1)
   })
 
-  it('records which event format each manager can read, even if a snapshot from release 0.1 omitted that information', () => {
+  it('records the event format that each manager can read, even if a snapshot from release 0.1 lacks that format', () => {
     const told = { type: 'announce', nodeId: 'm1', address: 'a:1' } as const
     const first = managersStatePart
       .decide(managersStatePart.initial, told)

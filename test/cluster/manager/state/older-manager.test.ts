@@ -1,7 +1,7 @@
 import { setImmediate } from 'node:timers/promises'
 import { memoryLog } from '@leastwise/raftlog'
 import { describe, expect, it } from 'vitest'
-import { repeatGenerationAnnouncement } from '../../../../packages/cluster/src/manager/startup/announce-again.ts'
+import { reannounceEventGeneration } from '../../../../packages/cluster/src/manager/startup/announce-again.ts'
 import {
   decideCluster,
   emptyCluster,
@@ -82,7 +82,7 @@ describe('a cluster with a manager of release 0.1', () => {
   })
 })
 
-it('a manager repeats the announcement of its supported event format when another manager is added to the list of managers', async () => {
+it('a manager announces its supported event format again when another manager is added to the list of managers', async () => {
   const store = await openStore(memoryLog())
   const own = { type: 'announce', nodeId: nodeId(1), address: 'a:1' } as const
   await store.commit(() => [{ part: 'managers', command: own }])
@@ -92,7 +92,7 @@ it('a manager repeats the announcement of its supported event format when anothe
     entries.push(...plan(store.state()))
     return await store.commit(plan)
   }
-  const running = repeatGenerationAnnouncement({ ...store, commit }, own, stop.signal)
+  const running = reannounceEventGeneration({ ...store, commit }, own, stop.signal)
   await store.commit(() => [createSecretWithId('s1', 'db')])
   for (let turn = 0; turn < 5; turn += 1) await setImmediate()
   expect(entries).toEqual([])

@@ -136,7 +136,7 @@ describe("the manager's state store", () => {
     expect((await openStore(log)).state()).toEqual(store.state())
   })
 
-  it('a commit without events resolves only after the earlier commits whose state it has read are durable', async () => {
+  it('a commit without events that has read the changes of earlier commits resolves only after those commits are durable', async () => {
     const { log, hold } = faultyLog()
     const store = await openStore(log)
     const open = hold()
@@ -170,7 +170,7 @@ describe('a state store whose log fails', () => {
     expect(names(store.state())).toEqual(['a'])
   })
 
-  it('a commit that conflicts with a failed write gets the write error, not a conflict error', async () => {
+  it('a commit that conflicts only with an earlier commit whose write fails gets the write error, not a conflict error', async () => {
     const { log, breakDown, hold } = faultyLog()
     const store = await openStore(log)
     await store.commit(() => [createSecret('a')])
@@ -293,7 +293,7 @@ describe('the snapshots of the state store', () => {
 })
 
 describe('store.watch', () => {
-  it('yields the current state, and then the newest state after each change or series of changes', async () => {
+  it('yields the current state first, and then only the newest state if several changes happen between two reads', async () => {
     const store = await openStore(memoryLog())
     const stop = new AbortController()
     const watch = store.watch({ signal: stop.signal })

@@ -83,7 +83,7 @@ describe('the stored size of secrets and tasks', () => {
     expect([...snapshotEventsOf(state)].reduce(evolveCluster, emptyCluster).storedBytes).toBe(state.storedBytes)
   })
 
-  it('the size estimate includes updated labels twice, because a snapshot stores them twice', () => {
+  it("the size estimate counts a secret's updated labels twice, because a snapshot stores those labels twice", () => {
     const labels = { note: 'x'.repeat(4000) }
     const state = after(emptyCluster, secretOf('s1', new Uint8Array(1)), {
       part: 'secrets',

@@ -142,7 +142,7 @@ describe('the task list', () => {
     },
   )
 
-  it('writes no event for a report that changes nothing', () => {
+  it("writes no event for a status report that does not change the task's state", () => {
     const tasks = after(tasksStatePart.initial, runOf('t1'), report('t1'))
     expect(tasksStatePart.decide(tasks, report('t1', { message: 'again' }))).toEqual([])
     expect(tasksStatePart.decide(tasks, report('t1', { state: 'failed', exitCode: 3 }))).toHaveLength(1)
@@ -190,7 +190,7 @@ describe('the task list', () => {
     })
   })
 
-  it('a repeated status report with the message "the worker stops" is recorded only once for a running task', () => {
+  it("a status report that announces the worker's shutdown is recorded only once for a running task, even if the report is repeated", () => {
     const stops = report('t1', { state: 'running', message: 'the worker stops' })
     const tasks = after(tasksStatePart.initial, runOf('t1'), report('t1', { state: 'running' }), stops)
     expect(findTask(tasks, 't1')).toMatchObject({ state: 'running', message: 'the worker stops' })

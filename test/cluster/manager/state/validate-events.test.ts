@@ -83,7 +83,7 @@ describe('an attacker who can write to the state log', () => {
     expect(bundle(store)).toBe(ours.certificate.pem)
   })
 
-  it('a manager that is starting, or is behind the state log, refuses a snapshot that contains an untrusted root', async () => {
+  it('a manager refuses a snapshot with an untrusted root, both at startup and while catching up with the state log', async () => {
     const cluster = testCluster()
     const log = await cluster.create()
     await log.append([encodePlainData(authority(ours))])

@@ -5,7 +5,7 @@ import type { AskForTaskIdentity } from '@leastwise/swarm'
 import { createLocalJWKSet, jwtVerify } from 'jose'
 import { describe, expect, it } from 'vitest'
 import { emptyCluster, snapshotEventsOf } from '../../../../packages/cluster/src/manager/state/cluster-decider.ts'
-import { evictionCommands } from '../../../../packages/cluster/src/manager/state/eviction-commands.ts'
+import { buildEvictionCommands } from '../../../../packages/cluster/src/manager/state/eviction-commands.ts'
 import { findTask, listIdentityUses } from '../../../../packages/cluster/src/manager/state/parts/task-list.ts'
 import { openStore } from '../../../../packages/cluster/src/manager/state/store.ts'
 import { applyEntry, decodeClusterSnapshot } from '../../../../packages/cluster/src/manager/state/validate-events.ts'
@@ -34,7 +34,7 @@ async function openSample() {
 describe('requests for task identities', () => {
   const NOT_GRANTED = { refusal: 'IDENTITY_NOT_GRANTED' }
 
-  it('the manager issues an identity only for an identity file that an active task of the calling node defines, and writes nothing to the state log', async () => {
+  it('the manager issues only identities that an active task of the calling node defines, and writes nothing to the state log', async () => {
     const { log, store, ask } = await openSample()
     const { lastIndex } = log
     expect(await ask(1)).toHaveProperty('credential')
@@ -57,7 +57,7 @@ describe('requests for task identities', () => {
     expect(await ask(1)).toEqual(NOT_GRANTED)
 
     const other = await openSample()
-    await other.store.commit((state) => evictionCommands(state, idOf(1), 'test', stored.now))
+    await other.store.commit((state) => buildEvictionCommands(state, idOf(1), 'test', stored.now))
     expect(await other.ask(1)).toEqual(NOT_GRANTED)
   })
 
@@ -84,7 +84,7 @@ describe('requests for task identities', () => {
     expect(await countAnswers()).toBe(2)
   })
 
-  it('the manager issues no identity with withdrawn signing keys, and stores no new signing key while a removed manager can read the state log', async () => {
+  it('the manager never signs with withdrawn keys, and stores no new signing key while a removed manager can still read the state log', async () => {
     const { store, ask } = await openSample()
     await store.commit(() => [{ part: 'taskKeys', command: { type: 'withdraw' } }])
     expect(await ask(1)).toEqual({ refusal: 'TASK_KEYS_WITHDRAWN' })

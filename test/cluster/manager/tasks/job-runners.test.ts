@@ -107,7 +107,7 @@ describe('named task handlers', () => {
 })
 
 describe('tasks that have a "spec" field and no handler name', () => {
-  it('a task with only a spec waits on its node until node.run is called', async () => {
+  it('the task waits on its assigned node until node.run registers a default handler', async () => {
     const { manager, join } = await cluster()
     const node = await join('a')
     const { id } = await manager.tasks.create({ spec: {} })
@@ -115,7 +115,7 @@ describe('tasks that have a "spec" field and no handler name', () => {
     expect(await manager.tasks.ended(id)).toMatchObject({ message: 'done' })
   })
 
-  it('a task with only a spec is not assigned to a node without a handler, even if the only node that has a handler is drained', async () => {
+  it('the task is never assigned to a node without a default handler, even if the only node with a default handler is drained', async () => {
     const { manager, join } = await cluster()
     const [, runner] = (await Promise.all([join('a'), join('b')])).sort((a, b) => (a.id < b.id ? -1 : 1))
     runner.run(createJobs().handler)
@@ -182,7 +182,7 @@ describe('the maxTasks limit of a node', () => {
     await expect(join('b', { maxTasks: 0 })).rejects.toThrow('maxTasks')
   })
 
-  it('tasks.create calls that wait for a node at its maxTasks limit are served in order, even if one waiting call is aborted or times out', async () => {
+  it('tasks.create calls that wait for free capacity on a node resolve in order, even if one waiting call is aborted or times out', async () => {
     const { manager, join, hasFunction } = await cluster()
     const [node, jobs] = [await join('a', { maxTasks: 1 }), createJobs()]
     node.run('job', jobs.handler)
@@ -201,7 +201,7 @@ describe('the maxTasks limit of a node', () => {
     expect(jobs.started.map((id) => manager.tasks.inspect(id).spec)).toEqual([undefined, 1, 2, 3])
   })
 
-  it('queued tasks on a node at its maxTasks limit run in order unless they are removed, and time in the queue does not count toward timeoutMs', async () => {
+  it('tasks that are queued on a full node run in order unless removed, and time in the queue does not count toward timeoutMs', async () => {
     const { bed, manager, join } = await cluster()
     const [node, jobs] = [await join('a', { maxTasks: 1 }), createJobs()]
     node.run(jobs.handler)
@@ -289,7 +289,7 @@ describe('idempotency keys of tasks', () => {
     expect((await again.tasks.create({ key: task.key, nodeId: node.id, spec: 1 })).id).not.toBe(id)
   })
 
-  it('tasks.create refuses an invalid key, and a key that is already used for a different task definition', async () => {
+  it('tasks.create refuses an idempotency key that is invalid, or that is already used for a different task definition', async () => {
     const { manager, join } = await cluster()
     const node = await join('a', { zone: 'api' })
     const task = { key: 'k', spec: 1 }

@@ -14,7 +14,7 @@ import {
   emptyCluster,
   evolveCluster,
 } from '../../../../packages/cluster/src/manager/state/cluster-decider.ts'
-import { evictionCommands } from '../../../../packages/cluster/src/manager/state/eviction-commands.ts'
+import { buildEvictionCommands } from '../../../../packages/cluster/src/manager/state/eviction-commands.ts'
 import { isDrained } from '../../../../packages/cluster/src/manager/state/parts/drains.ts'
 import { findTask } from '../../../../packages/cluster/src/manager/state/parts/task-list.ts'
 import { createPresenceTracker } from '../../../../packages/cluster/src/manager/state/presence-board.ts'
@@ -24,10 +24,13 @@ import { applyEntry, decodeClusterSnapshot } from '../../../../packages/cluster/
 import { checkRequestedNode, chooseNode } from '../../../../packages/cluster/src/manager/tasks/choose-node.ts'
 import { buildTaskCreationCommands, parseTask } from '../../../../packages/cluster/src/manager/tasks/new-task.ts'
 import {
-  type TaskFieldsNeedingAbilities,
+  type TaskFieldsRequiringNodeAbilities,
   taskRequirementsOf,
 } from '../../../../packages/cluster/src/manager/tasks/node-fit.ts'
-import { findTaskOfRepeatedRequest, parseTaskKey } from '../../../../packages/cluster/src/manager/tasks/task-key.ts'
+import {
+  findTaskOfRepeatedRequest,
+  parseTaskIdempotencyKey,
+} from '../../../../packages/cluster/src/manager/tasks/task-key.ts'
 import { until } from '../../../support/until.ts'
 import stored from '../../../vectors/cluster/jobs.json' with { type: 'json' }
 import { createSecretWithId } from '../../support/cluster-support.ts'
@@ -77,9 +80,9 @@ describe('workers of an earlier release', () => {
       presence.set(idOf(at + 1), 'ready')
       presence.described(idOf(at + 1), abilities)
     }
-    const choose = (work: TaskFieldsNeedingAbilities) =>
+    const choose = (work: TaskFieldsRequiringNodeAbilities) =>
       chooseNode(state, taskRequirementsOf(state, { ...work, references: [] }), presence)
-    const name = (number: number, work: TaskFieldsNeedingAbilities) => () => {
+    const name = (number: number, work: TaskFieldsRequiringNodeAbilities) => () => {
       checkRequestedNode(state, presence, idOf(number), work)
     }
     expect([choose({}), choose({ spec: '1' })]).toEqual([idOf(2), idOf(2)])
@@ -165,12 +168,12 @@ it('removing a drained node deletes the record that marks the node as drained', 
   const store = await storeWithWorkers(1)
   await store.commit(() => [{ part: 'drains', command: { type: 'drain', nodeId: idOf(1) } }])
   expect(store.state().drains.size).toBe(1)
-  expect((await store.commit((state) => evictionCommands(state, idOf(1), 'test', NOW))).drains.size).toBe(0)
+  expect((await store.commit((state) => buildEvictionCommands(state, idOf(1), 'test', NOW))).drains.size).toBe(0)
 })
 
-it('stored tasks and drained-node records can be read from the state log and from a snapshot, and a stored idempotency key still matches its request', async () => {
+it('tasks, their idempotency keys and the records of drained nodes can be read from a stored state log and from a stored snapshot', async () => {
   const log = stored.entries.reduce((state, entry) => applyEntry(state, Buffer.from(entry)).state, emptyCluster)
-  const key = parseTaskKey(stored.request, await parseTask(stored.request))
+  const key = parseTaskIdempotencyKey(stored.request, await parseTask(stored.request))
   for (const { drains, tasks } of [log, decodeClusterSnapshot(Buffer.from(stored.snapshot))]) {
     expect([isDrained(drains, idOf(1)), isDrained(drains, idOf(2))]).toEqual([true, false])
     expect(findTaskOfRepeatedRequest(tasks, key)).toMatchObject({ id: 't1', handler: 'bill', timeoutMs: 60_000 })

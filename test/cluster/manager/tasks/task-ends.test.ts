@@ -87,7 +87,7 @@ describe('the result of a task handler', () => {
     expect((await endOf(() => ({ message: 'a\ud800b' }))).message).toBe('a\ufffdb')
   })
 
-  it('a node stays "ready" if a handler returns the message "the worker stops"', async () => {
+  it('a node stays "ready" even if a handler\'s result message equals the worker\'s shutdown message, "the worker stops"', async () => {
     for (const exitCode of [0, 1]) await endOf(() => ({ exitCode, message: 'the worker stops' }))
     expect(manager.nodes.list().find(({ id }) => id === nodeId)?.state).toBe('ready')
   })

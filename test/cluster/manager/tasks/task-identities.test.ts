@@ -111,7 +111,7 @@ describe('task identities', () => {
     await verify((await filesOf(waiting))('vault.jwt'))
   })
 
-  it('a task gets a new identity immediately after a signing key rotation, and the keys that were exported before the rotation verify the new identity', async () => {
+  it('a signing key rotation gives a task a new identity at once, and public keys exported before the rotation verify that identity', async () => {
     const { bed, manager, events, create, filesOf, keys, verify, reopen } = await cluster()
     const read = await filesOf(await create())
     // These files are more than a worker asks for at once.
@@ -156,7 +156,7 @@ describe('task identities', () => {
   })
 
   it.each(['tasks.remove', 'services.remove', 'the history limit'])(
-    "after a task is removed by %s, the task's identity stays in blastRadius and blocks a second key rotation until the identity expires",
+    "after removal by %s, a task's identity stays in blastRadius and blocks a second key rotation until the identity expires",
     async (how) => {
       const { bed, manager, node, running, create } = await cluster()
       const work = { spec: {}, identity: { jwt: identity.jwt } }
@@ -208,7 +208,7 @@ describe('task identities', () => {
     )
   })
 
-  it('tasks.create refuses an invalid identity option, and refuses every identity option if the cluster is not configured to issue identities', async () => {
+  it('tasks.create refuses an "identity" option that is invalid, or that the cluster is not configured to issue', async () => {
     const plain = await cluster({})
     await expect(plain.create()).rejects.toThrowCode('IDENTITY_NOT_CONFIGURED')
     await expect(plain.manager.ca.tasks()).rejects.toThrowCode('IDENTITY_NOT_CONFIGURED')
@@ -250,7 +250,7 @@ describe('task identities', () => {
 })
 
 describe('OIDC discovery', () => {
-  it("a standard JWT library can verify a task's JWT through OIDC discovery, and requests for other paths reach the application's listeners", async () => {
+  it("a standard JWT library can verify a task's JWT through OIDC discovery, and the application still serves its other URL paths", async () => {
     const server = createServer().listen(0, '127.0.0.1')
     await once(server, 'listening')
     onTestFinished(() => void server.close())

@@ -62,7 +62,7 @@ async function startWorker(options: Partial<ContainerOptions> = {}, more: Parame
 }
 
 describe.skipIf(tmpfsMissing() !== null)('container tasks', () => {
-  it("a container starts from the image digest, and the container's secrets are mounted read-only from a directory that other users cannot access", async () => {
+  it('a container starts from the image digest, with its secrets mounted read-only from a directory that other users cannot access', async () => {
     const { run, engine, endOf } = await startWorker()
     const container = await run(imageTask('t', { command: ['serve'], args: ['--fast'], env: ['A=b'] }))
     expect(container.config).toMatchObject({
@@ -209,7 +209,7 @@ describe.skipIf(tmpfsMissing() !== null)('container tasks', () => {
     expect(warnings.join()).toContain('IMAGE_UNAVAILABLE')
   })
 
-  it('a hanging image pull delays no other task, and the task that needs the image is rejected after two minutes without progress', async () => {
+  it('a task is rejected if its image pull makes no progress for two minutes, and that pull delays no other task', async () => {
     const { apply, run, engine, clock, endOf, told } = await startWorker()
     await apply(password(), imageTask('slow', { image: 'registry.test/hangs' }))
     await run(imageTask('t'))
@@ -285,7 +285,7 @@ describe.skipIf(tmpfsMissing() !== null)('container tasks', () => {
   )
 
   it.each(['it is removed', 'a minute passes'])(
-    "a task's secrets are wiped if the container engine is down and %s, and the container is removed when the engine is available again",
+    "a task's secrets are wiped if the container engine is down and %s, and the container is removed when the engine is back",
     async (cause) => {
       const { run, engine, tickUntil, apply, saw } = await startWorker()
       const container = await run(imageTask('t'))

@@ -78,7 +78,7 @@ describe.skipIf(tmpfsMissing() !== null)('nodes with a container engine', () => 
     expect([[...engine.containers.values()], stays.isRunning]).toEqual([[stays], true])
   })
 
-  it('a starting node removes the containers that it created before a restart or reboot, but keeps other containers with similar labels', async () => {
+  it('at startup, a node removes its own containers from before a restart or reboot, but keeps other containers with similar labels', async () => {
     const { open, engine } = await startCluster()
     const node = await open('node')
     await node.close()
@@ -110,7 +110,7 @@ describe.skipIf(tmpfsMissing() !== null)('nodes with a container engine', () => 
     expect(existsSync(options.directory)).toBe(false)
   })
 
-  it('the containers of a killed worker are removed, and the next worker removes any leftover containers and secret files', async () => {
+  it("a killed worker's containers are removed, and the next worker to start removes any remaining containers and secret files", async () => {
     await using sandbox = new Sandbox()
     const { manager, engine, optionsOf, run, open } = await startCluster()
     const { token = '' } = await optionsOf('unused')

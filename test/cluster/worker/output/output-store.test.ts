@@ -44,7 +44,7 @@ describe('the task output buffer of a worker', () => {
     expect((await read(store, 'task', all[1]?.at))?.[0]).not.toHaveProperty('missed')
   })
 
-  it('limits the total size for all tasks, and uses little memory for a task with little output', async () => {
+  it('limits the total buffered output of all tasks to 64 MiB, and uses little memory for a task with little output', async () => {
     const store = createOutputStore(() => 0)
     for (let task = 0; task < 200; task += 1) {
       const writer = store.open(`task${task}`)

@@ -52,7 +52,7 @@ describe('masking of secrets in task output', () => {
     expect(shown(' \n', [], ' \n')).toBe(' \n')
   })
 
-  it('masks a large secret that arrives in chunks of any size, and masks any prefix of that secret that is longer than 4,096 bytes', () => {
+  it('masks a large secret that arrives in chunks of any size, and also a truncated copy of that secret longer than 4,096 bytes', () => {
     const large = Buffer.from(Array.from({ length: 10_000 }, (_, at) => 33 + ((at * at) % 89)))
     const text = Buffer.concat([Buffer.from('<'), large, Buffer.from('>')])
     expect(shown(text, [5000], large)).toBe('<***>')

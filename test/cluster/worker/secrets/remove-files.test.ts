@@ -47,7 +47,7 @@ describe('secret files that cannot be wiped', () => {
     await until('the next attempt', async () => (await mount.list()).length === 0)
   })
 
-  it('a pending retry does not remove the new files of a task with the same id', async () => {
+  it('the pending retry of a failed wipe does not remove newly written secret files for the same task id', async () => {
     const { files, stuck, announced, mount, give } = await place('a')
     stuck.add('a')
     await files.remove('a')
@@ -61,7 +61,7 @@ describe('secret files that cannot be wiped', () => {
     expect(announced).toHaveLength(2)
   })
 
-  it('a stopping node retries each failed wipe once, and returns the number of tasks whose files remain', async () => {
+  it('a node that stops retries each failed wipe once, and counts the tasks whose secret files still remain', async () => {
     const { files, stuck, mount } = await place('a', 'b', 'c')
     for (const taskId of ['a', 'b']) stuck.add(taskId)
     await files.removeAll()

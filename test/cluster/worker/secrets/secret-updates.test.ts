@@ -115,7 +115,7 @@ describe('a running task', () => {
     await worker.prints('<TWO>')
   })
 
-  it('the task keeps its secret value if the manager sends an older version, or sends a secret that no task may read', async () => {
+  it('the task keeps its secret value if the manager sends an older version, or sends a secret that is granted to no task', async () => {
     const worker = await startWorker()
     await worker.apply(value('two', 2), task('t1', ['sh', '-c', SHOWS]))
     await worker.prints('<TWO>')
@@ -270,7 +270,7 @@ describe('confirmation of a new secret version by a task handler', () => {
     return { own: await until('the function', () => tasks[0] ?? null), update, isTaken }
   }
 
-  it('the version is confirmed when the handler has reread every secret file that the handler had read before', async () => {
+  it('the new version is confirmed once the handler has read each of its previously read secret files again', async () => {
     const { own, update, isTaken } = await startFunction()
     own.secret('db')
     own.secret('a.json')
@@ -288,7 +288,7 @@ describe('confirmation of a new secret version by a task handler', () => {
     expect(await isTaken()).toBe(true)
   })
 
-  it('the version is confirmed when every secrets.watch loop in the handler requests the next value', async () => {
+  it('the new version is confirmed once every secrets.watch loop in the handler has received that version and requests the next value', async () => {
     const { own, update, isTaken } = await startFunction()
     const loops = ['db', 'a.json'].map((name) => own.secrets.watch(name))
     for (const loop of loops) await loop.next()
@@ -311,7 +311,7 @@ describe('confirmation of a new secret version by a task handler', () => {
     expect(await isTaken()).toBe(false)
   })
 
-  it('the version is confirmed when the handler has started a program with the updated secret and all earlier programs have ended', async () => {
+  it('the new version is confirmed once the handler has started a program with that version and all earlier programs have ended', async () => {
     const { own, update, isTaken } = await startFunction()
     const stop = new AbortController()
     const older = own.spawn('sleep', ['1000'], { signal: stop.signal })

@@ -56,7 +56,7 @@ async function taskWith(first: Readonly<Record<string, string>>, templates: Text
   }
 }
 
-it("output masking covers every encoding of current and former secret values, but not a template's own text", async () => {
+it('current and former secret values are masked in task output in every encoding, but the literal text of a template is not masked', async () => {
   const { secrets, renew } = await taskWith(
     { db: 'a"b\'ü\n' },
     {

@@ -1,6 +1,6 @@
 import { setImmediate as turn } from 'node:timers/promises'
 import { describe, expect, it } from 'vitest'
-import { createFollowFunction } from '../../../../packages/cluster/src/storage/follow.ts'
+import { createStateFollowFunction } from '../../../../packages/cluster/src/storage/follow.ts'
 import { createBatchedWakeUp } from '../../../../packages/cluster/src/system/sleepers.ts'
 
 type State = Readonly<Record<string, number>>
@@ -10,7 +10,7 @@ function counting(names: readonly string[]) {
   let state: State = Object.fromEntries(names.map((name) => [name, 0]))
   const sleepers = new Set<() => void>()
   const wakeAll = createBatchedWakeUp(sleepers)
-  const follow = createFollowFunction(() => state, sleepers)
+  const follow = createStateFollowFunction(() => state, sleepers)
   let asked = 0
   const concerned = (before: State, after: State): readonly string[] | null => {
     asked += 1
@@ -44,7 +44,7 @@ function heard(values: AsyncIterable<number>): readonly number[] {
 }
 
 describe('many watchers of one state', () => {
-  it('a change is examined only once, and wakes only the affected watchers', async () => {
+  it('the affected watchers of a state change are computed only once, and only those watchers are woken', async () => {
     const { follow, add, asked } = counting(['a', 'b', 'c'])
     const seen = ['a', 'b', 'c'].map((name) => heard(follow(name)))
     await turn()

@@ -7,7 +7,7 @@ import { secret, startExecutor, task } from '../../support/executor-support.ts'
 
 const { signal } = new AbortController()
 
-it('a worker starts no task that was assigned in a session that has ended, and uses the next complete assignment set', async () => {
+it('a worker starts no task from the assignments of an ended session, and waits for the next complete assignment set', async () => {
   const { worker, announced, endOf, files } = await startExecutor()
   const apply = async (confirm: () => Promise<void>, ...tasks: readonly AssignmentChange[]): Promise<void> => {
     const changes = [secret(Buffer.from('plover')), ...tasks]
@@ -43,7 +43,7 @@ describe('the check that assignments are still current', () => {
     return { state, check, receive }
   }
 
-  it('a confirmation from the manager is valid for one second, and only for assignments that arrived before the confirmation', async () => {
+  it("the manager's confirmation of the session is valid for one second, and only for assignments that arrived before it", async () => {
     const { state, check, receive } = checkWith(() => 1)
     const [first, second] = [receive(), receive()]
     for (const set of [first, second, second]) await check.confirmed(set, signal)
@@ -55,7 +55,7 @@ describe('the check that assignments are still current', () => {
     expect(state.requests).toBe(3)
   })
 
-  it('the worker requests a new confirmation if the worker process was suspended before reading the previous confirmation', async () => {
+  it("the worker asks the manager again if the worker process was suspended before it read the manager's confirmation", async () => {
     const { state, check, receive } = checkWith((request) => (request === 1 ? 60_000 : 1))
     await check.confirmed(receive(), signal)
     expect(state.requests).toBe(2)

@@ -37,7 +37,7 @@ describe('the Unix user of a service', () => {
     },
   )
 
-  it("a signed task gets a service's Unix user id only if the task was signed for that service, even if the manager assigns the task to the service", async () => {
+  it("a signed task gets a service's Unix user id only if the signature names that service, whichever service the manager assigns", async () => {
     const { publisher, admission } = await openSignedWork()
     const signed = (name: string, more = {}) => ({ [name]: { command: [name], ...more } })
     const service = { service: 'db' }

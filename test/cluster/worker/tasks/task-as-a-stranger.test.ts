@@ -134,7 +134,7 @@ describe.runIf(isRoot)('task isolation on a worker that runs as root', () => {
     expect(new Set(users).size).toBe(3)
   })
 
-  it('a task cannot avoid being stopped by forking, and ends when its worker is killed', async () => {
+  it("a task's processes are stopped even if they fork repeatedly, and also end when the task's worker is killed", async () => {
     const worker = await sandbox.worker(manager, 'outrun', { through: WITHOUT_MOUNTS })
     // Each process lives only for a moment. The chain stops by itself after some seconds.
     const chain = `perl -e 'my $end = time + 20; while (time < $end) { exit if fork }' >/dev/null 2>&1 </dev/null &`

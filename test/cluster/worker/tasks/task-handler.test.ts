@@ -174,7 +174,7 @@ describe('task handlers', () => {
     expect(warned).toEqual([expect.stringContaining('{ exitCode, message } or nothing')])
   })
 
-  it('node.run accepts only one default handler, and the node emits handler-missing if a task arrives before that handler is registered', async () => {
+  it('node.run accepts only one default handler, and a task that arrives before that handler is registered causes handler-missing', async () => {
     await using node = await joined('late', { onEvent: (event: NodeEvent) => events.push(event) })
     expect(() => {
       ;(node.run as () => void)()

@@ -140,7 +140,7 @@ describe.each(STOPS)('a task that is stopped by %s', (_name, stop) => {
 })
 
 describe('the tasks of a closing node', () => {
-  it('a task is reported as complete only if its handler finished the work and did not abort', async () => {
+  it('a task is reported as complete only if its handler finished the work instead of giving up on the abort signal', async () => {
     const closing = new AbortController()
     const handlers: Readonly<Record<string, TaskHandler>> = {
       unaware: async () => {

@@ -3,10 +3,10 @@ import { parseTemplate, type Template, type TemplateFormat } from '@leastwise/se
 import type { ContainerSpec, Task } from '@leastwise/swarm'
 import { describe, expect, it } from 'vitest'
 import {
-  ENV_LABEL,
+  ENV_TEMPLATES_LABEL,
   HANDLER_LABEL,
   IDENTITY_LABEL,
-  SIGNAL_LABEL,
+  SECRET_SIGNAL_LABEL,
   SPEC_LABEL,
   TEMPLATES_LABEL,
   TIMEOUT_LABEL,
@@ -16,7 +16,7 @@ import { openSignedWork, secretFile, wireTask } from '../../support/signed-work-
 
 const command = ['/opt/shop', '--serve']
 const templates = (all: Readonly<Record<string, Template>>) => ({ [TEMPLATES_LABEL]: JSON.stringify(all) })
-const variables = (all: Readonly<Record<string, Template>>) => ({ [ENV_LABEL]: JSON.stringify(all) })
+const variables = (all: Readonly<Record<string, Template>>) => ({ [ENV_TEMPLATES_LABEL]: JSON.stringify(all) })
 
 describe('signatures that fix the exact values of task fields', () => {
   it('a signed task is admitted only if every field has the signed value', async () => {
@@ -38,7 +38,7 @@ describe('signatures that fix the exact values of task fields', () => {
     const labels = {
       ...templates({ 'shop.sh': script }),
       ...variables({ URL: url }),
-      [SIGNAL_LABEL]: 'SIGUSR1',
+      [SECRET_SIGNAL_LABEL]: 'SIGUSR1',
       [TIMEOUT_LABEL]: '60000',
     }
     const [db, key] = [
@@ -81,9 +81,9 @@ describe('signatures that fix the exact values of task fields', () => {
       ['env: MODE', { env: [] }],
       ['env: MODE', { env: ['MODE=test'] }],
       ['env: URL', withLabels(variables({ URL: ['db://', { file: 'db', as: 'none' }, '@host'] }))],
-      ['env: URL', { ...without(ENV_LABEL), env: ['MODE=live', 'URL=db://{{db|url}}@host'] }],
-      ['secretSignal', without(SIGNAL_LABEL)],
-      ['secretSignal', withLabels({ [SIGNAL_LABEL]: 'SIGHUP' })],
+      ['env: URL', { ...without(ENV_TEMPLATES_LABEL), env: ['MODE=live', 'URL=db://{{db|url}}@host'] }],
+      ['secretSignal', without(SECRET_SIGNAL_LABEL)],
+      ['secretSignal', withLabels({ [SECRET_SIGNAL_LABEL]: 'SIGHUP' })],
       ['timeoutMs', without(TIMEOUT_LABEL)],
       ['stopGraceMs', { stopGraceMs: 0 }],
     ]
@@ -139,17 +139,17 @@ describe('signatures that fix the exact values of task fields', () => {
 })
 
 describe('signatures that grant permissions', () => {
-  it('a task may use SIGHUP and the secrets and environment variables that its signature permits, but no template and no other signal', async () => {
+  it('a task may use SIGHUP and the secrets and environment variables that its signature permits, but no other signal and no template', async () => {
     const { publisher, outcome } = await openSignedWork()
     const may = { secrets: ['db-*'], environment: ['MODE=*', 'PASSWORD={{ db-a }}'], templates: ['*'] }
     await publisher.sign({ shop: { command, may }, exact: { command: ['/opt/exact'], env: { A: '1' }, may } })
     const ask = async (change: Partial<ContainerSpec>): Promise<string> =>
       await outcome(wireTask({ command, ...change }))
     const secrets = [secretFile('db-b', 'db-a', { uid: '7', mode: 0o444 })]
-    const labels = { ...variables({ PASSWORD: [{ file: 'db-a', as: 'none' }] }), [SIGNAL_LABEL]: 'SIGHUP' }
+    const labels = { ...variables({ PASSWORD: [{ file: 'db-a', as: 'none' }] }), [SECRET_SIGNAL_LABEL]: 'SIGHUP' }
     expect(await ask({})).toBe('admitted')
     expect(await ask({ secrets, env: ['MODE=x'], labels: { ...labels, [TIMEOUT_LABEL]: '5' } })).toBe('admitted')
-    expect(await ask({ labels: { [SIGNAL_LABEL]: 'SIGUSR1' } })).toContain('(secretSignal)')
+    expect(await ask({ labels: { [SECRET_SIGNAL_LABEL]: 'SIGUSR1' } })).toContain('(secretSignal)')
     expect(await ask({ labels: templates({ 'db-a': ['exit 7'] }) })).toContain('(templates: db-a)')
 
     const exact = { command: ['/opt/exact'], env: ['A=1', 'MODE=x'], secrets }
@@ -202,7 +202,7 @@ describe('the "trust sign" command that is suggested when a task is refused', ()
     }
   })
 
-  it("no command is suggested if a template's name is a path, and a long command is never truncated", async () => {
+  it("no command is suggested if a template's name is a file path, and a long suggested command is never truncated", async () => {
     const { outcome, admission } = await openSignedWork()
     expect(await outcome(wireTask({ command, labels: templates({ '/etc/shadow': ['x'] }) }))).not.toContain(
       'trust sign',

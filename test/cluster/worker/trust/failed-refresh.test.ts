@@ -11,7 +11,7 @@ import { until } from '../../../support/until.ts'
 const POLL_MS = 5 * 60_000
 
 describe('failed refreshes of signed metadata', () => {
-  it('a worker reports a failing metadata refresh once, and the manager shows the health condition trust-stale until a refresh succeeds', async () => {
+  it('a worker reports repeated metadata refresh failures once, and the health condition trust-stale lasts until a refresh succeeds', async () => {
     const directory = tempDir()
     await createPublisher({ directory, wrapper: clearWrapper })
     const published = directorySource(join(directory, 'public'))

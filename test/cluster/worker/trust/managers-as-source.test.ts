@@ -10,7 +10,7 @@ import { createPublisher, type Publisher, systemTrust } from '@leastwise/trust/n
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { createMetadataPort } from '../../../../packages/cluster/src/manager/server/public-metadata.ts'
 import { openTrustPolicy } from '../../../../packages/cluster/src/trust/node-trust.ts'
-import { openTrustMarker } from '../../../../packages/cluster/src/trust/trust-mark.ts'
+import { openMetadataVerifiedMarker } from '../../../../packages/cluster/src/trust/trust-mark.ts'
 import { tmpfsMissing } from '../../../secrets/tmpfs-root.ts'
 import { until } from '../../../support/until.ts'
 
@@ -94,7 +94,7 @@ describe.skipIf(missing !== null)(
       expect(await outcome(HELLO)).toBe('complete: complete')
     })
 
-    it('a node stops trusting all managers if metadata updates are withheld for too long, and reconnects when an update arrives', async () => {
+    it('a node disconnects from all managers if they withhold metadata updates for too long, and reconnects when an update arrives', async () => {
       later = 15 * DAY_MS
       const { id } = await manager.tasks.create({ nodeId: node.id, command: HELLO })
       await until('it is away', () => !isReady())
@@ -189,7 +189,7 @@ it('a node starts if one manager serves the signed metadata, even if another man
   const over = new AbortController()
   const policy = await openTrustPolicy(
     { root, ...systemTrust({ file: join(home, 'seen') }) },
-    openTrustMarker(home),
+    openMetadataVerifiedMarker(home),
     over.signal,
     {
       credentials: async () => await Promise.resolve({} as NodeCredentials),

@@ -75,7 +75,7 @@ describe("revocation of a running task's signature", () => {
     expect(announced.filter(({ event }) => event === 'task-started')).toHaveLength(1)
   })
 
-  it('a running task stays trusted if its signature exceeds maxAgeMs, or if the signed files are replaced after the task has started', async () => {
+  it("a running task stays trusted if its signature becomes older than maxAgeMs, or if the signed files change after the task's start", async () => {
     const { publisher, admission, time } = await openSignedWork()
     const script = join(tempDir(), 'script')
     writeFileSync(script, 'one')
@@ -89,7 +89,7 @@ describe("revocation of a running task's signature", () => {
   })
 })
 
-it('a task does not start if its signature is revoked while the manager delays the start', async () => {
+it('a task does not start if its signature is revoked while the worker waits for the manager to confirm the assignment', async () => {
   const { publisher, admission, time } = await openSignedWork()
   await publisher.sign({ shop: work })
   const { worker, endOf, files } = await startExecutor(tempDir(), { admission })

@@ -82,7 +82,7 @@ describe('images signed by operators', () => {
     expect(await ask(`${name}:10`)).toMatch(/^NOT_PERMITTED: .*rule has to permit it, in "may"$/)
   })
 
-  it('signing a tag with a new digest prints a warning, and the signature check for a running container then advises a restart', async () => {
+  it('signing an image tag again with a new digest causes a warning, and the check of a running container then advises a restart', async () => {
     const [registry, warnings] = [await startRegistry({ 10: TEN }), [] as string[]]
     const { publisher, admission } = await openSignedWork(undefined, { onWarning: (one) => void warnings.push(one) })
     const image = `${registry.host}/mariadb:10`
@@ -114,7 +114,7 @@ describe('images signed with cosign', () => {
   const { p256 } = cosign.keys
   const digest = sha256Of(cosign.manifests['text']!)
 
-  it('an image with a cosign signature gets the permissions of its policy rule, but gets no new secret values after the signature is deleted', async () => {
+  it("a task with a cosign-signed image gets its policy rule's permissions, but no new secret values after the signature is deleted", async () => {
     const registry = await startRegistry(cosign.manifests, cosign.blobs)
     const { publisher, outcome, admission } = await openSignedWork()
     const name = `${registry.host}/shop/app`
@@ -136,7 +136,7 @@ describe('images signed with cosign', () => {
     await expect(admitted.checkRenewal()).rejects.toMatchObject({ code: 'TASK_UNTRUSTED' })
   })
 
-  it("if a policy rule lists a cosign key and TUF roles, the roles' signatures decide which secrets are allowed, and the key cannot replace a role", async () => {
+  it("if a policy rule lists a cosign key and TUF roles, the roles' signatures decide the allowed secrets, and the key replaces no role", async () => {
     const registry = await startRegistry(cosign.manifests, cosign.blobs)
     const { publisher, outcome } = await openSignedWork()
     const name = `${registry.host}/shop/app`
@@ -154,7 +154,7 @@ describe('images signed with cosign', () => {
     expect(await outcome(wireTask({ image, secrets }))).toContain('NOT_PERMITTED')
   })
 
-  it('if a policy rule lists only a cosign key, the refusal names that key instead of a signing command, and signing with a TUF role causes a warning', async () => {
+  it('if a policy rule lists only a cosign key, a refusal names that key instead of "trust sign", and TUF signing causes a warning', async () => {
     const [registry, warnings] = [await startRegistry(cosign.manifests, cosign.blobs), [] as string[]]
     const { publisher, outcome } = await openSignedWork(undefined, { onWarning: (one) => void warnings.push(one) })
     const name = `${registry.host}/shop/app`

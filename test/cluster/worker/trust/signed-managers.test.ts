@@ -122,7 +122,7 @@ describe.skipIf(missing !== null)(
       expect(ends.filter((code) => code !== 'MANAGER_UNSIGNED').length).toBeLessThanOrEqual(1)
     })
 
-    it("a node accepts a manager's renewed certificate if the certificate has the key from the signed policy, but not if the key is new", async () => {
+    it("a node accepts a manager's renewed certificate only if the signed policy lists the certificate's key", async () => {
       const serial = (): string | null | undefined => manager.nodes.list().find(({ id }) => id === manager.id)?.serial
       const [key, before] = [await manager.pinKey(), serial()]
       const shorter = { certLifetimeMs: 30 * DAY_MS, recoveryGraceMs: null, taskHistory: null }

@@ -138,7 +138,7 @@ describe.skipIf(missing !== null)(
       expect(all).toEqual(['complete: complete', expect.stringContaining('NOT_SIGNED')])
     })
 
-    it('a node that has lost its verified metadata refuses to start until the marker file "trust-begun" is also removed', async () => {
+    it('a node that has lost its saved, verified TUF metadata refuses to start until the marker file "trust-begun" is also removed', async () => {
       await node.close()
       source = directorySource(place('trust/public'))
       const seen = readFileSync(place('seen'))

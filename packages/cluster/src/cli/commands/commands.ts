@@ -19,7 +19,7 @@ import { taskCommands } from './task-commands.ts'
 import { tokenCommands } from './token-commands.ts'
 
 /** The commands that an operator can send to a manager, in the order in which help lists them. */
-export const operatorCommands = (profile: CommandProfile): readonly OperatorCommand[] => [
+export const listOperatorCommands = (profile: CommandProfile): readonly OperatorCommand[] => [
   profile.isForScripts ? statusCommand : overviewCommand,
   ...clusterCommands,
   ...eventCommands,

@@ -1,13 +1,13 @@
 import {
-  type HandlerInput,
   type ListInput,
   listOperationFields,
   type OperationDefinition,
   type OperationField,
+  type OperationHandlerInput,
 } from '../../contract/operation.ts'
 import { encodeRequest } from '../../contract/wire-form.ts'
 import type { AnyCommandCall, OperatorCommand, OutputStyle, ParsedArguments } from '../flags/command.ts'
-import { flagName, isRepeatableField, readFields } from '../flags/field-flags.ts'
+import { flagNameOf, isRepeatableField, readFields } from '../flags/field-flags.ts'
 import type { CommandProfile } from '../profile.ts'
 
 /** The input that a command can read in addition to the fields of its operation. */
@@ -23,11 +23,11 @@ export interface CommandDefinition<Input, Answer>
   /** The flags that are not fields of the operation, each with its help text. */
   readonly flags?: OperatorCommand['help']
   /**
-   * Makes the request, for a command that reads files or standard input, or that takes several steps.
+   * Builds the request. Set this function if the command reads files or standard input, or takes several steps.
    *
    * @param input - The fields that were parsed from the arguments and flags.
    */
-  readonly ask?: (input: HandlerInput<Input>, line: CommandInput) => AnyCommandCall | Promise<AnyCommandCall>
+  readonly ask?: (input: OperationHandlerInput<Input>, line: CommandInput) => AnyCommandCall | Promise<AnyCommandCall>
   readonly show: ((answer: Answer, style: OutputStyle) => string) | 'json'
   readonly inWords?: (answer: Answer, style: OutputStyle) => string
   readonly pem?: readonly (Answer extends unknown ? keyof Answer & string : never)[]
@@ -40,7 +40,7 @@ export interface CommandDefinition<Input, Answer>
 /** Converts the input of an operation to the request that the command sends. */
 export function buildRequest<Input>(
   operation: OperationDefinition<Input, unknown>,
-  input: HandlerInput<Input>,
+  input: OperationHandlerInput<Input>,
 ): AnyCommandCall {
   if (operation.form === 'list') return { list: operation.path, filters: (input as ListInput).filters ?? [] }
   const request = encodeRequest(operation, input)
@@ -69,7 +69,7 @@ export function defineCommand<Input, Answer>(
   const optionOf = (flag: string) => {
     const multiple =
       combined.some(([one]) => one === flag) || fields.some((field) => field.flag === flag && isRepeatableField(field))
-    return [flagName(flag), { type: flag.includes(' ') ? 'string' : 'boolean', multiple }] as const
+    return [flagNameOf(flag), { type: flag.includes(' ') ? 'string' : 'boolean', multiple }] as const
   }
   return {
     path: operation.path,
@@ -78,7 +78,7 @@ export function defineCommand<Input, Answer>(
     options: Object.fromEntries(help.map(([flag]) => optionOf(flag))),
     help,
     ask: async (given, readInput, { hasPresets }) =>
-      await ask(readFields(operation, given, hasPresets) as HandlerInput<Input>, { given, readInput }),
+      await ask(readFields(operation, given, hasPresets) as OperationHandlerInput<Input>, { given, readInput }),
     ...words,
   }
 }

@@ -69,8 +69,8 @@ const formatTaskCounts = (tasks: NonNullable<OverviewAnswer['tasks']>): string =
 function formatOverview({ state, clusterId, cluster, conditions = [] }: ManagerStatus, style: OutputStyle): string {
   const { emphasis, instant } = style
   const withHeading = (text: string): string => text.replace(/^.*/, (heading) => emphasis('heading', heading))
-  // The warnings are checked instead of the health conditions, because managers of every release report an unreachable
-  // log as a warning.
+  // An unreachable log is detected from `warnings`, not from the health conditions, because managers of every release
+  // report this problem as a warning.
   const isCutOff = cluster?.warnings.some(({ kind }) => kind === 'log-unreachable') === true
   const others = conditions.filter(({ kind }) => !isCutOff || kind !== 'log-unreachable')
   const isDegraded = state === 'ready' && (isCutOff || others.length > 0)

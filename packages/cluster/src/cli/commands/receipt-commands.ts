@@ -26,7 +26,7 @@ async function* verifyReceiptsFile(
   file: string,
   target: Parameters<ClientSideCall['parts']>[0],
 ) {
-  const [{ readPemOption }, { readLimitedFile }, { checkReceipts }] = await Promise.all([
+  const [{ readPemOption }, { readLimitedFile }, { verifySignedReceipts }] = await Promise.all([
     import('../flags/file-flags.ts'),
     import('../../system/read-file.ts'),
     import('../../manager/secrets/receipts-file.ts'),
@@ -35,7 +35,7 @@ async function* verifyReceiptsFile(
   const root =
     readPemOption(given, 'root', 'certificate') ??
     (await callManager<CaAnswer>(await target(), encodeRequest(readCa, {}))).certificate
-  yield await checkReceipts(text, root, readStringOption(given, 'after'))
+  yield await verifySignedReceipts(text, root, readStringOption(given, 'after'))
 }
 
 const RECEIPT_STATE_TEXTS: Readonly<Record<Receipt['state'], string>> = {

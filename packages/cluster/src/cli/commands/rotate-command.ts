@@ -6,7 +6,7 @@ import { type ClientSideCall, type OperatorCommand, type ParsedArguments, readSt
 import { defineCommand } from './define-command.ts'
 
 /** One byte more than the largest secret. A value that is too large then reaches the manager, which refuses it. */
-const MAX_INPUT_BYTES = 512_000
+const MAX_NEW_VALUE_STDIN_BYTES = 512_000
 /** The name of the file that holds the new value for the `--with` command. */
 const NEXT_VALUE_FILE_NAME = 'next'
 
@@ -20,7 +20,10 @@ function readContinueOrBackFlag({ options }: ParsedArguments): 'back' | 'continu
   return goesOn ? 'continue' : goesBack ? 'back' : null
 }
 
-/** Runs the operator's `--with` script, which makes the new value valid at its source, such as a database. */
+/**
+ * Runs the operator's `--with` script. The script makes the secret's new value valid in the system that checks the
+ * secret, such as a database.
+ */
 async function runChangeScript(value: Uint8Array, script: string): Promise<void> {
   const { runWithSecrets } = await import('../../api/run-with-secrets.ts')
   const { code, signal } = await runWithSecrets({ [NEXT_VALUE_FILE_NAME]: value }, ['/bin/sh', '-c', script])
@@ -65,7 +68,7 @@ async function* runSecretRotation(
       )
     // The command reads the value only from a pipe or a file. At a terminal the command does not prompt, because a
     // random value is a better password than a typed one.
-    if (!process.stdin.isTTY) value = await readInput(MAX_INPUT_BYTES)
+    if (!process.stdin.isTTY) value = await readInput(MAX_NEW_VALUE_STDIN_BYTES)
     if (value.length === 0) value = Buffer.from(createId(systemRandom))
     return {
       value,

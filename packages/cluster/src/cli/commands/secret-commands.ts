@@ -19,7 +19,7 @@ import { formatFieldList, formatTable } from '../output/table.ts'
 import { buildRequest, defineCommand } from './define-command.ts'
 
 /** One byte more than the largest secret. A value that is too large then reaches the manager, which refuses it. */
-const MAX_INPUT_BYTES = 512_000
+const MAX_SECRET_STDIN_BYTES = 512_000
 
 /** Describes which tasks may get a secret. */
 const formatSecretRestrictions = ({ zones, services }: Reach): string =>
@@ -28,7 +28,7 @@ const formatSecretRestrictions = ({ zones, services }: Reach): string =>
 const formatSecretVersion = ({ id, name, valueVersion }: SecretAnswer): string =>
   `${id}  ${name}  version ${valueVersion}`
 
-const MAX_LISTED_IDS = 3
+const MAX_LISTED_HOLDER_IDS = 3
 
 /** The size limit for the imported file. It equals the limit of a request to a manager. */
 const MAX_ENV_FILE_BYTES = 1024 * 1024
@@ -50,7 +50,7 @@ const formatHoldersTable = (versions: readonly VersionHolders[]): string =>
       String(valueVersion),
       state,
       ...[granted, held, taken].map(({ length }) => String(length)),
-      `${held.slice(0, MAX_LISTED_IDS).join(', ') || '-'}${held.length > MAX_LISTED_IDS ? ', ...' : ''}`,
+      `${held.slice(0, MAX_LISTED_HOLDER_IDS).join(', ') || '-'}${held.length > MAX_LISTED_HOLDER_IDS ? ', ...' : ''}`,
     ]),
   )
 
@@ -63,7 +63,7 @@ export const secretCommands: readonly OperatorCommand[] = [
     ask: async (input, { readInput }) =>
       buildRequest(
         createSecret,
-        input.from === undefined ? { ...input, value: await readInput(MAX_INPUT_BYTES) } : input,
+        input.from === undefined ? { ...input, value: await readInput(MAX_SECRET_STDIN_BYTES) } : input,
       ),
     show: (secret) => `${secret.id}  ${secret.name}  ${secret.sizeBytes} bytes`,
     notice: (secret) =>
@@ -76,7 +76,7 @@ export const secretCommands: readonly OperatorCommand[] = [
     usage: 'secret update NAME|ID [--keep N] [--expires-in 30d] < VALUE',
     summary: 'change the value of a secret while tasks use it; the new one is standard input, byte for byte',
     ask: async (input, { readInput }) =>
-      buildRequest(updateSecret, { ...input, value: await readInput(MAX_INPUT_BYTES) }),
+      buildRequest(updateSecret, { ...input, value: await readInput(MAX_SECRET_STDIN_BYTES) }),
     show: formatSecretVersion,
   }),
   defineCommand(importSecrets, {

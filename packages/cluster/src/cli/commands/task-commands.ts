@@ -12,7 +12,7 @@ import { formatTimeLimit, TIME_LIMIT_ERROR_TEXT, WORKER_STOPPED_ERROR_TEXT } fro
 import { ClusterError } from '../../errors.ts'
 import { formatDuration } from '../../system/duration.ts'
 import type { OperatorCommand, OutputStyle } from '../flags/command.ts'
-import { completeRunnableTaskInput } from '../flags/work-flags.ts'
+import { completeTaskInputRequiringWork } from '../flags/work-flags.ts'
 import { formatFieldList, formatHostName } from '../output/table.ts'
 import {
   describeTaskState,
@@ -45,7 +45,7 @@ const describeTaskEnd = (task: TaskWithNodeState): string | null =>
 
 const joinOrDash = (words: readonly string[]): string => words.join(',') || '-'
 
-function commandColumnHeading({ handler, image, spec }: TaskDetails): string {
+function commandColumnHeadingOf({ handler, image, spec }: TaskDetails): string {
   if (handler !== undefined) return 'HANDLER'
   if (image !== undefined) return 'IMAGE'
   return spec === undefined ? 'COMMAND' : 'SPEC'
@@ -74,7 +74,7 @@ function formatTaskDetails(task: TaskDetails, { command: called, instant, isForS
     ['CREATED', instant(task.createdAt)],
     ['STARTED', instant(task.startedAt)],
     ['ENDED', instant(task.endedAt)],
-    [commandColumnHeading(task), formatCommandOrSpec(task)],
+    [commandColumnHeadingOf(task), formatCommandOrSpec(task)],
   ])
   const hasBegun = task.state !== 'rejected' && task.state !== 'orphaned' && (task.startedAt ?? task.endedAt) !== null
   return !hasBegun ? shown : `${shown}\n\nWhat it has printed: ${called} task logs ${task.id}`
@@ -92,7 +92,7 @@ export const taskCommands: readonly OperatorCommand[] = [
       if (input.nodeId !== undefined && input.zone !== undefined)
         throw new ClusterError('USAGE', 'name the node with --node, or its zone with --zone, not both')
       const operation = given.options['wait'] === true ? runTaskToCompletion : runTask
-      return buildRequest<TaskRequest>(operation, await completeRunnableTaskInput(input, given))
+      return buildRequest<TaskRequest>(operation, await completeTaskInputRequiringWork(input, given))
     },
     pem: ['text'],
     show: (answer) =>

@@ -25,7 +25,7 @@ import { createOutputStyle } from '../output/style.ts'
 import { formatTable } from '../output/table.ts'
 import type { CommandProfile } from '../profile.ts'
 import { lockOperatorDirectory } from '../take-turn.ts'
-import { listUnsignedTaskFlags, readWorkToSign, TASK_RUN_OPTIONS } from '../trust/sign-flags.ts'
+import { listGivenFlagsOutsideSignature, readWorkToSign, TASK_RUN_OPTIONS } from '../trust/sign-flags.ts'
 import { formatSignedWork } from '../trust/work-table.ts'
 
 /** A draft that needs the signatures of other operators; null when everything is published. */
@@ -36,7 +36,7 @@ interface TrustCommand {
   /** The minimum and maximum number of arguments after the directory. */
   readonly words: readonly [least: number, most: number]
   readonly takesRest?: boolean
-  /** Returns the given flags that have no effect on what is published. */
+  /** Returns those flags of the command line that have no effect on the published metadata. */
   readonly listUnsigned?: (given: ParsedArguments) => readonly string[]
   readonly act: (publisher: Publisher, words: readonly string[], given: ParsedArguments) => Promise<Waiting>
 }
@@ -79,7 +79,7 @@ const TRUST_COMMANDS: Readonly<Record<string, TrustCommand>> = {
     options: { ...roleOption, ...TASK_RUN_OPTIONS, 'registry-auth': { type: 'string' } },
     words: [1, 1],
     takesRest: true,
-    listUnsigned: listUnsignedTaskFlags,
+    listUnsigned: listGivenFlagsOutsideSignature,
     act: async (publisher, [name = ''], given) =>
       await publisher.sign({ [name]: await readWorkToSign(given) }, readStringOption(given, 'role')),
   },

@@ -4,8 +4,8 @@ import { ClusterError } from '../../errors.ts'
 import { type ParsedArguments, readStringOption } from './command.ts'
 
 /**
- * Returns the value of `--accept-rolled-back-log`, or null. The value is the new epoch number under which the operator
- * accepts a log that was rolled back.
+ * Returns the value of `--accept-rolled-back-log`, or null if the flag is not given. To accept a log that was rolled
+ * back, the operator passes the epoch number from the manager's error message.
  *
  * @throws {@link ClusterError} `USAGE`
  */

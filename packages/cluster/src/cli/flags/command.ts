@@ -20,7 +20,7 @@ export interface ParsedArguments {
   readonly positionals: readonly string[]
   /** Everything after `--`. */
   readonly rest: readonly string[]
-  /** If set, a key file that every user can read causes this warning. Otherwise such a file is refused. */
+  /** Called with a warning when every user can read a key file. If this callback is absent, such a file is refused. */
   readonly warnOfOpenFile?: (message: string) => void
 }
 
@@ -59,8 +59,9 @@ export interface OperatorCommand {
     profile: CommandProfile,
   ) => Promise<AnyCommandCall>
   /**
-   * Formats the answer, or each message of a streamed answer, for people. Before that, each string in the answer is
-   * escaped so that it fits on one line. The value `json` prints the exact answer as indented JSON.
+   * Formats the answer, or each message of a streamed answer, as human-readable text. The function receives the answer
+   * with each string escaped to fit on one line. With `'json'` in place of a function, the exact answer is printed as
+   * indented JSON.
    */
   readonly show: ((answer: never, style: OutputStyle) => string) | 'json'
   /** The human-readable output of `leastwise` for an answer that `leastwise-orchestrator` prints as JSON. */
@@ -68,8 +69,8 @@ export interface OperatorCommand {
   /** The fields of the answer that keep their line breaks, such as PEM. */
   readonly pem?: readonly string[]
   /**
-   * Selects the stream to which the result of `show` is written, without an added line break. This is used for the
-   * output of tasks.
+   * Selects the stream to which the result of `show` is written. If this field is set, no line break is added. Commands
+   * use this field to print the output of tasks.
    */
   readonly to?: (answer: never) => 'stderr' | 'stdout'
   /** A note for the user that goes to standard error; null if there is none. */

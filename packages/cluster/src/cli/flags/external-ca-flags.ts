@@ -22,8 +22,8 @@ const usageError = (message: string, options?: ErrorOptions): ClusterError =>
   new ClusterError('USAGE', message, options)
 
 /**
- * Parses the URL of a cfssl server. A URL without a path gets cfssl's default path, which is different for requests
- * with a token.
+ * Parses the URL of a cfssl server. A URL without a path gets cfssl's default path: `/api/v1/cfssl/authsign` for
+ * requests with a token, and `/api/v1/cfssl/sign` otherwise.
  */
 function parseCfsslUrlFlag(text: string, withToken: boolean): CfsslUrl {
   const bare = /^https:\/\/[^/]+\/?$/.test(text)

@@ -7,8 +7,8 @@ import { type ParsedArguments, readListOption } from './command.ts'
 /** The kinds of fields whose flag may be given several times. */
 const REPEATABLE_FIELD_KINDS: readonly FieldKind[] = ['labels', 'names', 'strings', 'templates', 'variables']
 
-/** Returns `ttl` for `--ttl 1h`. */
-export const flagName = (flag: string): string => flag.slice(2).replace(/ .*/, '')
+/** Returns the bare name of a flag, such as `ttl` for `--ttl 1h`. */
+export const flagNameOf = (flag: string): string => flag.slice(2).replace(/ .*/, '')
 
 export const isRepeatableField = ({ kind }: Pick<OperationField, 'kind'>): boolean =>
   REPEATABLE_FIELD_KINDS.includes(kind)
@@ -85,7 +85,8 @@ function parseFieldValue({ kind, zero, unlimited }: OperationField, words: reado
 /**
  * Reads the fields of an operation from its arguments and flags.
  *
- * @param hasPresets - False for `leastwise-orchestrator`, which leaves the defaults to the manager.
+ * @param hasPresets - Whether a missing flag gets its field's `preset` value. False for `leastwise-orchestrator`, which
+ * leaves the defaults to the manager.
  * @throws ClusterError `USAGE`
  */
 export function readFields(operation: AnyOperation, given: ParsedArguments, hasPresets: boolean): object {
@@ -95,8 +96,8 @@ export function readFields(operation: AnyOperation, given: ParsedArguments, hasP
     const { argument, flag, preset } = field
     let value = hasPresets ? preset : undefined
     if (argument !== undefined) value = parseFieldValue(field, positionals.splice(0, 1), `the ${name}`)
-    else if (flag !== undefined && given.options[flagName(flag)] !== undefined)
-      value = parseFieldValue(field, readListOption(given, flagName(flag)), `--${flagName(flag)}`)
+    else if (flag !== undefined && given.options[flagNameOf(flag)] !== undefined)
+      value = parseFieldValue(field, readListOption(given, flagNameOf(flag)), `--${flagNameOf(flag)}`)
     if (value !== undefined) input[name] = value
   }
   return input

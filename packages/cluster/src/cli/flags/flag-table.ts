@@ -2,8 +2,8 @@ import { parseDuration } from '../../system/duration.ts'
 import { type ParsedArguments, readCountOption } from './command.ts'
 
 /**
- * One row of a table of flags. In `usage`, `--name` is a switch, `--name N` takes a whole number from 1 up,
- * `--name DURATION` gives milliseconds, and any other placeholder takes a string.
+ * One row of a table of flags. The placeholder in `usage` determines the flag's type. `--name` is a boolean, `--name N`
+ * is a positive whole number, and `--name DURATION` is converted to milliseconds. Any other placeholder means a string.
  * The help prints `usage` and `meaning`.
  */
 export type FlagDefinition<Options = unknown> = FlagTableRow<keyof Options & string>

@@ -22,7 +22,8 @@ function readCredentialFromEnvironment(name: string, given: ParsedArguments): st
 }
 
 /**
- * Returns the options of a replica for `--postgres`. Commas separate several unlock keys.
+ * Returns the options of a manager replica for `--postgres`. `LEASTWISE_UNLOCK_KEY` may hold several unlock keys,
+ * separated by commas.
  *
  * @throws ClusterError `USAGE`
  */

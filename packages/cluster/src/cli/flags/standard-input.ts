@@ -4,18 +4,19 @@ import { ClusterError } from '../../errors.ts'
  * After this time, the command tells the user that it is waiting for input. A pipe may never end, for example if a
  * parent process left the pipe open.
  */
-const WAITING_NOTICE_DELAY_MS = 2_000
+const STDIN_WAITING_NOTICE_DELAY_MS = 2_000
 
 /**
- * Tells the user that the command waits for standard input.
+ * Tells the user that the command waits for standard input. At a terminal the notice is printed at once, and otherwise
+ * after a delay.
  *
- * @returns the timer, if the message is delayed.
+ * @returns the timer of the delayed notice, if there is one.
  */
 function printStdinWaitingNotice(): NodeJS.Timeout | undefined {
   if (!process.stdin.isTTY)
     return setTimeout(() => {
       process.stderr.write('Waiting for the end of standard input. Close it, or give none with: < /dev/null\n')
-    }, WAITING_NOTICE_DELAY_MS)
+    }, STDIN_WAITING_NOTICE_DELAY_MS)
   process.stderr.write('Type or paste it here, and end with Ctrl-D on a line of its own.\n')
   return undefined
 }

@@ -8,7 +8,7 @@ import { type ParsedArguments, readStringOption } from './command.ts'
 /** The size limit for a token file. A token has 86 characters, but the file may have other text around it. */
 const MAX_TOKEN_FILE_BYTES = 64 * 1024
 
-/** Returns the option `join` from `--rule`, `--cluster` and `--jwt-file`. */
+/** Builds the node's option `join` from the flags `--rule`, `--cluster` and `--jwt-file`. */
 export function readJoinRuleFlags(given: ParsedArguments): Pick<NodeOptions, 'join'> {
   const [rule, cluster, jwtFile] = ['rule', 'cluster', 'jwt-file'].map((flag) => readStringOption(given, flag))
   if ((rule ?? cluster ?? jwtFile) === undefined) return {}

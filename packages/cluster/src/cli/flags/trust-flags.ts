@@ -17,7 +17,7 @@ const openMetadataSource = (place: string, signal: AbortSignal): MetadataSource 
  * Returns the content trust settings of the command line. Returns null if the command line does not require tasks to be
  * signed by operators.
  *
- * @param hasManagers - Whether the managers can be the source of the metadata.
+ * @param hasManagers - Whether the signed metadata can be fetched from the managers. `--trust-source` is then optional.
  * @throws ClusterError `USAGE` if the options are incomplete.
  */
 export function readTrustFlags(

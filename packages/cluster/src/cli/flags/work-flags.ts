@@ -14,8 +14,8 @@ const expandSecretReference = (given: string): string => (/[=,]/.test(given) ? g
 const TEMPLATE_USAGE = 'write a template as --template source=FILE[,target=FILE][,format=FORMAT]'
 
 /**
- * Parses a template flag, and reads the template's file. The flag may be only a path. The task's file then gets the
- * name of the template's file.
+ * Parses the value of `--template`, and reads the template file. The value may be a plain path. The rendered file in
+ * the task then has the same name as the template file.
  */
 async function readTemplateFlag(given: string): Promise<readonly [string, TemplateSource]> {
   const parts = (/[=,]/.test(given) ? given : `source=${given}`)
@@ -60,8 +60,8 @@ function readTaskIdentityFlags(given: ParsedArguments): TaskIdentity | null {
 }
 
 /**
- * Completes the fields that were read from the flags of `TASK_DEFINITION_FIELDS`. Adds the command after `--`, the
- * spec, the identity and the templates. Also expands the short form of secrets.
+ * Completes a task's input, whose simple fields were read from the flags of `TASK_DEFINITION_FIELDS`. Adds the command
+ * after `--`, the spec, the identity and the templates. Also expands each secret `NAME` to `source=NAME`.
  *
  * @throws ClusterError `USAGE`
  */
@@ -83,7 +83,7 @@ export async function completeTaskInputFromFlags<Input extends TaskDefinitionReq
 }
 
 /** Like {@link completeTaskInputFromFlags}, but throws if the flags do not specify anything to run. */
-export const completeRunnableTaskInput: typeof completeTaskInputFromFlags = async (input, given) => {
+export const completeTaskInputRequiringWork: typeof completeTaskInputFromFlags = async (input, given) => {
   if (given.rest.length === 0 && (input.handler ?? input.image ?? readStringOption(given, 'spec')) === undefined)
     throw new ClusterError('USAGE', 'the command is missing; put it after --')
   return await completeTaskInputFromFlags(input, given)

@@ -1,8 +1,8 @@
-import { operatorCommands } from '../commands/commands.ts'
+import { listOperatorCommands } from '../commands/commands.ts'
 import { COMMAND_PROFILES } from '../profile.ts'
 
 /** Returns the text of `leastwise-orchestrator help`, in the format of the first release. */
-export const formatOrchestratorUsage = (): string =>
+export const formatLegacyOrchestratorUsage = (): string =>
   [
     'leastwise-orchestrator: a small orchestrator made of the Leastwise packages',
     '',
@@ -30,8 +30,8 @@ export const formatOrchestratorUsage = (): string =>
     'operator, to the manager whose data directory is --data DIR (or $LEASTWISE_DATA), or from afar with',
     '--manager HOST:PORT --identity FILE; --json prints for machines',
     '  operator request --identity FILE\n      make a key in a new file, and print the request for operator issue',
-    // Options that do not fit on the line are shown by `COMMAND --help`.
-    ...operatorCommands(COMMAND_PROFILES['leastwise-orchestrator']).map(
+    // Some options are removed from each usage line to keep the line short. `COMMAND --help` shows all options.
+    ...listOperatorCommands(COMMAND_PROFILES['leastwise-orchestrator']).map(
       ({ usage, summary }) =>
         `  ${usage.replaceAll(/ \[--(service SERVICE|secret-signal SIGNAL)\]| \[--key .* \[--stop-grace DURATION\]|\[,version=N\]| \[--template .*\](?= -- )|(?<=service \w+ .*) \[--secret .*\.\.\.\](?= \[OPTION)| \[--image NAME\|--handler NAME\]| \[--github-.*\](?= \[--claim)| \[--max-nodes .*/g, '')}\n      ${summary}`,
     ),

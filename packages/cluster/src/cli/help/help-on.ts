@@ -1,8 +1,8 @@
 import { toTerminalSafeJson } from '../../system/print.ts'
-import { operatorCommands } from '../commands/commands.ts'
+import { listOperatorCommands } from '../commands/commands.ts'
 import type { OperatorCommand } from '../flags/command.ts'
 import type { CommandProfile } from '../profile.ts'
-import { formatOrchestratorUsage } from './former-usage.ts'
+import { formatLegacyOrchestratorUsage } from './former-usage.ts'
 import type { ProcessHelp } from './process-help.ts'
 import { processCommandHelp } from './processes.ts'
 import { unknownCommandError } from './unknown-command.ts'
@@ -89,7 +89,7 @@ function groupByFirstWord(commands: readonly OperatorCommand[]): readonly Operat
 
 const listCommandHelp = (profile: CommandProfile): readonly CommandHelp[] => [
   ...processCommandHelp,
-  ...groupByFirstWord(operatorCommands(profile)).map(({ name, usage, summary, help }) => ({
+  ...groupByFirstWord(listOperatorCommands(profile)).map(({ name, usage, summary, help }) => ({
     name,
     usage,
     summary,
@@ -106,7 +106,7 @@ export function formatHelp(profile: CommandProfile, words: readonly string[]): s
   const asked = words.filter((word) => word !== 'help' && !word.startsWith('-'))
   const all = listCommandHelp(profile)
   if (words.length === 0) return FIRST_STEPS_TEXT
-  if (!profile.hasFullHelp && (asked.length === 0 || words[0] === 'help')) return formatOrchestratorUsage()
+  if (!profile.hasFullHelp && (asked.length === 0 || words[0] === 'help')) return formatLegacyOrchestratorUsage()
   if (words[0] === 'help' && words.includes('--json'))
     return toTerminalSafeJson(
       all.map((each) => ({
@@ -119,7 +119,7 @@ export function formatHelp(profile: CommandProfile, words: readonly string[]): s
       'usage: leastwise COMMAND; leastwise help COMMAND explains one',
       formatCommandSummaries(processCommandHelp),
       `The other commands ask a manager:\n${formatTwoColumns(MANAGER_OPTION_HELP)}`,
-      formatCommandSummaries(groupByFirstWord(operatorCommands(profile))),
+      formatCommandSummaries(groupByFirstWord(listOperatorCommands(profile))),
     ].join('\n\n')
   const one = all.find(({ name }) => name.split(' ').every((word, at) => asked[at] === word))
   if (one !== undefined) return formatCommandHelp(profile, one)

@@ -14,9 +14,9 @@ function editDistance(from: string, to: string): number {
 const MAX_EDIT_DISTANCE = 2
 
 /**
- * Returns the name that is closest to a mistyped one, or null.
+ * Returns the name that is closest to a mistyped name, or null if no name is close.
  *
- * @param given - Returns the typed words to compare with this name.
+ * @param given - Takes a candidate from `names`, and returns the user's input to compare with that candidate.
  */
 export function findMostSimilarName(names: readonly string[], given: (name: string) => string): string | null {
   const near = names

@@ -1,5 +1,5 @@
 import { ClusterError } from '../../errors.ts'
-import { operatorCommands } from '../commands/commands.ts'
+import { listOperatorCommands } from '../commands/commands.ts'
 import type { CommandProfile } from '../profile.ts'
 import { findMostSimilarName } from './nearest.ts'
 import { processCommandHelp } from './processes.ts'
@@ -8,13 +8,13 @@ import { processCommandHelp } from './processes.ts'
  * Matches words that are safe to repeat in an error message. A longer word, or a word with digits, may be a token or a
  * password.
  */
-const PRINTABLE_WORD_PATTERN = /^[A-Za-z-]{1,20}$/
+const SAFE_TO_ECHO_WORD_PATTERN = /^[A-Za-z-]{1,20}$/
 
 /** Creates the error for a command that does not exist. */
 export function unknownCommandError(profile: CommandProfile, words: readonly string[]): ClusterError {
   const see = `see ${profile.command} help`
   if (!profile.givesHints) return new ClusterError('USAGE', `no such command; ${see}`)
-  const names = [...processCommandHelp, ...operatorCommands(profile)].map(({ name }) => name)
+  const names = [...processCommandHelp, ...listOperatorCommands(profile)].map(({ name }) => name)
   const [group = '', second = ''] = words
   const isGroup = names.some((name) => name.startsWith(`${group} `))
   if (isGroup && second === '')
@@ -25,7 +25,7 @@ export function unknownCommandError(profile: CommandProfile, words: readonly str
   return new ClusterError(
     'USAGE',
     [
-      which.length > 0 && which.every((word) => PRINTABLE_WORD_PATTERN.test(word))
+      which.length > 0 && which.every((word) => SAFE_TO_ECHO_WORD_PATTERN.test(word))
         ? `there is no command "${which.join(' ')}"`
         : 'there is no such command',
       near === null ? `${see}${isGroup ? ` ${group}` : ''}` : `did you mean "${near}"?`,

@@ -6,7 +6,7 @@ const ADDRESS_OPTION_PATTERN = /^--(advertise|join|listen|manager|operator-liste
  * An invalid address is repeated in the error only up to this length. A longer value may be a token that was given by
  * mistake.
  */
-const MAX_SHOWN_CHARS = 60
+const MAX_SHOWN_ADDRESS_CHARS = 60
 /** Matches strings that may hold a credential: a token, a key, or a URL with a user, a query or a fragment. */
 const CREDENTIAL_PATTERN = /SWM(?:TKN|KEY)|[@?#]/i
 
@@ -21,7 +21,7 @@ export function findInvalidAddress(words: readonly string[]): string | null {
         parse(text)
       } catch (error) {
         if (errorCodeOf(error) === 'ADDRESS_INVALID')
-          return text.length > MAX_SHOWN_CHARS || CREDENTIAL_PATTERN.test(text) ? null : text
+          return text.length > MAX_SHOWN_ADDRESS_CHARS || CREDENTIAL_PATTERN.test(text) ? null : text
       }
   }
   return null

@@ -9,7 +9,7 @@ const formatEventField = (value: unknown): string => {
 }
 
 /** Formats a timestamp or a duration for people; the field's name tells which it is. Other fields are unchanged. */
-function formatTimeField(name: string, value: unknown): readonly [string, unknown] {
+function formatFieldIfTimeOrDuration(name: string, value: unknown): readonly [string, unknown] {
   if (typeof value !== 'number') return [name, value]
   if (/(^when|At|After|Before|Until)$/.test(name))
     return [name, new Date(Math.round(value / 1000) * 1000).toISOString().replace('.000Z', 'Z')]
@@ -17,12 +17,13 @@ function formatTimeField(name: string, value: unknown): readonly [string, unknow
 }
 
 /**
- * Whether the command prints this event. `leastwise-orchestrator` omits two kinds of events, because existing scripts
- * parse the output and do not expect these events.
+ * Whether the command prints this event. `leastwise-orchestrator` omits a manager's `node-removed` and `task-ended`
+ * events, because existing scripts parse the output and do not expect these events.
  */
 export const shouldPrintEvent = (announcement: Announcement, profile: CommandProfile): boolean =>
   !profile.isForScripts ||
-  // A worker's `task-ended` event has no `nodeId`. The worker's event is still printed, as in the first release.
+  // Only a manager's `task-ended` event has a `nodeId`. A worker's `task-ended` event is still printed, as in the first
+  // release.
   !(announcement.event === 'node-removed' || (announcement.event === 'task-ended' && 'nodeId' in announcement))
 
 /** Formats an event as one human-readable line. `leastwise-orchestrator` prints numbers without formatting. */
@@ -31,7 +32,7 @@ export function formatEventLine(
   { isForScripts }: CommandProfile,
 ): string {
   const rest = Object.entries(facts)
-    .map(([name, value]) => (isForScripts ? ([name, value] as const) : formatTimeField(name, value)))
+    .map(([name, value]) => (isForScripts ? ([name, value] as const) : formatFieldIfTimeOrDuration(name, value)))
     .map(([name, value]) => `${name}=${formatEventField(value)}`)
   return escapeToOneLine(`${new Date(at).toISOString()} ${event.padEnd(20)} ${rest.join(' ')}`)
 }

@@ -43,7 +43,7 @@ export function describeRootRotation(root: RootAnswer, { instant }: Pick<OutputS
       ? []
       : [`${converged} of ${affected} nodes have renewed${remaining === 0 ? '' : rest}.`, ROTATION_ABORT_HINTS[abort]]),
     ...blockers.map(({ code, fatal, nodes, until }) => {
-      // This line is omitted, because the line for `too-many-stragglers` lists the same nodes.
+      // The line for `dead-nodes` is omitted if there is a line for `too-many-stragglers`, which lists the same nodes.
       if (code === 'dead-nodes' && areTooMany) return ''
       const which = nodes.length === 0 ? '' : `: ${nodes.join(', ')}`
       const end = code === 'dead-nodes' ? '. They are removed at' : ', until'

@@ -14,8 +14,8 @@ const formatExitCode = ({ exitCode }: ListedTask): string => (exitCode === null 
 const formatSecretNames = ({ secrets }: ListedTask): string => secrets.map(({ name }) => name).join(',') || '-'
 
 /**
- * Explains why a task waits or did not succeed. The message of a complete task is not shown as a reason, because it is
- * the result of the task's function.
+ * Explains why a task waits or did not succeed. A task in the state `complete` gets no reason, because its message
+ * holds the result of the task's function.
  */
 function formatShortReason(task: ListedTask): string {
   const { state, nodeState, message } = task

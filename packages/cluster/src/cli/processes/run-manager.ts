@@ -1,7 +1,7 @@
 import { dangerouslyExposeManagerToTheInternet } from '@leastwise/identity/node'
 import { ClusterError } from '../../errors.ts'
 import { ROOT_KEY_FILE_FLAG } from '../../manager/ca/root/root-key-file.ts'
-import { fileRoot, hsmRoot, type RootPlace } from '../../manager/ca/root/root-place.ts'
+import { type ExternalRootKeyLocation, fileRoot, hsmRoot } from '../../manager/ca/root/root-place.ts'
 import { connectOrThrowUsageError } from '../../manager/log/etcd/etcd-client.ts'
 import { etcdLog } from '../../manager/startup/etcd-log.ts'
 import { hasClusterState } from '../../manager/startup/found.ts'
@@ -28,7 +28,7 @@ import { limitYoungGeneration } from './young-generation.ts'
 export const managerOptions = toParserOptions(managerFlags)
 
 /** Reads from the flags where the root key is stored. Null means that the key is in the managers' log. */
-function readRootKeyLocationFlags(given: ParsedArguments): RootPlace | null {
+function readRootKeyLocationFlags(given: ParsedArguments): ExternalRootKeyLocation | null {
   const externalCa = readExternalCaFlags(given)
   const hsm = readHsmFlags(given)
   const file = readStringOption(given, ROOT_KEY_FILE_FLAG) ?? null

@@ -12,7 +12,7 @@ import {
 import { ClusterError } from '../../errors.ts'
 import { buildRequest, defineCommand } from '../commands/define-command.ts'
 import type { OperatorCommand } from '../flags/command.ts'
-import { completeRunnableTaskInput, completeTaskInputFromFlags } from '../flags/work-flags.ts'
+import { completeTaskInputFromFlags, completeTaskInputRequiringWork } from '../flags/work-flags.ts'
 import { formatServiceDetails, formatServices, formatServiceWaitingNotice } from './service-table.ts'
 
 const SERVICE_OPTIONS_USAGE =
@@ -34,7 +34,7 @@ export const serviceCommands: readonly OperatorCommand[] = [
       if (given.options['name'] === undefined) throw new ClusterError('USAGE', '--name is missing; name the service')
       return buildRequest(
         given.options['replace'] === true ? applyService : createService,
-        await completeRunnableTaskInput(input, given),
+        await completeTaskInputRequiringWork(input, given),
       )
     },
     show: formatServiceName,

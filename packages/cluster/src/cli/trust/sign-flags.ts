@@ -5,14 +5,15 @@ import { ClusterError } from '../../errors.ts'
 import { parseExternalSecretReference } from '../../manager/secrets/sources/sourced-reference.ts'
 import { parseTask } from '../../manager/tasks/new-task.ts'
 import { type ParsedArguments, readListOption } from '../flags/command.ts'
-import { flagName, isRepeatableField, readFields } from '../flags/field-flags.ts'
-import { completeRunnableTaskInput } from '../flags/work-flags.ts'
+import { flagNameOf, isRepeatableField, readFields } from '../flags/field-flags.ts'
+import { completeTaskInputRequiringWork } from '../flags/work-flags.ts'
 
 /**
- * The fields of a task that the manager chooses, and that a signature does not cover. Every other field must be a
- * member of `SignableWork`. So a new field causes a compile error until it is added here or to `SignableWork`.
+ * The flags of the task fields that the manager chooses, and that a signature does not cover. Every other task field
+ * must be a member of `SignableWork`. So a new field causes a compile error until it is added here or to
+ * `SignableWork`.
  */
-const UNSIGNED_TASK_FLAGS: Readonly<Record<Exclude<keyof TaskRequest, keyof SignableWork>, string>> = {
+const TASK_FLAGS_OUTSIDE_SIGNATURE: Readonly<Record<Exclude<keyof TaskRequest, keyof SignableWork>, string>> = {
   nodeId: '--node',
   zone: '--zone',
   key: '--key',
@@ -24,8 +25,8 @@ export const TASK_RUN_OPTIONS = {
   ...Object.fromEntries(
     listOperationFields(runTask).flatMap(([, field]) =>
       field.flag === undefined
-        ? (field.flags ?? []).map(([flag]) => [flagName(flag), { type: 'string', multiple: true }] as const)
-        : [[flagName(field.flag), { type: 'string', multiple: isRepeatableField(field) }] as const],
+        ? (field.flags ?? []).map(([flag]) => [flagNameOf(flag), { type: 'string', multiple: true }] as const)
+        : [[flagNameOf(field.flag), { type: 'string', multiple: isRepeatableField(field) }] as const],
     ),
   ),
   wait: { type: 'boolean' },
@@ -57,7 +58,7 @@ async function validateWorkToSign(request: TaskRequest, patterns: readonly strin
 export async function readWorkToSign(given: ParsedArguments): Promise<SignableWork> {
   const patterns = readListOption(given, 'secret').filter(isSecretNamePattern)
   const input = readFields(runTask, given, false) as TaskRequest
-  const request = await completeRunnableTaskInput(
+  const request = await completeTaskInputRequiringWork(
     { ...input, secrets: (input.secrets ?? []).filter((one) => !isSecretNamePattern(one)) },
     given,
   )
@@ -68,7 +69,7 @@ export async function readWorkToSign(given: ParsedArguments): Promise<SignableWo
     const owner = { ...(uid === null ? {} : { uid }), ...(gid === null ? {} : { gid }) }
     return [target, { name: from ?? source, mode, ...owner }] as const
   })
-  const signed = Object.entries(request).filter(([name]) => !Object.hasOwn(UNSIGNED_TASK_FLAGS, name))
+  const signed = Object.entries(request).filter(([name]) => !Object.hasOwn(TASK_FLAGS_OUTSIDE_SIGNATURE, name))
   return {
     ...Object.fromEntries(signed),
     secrets: Object.fromEntries(secrets),
@@ -77,7 +78,7 @@ export async function readWorkToSign(given: ParsedArguments): Promise<SignableWo
 }
 
 /** Returns the flags that were given, and that a signature does not cover. */
-export const listUnsignedTaskFlags = (given: ParsedArguments): readonly string[] => [
-  ...Object.values(UNSIGNED_TASK_FLAGS).filter((flag) => given.options[flagName(flag)] !== undefined),
+export const listGivenFlagsOutsideSignature = (given: ParsedArguments): readonly string[] => [
+  ...Object.values(TASK_FLAGS_OUTSIDE_SIGNATURE).filter((flag) => given.options[flagNameOf(flag)] !== undefined),
   ...(readListOption(given, 'secret').some((one) => /(?:^|,)version=/.test(one)) ? ['the version of a secret'] : []),
 ]

@@ -45,7 +45,8 @@ export type RootAnswer = Pick<
   'abort' | 'affected' | 'blockers' | 'converged' | 'etaMs' | 'pacePerSecond' | 'phase' | 'remaining' | 'stragglers'
 > & {
   /**
-   * The names of the join rules, if there are any. Workers that join by these rules need the digest of the new root.
+   * The names of the cluster's join rules, if there are any. After a root rotation, workers that join by these rules
+   * need the digest of the new root.
    */
   readonly joinRules?: readonly string[]
 }

@@ -1,6 +1,6 @@
 // In all answers of this folder, timestamps are epoch milliseconds. No answer holds the value of a secret.
 
-/** The id of the item that was removed. */
+/** The answer of an operation that removes an item. The answer holds the item's id. */
 export interface RemovalAnswer {
   readonly id: string
 }

@@ -2,7 +2,10 @@
 export interface JoinRuleAnswer {
   readonly name: string
   readonly issuer: string
-  /** The claims that a JWT must have, including those from `kubernetes` and from the id of a repository or project. */
+  /**
+   * The claims that a JWT must have. This includes the claims that follow from the rule's options `kubernetes`,
+   * `githubRepositoryId` and `gitlabProjectId`.
+   */
   readonly claims: Readonly<Record<string, string>>
   readonly zone?: string
   readonly maxNodes: number

@@ -16,6 +16,9 @@ export interface AutolockAnswer extends UnpinningAnswer {
   readonly autolock: boolean
   /** Present if the operation has created an unlock key. */
   readonly unlockKey?: string
-  /** The code of the error that prevented the complete replacement of the former keys. The manager tries again. */
+  /**
+   * The code of the error that interrupted the replacement of the manager's former keys. The manager retries the
+   * replacement.
+   */
   readonly oldKeyStays?: string
 }

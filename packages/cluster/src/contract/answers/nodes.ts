@@ -24,10 +24,12 @@ export interface NodeAnswer {
   /** The host name that the node reports; null until this manager has received it. */
   readonly host: string | null
   /**
-   * The time of the last contact with the node. The value is null while the node is connected, and if the node has
-   * never been connected to this manager. This time and `host` survive a restart of the manager. After a crash of the
-   * manager, the time can be a minute too early for a node that was connected. A crash can also lose the changes of the
-   * last second. In a larger cluster, a crash can lose one second of changes per 1,000 nodes.
+   * The time of the last contact with the node. Null while the node is connected, and null if the node has never
+   * connected to this manager.
+   *
+   * This time and `host` survive a restart of the manager. If the manager crashes while the node is connected, the time
+   * can be up to a minute too early. A crash can also lose the most recent changes: one second of changes, or one
+   * second per 1,000 nodes in a larger cluster.
    */
   readonly heardAt: number | null
 }

@@ -19,7 +19,10 @@ export interface SecretAnswer extends Reach {
 export type SecretReader = { readonly why: string } & (
   | { readonly kind: 'manager' | 'node' | 'operator' | 'service'; readonly id: string }
   | { readonly kind: 'task'; readonly id: string; readonly nodeId: string }
-  /** All workers of one zone, or all workers without a zone, that have a grant or could get a task with the secret. */
+  /**
+   * A group of workers that have a grant for the secret, or could get a task with the secret. The group is all workers
+   * of one zone, or all workers without a zone.
+   */
   | { readonly kind: 'workers'; readonly zone?: string; readonly count: number }
 )
 
@@ -28,7 +31,9 @@ export interface SecretExplained {
   readonly readers: readonly SecretReader[]
 }
 
-/** A credential that a thief could use after stealing a node, until you replace it. */
+/**
+ * One recovery step after a node was stolen: a credential that the thief could use until you replace the credential.
+ */
 export interface RadiusStep {
   readonly kind: 'identity' | 'lock' | 'root' | 'secret' | 'task-identity' | 'token'
   readonly id: string
@@ -66,8 +71,8 @@ export interface BlastRadiusAnswer {
 export interface VersionHolders extends SecretVersion {
   /** The ids of the tasks that should have this version, and of the nodes that read the secret through a grant. */
   readonly granted: readonly string[]
-  /** The ids in `granted` that have the version, according to the reports of nodes. */
+  /** The ids of the tasks and nodes that have this version, according to the reports of nodes. */
   readonly held: readonly string[]
-  /** The ids in `held` whose program was notified of the version. */
+  /** The ids of the tasks and nodes in `held` that are known to use this version. */
   readonly taken: readonly string[]
 }

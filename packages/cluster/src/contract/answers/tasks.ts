@@ -56,7 +56,10 @@ export interface TaskAnswer {
 
 /** A task, with the state of its node. */
 export interface TaskWithNodeState extends TaskAnswer {
-  /** The state of the node for which the task waits. Absent while the node is ready, and after the task has ended. */
+  /**
+   * The state of the task's node, while the task waits for that node. Absent while the node is ready, and after the
+   * task has ended.
+   */
   readonly nodeState?: Exclude<NodeAnswer['state'], 'ready'>
 }
 

@@ -12,8 +12,8 @@ export interface TokenAnswer {
 }
 
 /**
- * A new join token. Only this answer and the answer of autolock contain a credential. Each credential is returned only
- * once, when it is created.
+ * A new join token. Among all answers, only this answer and `AutolockAnswer` contain a credential. Each credential is
+ * returned only once, when it is created.
  */
 export interface NewTokenAnswer {
   readonly id: string

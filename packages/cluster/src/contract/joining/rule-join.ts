@@ -17,7 +17,7 @@ export const rootDigestOfToken = (token: string): string => token.split('-')[2] 
  *
  * @throws TokenError `TOKEN_MALFORMED`
  */
-export function createTokenWithoutSecret(cluster: string): string {
+export function createJoinTokenWithZeroSecret(cluster: string): string {
   try {
     return parseJoinToken(`SWMTKN-1-${cluster}-${'0'.repeat(25)}`).token
   } catch {

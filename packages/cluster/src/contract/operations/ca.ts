@@ -79,7 +79,11 @@ export interface CaMethods<Where extends Place = 'here'> {
   readonly crl: (options?: { readonly lifetimeMs?: number }) => Promise<CrlAnswer>
 }
 
-export const createCaCalls = <Where extends Place>({ call, read, list }: OperationCaller<Where>): CaMethods<Where> => ({
+export const createCaMethods = <Where extends Place>({
+  call,
+  read,
+  list,
+}: OperationCaller<Where>): CaMethods<Where> => ({
   info: () => read(readCa, {}),
   issuers: (...filter) => list(listIssuers, ...filter),
   bundle: () => read(readBundle, {}),

@@ -60,7 +60,7 @@ export interface HealthMethods<Where extends Place = 'here'> {
   readonly metrics: () => Reading<Where, string>
 }
 
-export const createHealthCalls = <Where extends Place>({
+export const createHealthMethods = <Where extends Place>({
   call,
   read,
 }: OperationCaller<Where>): HealthMethods<Where> => ({

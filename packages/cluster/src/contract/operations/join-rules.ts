@@ -7,13 +7,15 @@ import { type CallOperation, defineListOperation, type ListOperation, type NoFie
  * repository or a project.
  */
 export interface NewJoinRule {
-  /** 1 to 40 lower-case letters, digits and hyphens. */
+  /** The name of the rule: 1 to 40 lower-case letters, digits and hyphens. */
   readonly name: string
   /**
-   * The exact `iss` of the JWTs: an `https` URL, or `http` on loopback. GitHub Actions has
-   * `https://token.actions.githubusercontent.com`, and GitLab has the URL of its server. Managers find the keys by OIDC
-   * discovery there, without a proxy. They follow no redirect, and use fetched keys for an hour at most.
-   * They fetch at most every 30 seconds, so a JWT with a new `kid` can be refused for that long.
+   * The exact `iss` claim of the JWTs: an `https` URL, or an `http` URL on a loopback address. For GitHub Actions it is
+   * `https://token.actions.githubusercontent.com`, and for GitLab it is the URL of the server.
+   *
+   * Managers fetch the issuer's keys by OIDC discovery at this URL, without a proxy and without following redirects.
+   * Managers use fetched keys for an hour at most. They fetch at most every 30 seconds, so a JWT with a new `kid` can
+   * be refused for that long.
    */
   readonly issuer: string
   /** A Kubernetes service account, as `NAMESPACE/NAME`. The account's token must be bound to a pod. */
@@ -26,15 +28,19 @@ export interface NewJoinRule {
   /** The claim `project_id` of GitLab. */
   readonly gitlabProjectId?: string
   /**
-   * Top-level claims that must be equal. Values are compared literally, so `*` is no wildcard, and a dot is part of a
-   * name. Without one of the three options above, they must include `sub`, `client_id`, `repository_id`, `repository`,
-   * `repository_owner_id`, `project_id`, `project_path` or `namespace_id`. `ref` is `refs/heads/main` at GitHub, and
-   * `main` at GitLab, where a tag can have that name too: add `ref_type`.
+   * The top-level claims that a JWT must have, with their exact values. `*` is not a wildcard, and a dot is part of a
+   * claim's name.
+   *
+   * Unless `kubernetes`, `githubRepositoryId` or `gitlabProjectId` is set, the claims must include `sub`, `client_id`,
+   * `repository_id`, `repository`, `repository_owner_id`, `project_id`, `project_path` or `namespace_id`.
+   *
+   * For the branch `main`, the claim `ref` is `refs/heads/main` at GitHub and `main` at GitLab. At GitLab a tag can
+   * have the same `ref`, so also require `ref_type`.
    */
   readonly claims?: Readonly<Record<string, string>>
-  /** The zone of the rule's nodes. */
+  /** The zone of the nodes that join by this rule. */
   readonly zone?: string
-  /** How many nodes the rule may have at once. The default is 100. */
+  /** The maximum number of nodes that have joined by this rule and are still members. The default is 100. */
   readonly maxNodes?: number
   /**
    * The issuer's public keys as the text of a JWK Set. Use this option if managers cannot reach the issuer. Managers
@@ -47,9 +53,10 @@ export interface NewJoinRule {
    */
   readonly caFile?: string
   /**
-   * The absolute path, on every manager, of a bearer token for the discovery, which Kubernetes needs. It is read for
-   * each fetch, and sent only if it is a JWT of this issuer. It also goes to the issuer's `jwks_uri`. With `caFile`,
-   * that holds even if `jwks_uri` has another origin.
+   * The absolute path of a file with a bearer token for OIDC discovery. Kubernetes requires such a token. The file must
+   * exist on every manager, and is read for each fetch. The token is sent only if it is a JWT of this issuer. The token
+   * is also sent to the issuer's `jwks_uri`. If `jwks_uri` has another origin, the token is sent there only if `caFile`
+   * is set.
    */
   readonly tokenFile?: string
 }
@@ -123,12 +130,12 @@ export const removeJoinRule: CallOperation<
 /** The calls for join rules. */
 export interface JoinRuleMethods<Where extends Place = 'here'> {
   /**
-   * Creates a rule. A second call with the same name, issuer, claims and zone replaces the other options, such as
-   * `keys`, and keeps the nodes.
+   * Creates a join rule. A second call with the same name, issuer, claims and zone replaces the other options, such as
+   * `keys`, and keeps the rule's nodes.
    *
-   * A JWT needs RS256 or ES256, the rule's `audience`, `sub`, `iat`, a lifetime of at most a day, and a pod or a `jti`.
-   * One temporary worker can join for each pod. For JWTs without a pod, one can join for each `jti`. The event
-   * `join-refused` has the reason for a refusal.
+   * A JWT must be signed with RS256 or ES256, and have a lifetime of at most a day. It must contain the rule's
+   * `audience`, a `sub`, an `iat`, and a pod or a `jti`. One temporary worker can join for each pod. For JWTs without a
+   * pod, one worker can join for each `jti`. The event `join-refused` has the reason for a refusal.
    *
    * @throws ClusterError `USAGE`, `JOIN_RULE_EXISTS`, `MANAGER_TOO_OLD`
    *
@@ -142,15 +149,15 @@ export interface JoinRuleMethods<Where extends Place = 'here'> {
   readonly create: (rule: NewJoinRule) => Promise<JoinRuleAnswer>
   readonly list: () => Reading<Where, readonly JoinRuleAnswer[]>
   /**
-   * Removes a rule, and evicts the nodes that joined by the rule. Pods that were banned under the rule are no longer
-   * banned. If the call is interrupted, repeat the call.
+   * Removes a join rule, and evicts the nodes that joined by the rule. This also lifts the ban on pods whose nodes an
+   * operator had removed. If the call is interrupted, repeat the call.
    *
    * @throws ClusterError `JOIN_RULE_UNKNOWN`
    */
   readonly remove: (name: string) => Promise<void>
 }
 
-export const createJoinRuleCalls = <Where extends Place>({
+export const createJoinRuleMethods = <Where extends Place>({
   call,
   list,
 }: OperationCaller<Where>): JoinRuleMethods<Where> => ({

@@ -89,7 +89,7 @@ export interface KeyMethods {
 export const readUnlockKeyOption = (method: string, options: { readonly unlockKey: string }): string =>
   extractCredential('unlock key', validateOptions(method, options, { unlockKey: 'a string or bytes' }).unlockKey)
 
-export const createKeyCalls = ({ call }: Pick<OperationCaller<Place>, 'call'>): KeyMethods => ({
+export const createKeyMethods = ({ call }: Pick<OperationCaller<Place>, 'call'>): KeyMethods => ({
   autolock: {
     on: async (options) => {
       const unlockKey = readUnlockKeyOption('autolock.on', options)

@@ -144,8 +144,8 @@ export interface NodeMethods<Where extends Place = 'here'> {
   /** Lists the removed nodes and the revoked certificates. */
   readonly evictions: () => Reading<Where, EvictionsAnswer>
   /**
-   * Lists the credentials to replace if the node was stolen. With `change`, the call also removes the node and revokes
-   * the listed tokens at once.
+   * Lists the credentials to replace if the node was stolen. With `change: true`, the call also removes the node and
+   * revokes the listed tokens at once.
    */
   readonly blastRadius: (id: string, options?: { readonly change?: boolean }) => Promise<readonly RadiusStep[]>
   /**
@@ -172,7 +172,7 @@ export interface NodeMethods<Where extends Place = 'here'> {
   readonly approve: (id: string) => Promise<ApprovedAnswer>
 }
 
-export const createNodeCalls = <Where extends Place>({
+export const createNodeMethods = <Where extends Place>({
   call,
   read,
   list,

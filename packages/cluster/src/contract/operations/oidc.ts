@@ -39,14 +39,15 @@ export interface OidcMethods<Where extends Place = 'here'> {
    */
   readonly documents: () => Reading<Where, OidcDocuments>
   /**
-   * Rotates the keys for JWTs and the CA for certificates. The next keys are used for signing from now on. The current
-   * keys stay valid, and the former keys are dropped. Running tasks get new identity files at once. No login fails if
-   * each server has fetched `oidc.documents()` or `ca.tasks()` since the previous rotation. These keys are never
-   * rotated automatically, because exported copies would become outdated.
+   * Rotates the keys for JWTs and the CA for certificates. The cluster has up to three sets of these keys: former,
+   * current and next. The rotation starts signing with the next keys, keeps the current keys valid, and drops the
+   * former keys. Running tasks get new identity files at once. No login fails if each server has fetched
+   * `oidc.documents()` or `ca.tasks()` since the previous rotation. These keys are never rotated automatically, because
+   * exported copies would become outdated.
    *
-   * `all` replaces the former, the current and the next keys. The removal of a manager has the same effect. Vault
-   * accepts a dropped key from its cache until its `auth/jwt/config` is written again. A restored backup has the keys
-   * from the time of the backup.
+   * The option `all` replaces all three sets. The removal of a manager has the same effect. Vault accepts a dropped key
+   * from its cache until its `auth/jwt/config` is written again. A restored backup has the keys from the time of the
+   * backup.
    *
    * @throws ClusterError `TASK_KEYS_IN_USE` if a task may still use a file that the former keys have signed, unless
    * `force` is set.
@@ -54,7 +55,7 @@ export interface OidcMethods<Where extends Place = 'here'> {
   readonly rotate: (options?: { readonly all?: boolean; readonly force?: boolean }) => Promise<TaskKeysAnswer>
 }
 
-export const createOidcCalls = <Where extends Place>({ call, read }: OperationCaller<Where>): OidcMethods<Where> => ({
+export const createOidcMethods = <Where extends Place>({ call, read }: OperationCaller<Where>): OidcMethods<Where> => ({
   documents: () => read(readOidcDocuments, {}),
   rotate: async (options = {}) => await call(rotateTaskKeys, {}, options),
 })

@@ -6,9 +6,9 @@ import type { CallOperation, NoFields, ReadOperation, StreamOperation } from '..
 /** Options of a root rotation. */
 export interface RootRotation {
   /**
-   * Set this if the old root's private key was exposed. When the old root stops being trusted, connections that use the
-   * old root are then closed at once instead of drained. Managers and nodes of release 0.2 close these connections at
-   * once in every rotation.
+   * Set this option if the old root's private key was exposed. Connections that use the old root are then closed as
+   * soon as that root is no longer trusted. Without this option, those connections may finish their open requests.
+   * Managers and nodes of release 0.2 close those connections at once in every rotation.
    */
   readonly exposed?: boolean
   /**
@@ -122,7 +122,7 @@ async function convertRootKeyOptionToDer(
   return { ...options, privateKey: parsePrivateKeyFile(Buffer.from(options.privateKey), 'privateKey of root.rotate') }
 }
 
-export const createRootCalls = <Where extends Place>({
+export const createRootMethods = <Where extends Place>({
   call,
   read,
   follow,

@@ -29,7 +29,7 @@ export interface NewSecret {
   readonly labels?: Readonly<Record<string, string>>
   /** Tasks on nodes outside these zones never get the secret. */
   readonly zone?: string | readonly string[]
-  /** Tasks of other services never get the secret. */
+  /** Restricts the secret to these services. Tasks of other services never get the secret. */
   readonly service?: string | readonly string[]
   /**
    * Replaces an existing secret with this name. No task may be using that secret. Its `zone` and `service` are kept
@@ -40,7 +40,7 @@ export interface NewSecret {
 
 /** Options for updating a secret's value. */
 export interface SecretUpdate {
-  /** After this time, no new task gets the value. */
+  /** How long the new value stays valid. After this time, no new task gets the value. */
   readonly expiresInMs?: number
   /**
    * How many former values are kept for `rollback`. The setting applies to this update and to later updates. If the
@@ -56,7 +56,7 @@ export interface SecretUpdate {
 export interface SecretFilter {
   /** The beginning of the id. */
   readonly id?: string | readonly string[]
-  /** `KEY` or `KEY=VALUE`. */
+  /** A label that the secret must have, as `KEY` or `KEY=VALUE`. */
   readonly label?: string | readonly string[]
   /** A part of the name. */
   readonly name?: string | readonly string[]
@@ -75,8 +75,8 @@ export interface SecretDetails extends SecretAnswer {
 }
 
 /**
- * The zone and service restrictions of imported secrets. An existing secret must already have the restrictions that you
- * give.
+ * The zone and service restrictions of imported secrets. If an imported secret exists already, it must already have the
+ * given restrictions.
  */
 export type SecretImport = Pick<NewSecret, 'service' | 'zone'>
 
@@ -227,7 +227,10 @@ export const listSecrets: ListOperation<SecretFilter, SecretAnswer> = defineList
   filters: ['id', 'label', 'name', 'service', 'zone'],
 })
 
-/** The answer has the versions only if the request asks for them. */
+/**
+ * The operation that describes one secret. The answer includes the secret's versions only if the request sets
+ * `versions`.
+ */
 export const inspectSecret: ReadOperation<
   SecretNameInput & { readonly versions?: boolean },
   SecretAnswer & Partial<SecretDetails>
@@ -395,7 +398,7 @@ export interface SecretMethods<Where extends Place = 'here'> {
   readonly remove: (secret: string) => Promise<void>
 }
 
-export const createSecretCalls = <Where extends Place>({
+export const createSecretMethods = <Where extends Place>({
   call,
   read,
   list,

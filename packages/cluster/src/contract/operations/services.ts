@@ -27,7 +27,10 @@ import { TASK_DEFINITION_FIELDS, type TaskDefinitionRequest } from './tasks.ts'
  * that is signed under another name gets another user.
  */
 export interface NewService extends Omit<NewTask, 'key' | 'service' | 'timeoutMs'> {
-  /** 1 to 40 characters of a-z, 0-9 and hyphen, a letter first. A secret can be restricted to this name. */
+  /**
+   * The name of the service: 1 to 40 characters of a-z, 0-9 and hyphen, with a letter first. A secret can be restricted
+   * to this name.
+   */
   readonly name: string
   /** The number of copies (tasks of the service) to run. The default is 1. */
   readonly replicas?: number
@@ -205,7 +208,7 @@ export interface ServiceMethods<Where extends Place = 'here'> {
   readonly remove: (name: string) => Promise<void>
 }
 
-export const createServiceCalls = <Where extends Place>({
+export const createServiceMethods = <Where extends Place>({
   call,
   read,
   list,

@@ -62,7 +62,7 @@ export interface SettingsMethods<Where extends Place = 'here'> {
   readonly update: (settings: SettingsUpdate) => Promise<ClusterSettingsAnswer>
 }
 
-export const createSettingsCalls = <Where extends Place>({
+export const createSettingsMethods = <Where extends Place>({
   call,
   read,
 }: OperationCaller<Where>): SettingsMethods<Where> => ({

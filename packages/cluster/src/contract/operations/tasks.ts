@@ -235,7 +235,7 @@ export interface TaskMethods<Where extends Place = 'here'> {
   readonly remove: (id: string) => Promise<void>
 }
 
-export const createTaskCalls = <Where extends Place>({
+export const createTaskMethods = <Where extends Place>({
   call,
   read,
   list,

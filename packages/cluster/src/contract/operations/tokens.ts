@@ -135,7 +135,10 @@ export interface TokenMethods<Where extends Place = 'here'> {
   readonly revoke: (id: string) => Promise<void>
 }
 
-export const createTokenCalls = <Where extends Place>({ call, list }: OperationCaller<Where>): TokenMethods<Where> => ({
+export const createTokenMethods = <Where extends Place>({
+  call,
+  list,
+}: OperationCaller<Where>): TokenMethods<Where> => ({
   create: async (token) => await call(createToken, {}, token),
   rotate: async (token) => await call(rotateToken, {}, token),
   list: (...filter) => list(listTokens, ...filter),

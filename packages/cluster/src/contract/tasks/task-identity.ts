@@ -51,7 +51,7 @@ const CERTIFICATE_LIFETIME_MS = 60 * MINUTE_MS
 // Limit (Secrets and tasks): lifetime of a task's JWT or certificate | 1 minute to 24 hours; 10 minutes and 1 hour unless set | `TASK_INVALID`
 const MAX_LIFETIME_MS = 24 * 60 * MINUTE_MS
 // Limit (Secrets and tasks): JWTs of a task | $ | `TASK_INVALID`
-const MAX_JWTS = 16
+const MAX_JWTS_PER_TASK = 16
 const MAX_UID = 2 ** 32 - 2
 /**
  * Matches a valid JWT audience. The word `certificate` is excluded, because the permissions of a signed task use that
@@ -81,7 +81,8 @@ export function parseTaskIdentity(given: unknown): TaskIdentity {
   if (!hasExpectedType(jwt, 'strings by names'))
     throw invalidTaskIdentityError("has an invalid jwt; give audiences by files, such as { 'vault.jwt': 'vault' }")
   const audiences = Object.entries(jwt as Readonly<Record<string, string>>).sort(([a], [b]) => (a < b ? -1 : 1))
-  if (audiences.length > MAX_JWTS) throw invalidTaskIdentityError(`has more than ${MAX_JWTS} JWTs; leave some out`)
+  if (audiences.length > MAX_JWTS_PER_TASK)
+    throw invalidTaskIdentityError(`has more than ${MAX_JWTS_PER_TASK} JWTs; leave some out`)
   if (!audiences.every(([, audience]) => AUDIENCE_PATTERN.test(audience)))
     throw invalidTaskIdentityError(
       'has an invalid audience; give 1 to 512 ASCII characters without spaces, other than certificate',
@@ -117,7 +118,7 @@ export const listIdentityFiles = ({
 export const longestIdentityLifetimeMs = (identity: TaskIdentity | undefined): number =>
   Math.max(0, ...listIdentityFiles(identity).map(({ lifetimeMs }) => lifetimeMs))
 
-export const identityInVariableError = (file: string): ClusterError =>
+export const identityInEnvVarError = (file: string): ClusterError =>
   new ClusterError(
     'TASK_INVALID',
     `a variable cannot hold ${file}, since variables are never renewed; give the path /run/secrets/${file}`,
@@ -139,7 +140,7 @@ export function parseAssignedIdentity(label: string): AssignedTaskIdentity {
   try {
     parsed = JSON.parse(label)
   } catch {
-    // The error that is thrown below also covers this failure.
+    // Invalid JSON needs no error of its own, because `parseTaskIdentity` below then throws.
   }
   const { identity, keyId } = Object(parsed) as Readonly<Record<string, unknown>>
   return { identity: parseTaskIdentity(identity), keyId: typeof keyId === 'string' ? keyId : '' }

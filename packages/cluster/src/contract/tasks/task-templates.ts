@@ -11,7 +11,7 @@ import {
 import { ClusterError } from '../../errors.ts'
 import type { TemplateSource } from '../field-kinds.ts'
 import type { TaskRequest } from '../operations/tasks.ts'
-import { identityInVariableError } from './task-identity.ts'
+import { identityInEnvVarError } from './task-identity.ts'
 
 /** The default format of a template, by its file extension. */
 const FORMAT_BY_EXTENSION: ReadonlyMap<string, TemplateFormat> = new Map(
@@ -69,8 +69,8 @@ async function parseNamedTemplate(name: string, text: string, format: TemplateFo
 }
 
 /**
- * Parses one template. A manager parses the template of a task, and a worker parses the template in a signature. The
- * two results must be equal, or the signed task is refused.
+ * Parses one template. Managers use this function for the template of a task, and workers use it for the template in a
+ * signed task definition. The two results must be equal, or the signed task is refused.
  */
 export async function parseTemplateSource(
   file: string,
@@ -176,7 +176,7 @@ export async function parseTaskEnvironment(
   for (const [name, one] of entries) {
     const value = checkVariable(name, one, names, [...files.secrets, ...files.templates, ...files.identity])
     const template = await parseVariableValue(name, value)
-    for (const file of filesOf(template)) if (files.identity.includes(file)) throw identityInVariableError(file)
+    for (const file of filesOf(template)) if (files.identity.includes(file)) throw identityInEnvVarError(file)
     checkTemplateSecrets(template, `the variable ${name}`, files.secrets)
     env.push([name, template])
   }

@@ -3,7 +3,7 @@ import type { ClientIdentity, TlsIdentity } from '@leastwise/identity/node'
 import { ClusterError } from '../../errors.ts'
 import type { ManagerIdentity } from './manager-keys.ts'
 
-export const certificateValidity = ({
+export const certificateValidityOf = ({
   certificateChain,
 }: ManagerIdentity): { readonly notBefore: number; readonly notAfter: number } => {
   const leaf = certificateChain === null ? undefined : parseCertificateChain(certificateChain)[0]

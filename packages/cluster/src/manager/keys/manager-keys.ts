@@ -52,7 +52,7 @@ export interface ManagerKeys {
   readonly companion: (name: string) => Uint8Array | null
   /**
    * Saves a companion (an extra entry) in the key file. If `wrapper` is given, the file is encrypted with that wrapper.
-   * The same write saves the identity of {@link withReplicaIdentity}.
+   * During a call of {@link withIdentity}, the same write also saves the identity that was passed to that call.
    */
   readonly saveCompanion: (name: string, bytes: Uint8Array, wrapper?: KeyWrapper) => Promise<void>
   /**
@@ -73,8 +73,8 @@ export interface ManagerKeys {
   /** Replaces the identity. The change is durable when the call resolves. */
   readonly saveIdentity: (identity: ManagerIdentity) => Promise<void>
   /**
-   * Runs `change`, in which the log encrypts its data keys with a new key wrapper. The write that saves those keys also
-   * saves `identity`.
+   * Runs the callback `change`, which must make the log encrypt its data keys with a new key wrapper. The write that
+   * saves those data keys also saves `identity`.
    */
   readonly withIdentity: <T>(identity: ManagerIdentity, change: () => Promise<T>) => Promise<T>
 }
@@ -83,7 +83,7 @@ export interface ManagerKeysOptions {
   readonly file: KeyFile
   readonly wrapper: KeyWrapper
   readonly content: KeyFileContent
-  /** The result of {@link unwrapSealedValues}. */
+  /** The result of {@link decryptKeyFileEntries}. */
   readonly sealed?: ReadonlyMap<string, Uint8Array>
 }
 
@@ -97,7 +97,7 @@ const SEALED_ENTRY_PREFIX = 'sealed-'
  *
  * @throws ClusterError `JOURNAL_UNREADABLE` when the file and a sealed value are wrapped with different keys.
  */
-export async function unwrapSealedValues(
+export async function decryptKeyFileEntries(
   { companion }: KeyFileContent,
   wrapper: KeyWrapper,
 ): Promise<ReadonlyMap<string, Uint8Array>> {
@@ -116,10 +116,10 @@ export async function unwrapSealedValues(
 }
 
 /**
- * Returns the key file's extra entries, with the encrypted values replaced by those of `sealed`. `wrapper` encrypts
- * each value.
+ * Returns the key file's extra entries with a new set of encrypted entries. The old encrypted entries are dropped, and
+ * each value of `sealed` is encrypted with `wrapper` and added.
  */
-async function replaceSealedValues(
+async function replaceEncryptedKeyFileEntries(
   companion: KeyFileContent['companion'],
   sealed: ReadonlyMap<string, Uint8Array>,
   wrapper: KeyWrapper,
@@ -150,7 +150,7 @@ export function createManagerKeys({
       const secret = next.sealed ?? sealed
       const written = {
         ...next.content,
-        companion: await replaceSealedValues(next.content.companion, secret, next.wrapper),
+        companion: await replaceEncryptedKeyFileEntries(next.content.companion, secret, next.wrapper),
       }
       await file.save(written, next.wrapper)
       content = written
@@ -164,8 +164,8 @@ export function createManagerKeys({
       content: { ...content, ...staged, companion: { ...content.companion, [name]: bytes } },
       wrapper: nextWrapper ?? wrapper,
     }))
-    // The staged identity has been saved, so it is cleared. Otherwise a later save would overwrite a newer identity
-    // with the staged identity.
+    // `staged` is the identity that was passed to `withIdentity`. It is cleared now that it is saved. Otherwise a later
+    // save would overwrite a newer identity with it.
     staged = null
   }
 
@@ -190,7 +190,7 @@ export function createManagerKeys({
     },
     checkOpens: async (tried) => {
       const found = await file.load(tried)
-      if (found !== null) await unwrapSealedValues(found, tried)
+      if (found !== null) await decryptKeyFileEntries(found, tried)
     },
     saveIdentity: async (identity) => {
       await replace(() => ({ content: { ...identity, companion: content.companion }, wrapper }))

@@ -27,7 +27,7 @@ export function signStatement(
  * Returns the manager of this cluster that signed the statement with a certificate that is valid now. Returns null for
  * any other signer.
  */
-export async function verifySigningManager(
+export async function verifySignedByManagerCertificate(
   { statement, signature, chain }: SignedStatement,
   against: { readonly trustBundle: string; readonly clusterId: ClusterId; readonly now: number },
 ): Promise<PeerIdentity | null> {
@@ -51,17 +51,17 @@ export async function verifySigningManager(
 }
 
 /**
- * Like `verifySigningManager`, but the signer must also be a manager in `state`. A certificate only shows the role that
- * its node had when it was issued.
+ * Like `verifySignedByManagerCertificate`, but the signer must also be a manager in `state`. The certificate alone is not enough,
+ * because it shows only the role that the node had when the certificate was issued.
  */
-export async function verifyCurrentManager(
+export async function verifySignedByCurrentManager(
   record: SignedStatement,
   { authority, membership }: ClusterState,
   now: number,
 ): Promise<PeerIdentity | null> {
   if (authority.phase === 'unfounded') return null
   const clusterId = parseClusterId(authority.clusterId)
-  const peer = await verifySigningManager(record, { trustBundle: trustBundleOf(authority), clusterId, now })
+  const peer = await verifySignedByManagerCertificate(record, { trustBundle: trustBundleOf(authority), clusterId, now })
   try {
     if (peer !== null) member(() => membership, { digest: systemDigest })(peer)
     return peer

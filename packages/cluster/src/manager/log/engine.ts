@@ -68,7 +68,7 @@ export function createFileEngine(log: SealedLog, keys: ManagerKeys): LogEngine {
     },
     isPrivate: () => true,
     sharePresence: async () => {
-      // There are no other managers.
+      // There is nothing to do, because no other manager needs the list of connected nodes.
       await Promise.resolve()
     },
     background: async (work, { signal }) => {

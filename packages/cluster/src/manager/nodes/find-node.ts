@@ -4,8 +4,8 @@ import type { ClusterState } from '../state/cluster-state.ts'
 import type { PresenceTracker } from '../state/presence-board.ts'
 
 /** The shortest accepted prefix of a node id. A shorter prefix is probably a typing error. */
-export const MIN_PREFIX_CHARS = 4
-const MAX_LISTED_IDS = 3
+export const MIN_NODE_ID_PREFIX_CHARS = 4
+const MAX_LISTED_NODE_IDS = 3
 
 /** Options for finding a node. */
 export interface FindNodeOptions {
@@ -23,7 +23,7 @@ function formatNodeIdsOfHost(state: ClusterState, host: string, { role, presence
   const ids = listNodes(state.membership).flatMap((node) =>
     (role === undefined || node.role === role) && presence?.seen(node.nodeId).host === host ? [node.nodeId] : [],
   )
-  return `${ids.slice(0, MAX_LISTED_IDS).join(', ')}${ids.length > MAX_LISTED_IDS ? ', ...' : ''}`
+  return `${ids.slice(0, MAX_LISTED_NODE_IDS).join(', ')}${ids.length > MAX_LISTED_NODE_IDS ? ', ...' : ''}`
 }
 
 /**
@@ -41,7 +41,7 @@ export function findNode(state: ClusterState, given: string, wanted: FindNodeOpt
   }
   look(given)
   // A diff against an empty membership lists every node. This is cheaper than `listNodes`, which also sorts.
-  if (found.length === 0 && given.length >= MIN_PREFIX_CHARS)
+  if (found.length === 0 && given.length >= MIN_NODE_ID_PREFIX_CHARS)
     for (const id of changedNodes(life.initial, membership)) if (id.startsWith(given)) look(id)
   const [node, ...others] = found
   if (node === undefined) {

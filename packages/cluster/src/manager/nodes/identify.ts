@@ -37,7 +37,8 @@ export interface PeerIdentifier {
    */
   readonly verify: (socket: TLSSocket, roots: readonly Certificate[]) => PeerIdentity | null
   /**
-   * Verifies a chain that did not come with a connection. This function does not check whether an issuer was revoked.
+   * Verifies a certificate chain that was received outside of a TLS handshake. This function does not check whether an
+   * issuer was revoked.
    */
   readonly verifyChain: (chain: readonly Certificate[], roots: readonly Certificate[]) => PeerIdentity
   /**
@@ -47,10 +48,10 @@ export interface PeerIdentifier {
 }
 
 /**
- * Returns all certificates in the log that can be between a root and this node: the managers' intermediates, imported
- * intermediates, cross-signed roots, and the chain of the node's newest certificate.
+ * Returns all certificates in the log that can be part of the chain from a node's certificate to a root. These are the
+ * managers' intermediates, imported intermediates, cross-signed roots, and the chain of the node's newest certificate.
  */
-function knownIssuers(state: ClusterState, { subject }: Certificate): readonly Certificate[] {
+function listCandidateIssuerCertificates(state: ClusterState, { subject }: Certificate): readonly Certificate[] {
   const { nodeId } = parseNodeSubject(subject)
   const recorded = nodeOf(state.membership, nodeId)?.certificate ?? null
   return [
@@ -79,13 +80,13 @@ export function createPeerIdentifier({ state, clusterId, trustedRoots, now }: Pe
       roots,
       clusterId,
       now: now(),
-      knownIssuers: (leaf) => knownIssuers(state(), leaf),
+      knownIssuers: (leaf) => listCandidateIssuerCertificates(state(), leaf),
       ...(spiffe === null ? {} : { trustDomain: spiffe }),
     }
   }
   /**
-   * The name constraints of an intermediate restrict only the trust domain of a SPIFFE ID, not the path. So the SPIFFE
-   * ID must be compared with the node's id.
+   * Checks that the peer's SPIFFE ID matches the peer's node id. The name constraints of an intermediate do not ensure
+   * this match, because they restrict only the trust domain of a SPIFFE ID, not the path.
    */
   const checkId = ({ spiffeId, nodeId }: PeerIdentity): void => {
     const { spiffe } = state()

@@ -27,8 +27,8 @@ export interface LastSeenOptions
  */
 export interface LastSeenSaver {
   /**
-   * Saves the host names and contact times. If the manager is about to use the identity `next`, the key of that
-   * identity can also decrypt the file.
+   * Saves the nodes' host names and times of last contact. Pass `next` if the manager is about to switch to that
+   * identity. The key of `next` can then also decrypt the file.
    */
   readonly save: (next?: ManagerIdentity) => Promise<void>
   /** Saves after each change and once a minute, and a last time when the signal fires. Heartbeats cause no write. */

@@ -8,7 +8,7 @@ import type { ClusterStore } from '../state/store.ts'
  *
  * If the write fails, the earlier certificates are accepted until the node connects again.
  */
-export function recordCertificateUse(store: ClusterStore, peer: PeerIdentity): void {
+export function recordUseOfNewestCertificate(store: ClusterStore, peer: PeerIdentity): void {
   const command = { type: 'use-certificate', nodeId: peer.nodeId, certificate: peer } as const
   // Most connections do not change the membership, and need no commit.
   if (membership.decide(store.state().membership, command).length === 0) return

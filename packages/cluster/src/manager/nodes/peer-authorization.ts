@@ -15,7 +15,9 @@ import { errorCodeOf } from '../../errors.ts'
 /** Decides which peers may call, and which connections stay open. */
 export interface PeerAuthorization {
   readonly authorize: Authorizer
-  /** Authorizes the calls by which a node learns that it must renew, and by which it renews. */
+  /**
+   * Authorizes only the calls that a node needs for a certificate renewal: learning that it must renew, and renewing.
+   */
   readonly authorizeRenewal: Authorizer
   /**
    * Called for each peer when its connection opens.
@@ -24,16 +26,17 @@ export interface PeerAuthorization {
    */
   readonly arrived: (peer: PeerIdentity) => boolean
   /**
-   * Authorizes an open connection again. A connection that opened with full rights is closed when the peer loses those
-   * rights. The connection's streams are closed, too. A connection that opened with an outdated certificate may only
-   * renew, and that renewal must not be interrupted.
+   * Authorizes an open connection again. A connection that opened with full rights is closed, with its streams, when
+   * the peer loses those rights. A connection that opened with an outdated certificate may only be used to renew the
+   * certificate, and that renewal must not be interrupted.
    */
   readonly authorizeConnection: Authorizer
   /** Records a peer whose certificate was accepted. `state` is the membership at the time when the peer connected. */
   readonly noteMember: (peer: PeerIdentity, state: Membership) => void
   /**
-   * Like `authorize`, but returns `superseded` for an accepted peer whose node merely uses a newer certificate now.
-   * Throws after an eviction, a change of role, or the revocation of a key or an issuer.
+   * Like `authorize`, but for a peer that was accepted earlier. Returns `superseded` if the only change is that the
+   * peer's node now uses a newer certificate. Throws after an eviction, a change of role, or the revocation of a key or
+   * an issuer.
    */
   readonly judgeOpen: (peer: PeerIdentity) => 'current' | 'superseded'
   /**
@@ -44,7 +47,10 @@ export interface PeerAuthorization {
   readonly beginGrace: () => () => void
 }
 
-/** @param issuerCounts - A further check for certificates that are used for more than a renewal. */
+/**
+ * @param issuerCounts - Checks that the issuer of the peer's certificate is not revoked. Calls for a certificate
+ * renewal skip this check.
+ */
 export function createPeerAuthorization(
   clusterId: ClusterId,
   members: () => Membership,

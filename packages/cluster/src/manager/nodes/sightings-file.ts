@@ -11,8 +11,8 @@ import type { LastNodeContact } from '../state/presence-board.ts'
 // the node key, and so also protects this file.
 
 /**
- * The file in which a manager stores the host name and time of last contact of each node. Null means that there is no
- * file.
+ * The file in which a manager stores the host name and time of last contact of each node. `read` returns null if the
+ * file does not exist, and `write(null)` deletes the file.
  */
 export interface LastSeenFile {
   readonly read: () => Promise<Uint8Array | null>
@@ -27,12 +27,12 @@ export interface NodeLastSeen extends LastNodeContact {
 const FILE_FORMAT_LABEL = 'leastwise sightings v1'
 const HKDF_INFO = new TextEncoder().encode(FILE_FORMAT_LABEL)
 const ZERO_NONCE = new Uint8Array(12)
-const KEY_BYTES = 32
+const KEY_AND_SALT_BYTES = 32
 /**
  * The size limit for reading the file. The limit is enough for two encrypted copies of a list of 100,000 nodes with the
  * longest host names.
  */
-const MAX_FILE_BYTES = 128 * 1024 * 1024
+const MAX_LAST_SEEN_FILE_BYTES = 128 * 1024 * 1024
 /** The latest timestamp that JavaScript supports. */
 const MAX_TIMESTAMP = 8.64e15
 
@@ -40,7 +40,7 @@ export const openLastSeenFile = (path: string): LastSeenFile => ({
   read: async () => {
     try {
       const facts = await stat(path)
-      return facts.isFile() && facts.size <= MAX_FILE_BYTES ? await readFile(path) : new Uint8Array(0)
+      return facts.isFile() && facts.size <= MAX_LAST_SEEN_FILE_BYTES ? await readFile(path) : new Uint8Array(0)
     } catch (error) {
       if (errorCodeOf(error) === 'ENOENT') return null
       throw error
@@ -54,7 +54,7 @@ export const openLastSeenFile = (path: string): LastSeenFile => ({
 })
 
 function deriveCipher(nodeKey: Uint8Array, salt: Uint8Array): ReturnType<typeof nodeCipherSuite.aead> {
-  const key = nodeCipherSuite.hkdf(nodeKey, salt, HKDF_INFO, KEY_BYTES)
+  const key = nodeCipherSuite.hkdf(nodeKey, salt, HKDF_INFO, KEY_AND_SALT_BYTES)
   const cipher = nodeCipherSuite.aead(key)
   key.fill(0)
   return cipher
@@ -67,7 +67,7 @@ export function encryptLastSeenRecords(
 ): Uint8Array {
   const plain = encodePlainData(sightings)
   const boxes = nodeKeys.map((nodeKey) => {
-    const salt = systemRandom.bytes(KEY_BYTES)
+    const salt = systemRandom.bytes(KEY_AND_SALT_BYTES)
     return { salt, ...deriveCipher(nodeKey, salt).seal(ZERO_NONCE, HKDF_INFO, plain) }
   })
   return encodePlainData([FILE_FORMAT_LABEL, boxes])

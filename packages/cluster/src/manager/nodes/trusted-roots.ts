@@ -6,7 +6,7 @@ import type { ClusterStore } from '../state/store.ts'
  * Creates a function that returns the root certificates that the manager trusts now. The function returns the same
  * array until the roots change.
  */
-export function createTrustedRoots(store: Pick<ClusterStore, 'state'>): () => readonly Certificate[] {
+export function createTrustedRootsGetter(store: Pick<ClusterStore, 'state'>): () => readonly Certificate[] {
   let trusted: { readonly pem: string; readonly roots: readonly Certificate[] } = { pem: '', roots: [] }
   return () => {
     const authority = requireFoundedAuthority(store.state())

@@ -2,9 +2,9 @@ import { IdentityError, nodeOf, recoveryClaimOf } from '@leastwise/identity'
 import type { ClusterCommand, ClusterState } from '../state/cluster-state.ts'
 
 /**
- * Whether two machines were seen with a node's identity, and no operator has decided yet. The node then waits for
- * approval, like a node that reconnects with an expired certificate. The time of the request distinguishes the two
- * cases: only in the second case is the request made after the certificate's expiry.
+ * Whether two machines were seen with a node's identity, and no operator has decided yet. The node then has a pending
+ * recovery request, like a node that reconnects with an expired certificate. The time of that request distinguishes the
+ * two cases: for a duplicated identity, the request is made before the certificate expires.
  */
 export function hasDuplicatedIdentity({ membership, recoveries }: ClusterState, nodeId: string): boolean {
   const claim = recoveryClaimOf(recoveries, nodeId)
@@ -15,7 +15,7 @@ export function hasDuplicatedIdentity({ membership, recoveries }: ClusterState, 
 /**
  * Returns the commands that make a node wait for an operator's approval, or no commands if the node is already waiting.
  */
-export function duplicatedIdentityCommands(
+export function buildDuplicatedIdentityCommands(
   state: ClusterState,
   nodeId: string,
   now: number,

@@ -3,7 +3,7 @@ import type { ClusterState } from '../state/cluster-state.ts'
 import { followUntilAborted } from '../state/follow-until.ts'
 import type { ClusterStore } from '../state/store.ts'
 
-const followersAffectedByMembership = (before: ClusterState, after: ClusterState): readonly string[] | null =>
+const findFollowersAffectedByMembership = (before: ClusterState, after: ClusterState): readonly string[] | null =>
   before.membership === after.membership ? [] : null
 
 /**
@@ -16,7 +16,7 @@ export const watchMembers = (
 ): AsyncGenerator<{ readonly membership: Membership }, void, void> =>
   followUntilAborted(
     store,
-    followersAffectedByMembership,
+    findFollowersAffectedByMembership,
     { name: '', look: ({ membership }) => ({ membership }) },
     signal,
   )

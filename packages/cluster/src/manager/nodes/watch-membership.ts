@@ -22,19 +22,23 @@ export interface MembershipWatchOptions
   readonly sleep?: Clock['sleep']
 }
 
-/** How long a node may take to reopen its streams with its new certificate. New calls are authorized at once. */
-export const SUPERSEDED_GRACE_MS = 30_000
+/**
+ * How long a node may keep streams open with its old certificate after it has switched to a new certificate. For new
+ * calls, there is no such grace period.
+ */
+export const SUPERSEDED_CERTIFICATE_GRACE_MS = 30_000
 
 /** The connections are checked once for all renewals that occur within this many milliseconds. */
-const RECHECK_BATCH_MS = 1000
+const CONNECTION_RECHECK_BATCH_WINDOW_MS = 1000
 
 type AuthorizationLoss = 'standing' | 'superseded'
 
-const AUTHORIZATION_LOSSES_AT_START: ReadonlySet<AuthorizationLoss> = new Set(['standing'])
+const LOSSES_ASSUMED_AT_FIRST_CHECK: ReadonlySet<AuthorizationLoss> = new Set(['standing'])
 
 /**
- * Returns the kinds of rights that existing members have lost between two states. A join removes no right. A node that
- * connects with a newer certificate loses only the use of the earlier certificate, which is routine.
+ * Returns the kinds of authorization that existing members have lost between two states. `standing` means that a node
+ * was removed, changed its role, or had a certificate revoked. `superseded` means that a node's earlier certificate is
+ * no longer accepted, which is routine when the node connects with a newer one. A join causes no loss.
  */
 function findAuthorizationLosses(before: Membership, after: Membership): ReadonlySet<AuthorizationLoss> {
   const lost = new Set<AuthorizationLoss>()
@@ -45,7 +49,7 @@ function findAuthorizationLosses(before: Membership, after: Membership): Readonl
     if (has === null) continue
     const isLostFrom = (list: readonly { readonly serial: string }[]): boolean =>
       had.accepted?.some(({ serial }) => !list.some((each) => each.serial === serial)) === true
-    // Certificates were evicted by serial number, because their keys were exposed.
+    // A certificate is missing from the node's list if it was revoked by serial number, because its key was exposed.
     if (has.certificates.length < had.certificates.length || isLostFrom(has.certificates)) lost.add('standing')
     if (isLostFrom(has.accepted ?? [])) lost.add('superseded')
   }
@@ -62,14 +66,14 @@ async function closeSupersededConnections(options: MembershipWatchOptions, wake:
     await wake({ signal })
     recheck()
     const end = beginGrace()
-    sleep(SUPERSEDED_GRACE_MS, { signal }).then(
+    sleep(SUPERSEDED_CERTIFICATE_GRACE_MS, { signal }).then(
       () => {
         end()
         recheck()
       },
       () => undefined,
     )
-    await sleep(RECHECK_BATCH_MS, { signal })
+    await sleep(CONNECTION_RECHECK_BATCH_WINDOW_MS, { signal })
   }
 }
 
@@ -85,7 +89,7 @@ export async function watchMembership(options: MembershipWatchOptions): Promise<
   closeSupersededConnections(options, superseded.wake).catch(() => undefined)
   let seen: Membership | null = null
   for await (const { membership } of watchMembers(store, signal)) {
-    const lost = seen === null ? AUTHORIZATION_LOSSES_AT_START : findAuthorizationLosses(seen, membership)
+    const lost = seen === null ? LOSSES_ASSUMED_AT_FIRST_CHECK : findAuthorizationLosses(seen, membership)
     seen = membership
     if (lost.has('superseded')) superseded.request()
     if (!lost.has('standing')) continue

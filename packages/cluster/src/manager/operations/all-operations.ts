@@ -1,24 +1,24 @@
-import { backupOperations } from './backup-operations.ts'
-import { caOperations } from './ca-operations.ts'
+import { createBackupHandlers } from './backup-operations.ts'
+import { createCaHandlers } from './ca-operations.ts'
 import { createDispatcher, type OperationDispatcher } from './dispatch.ts'
 import type { OperationHandler } from './handler.ts'
-import { healthOperations } from './health-operations.ts'
-import { lockOperations } from './lock-operations.ts'
-import { nodeOperations } from './node-operations.ts'
-import { joinRuleOperations } from './nodes/join-rule-operations.ts'
+import { createHealthHandlers } from './health-operations.ts'
+import { createAutolockHandlers } from './lock-operations.ts'
+import { createNodeHandlers } from './node-operations.ts'
+import { createJoinRuleHandlers } from './nodes/join-rule-operations.ts'
 import type { OperationContext } from './operation-context.ts'
-import { operatorOperations } from './operator-operations.ts'
-import { secretAccessOperations } from './reach-operations.ts'
-import { roleOperations } from './role-operations.ts'
-import { rootOperations } from './root-operations.ts'
-import { secretRotationOperations } from './rotation-operations.ts'
-import { secretOperations } from './secret-operations.ts'
-import { serviceOperations } from './services/service-operations.ts'
-import { serviceOutputOperations } from './services/service-output.ts'
-import { settingsOperations } from './settings-operations.ts'
-import { taskOperations } from './task-operations.ts'
-import { taskKeyOperations } from './tasks/task-key-operations.ts'
-import { tokenOperations } from './token-operations.ts'
+import { createOperatorHandlers } from './operator-operations.ts'
+import { createSecretAccessHandlers } from './reach-operations.ts'
+import { createRoleHandlers } from './role-operations.ts'
+import { createRootHandlers } from './root-operations.ts'
+import { createSecretRotationHandlers } from './rotation-operations.ts'
+import { createSecretHandlers } from './secret-operations.ts'
+import { createServiceHandlers } from './services/service-operations.ts'
+import { createServiceOutputHandlers } from './services/service-output.ts'
+import { createSettingsHandlers } from './settings-operations.ts'
+import { createTaskOperationHandlers } from './task-operations.ts'
+import { createTaskKeyHandlers } from './tasks/task-key-operations.ts'
+import { createTokenHandlers } from './token-operations.ts'
 
 /**
  * Each function creates the handlers for one topic, such as nodes or secrets. The signal stops work that an operation
@@ -26,24 +26,24 @@ import { tokenOperations } from './token-operations.ts'
  */
 const HANDLER_FACTORIES: readonly ((context: OperationContext, signal: AbortSignal) => readonly OperationHandler[])[] =
   [
-    backupOperations,
-    caOperations,
-    healthOperations,
-    joinRuleOperations,
-    lockOperations,
-    nodeOperations,
-    operatorOperations,
-    secretAccessOperations,
-    roleOperations,
-    rootOperations,
-    secretRotationOperations,
-    secretOperations,
-    serviceOperations,
-    serviceOutputOperations,
-    settingsOperations,
-    taskKeyOperations,
-    taskOperations,
-    tokenOperations,
+    createBackupHandlers,
+    createCaHandlers,
+    createHealthHandlers,
+    createJoinRuleHandlers,
+    createAutolockHandlers,
+    createNodeHandlers,
+    createOperatorHandlers,
+    createSecretAccessHandlers,
+    createRoleHandlers,
+    createRootHandlers,
+    createSecretRotationHandlers,
+    createSecretHandlers,
+    createServiceHandlers,
+    createServiceOutputHandlers,
+    createSettingsHandlers,
+    createTaskKeyHandlers,
+    createTaskOperationHandlers,
+    createTokenHandlers,
   ]
 
 /** Creates the operations of an unlocked manager. */

@@ -12,7 +12,7 @@ import type { OperationContext } from './operation-context.ts'
  * Creates the backup operation. A backup is one file with the log and this manager's identity, encrypted with the
  * unlock key.
  */
-export function backupOperations({
+export function createBackupHandlers({
   engine,
   eraser,
   keys,

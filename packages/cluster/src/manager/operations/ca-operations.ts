@@ -35,7 +35,7 @@ const MAX_CRL_LIFETIME_MS = 3_650 * DEFAULT_CRL_LIFETIME_MS
 const CRL_BACKDATE_MS = 300_000
 
 /** Creates the operations that describe the CA, and that serve the trust bundle and the CRL to other software. */
-export function caOperations(context: OperationContext): readonly OperationHandler[] {
+export function createCaHandlers(context: OperationContext): readonly OperationHandler[] {
   const { store, keys, issuing, externalCa, rootSigner, own, now } = context
   let lastNumber = 0
   return [
@@ -84,8 +84,9 @@ export function caOperations(context: OperationContext): readonly OperationHandl
         )
       const authority = requireFoundedAuthority(store.state())
       const { roots } = parseTrustBundle(trustBundleOf(authority))
-      // `aims` increases with each new target root. Each target has two bundles: one with both roots during the
-      // rotation, and one with a single root after the rotation. So different bundles never share a sequence number.
+      // `aims` counts the target roots of all rotations. Each target root leads to two bundles: one with both roots
+      // during the rotation, and one with a single root afterwards. So `aims` is doubled, and different bundles never
+      // share a sequence number.
       const sequence = 2 * authority.aims + (authority.rotation?.target ? 0 : 1) + taskKeys.sequence
       const ofTasks = listTaskKeySets(taskKeys.ring).map(({ caCertificate }) => parseCertificate(caCertificate))
       const bundle = formatSpiffeBundle(

@@ -70,7 +70,7 @@ export function createDispatcher(
         call: async (operation, ...given) => await ask(operation, validateMethodInput(operation, given)),
         read: (operation, input, pick = (answer) => answer as never) =>
           pick(readNow(operation, validateMethodInput(operation, [input as object]))),
-        // Without `after`, the answer is the whole list.
+        // The request has no page cursor (`after`), so the answer is the whole list.
         list: (operation, filter = {} as never) => readNow(operation, validateListFilter(operation, filter as object)),
         follow: async function* (operation, args, options = {} as never) {
           const input = validateMethodInput(operation, [args, options], { signal: 'an AbortSignal?' })

@@ -1,5 +1,5 @@
 import type { ListPage } from '../../contract/answers/common.ts'
-import type { AnyOperation, HandlerInput, OperationDefinition } from '../../contract/operation.ts'
+import type { AnyOperation, OperationDefinition, OperationHandlerInput } from '../../contract/operation.ts'
 import type { StreamedAnswer } from '../../contract/wire-form.ts'
 
 /** The implementation of one operation. The input is validated before the handler runs. */
@@ -7,8 +7,8 @@ export interface OperationHandler {
   readonly operation: AnyOperation
   readonly run: (input: never) => unknown
   /**
-   * Replaces the default step that reads the log to its end. Set this field if the operation must answer while the log
-   * is unreachable.
+   * Runs before the handler, in place of the default step that reads the log to its end. Set this field if the
+   * operation must answer while the log is unreachable.
    */
   readonly catchUp?: () => Promise<void>
 }
@@ -27,7 +27,7 @@ interface HandlerResultByForm<Answer> {
  */
 export const defineHandler = <Input, Answer, Form extends AnyOperation['form']>(
   operation: OperationDefinition<Input, Answer> & { readonly form: Form },
-  run: (input: HandlerInput<NoInfer<Input>>) => HandlerResultByForm<NoInfer<Answer>>[NoInfer<Form>],
+  run: (input: OperationHandlerInput<NoInfer<Input>>) => HandlerResultByForm<NoInfer<Answer>>[NoInfer<Form>],
 ): OperationHandler => ({ operation, run })
 
 /** Lets an operation run on the state that this manager already has, without reading the log first. */

@@ -3,7 +3,7 @@ import { readMetrics, readOverview, readStatus } from '../../contract/operations
 import { VERSION } from '../../system/version.ts'
 import { defineHandler, type OperationHandler, withoutReadingLogFirst } from './handler.ts'
 import { formatMetrics } from './health/metrics.ts'
-import { currentOverview } from './health/overview.ts'
+import { buildOverviewWithLiveWarnings } from './health/overview.ts'
 import type { OperationContext } from './operation-context.ts'
 
 /** The short status of an unlocked manager. */
@@ -20,11 +20,11 @@ export const toStatusAnswer = ({
   pid: process.pid,
 })
 
-export const healthOperations = (context: OperationContext): readonly OperationHandler[] => [
+export const createHealthHandlers = (context: OperationContext): readonly OperationHandler[] => [
   // The status does not wait for the shared log, since the log or another manager may be the cause of a problem.
   withoutReadingLogFirst(
     defineHandler(readStatus, async ({ cluster = false }) => {
-      const overview = cluster ? { version: VERSION, cluster: await currentOverview(context) } : {}
+      const overview = cluster ? { version: VERSION, cluster: await buildOverviewWithLiveWarnings(context) } : {}
       // Health conditions do not change `state`, because scripts check for `ready` to learn whether this manager
       // accepts calls.
       const conditions = context.conditions.list()
@@ -33,7 +33,7 @@ export const healthOperations = (context: OperationContext): readonly OperationH
       return { ...toStatusAnswer(context), ...(cluster || degraded ? { degraded, conditions } : {}), ...overview }
     }),
   ),
-  defineHandler(readOverview, async () => await currentOverview(context)),
+  defineHandler(readOverview, async () => await buildOverviewWithLiveWarnings(context)),
   {
     ...defineHandler(readMetrics, () => ({ text: formatMetrics(context) })),
     // Metrics must be available even while the log is unreachable, so that they can report that outage.

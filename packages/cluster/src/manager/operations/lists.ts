@@ -56,9 +56,9 @@ function createFilterPredicate<Item>(
 }
 
 /**
- * Returns the whole list if the request asks for no pages, as the command line of release 0.1 does. Otherwise returns
- * the page after the key in `after`, which is empty for the first page. Only the remaining items are sorted, so finding
- * one item costs a single scan.
+ * Answers a request for a list. Without the cursor `after`, returns the whole list; the command line of release 0.1
+ * sends no cursor. Otherwise returns the page that follows the sort key in `after`, which is empty for the first page.
+ * Items are filtered before they are sorted, so finding one item costs a single scan.
  */
 export function answerListRequest<Item, Answer>(
   { after, filters: given = [] }: ListInput,

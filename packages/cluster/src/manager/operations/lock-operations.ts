@@ -4,28 +4,30 @@ import { systemRandom } from '@leastwise/tokens/node'
 import type { AutolockAnswer } from '../../contract/answers/keys.ts'
 import { rotateAutolock, startAutolock, stopAutolock } from '../../contract/operations/keys.ts'
 import { ClusterError } from '../../errors.ts'
-import { createLockWrapper, wrapperFromUnlockKey } from '../../storage/lock-wrapper.ts'
-import { pinnedKeyReplacedField } from '../ca/issuing/pinned-key.ts'
+import { createWrapperForParsedUnlockKey, createWrapperFromUnlockKeyInput } from '../../storage/lock-wrapper.ts'
+import { pinnedKeyReplacedFieldOf } from '../ca/issuing/pinned-key.ts'
 import { defineHandler, type OperationHandler } from './handler.ts'
 import type { OperationContext } from './operation-context.ts'
 
 /**
  * Parses the given unlock key, or creates one. The command line always sends a key, so that the operator has the key
- * before the manager uses it. A caller that sends no key learns the new key only from the answer. The key's bytes are
- * wiped before any other code runs, so that no copy is made.
+ * before the manager uses it. A caller that sends no key learns the new key only from the answer.
+ *
+ * The function wipes the key's bytes before it returns, so that no other code can copy them.
  */
 function prepareUnlockKey(given: string | undefined): { readonly wrapper: KeyWrapper; readonly unlockKey: string } {
   using key = given === undefined ? createUnlockKey(systemRandom) : parseUnlockKey(given)
-  const wrapper = createLockWrapper(key)
+  const wrapper = createWrapperForParsedUnlockKey(key)
   wrapper.forget()
   return { wrapper, unlockKey: formatUnlockKey(key) }
 }
 
 /**
- * The autolock operations. Each key that was stored unprotected, or under a retired unlock key, is replaced and
- * invalidated: the node's key and certificate, the log's data key, and this manager's issuing key.
+ * Creates the autolock operations. Setting an unlock key replaces and invalidates all keys that were stored unprotected
+ * or under the previous unlock key. These are the manager's node key with its certificate, the log's data key, and the
+ * key of the manager's intermediate CA.
  */
-export function lockOperations({
+export function createAutolockHandlers({
   engine,
   keys,
   store,
@@ -39,8 +41,9 @@ export function lockOperations({
       // The check runs inside the queue, because an earlier call may have changed the autolock state meanwhile.
       check()
       if (engine.replicas !== undefined) {
-        // The caller must supply the new unlock key. For replicas, no background job finishes this change, so the call
-        // can fail after the key has become valid. A key that was created here would then be lost.
+        // For replicas, the caller must supply the new unlock key. No background job finishes an interrupted key change
+        // there, so the call can fail after the new key has become valid. If the manager had created the key, the
+        // caller would then never receive it.
         if (given === undefined) throw new ClusterError('USAGE', 'replicas create no unlock key; give the new one')
         await engine.replicas.keepOnlyKey(unlockKey, store.snapshot)
         // The new identity is written only after the old unlock key has lost its access to the log.
@@ -49,7 +52,7 @@ export function lockOperations({
         recheck()
         return { autolock: true, unlockKey, ...(stays === null ? {} : { oldKeyStays: stays }) }
       }
-      const unpinned = pinnedKeyReplacedField(keys)
+      const unpinned = pinnedKeyReplacedFieldOf(keys)
       await own?.expose()
       let oldKeyStays: string | null = null
       await renew(async (next) => {
@@ -59,7 +62,7 @@ export function lockOperations({
       oldKeyStays = (await endFormer()) ?? oldKeyStays
       recheck()
       // Tests the unlock key in its text form, as the operator will type it at the next start.
-      const typed = wrapperFromUnlockKey(new TextEncoder().encode(unlockKey))
+      const typed = createWrapperFromUnlockKeyInput(new TextEncoder().encode(unlockKey))
       await keys.checkOpens(typed).finally(typed.forget)
       return { autolock: true, unlockKey, ...unpinned, ...(oldKeyStays === null ? {} : { oldKeyStays }) }
     })

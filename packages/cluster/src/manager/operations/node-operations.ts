@@ -20,11 +20,11 @@ import {
   undrainNode,
 } from '../../contract/operations/nodes.ts'
 import { ClusterError } from '../../errors.ts'
-import { pinKey, pinnedKeyReplacedField } from '../ca/issuing/pinned-key.ts'
-import { planExposedRootRotation } from '../ca/root/exposed-root.ts'
+import { pinKey, pinnedKeyReplacedFieldOf } from '../ca/issuing/pinned-key.ts'
+import { planRootRotationForRemovedManager } from '../ca/root/exposed-root.ts'
 import { findNode } from '../nodes/find-node.ts'
 import { hasDuplicatedIdentity } from '../nodes/two-holders.ts'
-import { evictionCommands } from '../state/eviction-commands.ts'
+import { buildEvictionCommands } from '../state/eviction-commands.ts'
 import { requestRenewalOfIssuedCertificates } from '../state/withdraw-intermediates.ts'
 import { defineHandler, type OperationHandler } from './handler.ts'
 import { answerListRequest, answerUnpagedList, timeSortKey } from './lists.ts'
@@ -41,21 +41,23 @@ export async function removeNodeAndDisconnect(
   await requestRenewalOfIssuedCertificates(store, id, now())
   const open = connectionsOf(id)
   await store.commit((state) => [
-    ...planExposedRootRotation(state, id, engine, now()),
+    ...planRootRotationForRemovedManager(state, id, engine, now()),
     { part: 'joinRules', command: { type: 'ban', nodeId: id } },
-    ...evictionCommands(state, id, 'removed by the operator', now()),
+    ...buildEvictionCommands(state, id, 'removed by the operator', now()),
   ])
-  // `recheck` may count too few connections, because the membership watcher may have closed them already.
+  // `recheck` returns how many connections it has closed, but the membership watcher may have closed some first. So the
+  // count from before the commit is used if it is larger.
   const cutSessions = Math.max(open, recheck())
   await engine.expel(id, { snapshot: store.snapshot })
   return { id, cutSessions }
 }
 
-export function nodeOperations(context: OperationContext): readonly OperationHandler[] {
+export function createNodeHandlers(context: OperationContext): readonly OperationHandler[] {
   const { store, now, nodeId: self, identity, keys, presence } = context
   const inspect = (id: string): NodeDetails => toNodeDetails(context, findNode(store.state(), id, { presence }))
   const changeDrain = async (type: 'drain' | 'undrain', given: string): Promise<NodeDetails> => {
-    // Only `drain` requires the worker role, because a worker may have been promoted after it was drained.
+    // `undrain` accepts a node of any role, because a worker may have been promoted after it was drained. `drain`
+    // accepts only workers.
     const wanted = type === 'drain' ? ({ presence, role: 'worker' } as const) : { presence }
     const { nodeId } = findNode(store.state(), given, wanted)
     await store.commit((state) => [{ part: 'drains', command: { type, nodeId: findNode(state, nodeId).nodeId } }])
@@ -82,7 +84,7 @@ export function nodeOperations(context: OperationContext): readonly OperationHan
     defineHandler(renewNode, async ({ id: given }) => {
       const { nodeId: id } = findNode(store.state(), given, { presence })
       if (id === self) {
-        const unpinned = pinnedKeyReplacedField(keys)
+        const unpinned = pinnedKeyReplacedFieldOf(keys)
         await identity.renew('new')
         return { id, ...unpinned }
       }
@@ -119,8 +121,8 @@ export function nodeOperations(context: OperationContext): readonly OperationHan
     defineHandler(approveNode, async ({ id }) => {
       const { nodeId } = findNode(store.state(), id, { presence })
       const state = await store.commit((latest) => [
-        // Two machines have used this identity. By approving, the operator confirms that one machine is gone. The
-        // remaining machine has a valid certificate.
+        // If two machines have used this identity, the approval confirms that one machine is gone. The remaining
+        // machine has a valid certificate, so the recovery request is simply dropped.
         hasDuplicatedIdentity(latest, nodeId)
           ? { part: 'recoveries', command: { type: 'forget-recovery', nodeId } }
           : { part: 'recoveries', command: { type: 'approve-recovery', nodeId, now: now() } },

@@ -17,7 +17,10 @@ export interface OperationContext extends Omit<ManagerComponents, 'announce' | '
   readonly keeper: ServiceReconciler
   /** Reads the output of tasks. */
   readonly logs: Pick<LogBroker, 'read'>
-  /** Makes the manager trust the system clock again, without waiting for a correction. */
+  /**
+   * Makes the manager trust a system clock that shows a time before the manager joined the cluster. The manager then no
+   * longer waits for the clock to be corrected.
+   */
   readonly believeClock: () => void
   /** Returns true after a write to the log has failed. */
   readonly isReadOnly: () => boolean

@@ -19,7 +19,7 @@ import { systemRandom } from '@leastwise/identity/node'
 import { createId } from '@leastwise/tokens'
 import { issueOperator, listOperators, removeOperator } from '../../contract/operations/operators.ts'
 import { ClusterError } from '../../errors.ts'
-import { formatEvictions } from '../../operator/known-evictions.ts'
+import { formatEvictionsPemBlock } from '../../operator/known-evictions.ts'
 import { certificateFingerprint } from '../ca/issuing/fingerprint.ts'
 import { openCurrentIssuer, systemCrypto } from '../ca/root/root-at-hand.ts'
 import type { RootSigner } from '../ports/root-signer.ts'
@@ -29,13 +29,14 @@ import { defineHandler, type OperationHandler } from './handler.ts'
 import { answerUnpagedList } from './lists.ts'
 import type { OperationContext } from './operation-context.ts'
 
-const MIN_PREFIX_CHARS = 4
+const MIN_OPERATOR_ID_PREFIX_CHARS = 4
 
 function findOperator({ operators }: ClusterState, given: string): OperatorRecord {
   const [found, ...others] = operatorsIn(operators).filter(
     ({ operatorId, name, eviction }) =>
       operatorId === given ||
-      (eviction === null && (name === given || (given.length >= MIN_PREFIX_CHARS && operatorId.startsWith(given)))),
+      (eviction === null &&
+        (name === given || (given.length >= MIN_OPERATOR_ID_PREFIX_CHARS && operatorId.startsWith(given)))),
   )
   if (found === undefined) throw new ClusterError('NOT_FOUND', 'there is no such operator; operator ls lists them')
   if (others.length > 0) throw new ClusterError('NOT_FOUND', 'several operators have this name; give the id')
@@ -60,7 +61,7 @@ async function signOperatorRequest(
 }
 
 /** Creates the operations that manage the identities of remote operators. */
-export function operatorOperations({ store, now, rootSigner }: OperationContext): readonly OperationHandler[] {
+export function createOperatorHandlers({ store, now, rootSigner }: OperationContext): readonly OperationHandler[] {
   return [
     defineHandler(issueOperator, async ({ name, csr: request, lifetimeMs = DEFAULT_OPERATOR_LIFETIME_MS }) => {
       if (name.length > MAX_OPERATOR_NAME_LENGTH)
@@ -89,7 +90,7 @@ export function operatorOperations({ store, now, rootSigner }: OperationContext)
         notAfter,
         certificate: certificate.pem,
         trustBundle,
-        evictions: formatEvictions(store.state().evictions, clusterId),
+        evictions: formatEvictionsPemBlock(store.state().evictions, clusterId),
       }
     }),
     defineHandler(listOperators, (input) =>

@@ -15,7 +15,7 @@ import { listSecretReaders } from './reach/explain-secret.ts'
 import { commitTokenRevocation } from './token-operations.ts'
 
 /** The operations that show which nodes, tasks and operators can access which secrets. */
-export function secretAccessOperations(context: OperationContext): readonly OperationHandler[] {
+export function createSecretAccessHandlers(context: OperationContext): readonly OperationHandler[] {
   const { store, keys, now, outside } = context
   /**
    * Finds a node. An evicted node is also found, as long as a task, a task identity or a receipt refers to the node.

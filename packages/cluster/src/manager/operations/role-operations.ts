@@ -2,7 +2,7 @@ import { listNodes, type Role } from '@leastwise/identity'
 import type { RoleAnswer } from '../../contract/answers/nodes.ts'
 import { demoteNode, promoteNode } from '../../contract/operations/nodes.ts'
 import { ClusterError } from '../../errors.ts'
-import { planExposedRootRotation } from '../ca/root/exposed-root.ts'
+import { planRootRotationForRemovedManager } from '../ca/root/exposed-root.ts'
 import { findNode } from '../nodes/find-node.ts'
 import type { ClusterCommand, ClusterState } from '../state/cluster-state.ts'
 import { requestRenewalOfIssuedCertificates, withdrawIntermediates } from '../state/withdraw-intermediates.ts'
@@ -13,7 +13,7 @@ import type { OperationContext } from './operation-context.ts'
  * Creates the operations that promote and demote nodes. After the role change is in the log, all earlier certificates
  * of the node are refused. The node is told to renew its certificate, and may do nothing else until then.
  */
-export function roleOperations({
+export function createRoleHandlers({
   nodeId: self,
   store,
   now,
@@ -27,10 +27,11 @@ export function roleOperations({
     if (role === 'worker') await requestRenewalOfIssuedCertificates(store, nodeId, now())
     const open = connectionsOf(nodeId)
     await store.commit((state) => [
-      ...roleChangeCommands(state, { nodeId, role, self, now: now() }),
-      ...(role === 'worker' ? planExposedRootRotation(state, nodeId, engine, now()) : []),
+      ...buildRoleChangeCommands(state, { nodeId, role, self, now: now() }),
+      ...(role === 'worker' ? planRootRotationForRemovedManager(state, nodeId, engine, now()) : []),
     ])
-    // `recheck` may count too few connections, because the membership watcher may have closed them already.
+    // `recheck` returns how many connections it has closed, but the membership watcher may have closed some first. So
+    // the count from before the commit is used if it is larger.
     const cutSessions = Math.max(open, recheck())
     // A demoted manager also loses its key for decrypting the log.
     if (role === 'worker') await engine.expel(nodeId, { snapshot: store.snapshot })
@@ -53,7 +54,10 @@ interface RoleChange {
  * Returns the commands for a role change. The checks use the newest state. So if two managers demote each other at
  * once, one of them stays a manager.
  */
-function roleChangeCommands(state: ClusterState, { nodeId, role, self, now }: RoleChange): readonly ClusterCommand[] {
+function buildRoleChangeCommands(
+  state: ClusterState,
+  { nodeId, role, self, now }: RoleChange,
+): readonly ClusterCommand[] {
   const node = findNode(state, nodeId)
   const managers = listNodes(state.membership).filter((each) => each.role === 'manager')
   if (!managers.some((each) => each.nodeId === self))

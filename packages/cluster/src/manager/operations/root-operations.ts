@@ -3,16 +3,23 @@ import type { RootAnswer } from '../../contract/answers/ca.ts'
 import { abortRootRotation, awaitRootRotation, readRootStatus, rotateRoot } from '../../contract/operations/root.ts'
 import { ClusterError } from '../../errors.ts'
 import { valuesOfMap } from '../../storage/shared-map.ts'
-import { listRotationMembers } from '../ca/root/rotation-driver.ts'
+import { listMembersWithReachability } from '../ca/root/rotation-driver.ts'
 import { startRootRotation } from '../ca/root/start-rotation.ts'
 import { requireFoundedAuthority } from '../state/founded-cluster.ts'
 import { defineHandler, type OperationHandler } from './handler.ts'
 import type { OperationContext } from './operation-context.ts'
 
 /** Returns the progress of the root rotation. */
-export function rootStatus({ nodeId, store, presence, now, rootSigner, issuing }: OperationContext): RootAnswer {
+export function buildRootRotationStatus({
+  nodeId,
+  store,
+  presence,
+  now,
+  rootSigner,
+  issuing,
+}: OperationContext): RootAnswer {
   const state = store.state()
-  const members = listRotationMembers(state, nodeId, presence)
+  const members = listMembersWithReachability(state, nodeId, presence)
   const plan = planRotation(requireFoundedAuthority(state), { members, load: issuing.load(), now: now() })
   const { phase, affected, converged, remaining, pacePerSecond, etaMs, stragglers, abort } = plan
   // With a root signer, this manager can sign with the root key even though that key is not in the log.
@@ -24,11 +31,11 @@ export function rootStatus({ nodeId, store, presence, now, rootSigner, issuing }
  * Creates the operations that manage the root certificate. The manager's rotation driver does the remaining steps of a
  * root rotation.
  */
-export function rootOperations(context: OperationContext, signal: AbortSignal): readonly OperationHandler[] {
+export function createRootHandlers(context: OperationContext, signal: AbortSignal): readonly OperationHandler[] {
   const { store, now, rootSigner } = context
   const status = (): RootAnswer => {
     const joinRules = [...valuesOfMap(store.state().joinRules.rules)].map(({ name }) => name).sort()
-    return { ...rootStatus(context), ...(joinRules.length === 0 ? {} : { joinRules }) }
+    return { ...buildRootRotationStatus(context), ...(joinRules.length === 0 ? {} : { joinRules }) }
   }
   return [
     defineHandler(readRootStatus, status),
@@ -46,8 +53,8 @@ export function rootOperations(context: OperationContext, signal: AbortSignal): 
         tokenOverlapMs: tokenOverlapMs ?? DEFAULT_ROTATION_POLICY.tokenOverlapMs,
         drains: !exposed,
       }
-      // The cluster may have been founded while the clock was ahead. The new root must use the current time, so that
-      // the root is valid immediately.
+      // The manager distrusts the system clock if the cluster was founded while the clock was ahead. The system clock
+      // is trusted again here, so that the new root is valid immediately.
       context.believeClock()
       await startRootRotation(ownCa, policy, { store, rootSigner, now, signal })
       return status()

@@ -1,9 +1,9 @@
 import { SecretsError, secretVersions } from '@leastwise/secrets'
 import { followSecretRotation, offerSecretValue, switchSecretValue } from '../../contract/operations/secret-rotation.ts'
-import { findOriginalVersion } from '../../contract/rotation-stage.ts'
+import { findFirstVersionWithSameValue } from '../../contract/rotation-stage.ts'
 import { ClusterError } from '../../errors.ts'
 import { findSecret } from '../secrets/find-secret.ts'
-import { secretRotationProgress } from '../secrets/secret-holders.ts'
+import { computeSecretRotationProgress } from '../secrets/secret-holders.ts'
 import { checkNotFromSource } from '../secrets/sources/sourced-secrets.ts'
 import type { ClusterCommand, ClusterState } from '../state/cluster-state.ts'
 import { activeNodeReadersOf } from '../state/parts/grant-book.ts'
@@ -14,14 +14,14 @@ import type { OperationContext } from './operation-context.ts'
 type SecretsStateCommand = Extract<ClusterCommand, { readonly part: 'secrets' }>['command']
 
 /**
- * The pause between two checks of a rotation is this time multiplied by the number of the secret's tasks. Every report
- * of a task triggers a check that scans all these tasks. The pause is ten times as long as that scan takes.
+ * The pause between two checks of a secret's rotation, for each task that uses the secret. Every report of a task
+ * triggers a check that scans all these tasks. With this value, the total pause is ten times as long as that scan.
  */
-const PAUSE_PER_TASK_MS = 0.05
+const ROTATION_CHECK_PAUSE_PER_TASK_MS = 0.05
 
 /**
- * Refuses a rotation if a task is pinned to the current version. That task would block the last step of the rotation,
- * when the value at the source has already changed.
+ * Refuses a rotation if a task is pinned to the secret's current version. That task would block the last step of the
+ * rotation. By then, the value at the secret's source would already have changed.
  */
 function checkNoTaskPinsCurrentVersion(state: ClusterState, id: string): void {
   const { users, valueVersion } = findSecret(state, id)
@@ -31,7 +31,7 @@ function checkNoTaskPinsCurrentVersion(state: ClusterState, id: string): void {
       ({ secretId, version }) =>
         secretId === id &&
         version !== undefined &&
-        findOriginalVersion(versions, version) === findOriginalVersion(versions, valueVersion),
+        findFirstVersionWithSameValue(versions, version) === findFirstVersionWithSameValue(versions, valueVersion),
     ),
   )
   if (pinning === undefined) return
@@ -42,7 +42,7 @@ function checkNoTaskPinsCurrentVersion(state: ClusterState, id: string): void {
 }
 
 /** The operations that `rotateSecret` calls. */
-export function secretRotationOperations({
+export function createSecretRotationHandlers({
   store,
   now,
   sleep,
@@ -56,11 +56,12 @@ export function secretRotationOperations({
   return [
     defineHandler(followSecretRotation, ({ secret }) => {
       const { id, users } = findSecret(store.state(), secret)
-      const pauseMs = PAUSE_PER_TASK_MS * (users.length + activeNodeReadersOf(store.state().grants, id).length)
+      const pauseMs =
+        ROTATION_CHECK_PAUSE_PER_TASK_MS * (users.length + activeNodeReadersOf(store.state().grants, id).length)
       return async function* (signal) {
         let said = ''
         for await (const state of store.watch({ signal })) {
-          const rotation = secretRotationProgress(state, id)
+          const rotation = computeSecretRotationProgress(state, id)
           const saying = JSON.stringify(rotation)
           if (saying !== said) yield rotation
           said = saying
@@ -73,8 +74,9 @@ export function secretRotationOperations({
       await change(secret, (id, state) => {
         checkNotFromSource(findSecret(state, id))
         checkNoTaskPinsCurrentVersion(state, id)
-        const offered = secretRotationProgress(state, id)
-        // Two concurrent rotations would each make a different value valid at the source.
+        const offered = computeSecretRotationProgress(state, id)
+        // A second rotation is refused while another one is in progress. Otherwise each rotation would make a different
+        // value valid at the secret's source.
         if (offered !== null && offered.version !== replaced)
           throw new ClusterError(
             'ROTATION_UNFINISHED',

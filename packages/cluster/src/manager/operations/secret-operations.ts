@@ -23,11 +23,11 @@ import {
   updateSecret,
 } from '../../contract/operations/secrets.ts'
 import { ClusterError } from '../../errors.ts'
-import { grantCommands, revokeCommands } from '../secrets/change-grants.ts'
-import { createOrKeepSecret } from '../secrets/create-secret.ts'
+import { buildGrantSecretCommands, buildRevokeSecretCommands } from '../secrets/change-grants.ts'
+import { createSecretOrReuseIdentical } from '../secrets/create-secret.ts'
 import { findSecret } from '../secrets/find-secret.ts'
 import { importEnvFile } from '../secrets/import-secrets.ts'
-import { signedReceiptLines } from '../secrets/receipts-file.ts'
+import { generateSignedReceiptLines } from '../secrets/receipts-file.ts'
 import { listVersionHolders } from '../secrets/secret-holders.ts'
 import { checkNotFromSource } from '../secrets/sources/sourced-secrets.ts'
 import type { ClusterCommand, ClusterState } from '../state/cluster-state.ts'
@@ -53,7 +53,7 @@ const toSecretAnswer = (state: ClusterState, given: string): SecretAnswer => {
 
 type SecretValueCommand = SecretCatalogueCommand & { readonly type: 'retire' | 'rollback' | 'update' }
 
-export function secretOperations(context: OperationContext): readonly OperationHandler[] {
+export function createSecretHandlers(context: OperationContext): readonly OperationHandler[] {
   const { store, eraser, conditions, now, keys, presence } = context
   /** Commits the commands for a secret, and returns the updated secret. */
   const commit = async (
@@ -76,7 +76,7 @@ export function secretOperations(context: OperationContext): readonly OperationH
     })
   return [
     defineHandler(createSecret, async (secret) => {
-      const { id, keptLimits } = await createOrKeepSecret(context, secret)
+      const { id, keptLimits } = await createSecretOrReuseIdentical(context, secret)
       const answer = toSecretAnswer(store.state(), id)
       return keptLimits ? { ...answer, keptLimits } : answer
     }),
@@ -110,13 +110,13 @@ export function secretOperations(context: OperationContext): readonly OperationH
     defineHandler(
       grantSecret,
       async ({ secret: given, ...to }) =>
-        await commit(given, (state, secret) => grantCommands(state, secret, to, { presence, at: now() })),
+        await commit(given, (state, secret) => buildGrantSecretCommands(state, secret, to, { presence, at: now() })),
     ),
     defineHandler(revokeSecret, async ({ secret: given, ...to }) => {
       let grantsBefore = 0
       const answer = await commit(given, (state, { id }) => {
         grantsBefore = toSecretAnswer(state, id).grants?.length ?? 0
-        return revokeCommands(state, id, to, { presence })
+        return buildRevokeSecretCommands(state, id, to, { presence })
       })
       return (answer.grants?.length ?? 0) === grantsBefore ? { ...answer, nothingRevoked: true as const } : answer
     }),
@@ -159,7 +159,7 @@ export function secretOperations(context: OperationContext): readonly OperationH
     defineHandler(signReceipts, () => {
       const state = store.state()
       const { clusterId } = requireFoundedAuthority(state)
-      return () => signedReceiptLines(state.receipts, { clusterId, identity: keys.identity(), now: now() })
+      return () => generateSignedReceiptLines(state.receipts, { clusterId, identity: keys.identity(), now: now() })
     }),
     defineHandler(removeSecret, async ({ secret: given }) => {
       let id = ''

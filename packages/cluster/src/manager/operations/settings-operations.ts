@@ -7,7 +7,7 @@ import { requireFoundedAuthority } from '../state/founded-cluster.ts'
 import { defineHandler, type OperationHandler } from './handler.ts'
 import type { OperationContext } from './operation-context.ts'
 
-export function settingsOperations({ store, now }: OperationContext): readonly OperationHandler[] {
+export function createSettingsHandlers({ store, now }: OperationContext): readonly OperationHandler[] {
   const settings = (): ClusterSettingsAnswer => {
     const state = store.state()
     const { lifetimeMs } = requireFoundedAuthority(state)

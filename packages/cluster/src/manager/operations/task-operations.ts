@@ -23,11 +23,11 @@ import { findTaskByPrefix } from '../tasks/find-task.ts'
 import { prepareTaskKeys } from '../tasks/identities/change-task-keys.ts'
 import { buildTaskCreationCommands, type ParsedTask, parseTask } from '../tasks/new-task.ts'
 import { taskRequirementsOf } from '../tasks/node-fit.ts'
-import { findTaskOfRepeatedRequest, parseTaskKey } from '../tasks/task-key.ts'
+import { findTaskOfRepeatedRequest, parseTaskIdempotencyKey } from '../tasks/task-key.ts'
 import { readTaskLines } from '../tasks/task-lines.ts'
 import { followTaskUntilEnd } from '../tasks/task-to-its-end.ts'
 import { waitForTaskEnd } from '../tasks/wait-for-end.ts'
-import { createHandlerWaiter } from '../tasks/wait-for-functions.ts'
+import { createHandlerRegistrationWaiter } from '../tasks/wait-for-functions.ts'
 import { defineHandler, type OperationHandler, withoutReadingLogFirst } from './handler.ts'
 import { answerListRequest, timeSortKey } from './lists.ts'
 import type { OperationContext } from './operation-context.ts'
@@ -51,14 +51,14 @@ function createNodeChooser({ nodeId, zone }: TaskRequest, task: ParsedTask, pres
   }
 }
 
-export function taskOperations(context: OperationContext): readonly OperationHandler[] {
+export function createTaskOperationHandlers(context: OperationContext): readonly OperationHandler[] {
   const { store, now, sleep, presence, logs, outside } = context
-  const waitForFunctions = createHandlerWaiter(store, presence, { now, sleep })
+  const waitForFunctions = createHandlerRegistrationWaiter(store, presence, { now, sleep })
   const awaited = (task: TaskRecord): TaskWithNodeState => toTaskWithNodeState(context, task)
   const listed = (task: TaskRecord): ListedTask => toListedTask(context, task)
   const run = async (request: TaskRequest): Promise<TaskWithNodeState> => {
     const parsed = await parseTask(request)
-    const key = parseTaskKey(request, parsed)
+    const key = parseTaskIdempotencyKey(request, parsed)
     const earlier = findTaskOfRepeatedRequest(store.state().tasks, key)
     if (earlier !== null) return awaited(earlier)
     await prepareTaskKeys(context, parsed)

@@ -24,7 +24,7 @@ function checkTemporaryTokenOptions(role: NewToken['role'], removeAfterMs: numbe
     throw new ClusterError('USAGE', 'a node is removed after 1 minute to 366 days away; choose a time in this range')
 }
 
-export function tokenOperations(context: OperationContext): readonly OperationHandler[] {
+export function createTokenHandlers(context: OperationContext): readonly OperationHandler[] {
   const { store, now } = context
   const make = async (
     { role, lifetimeMs, uses, zone, removeAfterMs }: NewToken,
@@ -40,8 +40,8 @@ export function tokenOperations(context: OperationContext): readonly OperationHa
     const request = { role, ttlMs: lifetimeMs ?? null, maxUses: uses ?? null, overlapMs, ...limit, ...temporary }
     const { order, answer } = prepareJoinToken(bundle, request, now())
     const { managers } = await store.commit(() =>
-      // The evictions of temporary nodes expire according to a trusted time in the log. Creating this token records the
-      // first such time. See `removeExpiredEntries`.
+      // A token for temporary nodes also records the current time in the log, as the first trusted time. The evictions
+      // of temporary nodes expire according to that trusted time. See `removeExpiredEntries`.
       removeAfterMs === undefined
         ? [order]
         : [order, { part: 'absences', command: { type: 'note-time', past: now() } }],

@@ -1,7 +1,7 @@
 import type { KeyWrapper, Membership } from '@leastwise/identity'
 import type { BackupSource, SealedLog, SnapshotSource } from '@leastwise/raftlog'
 import type { LogBroker, SwarmManager } from '@leastwise/swarm'
-import type { Announce } from '../../contract/events.ts'
+import type { AnnounceManagerEvent } from '../../contract/events.ts'
 import type { ManagerIdentity, ManagerKeys } from '../keys/manager-keys.ts'
 import type { PresenceTracker } from '../state/presence-board.ts'
 import type { ClusterStore } from '../state/store.ts'
@@ -13,7 +13,7 @@ export interface SharedLogMember {
   readonly clusterId: string
   readonly nodeId: string
   readonly keys: ManagerKeys
-  /** This manager's data for the shared log, as stored in the key file. */
+  /** This manager's encoded membership in the shared log, as stored in the key file. */
   readonly bytes: Uint8Array
   readonly now: () => number
   readonly signal: AbortSignal
@@ -21,7 +21,7 @@ export interface SharedLogMember {
 
 /** The dependencies of the background jobs that only the leader runs. */
 export interface LeaderJobDependencies {
-  readonly announce: Announce
+  readonly announce: AnnounceManagerEvent
   readonly issuing: CertificateIssuing
   readonly now: () => number
   readonly store: ClusterStore
@@ -29,7 +29,7 @@ export interface LeaderJobDependencies {
 
 /** The dependencies for telling other managers which nodes are connected. */
 export interface PresenceDependencies {
-  readonly announce: Announce
+  readonly announce: AnnounceManagerEvent
   readonly presence: PresenceTracker
   readonly store: ClusterStore
   /** The object to notify when another running process has the identity of this manager. */
@@ -41,7 +41,7 @@ export interface PresenceDependencies {
 /** Stores the cluster's state: in a log of this manager alone, or in a log that several managers share. */
 export interface LogEngine {
   readonly kind: 'etcd' | 'file' | 'postgres'
-  /** The features of replicas. Absent for a manager with a key file. */
+  /** The additional features of an engine for replicas on PostgreSQL. Absent for a manager with a key file. */
   readonly replicas?: ReplicaFeatures
   /** The log from which backups are made. This log also supplies the index of the oldest stored entry. */
   readonly source: BackupSource & Pick<SealedLog, 'firstIndex' | 'snapshotAt'>
@@ -68,8 +68,8 @@ export interface LogEngine {
   /** Revokes the access of a removed manager to the log. */
   readonly expel: (nodeId: string, options: { readonly snapshot: SnapshotSource }) => Promise<void>
   /**
-   * Erases the secret values that were removed from the state, from all data that was written earlier. The call can be
-   * repeated after a failure.
+   * Erases removed secret values from all log data that was written before the call. The call can be repeated after a
+   * failure.
    */
   readonly erase: (options: { readonly snapshot: SnapshotSource }) => Promise<void>
   /** Whether only the current managers can read future log entries. */

@@ -1,11 +1,11 @@
 import type { ManagerIdentity } from '../keys/manager-keys.ts'
 
 /** The functions that are available during a change of this manager's keys. */
-export interface IdentityChangeMethods {
+export interface ManagerIdentityChangeMethods {
   /**
    * Gets a new key and certificate. Both are durable and in use when the call resolves.
    *
-   * @param save - Is called instead of {@link ManagerKeys.saveIdentity}.
+   * @param save - Saves the new identity, in place of {@link ManagerKeys.saveIdentity}.
    */
   readonly renew: (save?: (identity: ManagerIdentity) => Promise<void>) => Promise<ManagerIdentity>
   /**
@@ -22,14 +22,18 @@ export interface ManagerIdentityUpdater {
    * Changes the key and certificate, or the wrapper of the key file. Changes run one at a time. Each change starts from
    * the result of the previous change, so a replaced key or wrapper is never written back.
    */
-  readonly change: <T>(task: (parts: IdentityChangeMethods) => Promise<T>) => Promise<T>
-  /** @param key - `new` requires a key that has never had a certificate. */
+  readonly change: <T>(task: (parts: ManagerIdentityChangeMethods) => Promise<T>) => Promise<T>
+  /**
+   * Renews this manager's certificate.
+   *
+   * @param key - Pass `new` to require a key that has never had a certificate.
+   */
   readonly renew: (key?: 'new') => Promise<ManagerIdentity>
   /**
-   * Finishes a key change that a crash interrupted. Returns true if the log then lists only the certificate in use for
-   * this manager. Otherwise the caller must renew the certificate.
+   * Finishes a key change that a crash interrupted. Returns true if the log afterwards lists only one certificate for
+   * this manager, the one in use. Otherwise the caller must renew the certificate.
    *
-   * @param exposed - Whether the keys of the other certificates were exposed.
+   * @param exposed - Whether the keys of this manager's other certificates were exposed.
    */
   readonly settle: (exposed: boolean) => Promise<boolean>
   /**

@@ -1,5 +1,5 @@
 import type { Clock, ClusterId } from '@leastwise/identity'
-import type { Announce } from '../../contract/events.ts'
+import type { AnnounceManagerEvent } from '../../contract/events.ts'
 import type { ManagerKeys } from '../keys/manager-keys.ts'
 import type { PresenceTracker } from '../state/presence-board.ts'
 import type { ClusterStore } from '../state/store.ts'
@@ -24,10 +24,10 @@ export interface ManagerComponents extends Clock {
   readonly issuing: CertificateIssuing
   /** The intermediate CA of this manager; null if the manager issues only from the root. */
   readonly own: ManagerIssuer | null
-  /** Signs with the root key if that key is not in the log; otherwise null. */
+  /** The signer for a root key that is stored outside the log; null if there is no such signer. */
   readonly rootSigner: RootSigner | null
   readonly presence: PresenceTracker
-  readonly announce: Announce
+  readonly announce: AnnounceManagerEvent
   /** Authorizes every open connection again, and returns how many connections were closed. */
   readonly recheck: () => number
 }

@@ -5,7 +5,7 @@ import { ClusterError } from '../../errors.ts'
 import { type FindNodeOptions, findNode } from '../nodes/find-node.ts'
 import type { ClusterCommand, ClusterState } from '../state/cluster-state.ts'
 import { findGrant, findGrantForNode } from '../state/parts/grant-book.ts'
-import { newestVersion } from './node-readers.ts'
+import { newestSecretVersionOf } from './node-readers.ts'
 import { toExternalSecret } from './sources/sourced-secrets.ts'
 
 /** The zone or the node, as a request names it. */
@@ -17,7 +17,7 @@ interface GranteeInput {
 const zoneOrNodeNeededError = (): ClusterError =>
   new ClusterError('USAGE', 'a grant is for a zone or for a node; name one of them')
 
-/** Returns null if the request names neither a zone nor a node. */
+/** Returns the zone or the node that a request names as the grantee. Returns null if the request names neither. */
 function findGrantee(
   state: ClusterState,
   { zone, nodeId }: GranteeInput,
@@ -47,7 +47,7 @@ function checkGrantRestrictions(secret: SecretSummary, zone: string | undefined)
     )
 }
 
-export function grantCommands(
+export function buildGrantSecretCommands(
   state: ClusterState,
   secret: SecretSummary,
   named: GranteeInput,
@@ -66,7 +66,7 @@ export function grantCommands(
   ]
 }
 
-export function revokeCommands(
+export function buildRevokeSecretCommands(
   state: ClusterState,
   secretId: string,
   named: GranteeInput,
@@ -81,7 +81,7 @@ export function revokeCommands(
       'USAGE',
       `the node has the secret by the grant to its zone ${zone}; revoke that grant, or remove the node`,
     )
-  const newest = newestVersion(state, secretId)
+  const newest = newestSecretVersionOf(state, secretId)
   return [
     { part: 'grants', command: { type: 'secret-revoked', secretId, newest, ...(to === undefined ? {} : { to }) } },
   ]

@@ -3,7 +3,7 @@ import { parseZone } from '@leastwise/identity'
 import { checkReach, type Reach, reachOf, secretByName, secretHasValue } from '@leastwise/secrets'
 import { createId } from '@leastwise/tokens'
 import { systemRandom } from '@leastwise/tokens/node'
-import type { HandlerInput } from '../../contract/operation.ts'
+import type { OperationHandlerInput } from '../../contract/operation.ts'
 import type { NewSecret } from '../../contract/operations/secrets.ts'
 import { ClusterError, errorCodeOf } from '../../errors.ts'
 import type { ManagerComponents } from '../ports/parts.ts'
@@ -25,7 +25,7 @@ export interface CreatedSecret {
   readonly keptLimits: boolean
 }
 
-type CreateSecretRequest = HandlerInput<NewSecret>
+type CreateSecretRequest = OperationHandlerInput<NewSecret>
 
 const EMPTY_VALUE = new Uint8Array(0)
 
@@ -34,7 +34,7 @@ const splitNameLists = (given: string | readonly string[] | undefined): readonly
   given === undefined ? undefined : String(given).split(',')
 
 /** The zones and services that a request names. */
-export const requestedRestrictions = ({ zone, service }: Pick<NewSecret, 'service' | 'zone'>): Reach =>
+export const parseRequestedRestrictions = ({ zone, service }: Pick<NewSecret, 'service' | 'zone'>): Reach =>
   reachOf({ zones: splitNameLists(zone)?.map(parseZone), services: splitNameLists(service) })
 
 /** Returns the existing secret if it matches the request exactly; otherwise null. */
@@ -84,11 +84,11 @@ async function commitNewSecret(
 }
 
 /** Creates a secret. With `keepsSame`, an existing secret that matches the request exactly is left unchanged. */
-export async function createOrKeepSecret(
+export async function createSecretOrReuseIdentical(
   parts: CreateSecretDependencies,
   { keepsSame = false, ...request }: CreateSecretRequest & { readonly keepsSame?: boolean },
 ): Promise<CreatedSecret> {
-  const reach = requestedRestrictions(request)
+  const reach = parseRequestedRestrictions(request)
   const find = (): CreatedSecret | null => (keepsSame ? findIdenticalSecret(parts.store.state(), request, reach) : null)
   try {
     return find() ?? (await commitNewSecret(parts, request, reach))

@@ -13,8 +13,8 @@ const QUOTED_VALUE_PATTERN = ["'", '"', '`']
   .map((quote) => String.raw`${quote}(?:\\${quote}|[^${quote}])*${quote}`)
   .join('|')
 /**
- * Matches an assignment with a quoted value, or else a single line. A quoted value may have several lines, and may
- * begin on a later line.
+ * Matches one statement of an .env file: an assignment with a quoted value, or else a single line. A quoted value may
+ * span several lines, and may begin on a line after the variable's name.
  */
 const STATEMENT_PATTERN = new RegExp(
   String.raw`[^\S\n]*(?:export[^\S\n]+)?[\w.-]+(?:[^\S\n]*=|:[^\S\n])\s*(?:${QUOTED_VALUE_PATTERN})[^\S\n]*(?:#[^\n]*)?\n|[^\n]*\n`,
@@ -22,10 +22,10 @@ const STATEMENT_PATTERN = new RegExp(
 )
 
 /** An error message lists at most this many lines or names. */
-const MAX_LISTED_ITEMS = 10
+const MAX_ITEMS_LISTED_IN_ERROR = 10
 
 export const formatShortList = (all: readonly (number | string)[]): string =>
-  `${all.slice(0, MAX_LISTED_ITEMS).join(', ')}${all.length > MAX_LISTED_ITEMS ? ` and ${all.length - MAX_LISTED_ITEMS} more` : ''}`
+  `${all.slice(0, MAX_ITEMS_LISTED_IN_ERROR).join(', ')}${all.length > MAX_ITEMS_LISTED_IN_ERROR ? ` and ${all.length - MAX_ITEMS_LISTED_IN_ERROR} more` : ''}`
 
 /**
  * Reads an .env file with `dotenv`. If two variables have the same name, the later one is used. The file is parsed one
@@ -43,8 +43,8 @@ export async function readEnvFile(bytes: Uint8Array): Promise<readonly EnvEntry[
     const text = statement.trim()
     if (text !== '' && !text.startsWith('#')) {
       const [found, ...more] = Object.entries(parse(text))
-      // The character U+FFFD replaces bytes that are not valid in the file's encoding. Such a value would be stored
-      // damaged.
+      // A value with the character U+FFFD is refused, because it would be stored damaged. The decoder inserts that
+      // character for bytes that are not valid in the file's encoding.
       if (found === undefined || more.length > 0 || found[1].includes('\uFFFD')) unreadable.push(line)
       else entries.set(found[0], { name: found[0], value: found[1], line })
     }

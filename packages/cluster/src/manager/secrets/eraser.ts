@@ -22,7 +22,7 @@ export const ERASE_AFTER_MS = 30_000
 const ERASURE_BUDGET_MS = 2_000
 const ERASURE_TIME_FRACTION = 0.1
 /** The measured duration of an erasure is capped at this value, because the clock may have jumped meanwhile. */
-const MAX_COUNTED_ERASURE_MS = 30_000
+const MAX_MEASURED_ERASURE_DURATION_MS = 30_000
 
 export function createEraser({
   store,
@@ -32,7 +32,7 @@ export function createEraser({
   announce,
 }: Pick<ManagerComponents, 'announce' | 'engine' | 'now' | 'sleep' | 'store'>): SecretEraser {
   const log = engine.source
-  /** The newest removal whose value has been erased from the log. */
+  /** The newest removal of a secret value (the state's `lastDrop`) that has already been erased from the log. */
   let erased: object | null = null
   // True if the log still has entries from before the snapshot. The snapshot does not show whether those entries hold
   // removed secret values.
@@ -54,7 +54,7 @@ export function createEraser({
     // If several callers wait for the same erasure, the erasure's duration is subtracted from the time budget only
     // once.
     const spentMs = Math.max(0, now() - Math.max(began, budget.at))
-    budget = { ms: leftMs() - Math.min(spentMs, MAX_COUNTED_ERASURE_MS), at: now() }
+    budget = { ms: leftMs() - Math.min(spentMs, MAX_MEASURED_ERASURE_DURATION_MS), at: now() }
     noteErased(lastDrop)
   }
   const erase = async (): Promise<void> => {
@@ -91,7 +91,8 @@ export function createEraser({
           const [{ lastDrop }, erasedBefore, upTo] = [store.state(), erased, log.lastIndex]
           await sleep(ERASE_AFTER_MS, { signal })
           if (erased !== erasedBefore) continue
-          // Another manager or a regular snapshot may have removed the entries.
+          // No erasure is needed if another manager or a regular snapshot has already removed the log entries that held
+          // the values.
           if (log.firstIndex > upTo) noteErased(lastDrop)
           else if (leftMs() > 0) await flush()
         }

@@ -13,12 +13,12 @@ import {
 } from '@leastwise/secrets'
 import { createId } from '@leastwise/tokens'
 import { systemRandom } from '@leastwise/tokens/node'
-import type { HandlerInput } from '../../contract/operation.ts'
+import type { OperationHandlerInput } from '../../contract/operation.ts'
 import type { ImportedSecrets, SecretImport } from '../../contract/operations/secrets.ts'
 import { ClusterError } from '../../errors.ts'
 import type { ManagerComponents } from '../ports/parts.ts'
 import type { ClusterCommand, ClusterState } from '../state/cluster-state.ts'
-import { requestedRestrictions } from './create-secret.ts'
+import { parseRequestedRestrictions } from './create-secret.ts'
 import { type EnvEntry, formatShortList, readEnvFile } from './env-file.ts'
 import { checkNotFromSource } from './sources/sourced-secrets.ts'
 
@@ -26,14 +26,14 @@ import { checkNotFromSource } from './sources/sourced-secrets.ts'
 const MAX_IMPORTED_SECRETS = 1000
 
 /**
- * Matches names that are safe to include in an error message. A name in mixed case may be the last line of a Base64
- * value, which looks like `NAME=`.
+ * Matches variable names that are safe to include in an error message. Names in mixed case are excluded, because the
+ * last line of a Base64 secret can look like `NAME=` and be parsed as a name.
  */
-const PRINTABLE_NAME_PATTERN = /^(?:[A-Z0-9_.-]{1,80}|[a-z0-9_.-]{1,80})$/
+const SAFE_TO_ECHO_NAME_PATTERN = /^(?:[A-Z0-9_.-]{1,80}|[a-z0-9_.-]{1,80})$/
 
 const describeEntries = (entries: readonly EnvEntry[]): string =>
   formatShortList(
-    entries.map(({ name, line }) => (PRINTABLE_NAME_PATTERN.test(name) ? `${name} (line ${line})` : `line ${line}`)),
+    entries.map(({ name, line }) => (SAFE_TO_ECHO_NAME_PATTERN.test(name) ? `${name} (line ${line})` : `line ${line}`)),
   )
 
 function hasInvalidName({ name }: EnvEntry): boolean {
@@ -71,7 +71,7 @@ function checkEntries(entries: readonly EnvEntry[]): void {
 }
 
 /** Returns the command for one variable, or null if the secret has this value already. */
-function importCommandFor(
+function buildImportVariableCommand(
   { secrets }: ClusterState,
   { name, value }: { readonly name: string; readonly value: Uint8Array },
   reach: Reach,
@@ -98,16 +98,16 @@ function importCommandFor(
 /** Creates or updates a secret for each variable of an .env file, in one commit. */
 export async function importEnvFile(
   { store, now }: Pick<ManagerComponents, 'now' | 'store'>,
-  { content, ...limits }: HandlerInput<SecretImport & { readonly content: Uint8Array }>,
+  { content, ...limits }: OperationHandlerInput<SecretImport & { readonly content: Uint8Array }>,
 ): Promise<ImportedSecrets> {
-  const reach = checkReach(requestedRestrictions(limits))
+  const reach = checkReach(parseRequestedRestrictions(limits))
   const entries = await readEnvFile(content)
   checkEntries(entries)
   const values = entries.map(({ name, value }) => ({ name, value: new TextEncoder().encode(value) }))
   let commands: readonly (SecretCatalogueCommand | null)[] = []
   try {
     await store.commit((state) => {
-      commands = values.map((one) => importCommandFor(state, one, reach, now()))
+      commands = values.map((one) => buildImportVariableCommand(state, one, reach, now()))
       return commands.flatMap((command): readonly ClusterCommand[] =>
         command === null ? [] : [{ part: 'secrets', command }],
       )

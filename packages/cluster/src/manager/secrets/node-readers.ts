@@ -1,7 +1,7 @@
 import { nodeOf } from '@leastwise/identity'
 import { secretByName, secretVersions } from '@leastwise/secrets'
 import type { SecretReport, SecretRequest } from '@leastwise/swarm'
-import { MAX_SECRETS_READ_BY_NODE, NODE_READER_ID_PREFIX, valueIdForNodeReader } from '../../contract/grantee.ts'
+import { MAX_SECRETS_READ_WITHOUT_TASK, NODE_READER_ID_PREFIX, valueIdForNodeReader } from '../../contract/grantee.ts'
 import { errorCodeOf } from '../../errors.ts'
 import { checkIdentityNotDuplicated } from '../nodes/two-holders.ts'
 import type { ManagerComponents } from '../ports/parts.ts'
@@ -13,17 +13,21 @@ import {
   isNodeReaderActive,
   type NodeReaderRecord,
 } from '../state/parts/grant-book.ts'
-import { applySecretReport, EMPTY_SECRET_STATE, isNewReport } from '../state/parts/holdings.ts'
-import { buildNodeReceiptCommands, listNodeReaderRecords, validVersionsSentToNode } from '../state/reader-commands.ts'
+import { applySecretReport, doesReportAddInformation, EMPTY_SECRET_STATE } from '../state/parts/holdings.ts'
+import {
+  buildNodeReceiptCommands,
+  listNodeReaderRecords,
+  listValidVersionsPossiblySent,
+} from '../state/reader-commands.ts'
 
 type NodeReaderDependencies = Pick<ManagerComponents, 'now' | 'store'>
 
-const storeNodeReaderCommand = (reader: NodeReaderRecord): ClusterCommand => ({
+const buildStoreNodeReaderCommand = (reader: NodeReaderRecord): ClusterCommand => ({
   part: 'grants',
   command: { type: 'reader-noted', reader },
 })
 
-export const newestVersion = ({ secrets }: ClusterState, secretId: string): number =>
+export const newestSecretVersionOf = ({ secrets }: ClusterState, secretId: string): number =>
   secretVersions(secrets, secretId)[0]?.valueVersion ?? 0
 
 /** Whether a node still receives values of the secret, or has not yet reported wiping the received values. */
@@ -34,7 +38,7 @@ const canNodeReaderStillHaveValues = (reader: NodeReaderRecord): boolean =>
  * Returns the commands that record that a closed or restarted node no longer reads secrets. The node had the values
  * only in memory.
  */
-const endNodeReaderCommands = (
+const buildEndNodeReaderCommands = (
   state: ClusterState,
   readers: readonly NodeReaderRecord[],
   at: number,
@@ -43,9 +47,9 @@ const endNodeReaderCommands = (
     ...reader.holding.held.flatMap(({ version }) =>
       buildNodeReceiptCommands(state, reader, { at, state: 'wiped', version }),
     ),
-    storeNodeReaderCommand({
+    buildStoreNodeReaderCommand({
       ...reader,
-      last: reader.last ?? newestVersion(state, reader.secretId),
+      last: reader.last ?? newestSecretVersionOf(state, reader.secretId),
       holding: { ...reader.holding, held: [] },
     }),
   ])
@@ -70,7 +74,7 @@ export function prepareStaleNodeReaderCleanup(
   return async () => {
     // A failed write is ignored, because a manager that cannot write still serves sessions. The node wipes any values
     // that were meant for its previous process.
-    await store.commit((state) => endNodeReaderCommands(state, earlier(state), now())).catch(() => undefined)
+    await store.commit((state) => buildEndNodeReaderCommands(state, earlier(state), now())).catch(() => undefined)
   }
 }
 
@@ -93,9 +97,10 @@ function decideSecretRequest(state: ClusterState, nodeId: string, { readerId, na
   const commands: ClusterCommand[] = []
   const started = new Set<string>()
   const records = indexEntriesOf(state.grants.readersByNode, nodeId).size
-  // The exact count is needed only near the limit.
+  // The node's active reads are counted only if the request could exceed the limit. Otherwise the count is not needed,
+  // and 0 is used.
   const reading =
-    records + names.length <= MAX_SECRETS_READ_BY_NODE
+    records + names.length <= MAX_SECRETS_READ_WITHOUT_TASK
       ? 0
       : listNodeReaderRecords(state, nodeId).filter(isNodeReaderActive).length
   const refusals = names.map((name): string => {
@@ -106,15 +111,15 @@ function decideSecretRequest(state: ClusterState, nodeId: string, { readerId, na
     if (started.has(secretId) || (before?.readerId === readerId && isNodeReaderActive(before))) return ''
     const current = secretVersions(state.secrets, secretId).find((one) => one.state === 'current')
     if ((current?.expiresAt ?? Infinity) <= at) return 'SECRET_EXPIRED'
-    if (reading + started.size >= MAX_SECRETS_READ_BY_NODE) return 'NODE_FULL'
+    if (reading + started.size >= MAX_SECRETS_READ_WITHOUT_TASK) return 'NODE_FULL'
     started.add(secretId)
-    const versions = validVersionsSentToNode(state, { secretId, last: null })
+    const versions = listValidVersionsPossiblySent(state, { secretId, last: null })
     const first = Math.max(...versions)
     const starts = before?.first === first ? before.starts + 1 : 1
     const place = { nodeId, ...(node.zone === undefined ? {} : { zone: node.zone }) }
     const reader = { secretId, ...place, readerId, first, starts, last: null, holding: EMPTY_SECRET_STATE }
     commands.push(
-      storeNodeReaderCommand(reader),
+      buildStoreNodeReaderCommand(reader),
       ...versions.flatMap((version) => buildNodeReceiptCommands(state, reader, { at, state: 'granted', version })),
     )
     return ''
@@ -136,7 +141,9 @@ export async function answerSecretRequest(
   if (names.length === 0) {
     const own = (reader: NodeReaderRecord): boolean =>
       reader.readerId === readerId && canNodeReaderStillHaveValues(reader)
-    await store.commit((state) => endNodeReaderCommands(state, listNodeReaderRecords(state, nodeId).filter(own), now()))
+    await store.commit((state) =>
+      buildEndNodeReaderCommands(state, listNodeReaderRecords(state, nodeId).filter(own), now()),
+    )
     return []
   }
   let plan = decideSecretRequest(store.state(), nodeId, request, now())
@@ -157,7 +164,7 @@ export async function answerSecretRequest(
  * Returns the commands for a node's reports about the secrets that the node reads without a task. Other reports are
  * ignored.
  */
-export function nodeReaderReportCommands(
+export function buildNodeReaderReportCommands(
   state: ClusterState,
   nodeId: string,
   reports: readonly SecretReport[],
@@ -172,10 +179,10 @@ export function nodeReaderReportCommands(
     const { holding } = reader
     const isHeld = holding.held.some((one) => one.version === version)
     const isPossible =
-      reached === 'wiped' ? isHeld : isNodeReaderActive(reader) && version <= newestVersion(state, secretId)
-    if (!isPossible || !isNewReport(holding, reached, version)) return []
+      reached === 'wiped' ? isHeld : isNodeReaderActive(reader) && version <= newestSecretVersionOf(state, secretId)
+    if (!isPossible || !doesReportAddInformation(holding, reached, version)) return []
     changed.set(secretId, { ...reader, holding: applySecretReport(holding, reached, { version, at }) })
     return buildNodeReceiptCommands(state, reader, { at, state: reached, version, nodeAt })
   })
-  return [...receipts, ...[...changed.values()].map(storeNodeReaderCommand)]
+  return [...receipts, ...[...changed.values()].map(buildStoreNodeReaderCommand)]
 }

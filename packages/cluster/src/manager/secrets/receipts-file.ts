@@ -10,7 +10,7 @@ import { ClusterError } from '../../errors.ts'
 import { encodePlainData } from '../../storage/plain-data.ts'
 import { toTerminalSafeJson } from '../../system/print.ts'
 import type { ManagerIdentity } from '../keys/manager-keys.ts'
-import { signStatement, verifySigningManager } from '../keys/signed-statements.ts'
+import { signStatement, verifySignedByManagerCertificate } from '../keys/signed-statements.ts'
 import { listStoredReceipts, type ReceiptsState } from '../state/parts/receipt-book.ts'
 
 const RECEIPTS_SIGNATURE_LABEL = 'leastwise receipts v1'
@@ -21,7 +21,7 @@ const encodeSignedFields = (
 ): Uint8Array => encodePlainData([RECEIPTS_SIGNATURE_LABEL, { clusterId, first, before, signedAt, last, hash }])
 
 /** Yields the lines of a receipts file. The last line holds the manager's signature. */
-export function* signedReceiptLines(
+export function* generateSignedReceiptLines(
   book: ReceiptsState,
   {
     clusterId,
@@ -74,14 +74,14 @@ function readClusterId(head: Readonly<Record<string, unknown>>): ClusterId {
 }
 
 /**
- * Verifies a file of receipts: every line, the hash chain of the lines, and the signature by a manager of the cluster
- * whose root is in `trustBundle`.
+ * Verifies a file of receipts: every line, the hash chain of the lines, and the signature. The signer must be a manager
+ * of the cluster whose root is in `trustBundle`.
  *
- * @param known - The hash from an earlier file. This file's hash chain must contain that hash, because a manager could
- * sign a different sequence of receipts.
+ * @param known - The hash from an earlier file. This file's hash chain must contain that hash. The signature alone
+ * would not reveal that a manager has rewritten earlier receipts.
  * @throws ClusterError `RECEIPTS_ALTERED`
  */
-export async function checkReceipts(text: string, trustBundle: string, known?: string): Promise<ReceiptsCheck> {
+export async function verifySignedReceipts(text: string, trustBundle: string, known?: string): Promise<ReceiptsCheck> {
   // Editors and Windows may add a byte order mark and change the line endings.
   const lines = text.replace(/^\uFEFF/, '').split(/\r?\n/)
   while (lines.at(-1) === '') lines.pop()
@@ -110,7 +110,7 @@ export async function checkReceipts(text: string, trustBundle: string, known?: s
   const manager =
     statement === null
       ? null
-      : await verifySigningManager(
+      : await verifySignedByManagerCertificate(
           {
             statement,
             signature: Buffer.from(readStringField(seal, 'signature'), 'base64'),

@@ -1,10 +1,10 @@
 import { grantOf, inspectSecret, type SecretVersion, secretVersions } from '@leastwise/secrets'
 import type { VersionHolders } from '../../contract/answers/secrets.ts'
 import {
-  findOriginalVersion,
+  findFirstVersionWithSameValue,
   findSecretRotationStage,
+  type ReaderAwaitedByRotation,
   type SecretRotation,
-  type TaskAwaitedByRotation,
 } from '../../contract/rotation-stage.ts'
 import { lookUpEntry } from '../../storage/shared-map.ts'
 import type { ClusterState } from '../state/cluster-state.ts'
@@ -92,17 +92,17 @@ export function listVersionHolders(state: ClusterState, id: string): readonly Ve
  * Returns the progress of a secret's rotation; null if the secret is not being rotated. The progress is derived from
  * the versions and from the reports of nodes, so any manager can continue a rotation.
  */
-export function secretRotationProgress(state: ClusterState, id: string): SecretRotation | null {
+export function computeSecretRotationProgress(state: ClusterState, id: string): SecretRotation | null {
   const versions = secretVersions(state.secrets, id)
   const stage = findSecretRotationStage(versions)
   if (stage === null) return null
   const { step, version } = stage
-  const origin = findOriginalVersion(versions, version)
+  const origin = findFirstVersionWithSameValue(versions, version)
   const sameValue = versions.flatMap(({ valueVersion }) =>
-    findOriginalVersion(versions, valueVersion) === origin ? valueVersion : [],
+    findFirstVersionWithSameValue(versions, valueVersion) === origin ? valueVersion : [],
   )
   const waitsFor = listSecretConsumers(state, id).flatMap(
-    ({ taskId, nodeId, isNode, follows, has, refusals }): readonly TaskAwaitedByRotation[] => {
+    ({ taskId, nodeId, isNode, follows, has, refusals }): readonly ReaderAwaitedByRotation[] => {
       if (!follows) return []
       const waiting = { taskId, nodeId, hasIt: false, ...(isNode === undefined ? {} : { isNode }) }
       const refusal = refusals.find((one) => one.version === version)

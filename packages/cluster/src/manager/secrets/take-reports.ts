@@ -1,11 +1,11 @@
 import { inspectSecret, secretVersions } from '@leastwise/secrets'
 import type { SecretReport } from '@leastwise/swarm'
-import { ALL_SECRETS_ID } from '../../contract/labels.ts'
+import { ALL_SECRETS_WILDCARD_ID } from '../../contract/labels.ts'
 import { lookUpEntry } from '../../storage/shared-map.ts'
 import type { ClusterCommand, ClusterState } from '../state/cluster-state.ts'
 import { heldSecretKey, type NodeReportReceiptCommand } from '../state/parts/receipt-book.ts'
 import { findTask } from '../state/parts/task-list.ts'
-import { nodeReaderReportCommands } from './node-readers.ts'
+import { buildNodeReaderReportCommands } from './node-readers.ts'
 
 /** Parses the id of a secret in an assignment. Returns null if the id cannot belong to this task. */
 function parseAssignedSecretId(
@@ -17,8 +17,9 @@ function parseAssignedSecretId(
 }
 
 /**
- * Returns the name of a secret that a task of this node has. For a removed task of this node, the name comes from the
- * cluster's secrets. Returns null in all other cases.
+ * Returns the name of a secret that a task references. If the task was removed, the name comes from the cluster's
+ * secrets, and is empty for a removed secret. Returns null if the task does not belong to this node, or if an existing
+ * task does not reference the secret.
  */
 function findSecretNameOfTask(state: ClusterState, taskId: string, secretId: string, nodeId: string): string | null {
   const task = findTask(state.tasks, taskId)
@@ -37,7 +38,7 @@ export const expandReportsAboutAllSecrets = (
   reports: readonly SecretReport[],
 ): readonly SecretReport[] =>
   reports.flatMap((report) => {
-    if (report.secretId !== ALL_SECRETS_ID || report.state !== 'wiped') return [report]
+    if (report.secretId !== ALL_SECRETS_WILDCARD_ID || report.state !== 'wiped') return [report]
     return Object.entries(lookUpEntry(receipts.tasks, report.taskId)?.secrets ?? {}).flatMap(([key, { held }]) => {
       const [id = ''] = key.split('.')
       const secretId = key === heldSecretKey(id, true) ? `${id}.${report.taskId}` : id
@@ -49,7 +50,7 @@ export const expandReportsAboutAllSecrets = (
  * Returns the commands for a node's reports about its own tasks, and about the secrets that the node reads without a
  * task. Other reports are ignored.
  */
-export function secretReportCommands(
+export function buildSecretReportCommands(
   state: ClusterState,
   nodeId: string,
   reports: readonly SecretReport[],
@@ -70,5 +71,5 @@ export function secretReportCommands(
       return [{ part: 'receipts', command }]
     },
   )
-  return [...ofTasks, ...nodeReaderReportCommands(state, nodeId, reports, now)]
+  return [...ofTasks, ...buildNodeReaderReportCommands(state, nodeId, reports, now)]
 }

@@ -39,7 +39,10 @@ function findReachableHost(interfaces: ReturnType<typeof networkInterfaces>): st
   return best?.address ?? '127.0.0.1'
 }
 
-/** Returns the addresses that a manager advertises. Nodes cannot connect to the wildcard address or to port 0. */
+/**
+ * Returns the addresses that a manager advertises. Nodes cannot connect to port 0 or to the wildcard address. So port 0
+ * is replaced by `boundPort`. In `elsewhere`, the wildcard address is replaced by an address of this machine.
+ */
 export function chooseAdvertisedAddresses(
   wanted: Address,
   boundPort: number,

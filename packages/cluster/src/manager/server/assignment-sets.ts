@@ -10,11 +10,11 @@ import {
 } from '@leastwise/secrets'
 import type { AssignedItem, AssignmentChange, AssignmentSet, Task } from '@leastwise/swarm'
 import {
-  ENV_LABEL,
+  ENV_TEMPLATES_LABEL,
   HANDLER_LABEL,
   IDENTITY_LABEL,
   RESTRICTIONS_LABEL,
-  SIGNAL_LABEL,
+  SECRET_SIGNAL_LABEL,
   SPEC_LABEL,
   TEMPLATES_LABEL,
   TIMEOUT_LABEL,
@@ -38,8 +38,8 @@ function diffActiveTasks(before: ImmutableMap<TaskRecord>, after: ImmutableMap<T
   const gone: TaskRecord[] = []
   const come: TaskRecord[] = []
   for (const one of diffMaps(before, after)) {
-    // After a status report, the task has the same `secrets` array. A different array means that a new task reuses the
-    // id of a removed task. A task that must stop is sent to the node again.
+    // A status report keeps the task's `secrets` array. So a different array means that a new task reuses the id of a
+    // removed task. A change of `isUnwanted` also counts, so that a task that must stop is sent to the node again.
     const isSame = one.before?.secrets === one.after?.secrets && one.before?.isUnwanted === one.after?.isUnwanted
     if (isSame && isActiveTask(one.before) && isActiveTask(one.after)) continue
     if (isActiveTask(one.before)) gone.push(one.before)
@@ -52,16 +52,16 @@ function diffActiveTasks(before: ImmutableMap<TaskRecord>, after: ImmutableMap<T
  * Returns the secret ids of the tasks, once for each task that uses a secret. A pinned version has a separate id for
  * each task.
  */
-const secretIdsOf = (tasks: readonly TaskRecord[]): readonly string[] =>
+const assignedSecretIdsOf = (tasks: readonly TaskRecord[]): readonly string[] =>
   tasks.flatMap(({ id, secrets }) => [
     ...new Set(secrets.map(({ secretId, version }) => (version === undefined ? secretId : `${secretId}.${id}`))),
   ])
 
 /**
- * Returns the ids for a secret's additional value. During a rotation, the next or previous value is sent along with the
- * current one.
+ * Returns the ids under which a secret's next and previous values are sent. During a rotation, one of these values is
+ * sent along with the current value.
  */
-const rotationValueIds = (id: string): readonly string[] => [`${id}.next`, `${id}.previous`]
+const nextAndPreviousValueIdsOf = (id: string): readonly string[] => [`${id}.next`, `${id}.previous`]
 
 /**
  * Tracks the secrets that a node has. For each secret, it stores the version and the number of the node's tasks that
@@ -78,8 +78,8 @@ class NodeSecretTracker {
    * know that a node still has a secret.
    */
   take(tasks: readonly TaskRecord[], granted: readonly AssignedSecret[]): readonly AssignedSecret[] {
-    const needed = secretIdsOf(tasks)
-    const ofTasks = new Set(needed.flatMap((id) => [id, ...rotationValueIds(id)]))
+    const needed = assignedSecretIdsOf(tasks)
+    const ofTasks = new Set(needed.flatMap((id) => [id, ...nextAndPreviousValueIdsOf(id)]))
     const fresh = granted.filter(({ id, valueVersion }) => {
       const one = this.#held.get(id)
       return one === undefined || one.version !== valueVersion || ofTasks.has(id)
@@ -94,11 +94,11 @@ class NodeSecretTracker {
   }
   /** Removes tasks. Returns the ids of the secrets that no task needs any more. */
   leave(tasks: readonly TaskRecord[]): readonly string[] {
-    return secretIdsOf(tasks).flatMap((id) => {
+    return assignedSecretIdsOf(tasks).flatMap((id) => {
       const one = this.#held.get(id)
       if (one === undefined) return []
       one.users -= 1
-      return one.users <= 0 ? [id, ...rotationValueIds(id)].flatMap(this.#drop) : []
+      return one.users <= 0 ? [id, ...nextAndPreviousValueIdsOf(id)].flatMap(this.#drop) : []
     })
   }
   /**
@@ -107,7 +107,7 @@ class NodeSecretTracker {
    */
   withdraw(ids: readonly string[], granted: readonly AssignedSecret[]): readonly string[] {
     return ids
-      .flatMap(rotationValueIds)
+      .flatMap(nextAndPreviousValueIdsOf)
       .filter((id) => !granted.some((secret) => secret.id === id))
       .flatMap(this.#drop)
   }
@@ -147,9 +147,9 @@ function toWireTask(task: TaskRecord, reaches: readonly Reach[], keyId: string):
           ? {}
           : { [IDENTITY_LABEL]: JSON.stringify({ identity: task.identity, keyId }) }),
         ...(reaches.length === 0 ? {} : { [RESTRICTIONS_LABEL]: JSON.stringify(reaches) }),
-        ...(secretSignal === undefined ? {} : { [SIGNAL_LABEL]: secretSignal }),
+        ...(secretSignal === undefined ? {} : { [SECRET_SIGNAL_LABEL]: secretSignal }),
         ...(templates === undefined ? {} : { [TEMPLATES_LABEL]: JSON.stringify(templates) }),
-        ...(withSecrets.length === 0 ? {} : { [ENV_LABEL]: JSON.stringify(Object.fromEntries(withSecrets)) }),
+        ...(withSecrets.length === 0 ? {} : { [ENV_TEMPLATES_LABEL]: JSON.stringify(Object.fromEntries(withSecrets)) }),
       },
       command,
       args: [],
@@ -219,19 +219,19 @@ function findChangedSecrets(before: SecretsState, after: SecretsState): ChangedS
   return found
 }
 
-const hasIdentity = (task: TaskRecord): boolean => task.identity !== undefined && isActiveTask(task)
+const isActiveTaskWithIdentity = (task: TaskRecord): boolean => task.identity !== undefined && isActiveTask(task)
 
 /**
  * Returns the nodes whose assignments may have changed. The causes are a changed task, a change in the secrets that a
  * node reads without a task, a new secret value, and a new signing key for task identities.
  */
-const affectedNodeIds = (before: ClusterState, after: ClusterState): readonly string[] => [
+const findNodesWithChangedAssignments = (before: ClusterState, after: ClusterState): readonly string[] => [
   ...diffMaps(before.tasks.byNode, after.tasks.byNode).map(({ key }) => key),
   ...diffMaps(before.grants.readersByNode, after.grants.readersByNode).map(({ key }) => key),
   ...findChangedSecrets(before.secrets, after.secrets).taskIds.keys(),
   ...(signingKeyIdOf(before) === signingKeyIdOf(after)
     ? []
-    : [...valuesOfMap(after.tasks.byId)].filter(hasIdentity).map(({ nodeId }) => nodeId)),
+    : [...valuesOfMap(after.tasks.byId)].filter(isActiveTaskWithIdentity).map(({ nodeId }) => nodeId)),
   ...findChangedSecrets(before.secrets, after.secrets).secretIds.flatMap((id) =>
     activeNodeReadersOf(after.grants, id).map(({ nodeId }) => nodeId),
   ),
@@ -239,7 +239,10 @@ const affectedNodeIds = (before: ClusterState, after: ClusterState): readonly st
 
 /** Selects the tasks that a node must not get. */
 export interface WithheldTaskFilter {
-  /** The result for a task must not change while the node's assignment stream is open. */
+  /**
+   * Whether the task must be withheld from the node. The result for a task must not change while the node's assignment
+   * stream is open.
+   */
   readonly applies: (task: TaskRecord) => boolean
   /** Called once for each task that is withheld from the node. */
   readonly onWithheld: (task: TaskRecord) => void
@@ -278,14 +281,17 @@ class NodeAssignments implements Follower<ClusterState, AssignmentSet> {
     const { secrets } = assignmentsOf(state.secrets, this.name, [...come.map(({ id }) => id), ...following])
     const fresh = [...this.#held.take(come, secrets), ...read.fresh]
     const idle = [...this.#held.leave(gone), ...this.#held.withdraw(changed, secrets), ...read.idle]
-    // A new task may reuse the id of a removed task.
+    // The ids of the added tasks. A new task may reuse the id of a removed task, so an id can be both removed and
+    // added.
     const stays = new Set(come.map(({ id }) => id))
     // A task with an identity is sent again when the signing keys change, so that the worker renews the task's identity
     // files immediately.
     const rekeyed =
       keyId === this.#keyId
         ? []
-        : [...valuesOfMap(tasks)].filter((task) => hasIdentity(task) && isSent(task) && !stays.has(task.id))
+        : [...valuesOfMap(tasks)].filter(
+            (task) => isActiveTaskWithIdentity(task) && isSent(task) && !stays.has(task.id),
+          )
     this.#keyId = keyId
     const changes = [
       ...fresh.map((secret) => toUpdateChange(toWireSecret(secret))),
@@ -315,4 +321,4 @@ export const followAssignmentSets = (
   begin?: () => Promise<void>,
   withholding?: WithheldTaskFilter,
 ): AsyncIterableIterator<AssignmentSet, void, void> =>
-  store.follow(affectedNodeIds, new NodeAssignments(nodeId, withholding), begin)
+  store.follow(findNodesWithChangedAssignments, new NodeAssignments(nodeId, withholding), begin)

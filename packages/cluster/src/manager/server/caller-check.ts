@@ -7,7 +7,10 @@ export type CallerAuthorizationCheck = (state: ClusterState) => void
 
 const currentCallerCheck = new AsyncLocalStorage<CallerAuthorizationCheck>()
 
-/** Runs an operation for a caller who may lose authorization while the operation runs. */
+/**
+ * Runs an operation whose caller may lose authorization while the operation runs. A store from {@link withCallerChecks}
+ * calls `judge` to authorize the caller again.
+ */
 export const runWithCallerCheck = async <Answer>(
   judge: CallerAuthorizationCheck,
   operation: () => Answer,

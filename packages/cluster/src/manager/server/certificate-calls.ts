@@ -85,8 +85,9 @@ export function createCertificateCalls({
         if (requestedRole === 'manager' && role === 'worker') {
           throw new SwarmError('ROLE_NOT_GRANTED', 'the join token is for workers; a manager needs a manager token')
         }
-        // A Docker engine never asks for the role of a manager. With a manager's token, the engine would become a
-        // manager, fail to find a Raft service, and still keep a manager's certificate.
+        // A manager's join token is refused for the role `worker`, because a Docker engine never asks for the role
+        // `manager`. With that token, the engine would become a manager and fail to find a Raft service. The engine
+        // would still keep a manager's certificate.
         if (requestedRole === 'worker' && role === 'manager') {
           throw new SwarmError('ROLE_NOT_GRANTED', 'the join token is for managers; a worker needs a worker token')
         }

@@ -4,8 +4,9 @@ import type { ServerLimits } from '@leastwise/swarm/node'
 export type ConnectionLimits = Partial<Pick<ServerLimits, 'maxConnections' | 'maxConnectionsPerAddress'>>
 
 /**
- * The default limit on unauthenticated connections per address, for a manager with a `url`. All callers then have the
- * proxy's address, so this limit equals the limit for all addresses together.
+ * The default limit on unauthenticated connections per address, for a manager with a `url`. Such a manager is behind a
+ * proxy, so all callers have the proxy's address. The limit per address therefore equals the limit for all addresses
+ * together.
  */
 // Limit (Connections to a manager): callers that are not known yet, from one address to a manager with a `url` | $, or `maxConnectionsPerAddress` | `CONNECTIONS_TOO_MANY`: one of them is disconnected
 const MAX_UNAUTHENTICATED_BEHIND_PROXY = 2048

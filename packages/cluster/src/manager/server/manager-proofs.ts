@@ -6,16 +6,16 @@ import {
   nodeOf,
   type PeerIdentity,
 } from '@leastwise/identity'
-import type { Announce } from '../../contract/events.ts'
+import type { AnnounceManagerEvent } from '../../contract/events.ts'
 import { errorCodeOf } from '../../errors.ts'
 import { PROOF_LIFETIME_MS } from '../../node-to-node/proofs/replay-guard.ts'
-import { createRequestVerifier, type RequestVerifierWithControls } from '../../node-to-node/proofs/request-verifier.ts'
+import { createRequestVerifier, type InternalRequestVerifier } from '../../node-to-node/proofs/request-verifier.ts'
 import type { CurrentTrustProvider } from '../../node-to-node/service-connections.ts'
 import type { LogLagMonitor } from '../nodes/eviction/log-lag.ts'
 import type { PeerIdentifier } from '../nodes/identify.ts'
 import type { PeerAuthorization } from '../nodes/peer-authorization.ts'
 import { watchMembers } from '../nodes/watch-members.ts'
-import { SUPERSEDED_GRACE_MS } from '../nodes/watch-membership.ts'
+import { SUPERSEDED_CERTIFICATE_GRACE_MS } from '../nodes/watch-membership.ts'
 import { createRevokedIssuerCheck } from '../state/revoked-issuers.ts'
 import type { ClusterStore } from '../state/store.ts'
 
@@ -27,7 +27,7 @@ export interface ManagerProofVerifierOptions {
   readonly logLag: Pick<LogLagMonitor, 'check'>
   readonly roots: CurrentTrustProvider<readonly Certificate[]>
   readonly clock: Clock
-  readonly announce: Announce
+  readonly announce: AnnounceManagerEvent
   /** Fires when the manager stops. */
   readonly signal: AbortSignal
 }
@@ -44,7 +44,7 @@ async function recordSupersededCertificates(
   for await (const { membership: after } of watchMembers(store, signal)) {
     const now = clock.now()
     for (const [fingerprint, at] of times) {
-      if (now - at <= SUPERSEDED_GRACE_MS + PROOF_LIFETIME_MS) break
+      if (now - at <= SUPERSEDED_CERTIFICATE_GRACE_MS + PROOF_LIFETIME_MS) break
       times.delete(fingerprint)
     }
     for (const nodeId of changedNodes(before, after)) {
@@ -60,17 +60,21 @@ async function recordSupersededCertificates(
  * Creates a verifier that checks request proofs against the members in the log. A proof stays valid if the sending node
  * renews its certificate while the request is in transit.
  */
-export function createManagerProofVerifier(options: ManagerProofVerifierOptions): RequestVerifierWithControls {
+export function createManagerProofVerifier(options: ManagerProofVerifierOptions): InternalRequestVerifier {
   const { origins, store, identifying, standing, logLag, roots, clock, announce } = options
   const startedAt = Promise.resolve(clock.now())
   const isRevokedIssuer = createRevokedIssuerCheck(store.state, clock.now)
   const supersededAt = new Map<string, number>()
   if (origins.length > 0) recordSupersededCertificates(supersededAt, options).catch(() => undefined)
 
-  /** A certificate is removed from the node's list when its key is revoked, and when the node's role changes. */
+  /**
+   * Whether a proof's certificate is still acceptable because it was only superseded by a renewal. The certificate must
+   * still be in the node's list of certificates. It is removed from that list when its key is revoked, and when the
+   * node's role changes.
+   */
   const isOnlyRenewed = ({ nodeId, serial, fingerprint = '' }: PeerIdentity, madeAt: number | null): boolean =>
     nodeOf(store.state().membership, nodeId)?.certificates.some((each) => each.serial === serial) === true &&
-    (madeAt === null || madeAt <= (supersededAt.get(fingerprint) ?? -Infinity) + SUPERSEDED_GRACE_MS)
+    (madeAt === null || madeAt <= (supersededAt.get(fingerprint) ?? -Infinity) + SUPERSEDED_CERTIFICATE_GRACE_MS)
 
   return createRequestVerifier({
     origins,

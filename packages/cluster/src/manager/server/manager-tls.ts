@@ -1,7 +1,7 @@
 import type { Membership } from '@leastwise/identity'
 import type { RequestVerifier } from '../../node-to-node/proofs/proof-types.ts'
 import { type CreateConnectionVerifier, createConnectionTrustCheck } from '../../node-to-node/service-connections.ts'
-import { createServiceTls, type ServiceTlsWithControls } from '../../node-to-node/service-tls.ts'
+import { createServiceTls, type InternalServiceTls } from '../../node-to-node/service-tls.ts'
 import { toTlsIdentity } from '../keys/identity-views.ts'
 import type { ManagerIdentity } from '../keys/manager-keys.ts'
 import { createManagerProofVerifier, type ManagerProofVerifierOptions } from './manager-proofs.ts'
@@ -10,7 +10,7 @@ import { createManagerProofVerifier, type ManagerProofVerifierOptions } from './
  * A manager's TLS and its verifier of request proofs, for the application's own services. A member node is identified
  * by its certificate. Every other peer is anonymous.
  */
-export interface ManagerTls extends Pick<ServiceTlsWithControls, 'end' | 'recheck' | 'tls'>, RequestVerifier {
+export interface ManagerTls extends Pick<InternalServiceTls, 'end' | 'recheck' | 'tls'>, RequestVerifier {
   readonly adopt: (identity: ManagerIdentity) => void
 }
 

@@ -14,7 +14,7 @@ export async function createUrlTunnelServer(settings: {
 }
 
 /** Returns {@link ManagerHttp.attach}. The signal aborts when the manager stops. */
-export const createAttachMethod =
+export const createHttpAttachMethod =
   (tunnels: TunnelServer | null, signal: AbortSignal): ManagerHttp['attach'] =>
   (server) => {
     if (!(server instanceof Server))

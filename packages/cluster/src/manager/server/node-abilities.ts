@@ -10,7 +10,7 @@ import { hasTaskStarted } from '../state/parts/task-list.ts'
 import { DOCKER_ENGINE_LIMITS_TEXT, hasFieldsUnsupportedByNode } from '../tasks/node-fit.ts'
 import type { WithheldTaskFilter } from './assignment-sets.ts'
 
-export function abilitiesInDescription({ labels, plugins }: NodeDescription): NodeAbilities {
+export function readAbilitiesFromDescription({ labels, plugins }: NodeDescription): NodeAbilities {
   // Only Docker engines report this network driver. Docker engines reject any task that is not a container.
   const isEngine = plugins.some(({ type, name }) => type === 'Network' && name === 'bridge')
   return isEngine ? DOCKER_ENGINE_ABILITIES : parseAbilities(labels[ABILITIES_LABEL] ?? '')

@@ -6,7 +6,7 @@ import { listenOnAddress } from './listen.ts'
 
 /** The listener to which nodes connect. */
 export interface NodeListener extends Pick<SwarmServer, 'close' | 'recheck' | 'sessions'> {
-  /** Zero for a manager that has no port of its own. */
+  /** The port on which the manager listens for nodes. Zero for a manager that has no port of its own. */
   readonly port: number
 }
 

@@ -74,8 +74,9 @@ export function createOperatorPort(
   }
 
   /**
-   * Applies a smaller header size limit to callers that are not operators. Operators may send large headers. Nodes and
-   * removed operators also pass the TLS handshake, and must not get that large limit.
+   * Applies the default header size limit to callers that are not operators. The server's own limit is much larger,
+   * because operators may send large headers. Nodes and removed operators also pass the TLS handshake, and must not get
+   * the larger limit.
    */
   const limitStranger = (socket: Socket): void => {
     let size = 0

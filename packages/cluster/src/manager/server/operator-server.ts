@@ -20,7 +20,7 @@ export const MAX_HEADER_BYTES = 2 * 1024 * 1024
 async function readBody(request: IncomingMessage): Promise<Uint8Array> {
   const chunks: Buffer[] = []
   let size = 0
-  // The body is read with stream events. An async iterator would take as much time as all other work on the request.
+  // The body is read with stream events, because an async iterator would double the processing time of a request.
   await new Promise<void>((resolve, reject) => {
     request.on('data', (chunk: Buffer) => {
       size += chunk.length

@@ -1,7 +1,7 @@
 import { type Server, TLSSocket } from 'node:tls'
 import { activeOperator, IdentityError, type OperatorIdentity } from '@leastwise/identity'
 import { type HotTls, type OperatorTrust, operatorOf, operatorServerOptions } from '@leastwise/identity/node'
-import type { Announce } from '../../contract/events.ts'
+import type { AnnounceManagerEvent } from '../../contract/events.ts'
 import { awaitRootRotation } from '../../contract/operations/root.ts'
 import { isStreamedAnswer, type RequestResponder } from '../../contract/wire-form.ts'
 import { ClusterError } from '../../errors.ts'
@@ -16,7 +16,7 @@ export interface OperatorEndpointOptions {
   readonly tls: HotTls
   readonly trust: () => OperatorTrust
   readonly store: ClusterStore
-  readonly announce: Announce
+  readonly announce: AnnounceManagerEvent
 }
 
 /** A server for remote operators that is not listening yet. */

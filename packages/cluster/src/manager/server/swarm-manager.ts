@@ -17,10 +17,14 @@ import { shouldDrainOldRootConnections } from '../ca/root/exposed-root.ts'
 import { createJoinByRulePort } from '../nodes/join-rules/rule-join-port.ts'
 import { createRecoveryPort } from '../nodes/recovering.ts'
 import { createDepartureHandlers, recordNodeReconnected } from '../nodes/temporary/departure.ts'
-import { checkIdentityNotDuplicated, duplicatedIdentityCommands, hasDuplicatedIdentity } from '../nodes/two-holders.ts'
+import {
+  buildDuplicatedIdentityCommands,
+  checkIdentityNotDuplicated,
+  hasDuplicatedIdentity,
+} from '../nodes/two-holders.ts'
 import type { ManagerComponents } from '../ports/parts.ts'
 import { answerSecretRequest, prepareStaleNodeReaderCleanup } from '../secrets/node-readers.ts'
-import { expandReportsAboutAllSecrets, secretReportCommands } from '../secrets/take-reports.ts'
+import { buildSecretReportCommands, expandReportsAboutAllSecrets } from '../secrets/take-reports.ts'
 import type { ClusterState } from '../state/cluster-state.ts'
 import { requireFoundedAuthority } from '../state/founded-cluster.ts'
 import { toWireKeys } from '../state/parts/network-ring.ts'
@@ -30,10 +34,10 @@ import { createIdentityIssuer } from '../tasks/identities/issue-identity.ts'
 import { followAssignmentSets } from './assignment-sets.ts'
 import { createCertificateCalls } from './certificate-calls.ts'
 import { toDockerEngineAssignments } from './engine-assignments.ts'
-import { abilitiesInDescription, withholdUnsupportedTasks } from './node-abilities.ts'
+import { readAbilitiesFromDescription, withholdUnsupportedTasks } from './node-abilities.ts'
 
 /** The longest time until all managers know that a node has moved from one manager to another. */
-const MAX_NODE_MOVE_DELAY_MS = 25_000
+const MAX_NODE_MOVE_PROPAGATION_MS = 25_000
 const POLL_INTERVAL_MS = 250
 
 export interface SwarmManagerOptions extends Pick<ManagerComponents, 'announce' | 'issuing' | 'now' | 'store'> {
@@ -64,7 +68,7 @@ type CommonSessionFields = Omit<SessionUpdate, 'availability' | 'certificate'>
 /**
  * Returns the same object while the common session fields are unchanged, so that thousands of sessions share one copy.
  */
-function createCommonFieldsCache(managers: () => ManagerList): (state: ClusterState) => CommonSessionFields {
+function createCommonSessionFieldsCache(managers: () => ManagerList): (state: ClusterState) => CommonSessionFields {
   let last: { readonly said: string; readonly news: CommonSessionFields } | null = null
   return (state) => {
     const news = {
@@ -110,7 +114,7 @@ class SessionUpdateFollower implements Follower<ClusterState, SessionUpdate> {
 }
 
 /** Returns the nodes whose sessions are affected by a state change. Null means all nodes. */
-const affectedNodeIds = (before: ClusterState, after: ClusterState): Iterable<string> | null =>
+const findNodesWithAffectedSessions = (before: ClusterState, after: ClusterState): Iterable<string> | null =>
   before.authority === after.authority &&
   before.managers === after.managers &&
   before.networkKeys === after.networkKeys &&
@@ -121,11 +125,11 @@ const affectedNodeIds = (before: ClusterState, after: ClusterState): Iterable<st
 /** The manager's side of the node protocol: the effect of each call on the cluster's state. */
 export function createSwarmManager(options: SwarmManagerOptions): SwarmManager {
   const { store, issuing, managers, presence, now, announce } = options
-  const commonNews = createCommonFieldsCache(managers)
+  const commonNews = createCommonSessionFieldsCache(managers)
   const issueIdentity = createIdentityIssuer(options)
   const rival = async (nodeId: string): Promise<void> => {
     const isKnown = hasDuplicatedIdentity(store.state(), nodeId)
-    const state = await store.commit((latest) => duplicatedIdentityCommands(latest, nodeId, now()))
+    const state = await store.commit((latest) => buildDuplicatedIdentityCommands(latest, nodeId, now()))
     if (!isKnown && hasDuplicatedIdentity(state, nodeId)) announce({ event: 'identity-duplicated', nodeId })
   }
   /**
@@ -134,7 +138,7 @@ export function createSwarmManager(options: SwarmManagerOptions): SwarmManager {
    */
   const aloneHere = async (nodeId: string, options: Waiting): Promise<void> => {
     for (let waitedMs = 0; presence.managerOf(nodeId) !== null; waitedMs += POLL_INTERVAL_MS) {
-      if (waitedMs >= MAX_NODE_MOVE_DELAY_MS) await rival(nodeId)
+      if (waitedMs >= MAX_NODE_MOVE_PROPAGATION_MS) await rival(nodeId)
       await pause(POLL_INTERVAL_MS, undefined, { signal: options.signal })
     }
   }
@@ -156,13 +160,13 @@ export function createSwarmManager(options: SwarmManagerOptions): SwarmManager {
     session: ({ nodeId }, description) => {
       const { hostname, labels } = description
       presence.named(nodeId, hostname)
-      presence.described(nodeId, abilitiesInDescription(description))
+      presence.described(nodeId, readAbilitiesFromDescription(description))
       const begin = prepareStaleNodeReaderCleanup(options, nodeId, labels[NODE_READER_LABEL])
-      return store.follow(affectedNodeIds, new SessionUpdateFollower(nodeId, commonNews), begin)
+      return store.follow(findNodesWithAffectedSessions, new SessionUpdateFollower(nodeId, commonNews), begin)
     },
 
     describe: ({ nodeId }, description) => {
-      presence.described(nodeId, abilitiesInDescription(description))
+      presence.described(nodeId, readAbilitiesFromDescription(description))
     },
 
     assignments: ({ nodeId }, options) => {
@@ -182,8 +186,8 @@ export function createSwarmManager(options: SwarmManagerOptions): SwarmManager {
       // A node sends an empty report to confirm that its assignments are current. So the log is read first: another
       // manager may have removed one of the node's tasks.
       if (updates.length === 0) await store.upToDate()
-      // Tasks in the state `complete` are ignored here. The message of such a task is the result of a function, and
-      // could be any string.
+      // Checks whether the node reports that its worker is stopping. Reports with the state `complete` are ignored,
+      // because their message is the result of a function and could be any string.
       const isStopping = updates.some(
         ({ state, message }) => message === WORKER_STOPPING_MESSAGE && state !== 'complete',
       )
@@ -224,7 +228,7 @@ export function createSwarmManager(options: SwarmManagerOptions): SwarmManager {
       const reports = expandReportsAboutAllSecrets(store.state(), given)
       for (let at = 0; at < reports.length; at += TASK_UPDATES_PER_LOG_ENTRY)
         await store.commit((state) =>
-          secretReportCommands(state, nodeId, reports.slice(at, at + TASK_UPDATES_PER_LOG_ENTRY), now()),
+          buildSecretReportCommands(state, nodeId, reports.slice(at, at + TASK_UPDATES_PER_LOG_ENTRY), now()),
         )
     },
 

@@ -1,7 +1,7 @@
 import type { ClusterCommand, ClusterState } from '../state/cluster-state.ts'
 import { findService, type ServiceRecord } from '../state/parts/service-list.ts'
-import { commandsForServiceStep } from './copy-commands.ts'
-import { needsRestartForSecrets, serviceRestartCommand } from './define-service.ts'
+import { buildServiceStepCommands } from './copy-commands.ts'
+import { buildServiceRestartCommand, needsRestartForSecrets } from './define-service.ts'
 import { buildServiceView, type ServiceView, type ServiceViewInputs } from './service-view.ts'
 import { type StartCopyDependencies, startServiceCopy } from './start-copy.ts'
 
@@ -14,10 +14,10 @@ const isTaskReportCommand = ({ part, command }: ClusterCommand): boolean =>
   part === 'tasks' && command.type === 'report'
 
 /** Returns the commands for all next steps of a service, except for the steps that start a copy. */
-function nextServiceCommands(state: ClusterState, service: ServiceRecord, view: ServiceView, now: number) {
-  if (needsRestartForSecrets(state, service)) return [serviceRestartCommand(state, service, now)]
+function buildNextServiceStepCommands(state: ClusterState, service: ServiceRecord, view: ServiceView, now: number) {
+  if (needsRestartForSecrets(state, service)) return [buildServiceRestartCommand(state, service, now)]
   const steps = view.plan.steps.slice(0, STEPS_PER_LOG_ENTRY)
-  const commands = steps.flatMap((step) => commandsForServiceStep(state, service, step, now))
+  const commands = steps.flatMap((step) => buildServiceStepCommands(state, service, step, now))
   // Task reports come last. A report can drop old tasks from the task history, and a later command to remove those
   // tasks would be refused.
   return [...commands.filter((one) => !isTaskReportCommand(one)), ...commands.filter(isTaskReportCommand)]
@@ -39,10 +39,12 @@ export async function advanceService(
   }: { readonly service: ServiceRecord; readonly view: ServiceView; readonly mayStart: boolean },
 ): Promise<boolean> {
   const { store, now } = parts
-  if (nextServiceCommands(store.state(), service, view, now()).length > 0) {
+  if (buildNextServiceStepCommands(store.state(), service, view, now()).length > 0) {
     await store.commit((state) => {
       const newest = findService(state.services, service.name)
-      return newest === null ? [] : nextServiceCommands(state, newest, buildServiceView(state, newest, parts), now())
+      return newest === null
+        ? []
+        : buildNextServiceStepCommands(state, newest, buildServiceView(state, newest, parts), now())
     })
     return true
   }

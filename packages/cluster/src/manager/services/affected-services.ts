@@ -29,10 +29,10 @@ const serviceNamesOfTask = (task: TaskRecord | null): readonly string[] =>
 const isActive = (task: TaskRecord | null): task is TaskRecord => task !== null && !hasTaskEnded(task)
 
 /** Returns the services that have an active task on a node. */
-const servicesOnNode = ({ tasks }: ClusterState, nodeId: string): readonly string[] =>
+const listServicesActiveOnNode = ({ tasks }: ClusterState, nodeId: string): readonly string[] =>
   [...valuesOfMap(tasksOnNode(tasks, nodeId))].filter(isActive).flatMap(serviceNamesOfTask)
 
-function servicesWithSecret(state: ClusterState, secretId: string): readonly string[] {
+function findServicesAffectedBySecret(state: ClusterState, secretId: string): readonly string[] {
   const named = listServicesUsingSecret(state.services, secretId)
   if (named.length > 0) return named
   // The services are found through the secret's tasks, because a value from a source is stored as a secret of a single
@@ -52,7 +52,9 @@ function findChangesAffectingServices(before: ClusterState, after: ClusterState)
       ...diffMaps(before.services.byName, after.services.byName).map(({ key }) => key),
       ...tasks.flatMap((task) => serviceNamesOfTask(task.before ?? task.after)),
     ],
-    withNewValues: changedSecrets(before.secrets, after.secrets).flatMap((id) => servicesWithSecret(after, id)),
+    withNewValues: changedSecrets(before.secrets, after.secrets).flatMap((id) =>
+      findServicesAffectedBySecret(after, id),
+    ),
     nodeIds: [...members, ...diffMaps(before.drains, after.drains).map(({ key }) => key)],
     freedNodeIds: tasks.flatMap((task) => (isActive(task.before) && !isActive(task.after) ? task.before.nodeId : [])),
   }
@@ -81,7 +83,7 @@ export function followServiceChanges(
   }
   const touchNode = (nodeId: string): void => {
     if (store.state().services.byName.size === 0) return
-    for (const name of servicesOnNode(store.state(), nodeId)) touch(name)
+    for (const name of listServicesActiveOnNode(store.state(), nodeId)) touch(name)
     touchLacking(nodeId)
   }
   store.onChange(({ before, after }) => {

@@ -9,13 +9,13 @@ import { findTask, type TaskRecord } from '../state/parts/task-list.ts'
  */
 // Limit (Secrets and tasks): ended tasks that are remembered for each copy of a service | $ | the oldest is removed
 const MAX_ENDED_TASKS_PER_COPY = 3
-const MAX_REASON_CHARS = 500
+const MAX_TASK_END_REASON_CHARS = 500
 
 const TASK_ABANDONED_MESSAGE = 'unknown end: its node was away for too long, and stops the task when it is back'
 
 /** Returns a message that describes how a task has ended. */
 export const describeTaskEnd = (task: TaskRecord | null): string =>
-  task === null || task.message === '' ? 'it has ended' : task.message.slice(0, MAX_REASON_CHARS)
+  task === null || task.message === '' ? 'it has ended' : task.message.slice(0, MAX_TASK_END_REASON_CHARS)
 
 const toReleaseSecretsCommand = (taskId: string): ClusterCommand => ({
   part: 'secrets',
@@ -23,10 +23,10 @@ const toReleaseSecretsCommand = (taskId: string): ClusterCommand => ({
 })
 
 /**
- * Returns the commands that remove the given tasks. Tasks that no longer exist are skipped. Give `now` if a task may be
- * active, because its identity stays valid after the removal.
+ * Returns the commands that remove the given tasks. Tasks that no longer exist are skipped. Pass `now` if a task may be
+ * active. The time is recorded because the task's JWTs and certificates stay valid after the removal.
  */
-export const taskRemovalCommands = (
+export const buildTaskRemovalCommands = (
   { tasks }: ClusterState,
   ids: readonly string[],
   now?: number,
@@ -41,7 +41,7 @@ export const taskRemovalCommands = (
   )
 
 /** Returns the commands that store a service copy, either with its new task or without a task. */
-export function storeServiceCopyCommands(
+export function buildStoreServiceCopyCommands(
   state: ClusterState,
   service: ServiceRecord,
   { state: _state, startedAt: _startedAt, ...copy }: ServiceCopy,
@@ -51,7 +51,7 @@ export function storeServiceCopyCommands(
   const ended = lastId === null ? endedTaskIds : [...endedTaskIds, lastId]
   const record = { ...copy, taskId, endedTaskIds: ended.slice(-MAX_ENDED_TASKS_PER_COPY) }
   return [
-    ...taskRemovalCommands(state, ended.slice(0, -MAX_ENDED_TASKS_PER_COPY)),
+    ...buildTaskRemovalCommands(state, ended.slice(0, -MAX_ENDED_TASKS_PER_COPY)),
     { part: 'services', command: { type: 'copy-set', name: service.name, copy: record } },
   ]
 }
@@ -60,7 +60,7 @@ export function storeServiceCopyCommands(
  * Returns the commands for one step of a service's plan. A step that starts a copy gets no commands here, because it
  * may need values from a secret source.
  */
-export function commandsForServiceStep(
+export function buildServiceStepCommands(
   state: ClusterState,
   service: ServiceRecord,
   step: ServiceStep,
@@ -81,23 +81,23 @@ export function commandsForServiceStep(
     case 'stop':
       return [{ part: 'tasks', command: { type: 'stop', id } }]
     case 'wait':
-      return storeServiceCopyCommands(state, service, copy, null)
+      return buildStoreServiceCopyCommands(state, service, copy, null)
     case 'stop-update':
       return [
         setUpdate({ state: 'stopped', reason: describeTaskEnd(findTask(state.tasks, id)) }),
-        ...storeServiceCopyCommands(state, service, copy, null),
+        ...buildStoreServiceCopyCommands(state, service, copy, null),
       ]
     case 'abandon': {
       const end = { state: 'orphaned', exitCode: null, message: TASK_ABANDONED_MESSAGE } as const
       return [
-        ...storeServiceCopyCommands(state, service, copy, null),
+        ...buildStoreServiceCopyCommands(state, service, copy, null),
         { part: 'tasks', command: { type: 'report', id, nodeId: copy.nodeId, ...end, now } },
         toReleaseSecretsCommand(id),
       ]
     }
     case 'forget':
       return [
-        ...taskRemovalCommands(state, endedTaskIds),
+        ...buildTaskRemovalCommands(state, endedTaskIds),
         { part: 'services', command: { type: 'copy-removed', name, slot: copy.slot } },
       ]
   }

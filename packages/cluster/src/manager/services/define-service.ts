@@ -19,9 +19,11 @@ import {
 } from '../state/parts/service-list.ts'
 import { resolveTaskIdentityNames } from '../tasks/identities/task-names.ts'
 import { parseTask } from '../tasks/new-task.ts'
-import { taskRemovalCommands } from './copy-commands.ts'
+import { buildTaskRemovalCommands } from './copy-commands.ts'
 
-/** The removal of all tasks of a service has to fit into one entry of a log in etcd. */
+/**
+ * The maximum number of copies of a service. The removal of all tasks of a service must fit into one log entry in etcd.
+ */
 // Limit (Secrets and tasks): copies of a service | $ | `USAGE`
 const MAX_REPLICAS = 1000
 const DEFAULT_LOST_AFTER_MS = 30_000
@@ -117,20 +119,27 @@ export const isSameService = (service: ServiceRecord, wanted: ParsedService): bo
   isDeepStrictEqual(pickServiceSettings(service), pickServiceSettings(wanted)) &&
   isSameTaskTemplate(service.current.work, wanted.work)
 
-const namedSecretReferencesOf = ({ references }: ServiceTaskTemplate) => references.filter(({ from }) => from === null)
+const nonExternalSecretReferencesOf = ({ references }: ServiceTaskTemplate) =>
+  references.filter(({ from }) => from === null)
 
-/** Returns the sum of the current version numbers of the unpinned secrets in `work`. */
-export const sumSecretVersions = (state: ClusterState, work: ServiceTaskTemplate): number =>
-  namedSecretReferencesOf(work).reduce(
+/**
+ * Returns the sum of the current version numbers of the secrets that a service's task template references. References
+ * to a pinned version are not counted.
+ */
+export const sumUnpinnedSecretVersions = (state: ClusterState, work: ServiceTaskTemplate): number =>
+  nonExternalSecretReferencesOf(work).reduce(
     (sum, { source, version }) => sum + (version === undefined ? findSecret(state, source).valueVersion : 0),
     0,
   )
 
-/** Returns the ids of the secrets that `work` references. Throws for a secret that no copy of the service could get. */
+/**
+ * Returns the ids of the secrets that a service's task template references. Throws for a secret that no copy of the
+ * service could get.
+ */
 function resolveSecretIds(state: ClusterState, service: string, work: ServiceTaskTemplate): readonly string[] {
   const isPlaced = (work.zone ?? work.nodeId) !== undefined
   const zone = work.nodeId === undefined ? work.zone : nodeOf(state.membership, work.nodeId)?.zone
-  const ids = namedSecretReferencesOf(work).map(({ source, target, version }) => {
+  const ids = nonExternalSecretReferencesOf(work).map(({ source, target, version }) => {
     const { id, zones, services } = findSecret(state, source, target)
     checkPlace({ services, zones: isPlaced ? zones : undefined }, { service, ...(zone === undefined ? {} : { zone }) })
     const isKept = (one: { readonly valueVersion: number; readonly state: string }): boolean =>
@@ -158,7 +167,7 @@ function toSetServiceCommand(
 }
 
 /** Returns the commands that give a service this definition. Returns no commands if the definition is unchanged. */
-export function serviceDefinitionCommands(
+export function buildServiceDefinitionCommands(
   state: ClusterState,
   wanted: ParsedService,
   at: number,
@@ -167,14 +176,14 @@ export function serviceDefinitionCommands(
   const before = findService(state.services, name)
   if (before !== null && isSameService(before, wanted)) return []
   resolveTaskIdentityNames(state, { ...work, service: name })
-  // A former revision with the same work is reused. After a stopped update, most copies still run that revision, so
-  // those copies keep running.
+  // An earlier revision with the same task template is reused. After a stopped update, most copies still run that
+  // revision, so they need no restart.
   const known = before === null ? undefined : revisionsOf(before).find((one) => isSameTaskTemplate(one.work, work))
   const revision = known ?? {
     number: (before?.lastRevision ?? 0) + 1,
     work,
     secretIds: resolveSecretIds(state, name, work),
-    secretVersions: sumSecretVersions(state, work),
+    secretVersions: sumUnpinnedSecretVersions(state, work),
   }
   return [toSetServiceCommand(wanted, revision, at)]
 }
@@ -183,9 +192,13 @@ export function serviceDefinitionCommands(
  * Returns the command that replaces all copies of a service. The command creates a new revision with an unchanged
  * definition.
  */
-export function serviceRestartCommand(state: ClusterState, service: ServiceRecord, at: number): ClusterCommand {
+export function buildServiceRestartCommand(state: ClusterState, service: ServiceRecord, at: number): ClusterCommand {
   const { current, lastRevision } = service
-  const revision = { ...current, number: lastRevision + 1, secretVersions: sumSecretVersions(state, current.work) }
+  const revision = {
+    ...current,
+    number: lastRevision + 1,
+    secretVersions: sumUnpinnedSecretVersions(state, current.work),
+  }
   return toSetServiceCommand(service, revision, at)
 }
 
@@ -193,7 +206,7 @@ export function serviceRestartCommand(state: ClusterState, service: ServiceRecor
 export function needsRestartForSecrets(state: ClusterState, service: ServiceRecord): boolean {
   const { current, restartOnSecretChange } = service
   if (!restartOnSecretChange) return false
-  if (sumSecretVersions(state, current.work) !== current.secretVersions) return true
+  if (sumUnpinnedSecretVersions(state, current.work) !== current.secretVersions) return true
   if (current.work.references.every(({ from }) => from === null)) return false
   // A value from a source is stored as a secret of a single task. That secret starts at version 1, so a higher version
   // is a new value.
@@ -214,9 +227,13 @@ export function requireService({ services }: ClusterState, name: string): Servic
 }
 
 /** Returns the commands that remove a service with all its tasks. */
-export const serviceRemovalCommands = (state: ClusterState, name: string, now: number): readonly ClusterCommand[] => [
+export const buildServiceRemovalCommands = (
+  state: ClusterState,
+  name: string,
+  now: number,
+): readonly ClusterCommand[] => [
   ...listServiceCopies(requireService(state, name)).flatMap(({ taskId, endedTaskIds }) =>
-    taskRemovalCommands(state, taskId === null ? endedTaskIds : [taskId, ...endedTaskIds], now),
+    buildTaskRemovalCommands(state, taskId === null ? endedTaskIds : [taskId, ...endedTaskIds], now),
   ),
   { part: 'services', command: { type: 'service-removed', name } },
 ]

@@ -38,14 +38,20 @@ interface ServiceReconcileState {
   isDue: boolean
   isBusy: boolean
   timer: AbortController | null
-  /** The error of the last step. While `isPaused`, no copy is started. */
+  /**
+   * The error of the service's last step, and the pause before the next attempt. No copy of the service is started
+   * while `isPaused` is true.
+   */
   refusal: { readonly message: string; readonly pauseMs: number; readonly revision: number; isPaused: boolean } | null
-  /** The zone under which `lacking` lists this service as needing a node; null if the service is not listed. */
+  /**
+   * The zone in which this service needs a node, which is the service's key in the map `lacking`. The empty string
+   * means any zone. Null if the service needs no node.
+   */
   lacksIn: string | null
 }
 
 /** Creates a map whose values are sets. A set is deleted when it becomes empty. */
-function createSetMap<Item>() {
+function createMultimap<Item>() {
   const sets = new Map<string, Set<Item>>()
   return {
     get: (key: string): readonly Item[] => [...(sets.get(key) ?? [])],
@@ -65,8 +71,8 @@ export function createServiceReconciler(options: ServiceReconcilerOptions): Serv
   const watches = new Map<string, ServiceReconcileState>()
   const troubled = new Map<string, Condition>()
   /** The services that need an additional node, by zone. The empty string means any zone. */
-  const lacking = createSetMap<string>()
-  const waiters = createSetMap<Set<() => void>>()
+  const lacking = createMultimap<string>()
+  const waiters = createMultimap<Set<() => void>>()
   let stopped = AbortSignal.abort()
 
   /**
@@ -119,8 +125,8 @@ export function createServiceReconciler(options: ServiceReconcilerOptions): Serv
       const isPaused = watch.refusal?.isPaused === true
       const hasTried = await advanceService(parts, { service, view, mayStart: !isPaused })
       if (!isPaused || view.plan.steps.length === 0) watch.refusal = null
-      // A committed step triggers the next check of the service. This timer is needed for a step that was tried but not
-      // committed.
+      // After a step was tried, a timer checks the service again. A committed step triggers the next check by itself,
+      // but a step that was not committed does not.
       const validForMs = Math.min(view.validForMs, hasTried ? FIRST_RETRY_PAUSE_MS : Infinity)
       if (validForMs === Infinity || watch.isDue || stopped.aborted) return
       watch.timer = new AbortController()

@@ -45,8 +45,8 @@ export const isNodeReady = (state: ClusterState, presence: NodePresenceLookup, n
   presence.get(nodeId) === 'ready' && !hasDuplicatedIdentity(state, nodeId)
 
 /**
- * Creates a function that returns the reason why a node cannot run a service copy with this `work`, or null if the node
- * can run it.
+ * Creates a function that checks whether a node can run a service copy with the task template `work`. The function
+ * returns the obstacle, or null if there is none.
  */
 export function createPlacementChecker(
   state: ClusterState,
@@ -80,8 +80,8 @@ export const listMemberIds = (state: ClusterState): readonly string[] => [
 ]
 
 /**
- * Describes the given nodes for a service's plan, and skips the nodes that are not members. No node is marked as `lost`
- * or as expected here.
+ * Returns the data that `planService` needs about the given nodes. Nodes that are not members are skipped. This
+ * function never sets the state `lost` or the flag `isExpected`.
  */
 export function listNodesForServicePlan(
   state: ClusterState,

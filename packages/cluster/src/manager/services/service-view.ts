@@ -5,7 +5,7 @@ import { planService } from '../../services/plan-service.ts'
 import type { ServiceCopy, ServiceNode, ServicePlan } from '../../services/plan-types.ts'
 import type { ClusterState } from '../state/cluster-state.ts'
 import { listServiceCopies, type ServiceCopyRecord, type ServiceRecord } from '../state/parts/service-list.ts'
-import { findTask, hasTaskEnded, isStoppingWithWorker, type TaskRecord } from '../state/parts/task-list.ts'
+import { findTask, hasTaskEnded, isStoppingForWorkerShutdown, type TaskRecord } from '../state/parts/task-list.ts'
 import type { PresenceTracker } from '../state/presence-board.ts'
 import type { NodePresenceLookup } from '../tasks/node-fit.ts'
 import type { NodeConnectionTimes } from './connection-times.ts'
@@ -23,9 +23,9 @@ import {
  */
 const RECONNECT_GRACE_MS = 30_000
 /** A node that has just joined or connected gets this long to connect and to register its functions. */
-const NODE_ARRIVAL_GRACE_MS = 1000
+const NEW_NODE_STARTUP_GRACE_MS = 1000
 /** The longest time until the other managers know that a worker is stopping. */
-const MAX_STOP_NOTICE_DELAY_MS = 1000
+const MAX_WORKER_STOP_PROPAGATION_MS = 1000
 /**
  * The interval for checking a service again when restrictions on a secret source may have changed. No event identifies
  * the services that such a change affects.
@@ -50,20 +50,20 @@ export interface ServiceCopyView {
 export interface ServiceView {
   readonly copies: readonly ServiceCopyView[]
   readonly plan: ServicePlan
-  /** After this time the service's plan may be different, even if no event occurs. */
+  /** How long the service's plan stays valid. After that time the plan may be different, even if no event occurs. */
   readonly validForMs: number
   /** Whether the plan depends on nodes that run no copy of the service. */
   readonly wantsNode: boolean
 }
 
-const wasStoppedWithWorker = (task: TaskRecord | null): boolean =>
+const wasStoppedByWorkerShutdown = (task: TaskRecord | null): boolean =>
   task?.message.includes(WORKER_STOPPED_ERROR_TEXT) === true
 
 function copyStateOf(task: TaskRecord | null, isReachable: boolean): ServiceCopy['state'] {
   if (task === null) return 'stopped'
   if (!hasTaskEnded(task))
     return task.isUnwanted === true ? 'stopping' : task.state === 'running' ? 'running' : 'starting'
-  return task.isUnwanted === true || !isReachable || wasStoppedWithWorker(task) ? 'stopped' : 'failed'
+  return task.isUnwanted === true || !isReachable || wasStoppedByWorkerShutdown(task) ? 'stopped' : 'failed'
 }
 
 function buildServiceCopyView(
@@ -78,23 +78,23 @@ function buildServiceCopyView(
   return { copy: { ...copy, state: copyStateOf(task, isReachable), startedAt, endedAt }, task, isReachable }
 }
 
-const isActive = ({ copy: { state } }: ServiceCopyView): boolean =>
+const isCopyActive = ({ copy: { state } }: ServiceCopyView): boolean =>
   state === 'running' || state === 'starting' || state === 'stopping'
 
 /**
  * For each disconnected node with a service copy, returns the time until the node's absence reaches the service's
  * `lostAfterMs`.
  */
-function timeLeftUntilEachNodeIsLost(
+function computeMsUntilEachNodeIsLost(
   { lostAfterMs }: ServiceRecord,
   copies: readonly ServiceCopyView[],
   { times, presence }: ServiceViewInputs,
 ) {
   const left = new Map<string, number>()
-  for (const { copy, task } of copies.filter((one) => isActive(one) && !one.isReachable)) {
+  for (const { copy, task } of copies.filter((one) => isCopyActive(one) && !one.isReachable)) {
     const awayMs = times.msInState(copy.nodeId)
     // A stopping worker appears as disconnected during the grace period of its tasks.
-    const graceMs = task !== null && isStoppingWithWorker(task) ? (task.stopGraceMs ?? DEFAULT_STOP_GRACE_MS) : 0
+    const graceMs = task !== null && isStoppingForWorkerShutdown(task) ? (task.stopGraceMs ?? DEFAULT_STOP_GRACE_MS) : 0
     const leftMs =
       awayMs === null ? Math.max(lostAfterMs, RECONNECT_GRACE_MS) - times.msSinceReset() : lostAfterMs - awayMs
     const knownInMs = presence.isCurrent() ? -Infinity : RECONNECT_GRACE_MS
@@ -104,11 +104,11 @@ function timeLeftUntilEachNodeIsLost(
 }
 
 /**
- * Returns how long to wait until a general outage is ruled out as the cause of a node's absence. The evidence is
- * another node that stays ready. Without this wait, the first node that reconnects after an outage would get the
- * service copies of all other nodes.
+ * Returns how long to wait before the copies of a disconnected node may move. The cause of the disconnection may be an
+ * outage that affects all nodes. Such an outage is ruled out when another node stays ready. Without this wait, the
+ * first node that reconnects after an outage would get the service copies of all other nodes.
  */
-function msUntilOutageRuledOut(
+function computeMsUntilOutageRuledOut(
   state: ClusterState,
   absentId: string,
   targets: readonly ServiceNode[],
@@ -126,16 +126,16 @@ function msUntilOutageRuledOut(
 }
 
 /** Returns the remaining time to wait for a newly joined or connected node that cannot run a service copy yet. */
-function remainingNodeArrivalGraceMs(
+function computeRemainingStartupGraceMs(
   state: ClusterState,
   nodeId: string,
   { presence, times, now }: ServiceViewInputs,
 ): number {
   const seen = presence.get(nodeId)
-  if (seen === 'ready') return NODE_ARRIVAL_GRACE_MS - (times.msInState(nodeId) ?? times.msSinceReset())
+  if (seen === 'ready') return NEW_NODE_STARTUP_GRACE_MS - (times.msInState(nodeId) ?? times.msSinceReset())
   if (seen !== undefined) return 0
   const memberMs = now() - (nodeOf(state.membership, nodeId)?.admittedAt ?? 0)
-  return NODE_ARRIVAL_GRACE_MS - Math.min(Math.abs(memberMs), times.msSinceReset())
+  return NEW_NODE_STARTUP_GRACE_MS - Math.min(Math.abs(memberMs), times.msSinceReset())
 }
 
 /** Plans the next steps of a service. The cost depends on the number of nodes only while a copy needs a node. */
@@ -145,17 +145,20 @@ export function buildServiceView(state: ClusterState, service: ServiceRecord, so
   const now = sources.now()
   const copies = listServiceCopies(service).map((record) => buildServiceCopyView(state, presence, record))
   let validForMs = Infinity
-  /** Returns whether a wait has time left. If so, the view is valid only until the wait ends. */
+  /**
+   * Returns whether the remaining waiting time `ms` is above 0. If so, the function also lowers `validForMs` to at most
+   * `ms`.
+   */
   const lasts = (ms: number): boolean => {
     if (ms > 0) validForMs = Math.min(validForMs, ms)
     return ms > 0
   }
   const overdue = new Set(
-    [...timeLeftUntilEachNodeIsLost(service, copies, sources)].flatMap(([id, ms]) => (lasts(ms) ? [] : id)),
+    [...computeMsUntilEachNodeIsLost(service, copies, sources)].flatMap(([id, ms]) => (lasts(ms) ? [] : id)),
   )
-  const isDraining = copies.some((one) => isActive(one) && isNodeDrained(state, one.copy.nodeId))
+  const isDraining = copies.some((one) => isCopyActive(one) && isNodeDrained(state, one.copy.nodeId))
   const needsNode =
-    update.state === 'running' || isDraining || overdue.size > 0 || copies.filter(isActive).length < replicas
+    update.state === 'running' || isDraining || overdue.size > 0 || copies.filter(isCopyActive).length < replicas
   const ids = needsNode ? listMemberIds(state) : new Set(copies.map(({ copy }) => copy.nodeId))
   const described = listNodesForServicePlan(state, sources, service, ids).map((node) => ({
     ...node,
@@ -165,8 +168,8 @@ export function buildServiceView(state: ClusterState, service: ServiceRecord, so
   const departing = new Set(
     copies.flatMap(({ task }) =>
       task?.endedAt !== undefined &&
-      wasStoppedWithWorker(task) &&
-      lasts(MAX_STOP_NOTICE_DELAY_MS - Math.abs(now - task.endedAt))
+      wasStoppedByWorkerShutdown(task) &&
+      lasts(MAX_WORKER_STOP_PROPAGATION_MS - Math.abs(now - task.endedAt))
         ? task.nodeId
         : [],
     ),
@@ -174,10 +177,10 @@ export function buildServiceView(state: ClusterState, service: ServiceRecord, so
   const nodes = described.map((node): ServiceNode => {
     const { id, obstacle } = node
     if (overdue.has(id))
-      return lasts(msUntilOutageRuledOut(state, id, targets, sources)) ? node : { ...node, state: 'lost' }
+      return lasts(computeMsUntilOutageRuledOut(state, id, targets, sources)) ? node : { ...node, state: 'lost' }
     if (departing.has(id)) return { ...node, revisions: [] }
     const mayArrive = needsNode && (obstacle === 'away' || obstacle === 'unable')
-    return mayArrive && lasts(remainingNodeArrivalGraceMs(state, id, sources)) ? { ...node, isExpected: true } : node
+    return mayArrive && lasts(computeRemainingStartupGraceMs(state, id, sources)) ? { ...node, isExpected: true } : node
   })
   const plan = planService(
     { replicas, monitorMs, revision: current.number },

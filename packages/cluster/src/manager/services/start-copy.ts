@@ -7,7 +7,7 @@ import type { ClusterState } from '../state/cluster-state.ts'
 import { findService, findServiceCopy, revisionsOf, type ServiceRecord } from '../state/parts/service-list.ts'
 import { buildTaskCreationCommands } from '../tasks/new-task.ts'
 import type { NodePresenceLookup } from '../tasks/node-fit.ts'
-import { storeServiceCopyCommands } from './copy-commands.ts'
+import { buildStoreServiceCopyCommands } from './copy-commands.ts'
 import { createPlacementChecker } from './service-nodes.ts'
 
 export interface StartCopyDependencies extends Pick<ManagerComponents, 'now' | 'store'> {
@@ -70,7 +70,7 @@ export async function startServiceCopy(
   try {
     await outside.takeForTask(work.references, { ...task, place }, async (own) => {
       await store.commit((state) => [
-        ...storeServiceCopyCommands(state, confirm(state), copy, task.id),
+        ...buildStoreServiceCopyCommands(state, confirm(state), copy, task.id),
         ...buildTaskCreationCommands(state, { ...task, now: now() }, own),
       ])
     })

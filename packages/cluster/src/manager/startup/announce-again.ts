@@ -3,7 +3,7 @@ import { followUntilAborted } from '../state/follow-until.ts'
 import type { ManagerListCommand } from '../state/parts/manager-list.ts'
 import type { ClusterStore } from '../state/store.ts'
 
-const followersAffectedByManagerList = (before: ClusterState, after: ClusterState): readonly string[] | null =>
+const findFollowersAffectedByManagerList = (before: ClusterState, after: ClusterState): readonly string[] | null =>
   before.managers === after.managers ? [] : null
 
 /**
@@ -13,14 +13,14 @@ const followersAffectedByManagerList = (before: ClusterState, after: ClusterStat
  *
  * @throws the reason of `signal`.
  */
-export async function repeatGenerationAnnouncement(
+export async function reannounceEventGeneration(
   store: ClusterStore,
   own: ManagerListCommand & { readonly type: 'announce' },
   signal: AbortSignal,
 ): Promise<void> {
   let known: ReadonlySet<string> | null = null
   const follower = { name: '', look: ({ managers }: ClusterState) => ({ managers }) }
-  for await (const { managers } of followUntilAborted(store, followersAffectedByManagerList, follower, signal)) {
+  for await (const { managers } of followUntilAborted(store, findFollowersAffectedByManagerList, follower, signal)) {
     const current = new Set([...managers].filter(([, { reads }]) => reads > 1).map(([nodeId]) => nodeId))
     const before: ReadonlySet<string> = known ?? current
     const isNew = [...current].some((nodeId) => !before.has(nodeId))

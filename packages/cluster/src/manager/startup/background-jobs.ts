@@ -12,7 +12,7 @@ import { keepRotatingNetworkKeys } from '../secrets/change-keys.ts'
 import type { ExternalSources } from '../secrets/sources/external-sources.ts'
 import type { ServiceReconciler } from '../services/service-keeper.ts'
 import { maintainTaskKeys } from '../tasks/identities/change-task-keys.ts'
-import { repeatGenerationAnnouncement } from './announce-again.ts'
+import { reannounceEventGeneration } from './announce-again.ts'
 import type { ListenerComponents } from './listen-for-nodes.ts'
 import type { ManagerSettings } from './manager-settings.ts'
 import type { LocalManagerComponents } from './open-parts.ts'
@@ -70,7 +70,7 @@ export function runBackgroundJobs(
     parts.conditions.run(signal),
     keepRotatingNetworkKeys({ store, now, sleep, announce, isAsked: settings.networkKeys === true }, signal),
     maintainTaskKeys({ store, engine, now, sleep, announce }, signal),
-    repeatGenerationAnnouncement(store, { type: 'announce', nodeId, address }, signal),
+    reannounceEventGeneration(store, { type: 'announce', nodeId, address }, signal),
     revokeAtExternalCa({ store, rootSigner, sleep, announce }, signal),
     parts.outside.follow(),
   ])

@@ -5,9 +5,9 @@ import { createEtcdLog } from '@leastwise/raftlog-etcd/node'
 import type { NewTokenAnswer } from '../../contract/answers/tokens.ts'
 import { joinWithRetries } from '../../contract/join-with-retries.ts'
 import { createManagerKeys, type ManagerIdentity } from '../keys/manager-keys.ts'
-import { claimCluster, refuseSecondCluster } from '../log/etcd/cluster-claim.ts'
+import { checkEtcdHasNoCluster, claimCluster } from '../log/etcd/cluster-claim.ts'
 import { logMemberIdOf } from '../log/etcd/member-id.ts'
-import { LOG_ID } from '../log/etcd/open-member.ts'
+import { CLUSTER_LOG_ID } from '../log/etcd/open-member.ts'
 import { encodeLogMembership, type LocalLogMembership, MEMBERSHIP_ENTRY_NAME } from '../log/etcd/own-membership.ts'
 import { openSharedStore } from '../log/etcd/shared-store.ts'
 import { type CreateClusterOptions, createStateDirectory } from './found.ts'
@@ -33,12 +33,12 @@ export async function createClusterInEtcd(
   etcd: EtcdClient,
   { now, signal, ...options }: CreateClusterOptions,
 ): Promise<readonly NewTokenAnswer[]> {
-  await refuseSecondCluster(etcd, { signal })
+  await checkEtcdHasNoCluster(etcd, { signal })
   return await createStateDirectory(dataDirectory, async (founding) => {
     const { clusterId, nodeId, identity, orders, tokens } = await createNewCluster(now, { signal, ...options })
     const key = createMemberKey(systemRandom)
     const member = { id: logMemberIdOf(nodeId, FIRST_BOX_KEY_NUMBER), key }
-    const log = await createEtcdLog({ etcd, clusterId, logId: LOG_ID, member }, { signal })
+    const log = await createEtcdLog({ etcd, clusterId, logId: CLUSTER_LOG_ID, member }, { signal })
     try {
       const ends = new AbortController()
       const store = await openSharedStore(log, { signal: ends.signal, fail: () => undefined })

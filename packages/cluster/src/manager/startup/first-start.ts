@@ -23,7 +23,7 @@ export async function openNewClusterAuthority(
   { externalCa, rootSigner, ownCa, signal }: Pick<FirstStartOptions, 'externalCa' | 'ownCa' | 'rootSigner' | 'signal'>,
   now: number,
 ): Promise<NewClusterAuthority | null> {
-  // An external CA that is meant for the next root is not used for founding.
+  // An external CA with `forNextRoot` is meant for the next root rotation, so it is not used to create the cluster.
   if (externalCa !== null && externalCa.forNextRoot !== true)
     return await openExternalCaForNewCluster(externalCa, { now, signal })
   if (ownCa === null)
@@ -37,7 +37,7 @@ export async function openNewClusterAuthority(
 }
 
 /** @throws ClusterError `CLOCK_WRONG` */
-export function readCurrentTimeIfPlausible(): number {
+export function requirePlausibleCurrentTime(): number {
   const now = Date.now()
   if (now < EARLIEST_PLAUSIBLE_TIME)
     throw new ClusterError(
@@ -64,7 +64,7 @@ export async function createOrJoinCluster(
     await shared.join(directory, { addresses: [first, ...rest], token: join.token(), signal, waitForManagerMs })
     return []
   }
-  const now = readCurrentTimeIfPlausible()
+  const now = requirePlausibleCurrentTime()
   const authority = await openNewClusterAuthority(options, now)
   try {
     return await (shared?.found ?? createClusterOnDisk)(directory, {

@@ -12,7 +12,7 @@ import { openStore } from '../state/store.ts'
 import { createNewCluster, type NewClusterOptions } from './genesis.ts'
 
 /** The paths of a manager's durable state inside its data directory. */
-export const statePaths = (
+export const managerStatePathsOf = (
   dataDirectory: string,
 ): Readonly<Record<'keyFile' | 'log' | 'movedLog' | 'sightings' | 'state', string>> => {
   const state = join(dataDirectory, 'state')
@@ -26,7 +26,7 @@ export const statePaths = (
 }
 
 export const hasClusterState = (dataDirectory: string): boolean =>
-  existsSync(statePaths(resolveDataDirectory(dataDirectory)).state)
+  existsSync(managerStatePathsOf(resolveDataDirectory(dataDirectory)).state)
 
 /**
  * Creates the state directory at the first start of a manager.
@@ -43,7 +43,7 @@ export async function createStateDirectory<T>(
   mkdirSync(founding, { mode: 0o700 })
   try {
     const made = await make(founding)
-    renameSync(founding, statePaths(dataDirectory).state)
+    renameSync(founding, managerStatePathsOf(dataDirectory).state)
     syncDirectory(dataDirectory)
     return made
   } catch (error) {

@@ -12,7 +12,7 @@ import { createId, hashPublicKey, type Role } from '@leastwise/tokens'
 import type { NewTokenAnswer } from '../../contract/answers/tokens.ts'
 import { certificateFingerprint } from '../ca/issuing/fingerprint.ts'
 import { createRootCa } from '../ca/root/new-root.ts'
-import { issuingPartsOfRoot, systemCrypto } from '../ca/root/root-at-hand.ts'
+import { issuingAuthorityPartsOf, systemCrypto } from '../ca/root/root-at-hand.ts'
 import type { ManagerIdentity } from '../keys/manager-keys.ts'
 import { prepareJoinToken } from '../nodes/tokens.ts'
 import type { NewClusterAuthority, NewRoot } from '../ports/root-signer.ts'
@@ -32,7 +32,7 @@ export interface NewCluster {
 /** Opens the CA for a new cluster, from a root whose key this manager can use. */
 export async function toNewClusterAuthority({ root, signer, discard }: NewRoot): Promise<NewClusterAuthority> {
   try {
-    const authority = await openAuthority({ ...issuingPartsOfRoot(root), signer }, systemCrypto)
+    const authority = await openAuthority({ ...issuingAuthorityPartsOf(root), signer }, systemCrypto)
     return { root, signing: localAuthority(authority, systemCrypto), discard }
   } catch (error) {
     await discard()

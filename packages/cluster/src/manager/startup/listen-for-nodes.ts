@@ -13,11 +13,11 @@ import { createRootRotationDriver, type RootRotationDriverOptions } from '../ca/
 import { hasSpiffeId, toTlsIdentity } from '../keys/identity-views.ts'
 import type { ManagerIdentity } from '../keys/manager-keys.ts'
 import { createLogLagMonitor } from '../nodes/eviction/log-lag.ts'
-import { createEvictionPusher } from '../nodes/eviction/pushing.ts'
+import { createEvictionListPublisher } from '../nodes/eviction/pushing.ts'
 import { createPeerIdentifier } from '../nodes/identify.ts'
-import { recordCertificateUse } from '../nodes/note-use.ts'
+import { recordUseOfNewestCertificate } from '../nodes/note-use.ts'
 import { createPeerAuthorization } from '../nodes/peer-authorization.ts'
-import { createTrustedRoots } from '../nodes/trusted-roots.ts'
+import { createTrustedRootsGetter } from '../nodes/trusted-roots.ts'
 import { type AdvertisedAddresses, chooseAdvertisedAddresses } from '../server/advertised.ts'
 import { pickConnectionLimits } from '../server/connection-limits.ts'
 import { createManagerTls } from '../server/manager-tls.ts'
@@ -28,7 +28,7 @@ import type { ManagerSettings } from './manager-settings.ts'
 import type { LocalManagerComponents } from './open-parts.ts'
 
 /** Options of {@link listenForNodes}. */
-export interface ListenOptions
+export interface ListenForNodesOptions
   extends Pick<SwarmManager, 'metadata'>,
     Pick<RootRotationDriverOptions, 'pauseRotation'> {
   readonly settings: ManagerSettings
@@ -44,23 +44,27 @@ export interface ListenOptions
 export type ListenerComponents = Awaited<ReturnType<typeof listenForNodes>>
 
 /** Sets up the manager's certificate, the authorization of peers and the node protocol, and then starts to listen. */
-export async function listenForNodes(parts: LocalManagerComponents, { settings, signal, ...ports }: ListenOptions) {
+export async function listenForNodes(
+  parts: LocalManagerComponents,
+  { settings, signal, ...ports }: ListenForNodesOptions,
+) {
   const { nodeId, clusterId, store, keys, issuing, presence, clock, now, announce } = parts
   const { listen: where, advertise, url = '' } = settings
   const addressAt = (port: number): AdvertisedAddresses =>
     where === null ? { here: url, elsewhere: url } : chooseAdvertisedAddresses(advertise ?? where, port)
   const tls = hotTls(toTlsIdentity(keys.identity()))
-  const trustedRoots = createTrustedRoots(store)
+  const trustedRoots = createTrustedRootsGetter(store)
   const identifying = createPeerIdentifier({ state: store.state, clusterId, trustedRoots, now })
   const standing = createPeerAuthorization(clusterId, () => store.state().membership, identifying.issuerCounts)
   const logLag = createLogLagMonitor({ ...parts, recheck: () => recheck() })
   const identify = (socket: TLSSocket): PeerIdentity | null => {
     logLag.check()
     const peer = identifying.identify(socket)
-    // The certificate of a rejected peer is not evidence that the named node has connected.
+    // The connection is recorded only for an authorized peer. A rejected certificate does not prove that the node named
+    // in it has connected.
     if (peer !== null && standing.arrived(peer)) {
       rotation.saw(socket)
-      recordCertificateUse(store, peer)
+      recordUseOfNewestCertificate(store, peer)
     }
     return peer
   }
@@ -87,7 +91,7 @@ export async function listenForNodes(parts: LocalManagerComponents, { settings, 
   }
   const sessions = createSessionRegistry({ random: systemRandom })
   const logs = createLogBroker({ clock, random: systemRandom })
-  const pushing = createEvictionPusher({ clusterId, store, identity: keys.identity, clock, lagMs: logLag.ms })
+  const pushing = createEvictionListPublisher({ clusterId, store, identity: keys.identity, clock, lagMs: logLag.ms })
   const renewal = createTrigger()
   // The certificate that was issued when the cluster was founded has no SPIFFE ID, so the manager needs a new one.
   if (store.state().spiffe !== null && !hasSpiffeId(keys.identity())) renewal.request()

@@ -1,6 +1,6 @@
 import { type Certificate, issuerClock, SKEW_TOLERANCE_MS } from '@leastwise/identity'
 import { systemClock } from '@leastwise/identity/node'
-import type { Announce } from '../../contract/events.ts'
+import type { AnnounceManagerEvent } from '../../contract/events.ts'
 import type { SteadyClock } from '../../system/steady-clock.ts'
 
 /**
@@ -28,20 +28,20 @@ export interface ManagerClockOptions {
   readonly memberSince: number
   /** The manager's own certificate. */
   readonly certificate: () => Pick<Certificate, 'notAfter' | 'notBefore'>
-  readonly announce: Announce
+  readonly announce: AnnounceManagerEvent
   readonly system?: SteadyClock
   /** A monotonic clock in milliseconds. */
   readonly elapsed?: () => number
 }
 
 /**
- * Returns the system clock, with one exception. If the system clock shows a time before this manager joined the
- * cluster, the manager counts from the issue time of its own certificate instead. This exception applies until the
- * clock is corrected or {@link CLOCK_CORRECTION_WAIT_MS} have passed. With such a wrong clock, the manager would
- * replace valid certificates with certificates that no peer accepts, starting with the manager's own certificate.
+ * Returns a clock that normally shows the system time. The system clock counts as wrong if it shows a time before this
+ * manager joined the cluster. The returned clock then counts from the issue time of the manager's own certificate. It
+ * does so until the system clock is corrected or {@link CLOCK_CORRECTION_WAIT_MS} have passed. With the wrong time, the
+ * manager would replace valid certificates with certificates that no peer accepts, starting with its own.
  *
- * The system clock is still trusted if it is only earlier than the certificate's issue time. The certificate may have
- * been issued while the clock was ahead, and using that issue time would expire evictions too early.
+ * A system time that is only earlier than the certificate's issue time is still trusted. The certificate may have been
+ * issued while the clock was ahead. Using that issue time would expire evictions too early.
  */
 export function createManagerClock(options: ManagerClockOptions): ManagerClock {
   const { memberSince, certificate, announce, system = systemClock, elapsed = () => performance.now() } = options

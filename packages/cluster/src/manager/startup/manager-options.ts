@@ -6,7 +6,7 @@ import { parseOrigins } from '../../node-to-node/proofs/proof-url.ts'
 import type { SecretSource } from '../../sources/secret-source.ts'
 import type { AnyDecider } from '../../storage/own-state/any-decider.ts'
 import { checkHasProperty, validateOptions } from '../../system/options.ts'
-import type { RootPlace } from '../ca/root/root-place.ts'
+import type { ExternalRootKeyLocation } from '../ca/root/root-place.ts'
 import { checkSources } from '../secrets/sources/external-sources.ts'
 import { isReplicaLog, type ReplicaLog } from './replicas/replica-log.ts'
 import type { SharedLog } from './shared-log.ts'
@@ -80,7 +80,7 @@ export interface ManagerOptions<States extends Readonly<Record<string, AnyDecide
    * The location of the root key: `hsmRoot(…)`, `fileRoot(…)` or `externalRoot(…)` from `leastwise/root`. By default
    * the key is in the log.
    */
-  readonly root?: RootPlace
+  readonly root?: ExternalRootKeyLocation
   /**
    * Founds the cluster with your own CA. `certificates` is the PEM of the root, or of an intermediate and its root.
    * `privateKey` is the CA's key in PEM or DER.

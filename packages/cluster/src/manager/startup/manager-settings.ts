@@ -9,7 +9,7 @@ import { type Address, parseAddress, parseHostAndPort, parseManagerUrl } from '.
 import { parsePrivateKeyFile } from '../../system/private-key.ts'
 import { extractCredential } from '../../system/typed-text.ts'
 import type { SuppliedCa } from '../ca/root/new-root.ts'
-import type { RootPlace } from '../ca/root/root-place.ts'
+import type { ExternalRootKeyLocation } from '../ca/root/root-place.ts'
 import type { SourcesByName } from '../secrets/sources/external-sources.ts'
 import { parseAdvertisedAddress } from '../server/advertised.ts'
 import { parseIssuerUrl } from '../tasks/identities/discovery.ts'
@@ -40,7 +40,7 @@ interface ParsedManagerSettings {
   /** The rollback anchor, which records the position of the log in the data directory; null for none. */
   readonly anchoring: Anchoring | null
   /** The location of the root key; null if the key is in the log. */
-  readonly root: RootPlace | null
+  readonly root: ExternalRootKeyLocation | null
   /** The operator's own CA for a new cluster. If null, a new root is created. */
   readonly ownCa: SuppliedCa | null
   readonly issueFrom: IssueFrom
@@ -54,8 +54,8 @@ interface ParsedManagerSettings {
   /** Receives the tokens of `tokensFor`, which are not stored. */
   readonly onToken: (token: NewTokenAnswer) => void
   /**
-   * Called as soon as the manager's stored state exists. Returns the unlock key, or null to open without one. With
-   * `wait` the manager stays locked until an operator supplies the key.
+   * Returns the unlock key, or null to open the manager without one. If the result is `'wait'`, the manager stays
+   * locked until an operator supplies the key. The function is called as soon as the manager's stored state exists.
    */
   readonly unlockKey: (isLocked: boolean) => Uint8Array | 'wait' | null
   /** The name of the CLI program, for messages that tell the operator what to run. */

@@ -1,13 +1,13 @@
 import { hostname } from 'node:os'
 import { type Clock, nodeOf, parseClusterId } from '@leastwise/identity'
-import type { Announce } from '../../contract/events.ts'
+import type { AnnounceManagerEvent } from '../../contract/events.ts'
 import { errorCodeOf } from '../../errors.ts'
 import { createCertificateIssuing } from '../ca/issuing/issuing.ts'
 import { createManagerIssuer } from '../ca/issuing/own-issuer.ts'
 import type { Refusal } from '../ca/issuing/retry-queue.ts'
 import { externalCaClientFactory } from '../ca/root/external-ca.ts'
 import { checkRootSettingsMatchLog } from '../ca/root/fits-log.ts'
-import { certificateValidity, toClientIdentity } from '../keys/identity-views.ts'
+import { certificateValidityOf, toClientIdentity } from '../keys/identity-views.ts'
 import { loadLastSeenRecords } from '../nodes/keep-sightings.ts'
 import type { ExternalRootKeyAccess, RootSigner } from '../ports/root-signer.ts'
 import { announceRemovalsAndTaskEnds } from '../state/announce-ends.ts'
@@ -21,7 +21,7 @@ import type { UnlockedManager } from './unlocking.ts'
 /** Options of {@link openLocalManagerComponents}. */
 export interface LocalManagerComponentsOptions extends ExternalRootKeyAccess {
   readonly settings: ManagerSettings
-  readonly announce: Announce
+  readonly announce: AnnounceManagerEvent
   /** Called when the log or the disk has failed, so that no more changes can be stored. */
   readonly fail: (error: unknown) => void
   /** The default is the system clock. */
@@ -52,10 +52,10 @@ export async function openLocalManagerComponents(opened: UnlockedManager, option
     },
   })
   announceRemovalsAndTaskEnds(store, announce)
-  let held = { by: keys.identity(), validity: certificateValidity(keys.identity()) }
+  let held = { by: keys.identity(), validity: certificateValidityOf(keys.identity()) }
   const certificate = () => {
     const by = keys.identity()
-    if (held.by !== by) held = { by, validity: certificateValidity(by) }
+    if (held.by !== by) held = { by, validity: certificateValidityOf(by) }
     return held.validity
   }
   const clock = createManagerClock({

@@ -4,7 +4,7 @@ import { openKeyFile } from '@leastwise/identity/node'
 import { type KeyStore, verifyBackup } from '@leastwise/raftlog'
 import { nodeCipherSuite, openLog, readBackupFile, restoreLog } from '@leastwise/raftlog/node'
 import { ClusterError, errorCodeOf } from '../../errors.ts'
-import { wrapperFromUnlockKey } from '../../storage/lock-wrapper.ts'
+import { createWrapperFromUnlockKeyInput } from '../../storage/lock-wrapper.ts'
 import { prepareDataDirectory } from '../../system/data-directory.ts'
 import { acquireSocketLock } from '../../system/listen-alone.ts'
 import { checkHasProperty, refuseUndefinedOptions, validateOptions } from '../../system/options.ts'
@@ -13,11 +13,11 @@ import { extractCredential } from '../../system/typed-text.ts'
 import { resolveDataDirectory } from '../../system/volumes/adopt-directory.ts'
 import { LOG_KEYRING_NAME } from '../keys/manager-keys.ts'
 import { BACKUP_IDENTITY_ENTRY_NAME, decodeManagerIdentity } from '../keys/node-companion.ts'
-import { claimCluster, refuseSecondCluster } from '../log/etcd/cluster-claim.ts'
+import { checkEtcdHasNoCluster, claimCluster } from '../log/etcd/cluster-claim.ts'
 import { connectOrThrowUsageError } from '../log/etcd/etcd-client.ts'
 import { moveIntoEtcd } from '../log/etcd/move-into-etcd.ts'
 import { encodeLogMembership, MEMBERSHIP_ENTRY_NAME } from '../log/etcd/own-membership.ts'
-import { skipEvictionNumbers } from '../log/skip-eviction-numbers.ts'
+import { skipEvictionListNumbers } from '../log/skip-eviction-numbers.ts'
 import { createStateDirectory, hasClusterState } from './found.ts'
 import { isReplicaLog, type ReplicaLog } from './replicas/replica-log.ts'
 import { moveIntoDatabase, restoreIntoDatabase } from './replicas/restore-replicas.ts'
@@ -95,8 +95,8 @@ async function lockDirectory(dataDirectory: string): Promise<(() => void) | null
   try {
     return await acquireSocketLock(operatorSocketPath(dataDirectory))
   } catch (error) {
-    // If the path is too long for the lock's socket, the restore runs without the lock. The operator must move the
-    // directory before the first start.
+    // If the directory's path is too long for the lock's socket, the restore runs without the lock. The operator must
+    // then move the directory to a shorter path before the manager's first start.
     if (errorCodeOf(error) === 'SOCKET_PATH_TOO_LONG') return () => undefined
     throw error
   }
@@ -119,7 +119,7 @@ async function restoreDirectory(
 ): Promise<Restored> {
   const { unlockKey, signal } = options
   const noted = options.digest === undefined ? null : parseDigest(options.digest)
-  const wrapper = wrapperFromUnlockKey(new TextEncoder().encode(extractCredential('unlock key', unlockKey)))
+  const wrapper = createWrapperFromUnlockKeyInput(new TextEncoder().encode(extractCredential('unlock key', unlockKey)))
   const dataDirectory = resolveDataDirectory(directory)
   const removeNewDirectory = prepareDataDirectory(dataDirectory)
   try {
@@ -131,7 +131,7 @@ async function restoreDirectory(
         'the data directory holds a manager, or another process is making one there; restore into another directory',
       )
     await using etcd = shared === undefined ? null : connectOrThrowUsageError(shared.connect)
-    if (etcd !== null) await refuseSecondCluster(etcd, { signal })
+    if (etcd !== null) await checkEtcdHasNoCluster(etcd, { signal })
     const verified = await verifyBackup(readBackupFile(file), {
       suite: nodeCipherSuite,
       wrapper,
@@ -165,9 +165,9 @@ async function restoreDirectory(
       }
       const log = await openLog(place)
       const own = await (async () => {
-        // In a backup of replicas, the manager's key is part of the cluster's state. After the restore, that key must
-        // be stored only in the key file.
-        await skipEvictionNumbers(log, { part: 'replicas', command: null })
+        // A backup of replicas has the manager's key in the cluster's state. The `replicas` command removes that key
+        // from the state, because after the restore the key must be stored only in the key file.
+        await skipEvictionListNumbers(log, { part: 'replicas', command: null })
         return etcd === null ? null : await moveIntoEtcd(log, { etcd, clusterId, nodeId: logId, signal })
       })().finally(log.close)
       if (etcd === null || own === null) {
@@ -197,7 +197,7 @@ export async function restoreManager(options: RestoreOptions): Promise<Restored>
     throw new TypeError('restoreManager: with postgresLog, give either a file with its digest, or a directory to move')
   const destination = { log, unlockKey: extractCredential('unlock key', options.unlockKey), signal }
   // The key is validated before anything is renamed.
-  wrapperFromUnlockKey(Buffer.from(destination.unlockKey)).forget()
+  createWrapperFromUnlockKeyInput(Buffer.from(destination.unlockKey)).forget()
   const unpack = async (into: string) => await restoreDirectory(file, into, undefined, { ...options, ...destination })
   const moving = file === '' ? moveIntoDatabase(directory, destination) : restoreIntoDatabase(unpack, destination)
   const { clusterId, nodeId, index } = await moving

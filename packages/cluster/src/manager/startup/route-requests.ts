@@ -17,7 +17,7 @@ export interface ManagerLifecycle {
   readonly isStarting: () => boolean
   readonly open: (unlockKey: Uint8Array) => Promise<void>
   readonly events: EventStream<ManagerAnnouncement>
-  /** The name of the command, for the message that says how to unlock. */
+  /** The name of the CLI program, for the message that says how to unlock the manager. */
   readonly command: string
 }
 
@@ -25,7 +25,7 @@ export interface ManagerLifecycle {
  * Routes the requests of operators. Until the manager is unlocked and has started, it answers only `status`, `events`
  * and `unlock`.
  */
-export function routeRequests({
+export function createOperatorRequestRouter({
   serving,
   isStarting,
   open,

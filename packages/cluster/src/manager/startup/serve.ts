@@ -11,19 +11,19 @@ import { createEraser } from '../secrets/eraser.ts'
 import { createExternalSources } from '../secrets/sources/external-sources.ts'
 import { withCallerChecks } from '../server/caller-check.ts'
 import { listenOnAddress } from '../server/listen.ts'
-import { createAttachMethod, createUrlTunnelServer } from '../server/manager-url.ts'
+import { createHttpAttachMethod, createUrlTunnelServer } from '../server/manager-url.ts'
 import { createOperatorEndpoint, type OperatorEndpoint } from '../server/serve-operators.ts'
 import { createServiceReconciler } from '../services/service-keeper.ts'
-import { createClusterLogReader } from '../tasks/logs-anywhere.ts'
+import { createClusterTaskOutputReader } from '../tasks/logs-anywhere.ts'
 import { runBackgroundJobs } from './background-jobs.ts'
-import { type ListenOptions, listenForNodes } from './listen-for-nodes.ts'
+import { type ListenForNodesOptions, listenForNodes } from './listen-for-nodes.ts'
 import { type LocalManagerComponentsOptions, openLocalManagerComponents } from './open-parts.ts'
 import type { ServingManager } from './serving.ts'
 import type { UnlockedManager } from './unlocking.ts'
 
 /** Options of {@link serveCluster}. */
 export interface ServeOptions
-  extends Omit<ListenOptions & LocalManagerComponentsOptions, 'announce' | 'signal' | 'tunnels'> {
+  extends Omit<ListenForNodesOptions & LocalManagerComponentsOptions, 'announce' | 'signal' | 'tunnels'> {
   readonly events: EventStream<ManagerAnnouncement>
   /** Routes the requests of remote operators. By default the requests go to the manager's operations. */
   readonly find?: (path: string) => RequestResponder | undefined
@@ -83,7 +83,7 @@ export async function serveCluster(opened: UnlockedManager, options: ServeOption
     believeClock: clock.believe,
     logs:
       engine.replicas?.outputThrough(listening.logs, presence) ??
-      createClusterLogReader({ nodeId, here: listening.logs, presence, store, identity: keys.identity }),
+      createClusterTaskOutputReader({ nodeId, here: listening.logs, presence, store, identity: keys.identity }),
     connectionsOf: (of: string) => swarm.sessions().filter(({ peer }) => peer?.nodeId === of).length,
   }
   const operations = createOperations(context, signal)
@@ -104,7 +104,7 @@ export async function serveCluster(opened: UnlockedManager, options: ServeOption
     store,
     clock,
     services: services.tls,
-    http: { url: settings.url ?? null, attach: createAttachMethod(tunnels, signal), peerOf: services.peerOf },
+    http: { url: settings.url ?? null, attach: createHttpAttachMethod(tunnels, signal), peerOf: services.peerOf },
     events,
     serveOperators: async (at) => {
       const { port } = await listenOnAddress(operatorServer(), at)

@@ -16,6 +16,10 @@ export interface SharedLog {
     directory: string,
     options: Pick<JoinOptions, 'addresses' | 'signal' | 'token'> & { readonly waitForManagerMs?: number | undefined },
   ) => Promise<void>
-  /** @param manager - Includes the wrapper of the unlock key, or null if the manager is not locked. */
+  /**
+   * Opens the shared log for one manager.
+   *
+   * @param manager - Its `wrapper` is the key wrapper of the unlock key, or null if the manager is not locked.
+   */
   readonly open: (manager: SharedLogMember & { readonly wrapper: DerivedKeyWrapper | null }) => Promise<LogEngine>
 }

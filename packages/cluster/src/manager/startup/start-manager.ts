@@ -1,10 +1,10 @@
 import { rmSync } from 'node:fs'
 import { resolve } from 'node:path'
 import type { ManagerAnnouncement } from '../../contract/events.ts'
-import { checkUnusedToken } from '../../contract/unused-token.ts'
+import { checkUnusedJoinToken } from '../../contract/unused-token.ts'
 import { asError, errorCodeOf } from '../../errors.ts'
 import { createEventStream } from '../../events/event-stream.ts'
-import { wrapperFromUnlockKey } from '../../storage/lock-wrapper.ts'
+import { createWrapperFromUnlockKeyInput } from '../../storage/lock-wrapper.ts'
 import { formatAddress } from '../../system/address.ts'
 import { prepareDataDirectory, translateFileSystemError } from '../../system/data-directory.ts'
 import { operatorSocketPath } from '../../system/socket-paths.ts'
@@ -17,10 +17,10 @@ import { createMetadataPort } from '../server/public-metadata.ts'
 import { createOrJoinCluster } from './first-start.ts'
 import { hasClusterState } from './found.ts'
 import type { ManagerJoinSettings, ManagerSettings } from './manager-settings.ts'
-import { routeRequests } from './route-requests.ts'
+import { createOperatorRequestRouter } from './route-requests.ts'
 import { serveCluster } from './serve.ts'
 import type { ServingManager } from './serving.ts'
-import { isLocked, openManager, type UnlockedManager } from './unlocking.ts'
+import { isManagerKeyFileLocked, openManager, type UnlockedManager } from './unlocking.ts'
 
 /** A manager that runs until it is closed. */
 export interface RunningManager {
@@ -33,14 +33,17 @@ export interface RunningManager {
   readonly close: () => Promise<void>
 }
 
-/** Checks whether the join token of a manager that has already joined belongs to that manager's cluster. */
+/**
+ * Checks a join token that was passed to a manager that has already joined. The token must belong to that manager's
+ * cluster.
+ */
 async function checkJoinToken(
   { managers, token }: ManagerJoinSettings,
   { keys }: UnlockedManager,
   { clock, clusterId, events }: ServingManager,
   stopping: { readonly signal: AbortSignal; readonly refuse: (error: unknown) => void },
 ): Promise<void> {
-  await checkUnusedToken({
+  await checkUnusedJoinToken({
     ...stopping,
     announce: events.announce,
     clock,
@@ -142,7 +145,7 @@ async function tryStartManager(settings: ManagerSettings): Promise<RunningManage
     announce(createReadyEvent(opened, opening, operatorAddress))
   }
   const open = async (unlockKey: Uint8Array | null): Promise<void> => {
-    const wrapper = unlockKey === null ? null : wrapperFromUnlockKey(unlockKey)
+    const wrapper = unlockKey === null ? null : createWrapperFromUnlockKeyInput(unlockKey)
     await serve(await openManager(directory, { wrapper, shared, anchoring, now: Date.now, signal }))
   }
   const startInDirectory = async (): Promise<void> => {
@@ -155,12 +158,12 @@ async function tryStartManager(settings: ManagerSettings): Promise<RunningManage
       const tokens = await createOrJoinCluster(directory, { ...settings, externalCa, rootSigner, signal })
       tokens.forEach(settings.onToken)
     }
-    const unlockKey = settings.unlockKey(await isLocked(directory))
+    const unlockKey = settings.unlockKey(await isManagerKeyFileLocked(directory))
     if (unlockKey === 'wait') announce({ event: 'locked', data: directory })
     else await open(unlockKey)
   }
 
-  const find = routeRequests({
+  const find = createOperatorRequestRouter({
     serving: () => serving,
     isStarting: () => isStarting,
     open,
@@ -186,7 +189,8 @@ async function tryStartManager(settings: ManagerSettings): Promise<RunningManage
       tellEnd(failure)
     }
   }
-  // `end` runs only once. By the time of a second call, the socket may belong to another manager.
+  // Calls `end` only once. A second run could remove the operator socket of another manager that has started in this
+  // directory meanwhile.
   const close = async (): Promise<void> => {
     begun ??= end()
     await begun

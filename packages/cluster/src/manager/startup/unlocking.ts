@@ -4,14 +4,14 @@ import { clearWrapper, type KeyFileContent, openKeyFile } from '@leastwise/ident
 import { acceptRolledBackLog, type DerivedKeyWrapper } from '@leastwise/raftlog'
 import { openLog } from '@leastwise/raftlog/node'
 import { ClusterError } from '../../errors.ts'
-import { createManagerKeys, unwrapSealedValues } from '../keys/manager-keys.ts'
+import { createManagerKeys, decryptKeyFileEntries } from '../keys/manager-keys.ts'
 import { createFileEngine } from '../log/engine.ts'
 import { MEMBERSHIP_ENTRY_NAME } from '../log/etcd/own-membership.ts'
 import { rethrowWithRollbackHint } from '../log/rollback-refusal.ts'
-import { skipEvictionNumbers } from '../log/skip-eviction-numbers.ts'
+import { skipEvictionListNumbers } from '../log/skip-eviction-numbers.ts'
 import { type LastSeenFile, openLastSeenFile } from '../nodes/sightings-file.ts'
 import type { ManagerComponents } from '../ports/parts.ts'
-import { statePaths } from './found.ts'
+import { managerStatePathsOf } from './found.ts'
 import type { ManagerSettings } from './manager-settings.ts'
 
 /** The log engine, keys and ids that are available after unlocking. */
@@ -23,8 +23,8 @@ export interface UnlockedManager extends Pick<ManagerComponents, 'engine' | 'key
 const missingKeyFileError = (): ClusterError =>
   new ClusterError('JOURNAL_UNREADABLE', 'the data directory has no key file; restore it from a backup')
 
-export async function isLocked(dataDirectory: string): Promise<boolean> {
-  const facts = await (await openKeyFile(statePaths(dataDirectory).keyFile)).inspect()
+export async function isManagerKeyFileLocked(dataDirectory: string): Promise<boolean> {
+  const facts = await (await openKeyFile(managerStatePathsOf(dataDirectory).keyFile)).inspect()
   if (facts === null) throw missingKeyFileError()
   return facts.locked
 }
@@ -51,7 +51,7 @@ export async function openManager(
   dataDirectory: string,
   { wrapper, shared, anchoring, now, signal }: UnlockOptions,
 ): Promise<UnlockedManager> {
-  const places = statePaths(dataDirectory)
+  const places = managerStatePathsOf(dataDirectory)
   if (existsSync(places.movedLog))
     throw new ClusterError(
       'ENGINE_DIFFERS',
@@ -62,7 +62,7 @@ export async function openManager(
   const content = await file.load(used)
   if (content === null) throw missingKeyFileError()
   const { clusterId, nodeId } = readClusterAndNodeId(content)
-  const keys = createManagerKeys({ file, wrapper: used, content, sealed: await unwrapSealedValues(content, used) })
+  const keys = createManagerKeys({ file, wrapper: used, content, sealed: await decryptKeyFileEntries(content, used) })
   const sightingsFile = openLastSeenFile(places.sightings)
   const bytes = keys.companion(MEMBERSHIP_ENTRY_NAME)
   if ((bytes !== null) !== (shared !== null)) {
@@ -85,9 +85,10 @@ export async function openManager(
     try {
       // One write encrypts the whole key file again, with a derived key that is used for nothing else.
       if (wrapper !== null) await log.rewrap(wrapper)
-      // Opening the log has already recorded the accepted rollback. So every start with `acceptRolledBackLog` skips
-      // some sequence numbers of eviction lists, in case an earlier start crashed before this step.
-      if (anchoring?.[acceptRolledBackLog] !== undefined) await skipEvictionNumbers(log)
+      // Eviction lists that a rollback has lost may still be known to nodes, so their sequence numbers are skipped.
+      // This happens at every start with `acceptRolledBackLog`. An earlier start may have recorded the accepted
+      // rollback when it opened the log, and then crashed before this step.
+      if (anchoring?.[acceptRolledBackLog] !== undefined) await skipEvictionListNumbers(log)
     } catch (error) {
       await log.close()
       throw error

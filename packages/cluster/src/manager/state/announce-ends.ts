@@ -1,5 +1,5 @@
 import { isEvicted, listEvictions, nodeOf } from '@leastwise/identity'
-import type { Announce, ManagerAnnouncement } from '../../contract/events.ts'
+import type { AnnounceManagerEvent, ManagerAnnouncement } from '../../contract/events.ts'
 import type { StateChange } from '../../storage/log-store.ts'
 import { diffMaps } from '../../storage/shared-map.ts'
 import type { ClusterEvent, ClusterState } from './cluster-state.ts'
@@ -9,7 +9,7 @@ import type { ClusterStore } from './store.ts'
 type ClusterChange = StateChange<ClusterState, ClusterEvent>
 type TaskEndState = Pick<TaskRecord, 'exitCode' | 'state'>
 
-function nodeRemovedEvents({ before, after, events }: ClusterChange): readonly ManagerAnnouncement[] {
+function listNodeRemovedAnnouncements({ before, after, events }: ClusterChange): readonly ManagerAnnouncement[] {
   const evictions =
     events === null
       ? listEvictions(after.membership).filter(({ nodeId }) => !isEvicted(before.membership, nodeId))
@@ -17,7 +17,7 @@ function nodeRemovedEvents({ before, after, events }: ClusterChange): readonly M
   return evictions.map(({ nodeId, reason }) => ({ event: 'node-removed', nodeId, reason }))
 }
 
-function taskEndedEvents({ before, after, events }: ClusterChange): readonly ManagerAnnouncement[] {
+function listTaskEndedAnnouncements({ before, after, events }: ClusterChange): readonly ManagerAnnouncement[] {
   if (before.tasks === after.tasks) return []
   // If the task history limit is small, one log entry can both end and remove a task. The task's last report is then
   // found only in the events.
@@ -27,7 +27,8 @@ function taskEndedEvents({ before, after, events }: ClusterChange): readonly Man
   const endOfGone = (task: TaskRecord): TaskEndState => {
     const reported = { ...task, ...reports.get(task.id) }
     if (hasTaskEnded(reported)) return reported
-    // Managers before release 0.3 remove the tasks of a node together with the node.
+    // A task that was removed together with its node counts as `orphaned`. Managers before release 0.3 remove tasks in
+    // that way.
     return { state: nodeOf(after.membership, task.nodeId) === null ? 'orphaned' : 'remove', exitCode: null }
   }
   return diffMaps(before.tasks.byId, after.tasks.byId).flatMap(({ before: old, after: now }) => {
@@ -42,8 +43,12 @@ function taskEndedEvents({ before, after, events }: ClusterChange): readonly Man
 }
 
 /** Emits an event for each later node removal and each later task end, whichever manager makes the change. */
-export function announceRemovalsAndTaskEnds(store: Pick<ClusterStore, 'onChange'>, announce: Announce): void {
+export function announceRemovalsAndTaskEnds(
+  store: Pick<ClusterStore, 'onChange'>,
+  announce: AnnounceManagerEvent,
+): void {
   store.onChange((change) => {
-    for (const announcement of [...nodeRemovedEvents(change), ...taskEndedEvents(change)]) announce(announcement)
+    for (const announcement of [...listNodeRemovedAnnouncements(change), ...listTaskEndedAnnouncements(change)])
+      announce(announcement)
   })
 }

@@ -49,7 +49,7 @@ const decideStatePart = <Part extends StatePartName>(
   typedStateParts[part].decide(state[part], command).map((event): StatePartEvent<Part> => ({ part, event }))
 
 /** Returns a manager that cannot read this generation (format version) of events, or null. */
-const findManagerWithOlderFormat = (
+const findManagerWithOlderGeneration = (
   { managers }: Pick<StatesByPart, 'managers'>,
   generation: number,
 ): [string, ListedManager] | null => [...managers].find(([, { reads }]) => reads < generation) ?? null
@@ -73,14 +73,14 @@ function decideSecretRemoval(state: ClusterState, secretId: string): readonly Cl
 function decideSingleCommand(state: ClusterState, input: ClusterCommand): readonly ClusterEvent[] {
   // Release 0.1 cannot read receipts. If the cluster has a manager of that release, receipts are skipped, so that they
   // cause no command to be refused.
-  if (input.part === 'receipts' && findManagerWithOlderFormat(state, RECEIPTS_GENERATION) !== null) return []
+  if (input.part === 'receipts' && findManagerWithOlderGeneration(state, RECEIPTS_GENERATION) !== null) return []
   // A manager of an older release may join later, and cannot read the events about absent nodes. Absences are then
   // tracked only in memory, and absent nodes can still be removed.
-  if (input.part === 'absences' && findManagerWithOlderFormat(state, TEMPORARY_NODES_GENERATION) !== null) return []
+  if (input.part === 'absences' && findManagerWithOlderGeneration(state, TEMPORARY_NODES_GENERATION) !== null) return []
   // The cleanup of join rules is skipped if a manager of an older release cannot read its events. Otherwise that
   // manager would block the whole hourly cleanup.
   if (input.part === 'joinRules' && input.command.type === 'forget-ended')
-    return findManagerWithOlderFormat(state, JOIN_RULES_GENERATION) === null ? decideStatePart(state, input) : []
+    return findManagerWithOlderGeneration(state, JOIN_RULES_GENERATION) === null ? decideStatePart(state, input) : []
   if (input.part === 'membership') return decideMembershipCommand(state, input.command, input.now ?? 0)
   if (input.part === 'operators') return decideOperatorCommand(state, input.command)
   if (input.part === 'secrets' && input.command.type === 'remove')
@@ -151,7 +151,7 @@ function applyEvent(state: ClusterState, change: ClusterEvent): ClusterState {
  * @throws {@link ClusterError} `MANAGER_TOO_OLD`
  */
 function checkManagersCanReadEvents(state: ClusterState, events: readonly ClusterEvent[]): void {
-  const older = findManagerWithOlderFormat(
+  const older = findManagerWithOlderGeneration(
     state,
     events.reduce((most, event) => Math.max(most, requiredGenerationOf(event)), 1),
   )

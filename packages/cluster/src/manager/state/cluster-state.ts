@@ -15,7 +15,10 @@ export type EventsByPart = { readonly [Part in StatePartName]: Parameters<StateP
 export interface ClusterState extends StatesByPart {
   /** The size of all secrets and tasks in a snapshot, in bytes. */
   readonly storedBytes: number
-  /** The last event since the snapshot that dropped a secret's value. Earlier log entries may still hold the value. */
+  /**
+   * The last event that has dropped a secret's value; null if there was none since the snapshot. Earlier log entries
+   * may still hold the value.
+   */
   readonly lastDrop: object | null
 }
 

@@ -22,7 +22,7 @@ import type { ClusterEvent, ClusterState } from './cluster-state.ts'
 
 type MembershipStateParts = Pick<ClusterState, 'evictions' | 'membership' | 'operators'>
 
-const membershipEventTime = (event: MembershipEvent, now: number): number =>
+const membershipEventTimeOf = (event: MembershipEvent, now: number): number =>
   event.type === 'node-evicted' || event.type === 'role-changed' ? event.at : now
 
 /**
@@ -49,8 +49,8 @@ function checkSerialIsUnique(book: EvictionBook, serial: string, others: Iterabl
 }
 
 /**
- * Certificates that a renewal has superseded may fill half of the eviction list. The other half is reserved for
- * evictions that revoke a right.
+ * The limit on eviction list entries for certificates that a renewal has superseded. The limit is half of the list. The
+ * other half is reserved for evictions that revoke a right.
  */
 const MAX_SUPERSEDED_CERTIFICATES = MAX_EVICTIONS / 2
 
@@ -65,8 +65,8 @@ function decideEvictions(
       'EVICTIONS_FULL',
       'the list of evictions has no room for certificates that were merely renewed; the node goes on with the one that it has',
     )
-  // A full eviction list must not block an eviction, because managers also check the membership. If not all entries
-  // fit, only the entry for the node is added, without the entries for the node's certificate serial numbers.
+  // The eviction succeeds even if the eviction list is full, because managers also check the membership. If not all
+  // entries fit, only the entry for the node is added, without the entries for the serial numbers of its certificates.
   for (const some of [evictions, evictions.filter(({ kind }) => kind === 'node')])
     try {
       return evictionBook.decide(book, { type: 'add', evictions: some })
@@ -91,7 +91,7 @@ export function decideMembershipCommand(
         command.serial,
         listOperators(parts.operators).flatMap((each) => each.certificates),
       )
-    const evictions = evictionsFrom(members, event, membershipEventTime(event, now))
+    const evictions = evictionsFrom(members, event, membershipEventTimeOf(event, now))
     members = membership.evolve(members, event)
     changes.push({ part: 'membership', event })
     for (const added of decideEvictions(book, event, evictions)) {

@@ -1,5 +1,5 @@
 import { ClusterError } from '../../errors.ts'
-import { readList } from '../../storage/plain-data.ts'
+import { decodePlainDataListItems } from '../../storage/plain-data.ts'
 import { STATE_PARTS } from './all-parts.ts'
 import type { ClusterEvent } from './cluster-state.ts'
 import type { EventKind } from './state-part.ts'
@@ -40,7 +40,7 @@ export const isSnapshotOnly = (event: ClusterEvent): boolean => eventKindOf(even
  * the event would lose a part of the state.
  */
 export function* readEvents(bytes: Uint8Array): Generator<ClusterEvent, void, void> {
-  for (const event of readList(bytes)) {
+  for (const event of decodePlainDataListItems(bytes)) {
     if (eventKindOf(event) === null)
       throw new ClusterError(
         'JOURNAL_UNREADABLE',

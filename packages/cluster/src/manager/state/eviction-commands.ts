@@ -7,7 +7,7 @@ import { withdrawIntermediates } from './withdraw-intermediates.ts'
  * Returns the commands that evict a node. The commands end the node's membership and active tasks, release the tasks'
  * grants, and revoke the certificates that the node has issued.
  */
-export function evictionCommands(
+export function buildEvictionCommands(
   state: ClusterState,
   nodeId: string,
   reason: string,

@@ -5,7 +5,7 @@ import { formatAbilities, type NodeAbilities } from '../../contract/abilities.ts
 import { sleepUntilWoken } from '../../system/sleepers.ts'
 import { type GroupedNodeAbilities, readGroupedNodeAbilities } from './shared-abilities.ts'
 
-/** The maximum length of a DNS name. A node may report a longer host name. */
+/** The maximum length of a DNS name. A longer host name that a node reports is cut to this length. */
 const MAX_HOST_CHARS = 253
 
 /** A node's host name and the time of the last contact with it. A field is null if the manager does not know it. */
@@ -19,9 +19,9 @@ export interface LastNodeContact {
 /** Another manager's report of the nodes that are connected to it. */
 export interface PresenceReport {
   readonly nodes: readonly string[]
-  /** The nodes' host names, in the same order. */
+  /** The host names of the nodes, in the order of `nodes`. */
   readonly hosts?: readonly string[]
-  /** Managers before release 0.3 omit this field. */
+  /** What the nodes can run. Managers before release 0.3 omit this field. */
   readonly abilities?: GroupedNodeAbilities
   readonly version?: string
 }
@@ -32,8 +32,8 @@ export interface PresenceTracker {
   readonly get: (nodeId: string) => NodePresence | undefined
   readonly seen: (nodeId: string) => LastNodeContact
   /**
-   * Restores a node's host name and time of last contact from the previous run. The node's connection state stays
-   * unknown.
+   * Restores a node's host name and time of last contact, for example after a restart of the manager. The node's
+   * connection state stays unknown.
    */
   readonly recall: (nodeId: string, sighting: LastNodeContact) => void
   /**
@@ -71,8 +71,8 @@ export interface PresenceTracker {
   /** The version of another manager. Null if that manager's current report has no version. */
   readonly versionOf: (managerId: string) => string | null
   /**
-   * Sets the time from which the reports of the other managers are complete. The time is `Infinity` while those reports
-   * cannot be received.
+   * Sets the time from which this manager has complete reports of the nodes that are connected to other managers. Pass
+   * `Infinity` while those reports cannot be received.
    */
   readonly currentFrom: (at: number) => void
   /** Returns false while this manager may not know all nodes that are connected to other managers. */
@@ -88,7 +88,10 @@ export interface PresenceTracker {
 }
 
 /**
- * @param isMember - Host names and times are kept only for members. Another manager may still report a removed node.
+ * Creates the tracker for the connection states of nodes.
+ *
+ * @param isMember - Whether a node is a cluster member. Host names and times of last contact are kept only for members,
+ * because another manager may still report a removed node.
  */
 export function createPresenceTracker(
   now: () => number = Date.now,
@@ -202,8 +205,8 @@ export function createPresenceTracker(
       for (const [nodeId, host] of others.get(managerId) ?? [])
         if (!nodes.has(nodeId) && own.get(nodeId) !== 'ready') {
           recall(nodeId, { host: host === '' ? null : host, heardAt: now() })
-          // The stored abilities are dropped, because the node has opened a newer session than the one that this
-          // manager knows.
+          // The node's session with the other manager was newer than the last session that this manager knows. So the
+          // abilities that this manager has stored may be outdated, and are dropped.
           abilities.delete(nodeId)
         }
       if (report === null) abilitiesElsewhere.delete(managerId)

@@ -1,13 +1,13 @@
 import { inspectSecret, secretVersions } from '@leastwise/secrets'
 import type { Receipt } from '../../contract/receipt.ts'
-import { findOriginalVersion } from '../../contract/rotation-stage.ts'
+import { findFirstVersionWithSameValue } from '../../contract/rotation-stage.ts'
 import { valuesOfMap } from '../../storage/shared-map.ts'
 import type { ClusterCommand, ClusterState } from './cluster-state.ts'
 import { indexEntriesOf, type NodeReaderRecord } from './parts/grant-book.ts'
 
 /**
- * For one version of a secret, receipts are recorded for at most this many starts of a node. Otherwise a node that
- * keeps restarting would push all other receipts out of the limited list.
+ * The maximum number of starts of one node that get receipts for the same version of a secret. The number of stored
+ * receipts is limited, so a node that keeps restarting would otherwise displace all other receipts.
  */
 // Limit (Secrets and tasks): starts of a node with receipts for the same version of a granted secret | $ | later starts get none
 const MAX_NODE_STARTS_WITH_RECEIPTS = 10
@@ -33,13 +33,15 @@ export function buildNodeReceiptCommands(
 }
 
 /** Returns the valid versions that the manager may have sent to a node, regardless of the node's reports. */
-export function validVersionsSentToNode(
+export function listValidVersionsPossiblySent(
   { secrets }: ClusterState,
   { secretId, last }: Pick<NodeReaderRecord, 'last' | 'secretId'>,
 ): readonly number[] {
   const versions = secretVersions(secrets, secretId)
   return versions.flatMap(({ state, valueVersion }) =>
-    state === 'former' || state === 'retired' || findOriginalVersion(versions, valueVersion) > (last ?? Infinity)
+    state === 'former' ||
+    state === 'retired' ||
+    findFirstVersionWithSameValue(versions, valueVersion) > (last ?? Infinity)
       ? []
       : valueVersion,
   )
@@ -55,7 +57,7 @@ export const buildRemoveGranteeCommands = (
   at: number,
 ): readonly ClusterCommand[] => [
   ...listNodeReaderRecords(state, nodeId).flatMap((reader) =>
-    validVersionsSentToNode(state, reader)
+    listValidVersionsPossiblySent(state, reader)
       .filter((version) => version > Math.max(reader.first, reader.holding.last))
       .flatMap((version) => buildNodeReceiptCommands(state, reader, { at, state: 'granted', version })),
   ),

@@ -1,8 +1,8 @@
 import { formatAbilities, type NodeAbilities, parseAbilities } from '../../contract/abilities.ts'
 
 /**
- * The abilities of the nodes in a manager's report. Each entry has the positions of all nodes with these abilities, so
- * many identical nodes take little space.
+ * The abilities of the nodes in a manager's report, grouped so that many identical nodes take little space. Each entry
+ * has the encoded abilities, and the indexes of the nodes with these abilities in the report's node list.
  */
 export type GroupedNodeAbilities = readonly (readonly [abilities: string, positions: readonly number[]])[]
 

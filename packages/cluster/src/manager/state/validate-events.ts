@@ -6,8 +6,9 @@ import type { ClusterEvent, ClusterState } from './cluster-state.ts'
 import { decodeEvents, isSnapshotOnly, readEvents } from './event-kinds.ts'
 
 /**
- * Whether an event is allowed in this state. An event in the log only proves that its author had write access. A
- * manager without the root key must not add a root, or create a new cluster in a log that already has one.
+ * Whether an event from the log is allowed in this state. This check is needed because any manager with write access
+ * can add an event. A manager without the root key must not add a root, or create a new cluster in a log that already
+ * has one.
  */
 function isEventAllowed({ authority }: ClusterState, change: ClusterEvent): boolean {
   if (change.part !== 'authority') return true

@@ -29,10 +29,10 @@ function parseIssuers(pem: string): readonly Certificate[] {
 }
 
 /**
- * Returns the nodes whose certificate was issued by an intermediate of the given manager. The intermediate `kept` is
- * excluded.
+ * Returns the nodes whose certificate was issued by an intermediate of the given manager. Certificates from the
+ * intermediate with the serial number `kept` are not counted.
  */
-function nodesCertifiedByManager(
+function listNodesCertifiedByManager(
   { membership }: ClusterState,
   managerId: string,
   kept: string | null,
@@ -57,7 +57,10 @@ function nodesCertifiedByManager(
     .map(({ nodeId }) => nodeId)
 }
 
-/** The number of nodes in one log entry. The events for more nodes might exceed the entry size of etcd. */
+/**
+ * The maximum number of nodes that one log entry asks to renew their certificates. The events for more nodes might
+ * exceed the entry size limit of etcd.
+ */
 const NODES_PER_LOG_ENTRY = 1000
 
 /**
@@ -70,9 +73,9 @@ function isPossibleCertificateIssuer({ membership }: ClusterState, nodeId: strin
 }
 
 /**
- * Asks nodes to renew, in batches, if their certificates come from a manager's intermediates. Call this function before
- * {@link withdrawIntermediates}. The single log entry of that function then stays small, regardless of the number of
- * nodes.
+ * Requests a certificate renewal from the nodes whose certificates were issued by a manager's intermediates. The
+ * requests are committed in batches. Call this function before {@link withdrawIntermediates}, so that the single log
+ * entry for the withdrawal stays small, regardless of the number of nodes.
  */
 export async function requestRenewalOfIssuedCertificates(
   store: ClusterStore,
@@ -81,7 +84,7 @@ export async function requestRenewalOfIssuedCertificates(
   kept: string | null = null,
 ): Promise<void> {
   if (!isPossibleCertificateIssuer(store.state(), managerId)) return
-  const below = nodesCertifiedByManager(store.state(), managerId, kept).filter((nodeId) => nodeId !== managerId)
+  const below = listNodesCertifiedByManager(store.state(), managerId, kept).filter((nodeId) => nodeId !== managerId)
   for (let at = NODES_PER_LOG_ENTRY; at < below.length; at += NODES_PER_LOG_ENTRY)
     await store.commit(({ membership }) =>
       below
@@ -122,7 +125,7 @@ export function withdrawIntermediates(
   return [
     ...(evictions.length === 0 ? [] : [{ part: 'evictions', command: { type: 'add', evictions } } as const]),
     ...(kept === null ? [{ part: 'issuers', command: { type: 'forget', managerId } } as const] : []),
-    ...nodesCertifiedByManager(state, managerId, kept)
+    ...listNodesCertifiedByManager(state, managerId, kept)
       .filter((nodeId) => nodeId !== managerId)
       .map((nodeId): ClusterCommand => ({ part: 'membership', command: { type: 'request-renewal', nodeId, now } })),
   ]

@@ -11,7 +11,7 @@ import {
   hasNoHandlersYet,
   type NodePresenceLookup,
   type PlacementObstacle,
-  type TaskFieldsNeedingAbilities,
+  type TaskFieldsRequiringNodeAbilities,
   type TaskRequirements,
 } from './node-fit.ts'
 
@@ -28,7 +28,13 @@ const pickLessLoadedNode = (a: CandidateNode | null, b: CandidateNode): Candidat
 /**
  * Returns the text for an error message: the ability that a task needs from a node, and how to provide that ability.
  */
-function describeRequiredAbility({ handler, identity, image, spec, timeoutMs }: TaskFieldsNeedingAbilities): string {
+function describeRequiredAbility({
+  handler,
+  identity,
+  image,
+  spec,
+  timeoutMs,
+}: TaskFieldsRequiringNodeAbilities): string {
   if (image !== undefined) return 'containers; start a worker with --containers'
   if (handler !== undefined) return `the function ${handler}; register it with node.run('${handler}', fn)`
   const work =
@@ -72,9 +78,9 @@ function explainWhyNoNodeFits(
 }
 
 /**
- * Returns the node with the fewest tasks among the nodes that can take the task. A node that has registered no function
- * gets a task with a `spec` only if no other node fits. Such a node is not chosen if another node has the function and
- * is only full or drained.
+ * Returns the node with the fewest tasks among the nodes that can take the task. For a task with a `spec`, a node that
+ * has no handlers yet is chosen only if no other node fits. Even then it is not chosen if another node has the unnamed
+ * handler and is only full or drained.
  *
  * @throws ClusterError `NO_NODE_READY`; SecretsError `SECRET_WRONG_ZONE` or `SECRET_WRONG_SERVICE` if no worker may
  * have the task's secrets.
@@ -112,7 +118,7 @@ export function checkRequestedNode(
   state: ClusterState,
   presence: NodePresenceLookup,
   nodeId: string,
-  work: TaskFieldsNeedingAbilities,
+  work: TaskFieldsRequiringNodeAbilities,
 ): void {
   if (isDrained(state.drains, nodeId))
     throw noNodeReadyError(`the node ${nodeId} is drained; choose another one, or end the drain with node undrain`)

@@ -1,6 +1,6 @@
 import { ClusterError } from '../../errors.ts'
 import { valuesOfMap } from '../../storage/shared-map.ts'
-import { MIN_PREFIX_CHARS } from '../nodes/find-node.ts'
+import { MIN_NODE_ID_PREFIX_CHARS } from '../nodes/find-node.ts'
 import { findTask, type TaskList, type TaskRecord } from '../state/parts/task-list.ts'
 
 /**
@@ -12,7 +12,7 @@ export function findTaskByPrefix(tasks: TaskList, given: string): TaskRecord {
   const exact = findTask(tasks, given)
   if (exact !== null) return exact
   const found: TaskRecord[] = []
-  if (given.length >= MIN_PREFIX_CHARS)
+  if (given.length >= MIN_NODE_ID_PREFIX_CHARS)
     for (const task of valuesOfMap(tasks.byId)) if (task.id.startsWith(given)) found.push(task)
   const [task, ...others] = found
   if (task === undefined) throw new ClusterError('NOT_FOUND', 'there is no such task; look at the list of tasks')

@@ -1,13 +1,13 @@
 import type { LogBroker } from '@leastwise/swarm'
 import { openManagerLink, readLogsThrough } from '@leastwise/swarm/node'
-import { certificateValidity } from '../keys/identity-views.ts'
+import { certificateValidityOf } from '../keys/identity-views.ts'
 import type { ManagerIdentity } from '../keys/manager-keys.ts'
 import { requireFoundedAuthority } from '../state/founded-cluster.ts'
 import type { PresenceTracker } from '../state/presence-board.ts'
 import type { ClusterStore } from '../state/store.ts'
 
-/** Options of {@link createClusterLogReader}. */
-export interface ClusterLogReaderOptions {
+/** Options of {@link createClusterTaskOutputReader}. */
+export interface ClusterTaskOutputReaderOptions {
   readonly nodeId: string
   /** Reads the output from nodes that are connected to this manager. */
   readonly here: Pick<LogBroker, 'read'>
@@ -17,13 +17,13 @@ export interface ClusterLogReaderOptions {
 }
 
 /** Returns a reader for the output of tasks. It works for nodes that are connected to any manager. */
-export const createClusterLogReader = ({
+export const createClusterTaskOutputReader = ({
   nodeId,
   here,
   presence,
   store,
   identity,
-}: ClusterLogReaderOptions): Pick<LogBroker, 'read'> => ({
+}: ClusterTaskOutputReaderOptions): Pick<LogBroker, 'read'> => ({
   read: (task, options) => {
     const state = store.state()
     const address = state.managers.get(presence.managerOf(task.nodeId) ?? '')?.address
@@ -34,7 +34,7 @@ export const createClusterLogReader = ({
       nodeId,
       clusterId,
       role: 'manager' as const,
-      ...certificateValidity(own),
+      ...certificateValidityOf(own),
       privateKey: own.privateKey,
       certificateChain: own.certificateChain ?? '',
       trustBundle: new TextEncoder().encode(own.trustBundle),

@@ -1,6 +1,6 @@
 import { checkFiles, DEFAULT_FILE_MODE, filesOf, parseService } from '@leastwise/secrets'
 import { HANDLER_NAME_RULE, isHandlerName } from '../../contract/abilities.ts'
-import { secretInVariableError } from '../../contract/container-task.ts'
+import { secretInContainerEnvVarError } from '../../contract/container-task.ts'
 import type { TaskRequest } from '../../contract/operations/tasks.ts'
 import { parseSignal } from '../../contract/secret-signal.ts'
 import { listIdentityFiles, parseTaskIdentity } from '../../contract/tasks/task-identity.ts'
@@ -65,7 +65,7 @@ export async function parseTask(request: Omit<TaskRequest, 'key' | 'nodeId' | 'z
     templates: Object.keys(templates.templates ?? {}),
   })
   if (image !== undefined && Object.values(env.env ?? {}).some((value) => filesOf(value).length > 0))
-    throw secretInVariableError()
+    throw secretInContainerEnvVarError()
   const task = { ...fields, ...templates, ...env, references }
   checkTaskDefinition(task, files)
   return task

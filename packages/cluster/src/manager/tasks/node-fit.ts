@@ -9,7 +9,7 @@ import type { PresenceTracker } from '../state/presence-board.ts'
 import type { ParsedTask } from './new-task.ts'
 
 /** The fields of a task that decide which abilities its node needs. */
-export type TaskFieldsNeedingAbilities = Pick<
+export type TaskFieldsRequiringNodeAbilities = Pick<
   TaskRecord,
   'handler' | 'identity' | 'image' | 'secretSignal' | 'spec' | 'templates' | 'timeoutMs'
 >
@@ -18,7 +18,7 @@ export type TaskFieldsNeedingAbilities = Pick<
  * The requirements that a task has for its node. They are valid only for the cluster state from which they were
  * computed.
  */
-export interface TaskRequirements extends TaskFieldsNeedingAbilities {
+export interface TaskRequirements extends TaskFieldsRequiringNodeAbilities {
   readonly zone?: string | undefined
   /** Returns the error if the node may not have the task's secrets, and otherwise null. */
   readonly secretRefusalAt: (node: NodeRecord) => SecretsError | null
@@ -39,7 +39,7 @@ export type NodePresenceLookup = Pick<PresenceTracker, 'abilitiesOf' | 'get'>
  */
 export function taskRequirementsOf(
   { secrets }: ClusterState,
-  task: TaskFieldsNeedingAbilities &
+  task: TaskFieldsRequiringNodeAbilities &
     Pick<ParsedTask, 'references' | 'service'> & { readonly zone?: string | undefined },
   checkSources?: (nodeId: string) => void,
 ): TaskRequirements {
@@ -57,7 +57,7 @@ export function taskRequirementsOf(
       throw error
     }
   }
-  // All nodes of a zone get the same answer.
+  // Caches the result of the secret check by zone, because the result is the same for all nodes of a zone.
   const byZone = new Map<string | undefined, SecretsError | null>()
   return {
     ...task,
@@ -72,7 +72,7 @@ export function taskRequirementsOf(
  * Whether the task has a field that this kind of node does not support. The node would run the task and ignore that
  * field.
  */
-export function hasFieldsUnsupportedByNode({ kind }: NodeAbilities, work: TaskFieldsNeedingAbilities): boolean {
+export function hasFieldsUnsupportedByNode({ kind }: NodeAbilities, work: TaskFieldsRequiringNodeAbilities): boolean {
   const { handler, image, secretSignal, templates, timeoutMs } = work
   if (kind === 'worker') return false
   if (handler !== undefined || timeoutMs !== undefined || work.identity !== undefined) return true
@@ -87,10 +87,10 @@ export const DOCKER_ENGINE_LIMITS_TEXT =
   'a stock engine runs only images, without templates, secretSignal, identity and time limit'
 
 /**
- * Whether a node can run this work. A node that has no handlers yet accepts a task with only a `spec`, because the node
- * may still register the unnamed handler.
+ * Whether a node has the abilities that a task needs. A node that has no handlers yet accepts a task with only a
+ * `spec`, because the node may still register the unnamed handler.
  */
-export function canNodeRunTask(abilities: NodeAbilities, work: TaskFieldsNeedingAbilities): boolean {
+export function canNodeRunTask(abilities: NodeAbilities, work: TaskFieldsRequiringNodeAbilities): boolean {
   const { containers, handlers, programs } = abilities
   if (hasFieldsUnsupportedByNode(abilities, work)) return false
   if (work.image !== undefined) return containers
@@ -116,7 +116,8 @@ export function findPlacementObstacle(
   if (needs.secretRefusalAt(node) !== null) return 'secrets'
   if (node.availability !== 'active' || isDrained(state.drains, nodeId)) return 'drained'
   const isReady = presence.get(nodeId) === 'ready' && !hasDuplicatedIdentity(state, nodeId)
-  // A manager of an earlier release does not report the abilities of its nodes.
+  // A ready node with unknown abilities is treated as an older worker. Managers of earlier releases do not report the
+  // abilities of their nodes.
   const abilities = presence.abilitiesOf(nodeId) ?? (isReady ? OLDER_WORKER_ABILITIES : null)
   if (abilities !== null && (abilities.kind === 'engine' || !canNodeRunTask(abilities, needs))) return 'unable'
   if (!isReady) return 'away'

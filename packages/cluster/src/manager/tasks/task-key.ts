@@ -6,7 +6,7 @@ import { findTaskByKey, type TaskIdempotencyKey, type TaskList, type TaskRecord 
 import type { ParsedTask } from './new-task.ts'
 
 // Limit (Secrets and tasks): `key` of a task | 256 characters | `TASK_INVALID`
-const KEY_PATTERN = /^\P{C}{1,256}$/u
+const IDEMPOTENCY_KEY_PATTERN = /^\P{C}{1,256}$/u
 
 /** Sorts the properties of each object, so that their order does not change the digest. */
 const sortedKeysReplacer = (_name: string, value: unknown): unknown =>
@@ -18,9 +18,12 @@ const sortedKeysReplacer = (_name: string, value: unknown): unknown =>
  * Returns the idempotency key of a task request together with a digest of the request; null if the request has no key.
  * Digests are stored, so a later release must compute the same digest for the same request.
  */
-export function parseTaskKey({ key, nodeId, zone }: TaskRequest, task: ParsedTask): TaskIdempotencyKey | null {
+export function parseTaskIdempotencyKey(
+  { key, nodeId, zone }: TaskRequest,
+  task: ParsedTask,
+): TaskIdempotencyKey | null {
   if (key === undefined) return null
-  if (!KEY_PATTERN.test(key))
+  if (!IDEMPOTENCY_KEY_PATTERN.test(key))
     throw new ClusterError('TASK_INVALID', 'the key of a task has 1 to 256 printable characters; correct it')
   const content = {
     ...task,

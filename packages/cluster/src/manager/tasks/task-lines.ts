@@ -16,7 +16,7 @@ export interface TaskLinesOptions {
 const unknownTaskError = (): ClusterError =>
   new ClusterError('NOT_FOUND', 'there is no such task; look at the list of tasks')
 
-/** Returns the task once it has begun, or at once if `wait` is false. */
+/** Waits until the task has started, and returns its record. Returns the record immediately if `wait` is false. */
 async function waitForTaskStart(store: TaskLinesOptions['store'], id: string, wait: boolean, signal: AbortSignal) {
   let task: TaskRecord | null = findTask(store.state().tasks, id)
   if (task === null) throw unknownTaskError()
@@ -69,7 +69,7 @@ export async function* followOutputUntilTaskEnds(
   try {
     quietSince = performance.now()
     for await (const output of logs.read({ nodeId, taskId: id }, { follow: true, since, signal: until })) {
-      // The time that the caller spends on a line does not count as time without output.
+      // The timer for missing output is paused while the caller processes this output.
       quietSince = Number.POSITIVE_INFINITY
       unreadSince = output.at + TIMESTAMP_RESOLUTION_MS
       yield output

@@ -46,7 +46,10 @@ export async function* followTaskUntilEnd(
   const first = answerOf(await now())
   let isAway = first.nodeState !== undefined
   let look: Promise<null> | null = null
-  /** Returns the result of `waiting`, and meanwhile yields the changes of the node's state. */
+  /**
+   * Waits for the promise `waiting`, and returns its result. Meanwhile, yields the task's status whenever its node
+   * disconnects or reconnects.
+   */
   const telling = async function* <T extends object>(waiting: Promise<T>): AsyncGenerator<TaskProgress, T, void> {
     for (;;) {
       look ??= pause(NODE_POLL_INTERVAL_MS, null, { signal })
@@ -61,7 +64,8 @@ export async function* followTaskUntilEnd(
     }
   }
 
-  // The end is reported once, after all output of the task.
+  // The first status is skipped for a task that has already ended. The task's end is reported only once, after all of
+  // its output.
   if (!hasTaskEnded(await now())) yield { task: first, hasEnded: false }
   const { nodeId, state } = yield* telling(taskOnce(hasTaskStarted))
   let [since, isRead] = [0, state === 'rejected']

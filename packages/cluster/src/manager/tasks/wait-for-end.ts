@@ -4,7 +4,7 @@ import type { TaskWithNodeState } from '../../contract/answers/tasks.ts'
 import { DEFAULT_STOP_GRACE_MS } from '../../contract/stop-grace.ts'
 import { ClusterError } from '../../errors.ts'
 import { createDeadline } from '../../system/deadline.ts'
-import { findTask, hasTaskEnded, isStoppingWithWorker, type TaskRecord } from '../state/parts/task-list.ts'
+import { findTask, hasTaskEnded, isStoppingForWorkerShutdown, type TaskRecord } from '../state/parts/task-list.ts'
 import type { ClusterStore } from '../state/store.ts'
 import { watchTask } from './watch-task.ts'
 
@@ -42,7 +42,7 @@ export async function waitUntilNodeLost(
   const isLost = async (): Promise<boolean> => {
     if (!(await staysAway(lostAfterMs))) return false
     const task = inspect()
-    if (isStoppingWithWorker(task) && !(await staysAway(task.stopGraceMs ?? DEFAULT_STOP_GRACE_MS))) return false
+    if (isStoppingForWorkerShutdown(task) && !(await staysAway(task.stopGraceMs ?? DEFAULT_STOP_GRACE_MS))) return false
     return await store.upToDate().then(isAway, () => false)
   }
   while (!(await isLost())) await clock.sleep(POLL_INTERVAL_MS, { signal })

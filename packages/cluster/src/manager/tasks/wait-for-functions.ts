@@ -20,7 +20,7 @@ const WAIT_FOR_MORE_HANDLERS_MS = 100
  * calling `node.run`. Without the wait, that task could be assigned to another node that never calls `node.run`. The
  * returned function waits only once for each node.
  */
-export function createHandlerWaiter(
+export function createHandlerRegistrationWaiter(
   store: Pick<ClusterStore, 'state'>,
   presence: NodePresenceLookup & Pick<PresenceTracker, 'untilChange'>,
   clock: Clock,

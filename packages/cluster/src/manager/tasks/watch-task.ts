@@ -4,7 +4,7 @@ import { followUntilAborted } from '../state/follow-until.ts'
 import { findTask, type TaskRecord } from '../state/parts/task-list.ts'
 import type { ClusterStore } from '../state/store.ts'
 
-const affectedTaskIds = ({ tasks: before }: ClusterState, { tasks: after }: ClusterState): readonly string[] =>
+const findChangedTaskIds = ({ tasks: before }: ClusterState, { tasks: after }: ClusterState): readonly string[] =>
   diffMaps(before.byId, after.byId).map(({ key }) => key)
 
 /**
@@ -17,5 +17,5 @@ export async function* watchTask(
   signal: AbortSignal,
 ): AsyncGenerator<TaskRecord | null, void, void> {
   const follower = { name: id, look: ({ tasks }: ClusterState) => ({ task: findTask(tasks, id) }) }
-  for await (const { task } of followUntilAborted(store, affectedTaskIds, follower, signal)) yield task
+  for await (const { task } of followUntilAborted(store, findChangedTaskIds, follower, signal)) yield task
 }

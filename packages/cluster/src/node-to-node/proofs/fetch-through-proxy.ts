@@ -28,14 +28,17 @@ function toFetchResponse(message: IncomingMessage, url: string, { redirect }: Bu
   return Object.defineProperty(new Response(body, { status, statusText, headers }), 'url', { value: url })
 }
 
-/** Like `fetch`, through the agent of a forward proxy. The global `fetch` does not read `HTTPS_PROXY`. */
+/**
+ * Like `fetch`, but sends the request through a forward proxy. This function is needed because the global `fetch` does
+ * not read `HTTPS_PROXY`.
+ */
 export async function fetchThroughProxy(
   url: string,
   request: BufferedRequest,
   { agent, targetOptions }: ForwardProxy,
 ): Promise<Response> {
   const { method, body, signal } = request
-  // This client does not decompress.
+  // Asks for an uncompressed response, because this client cannot decompress one.
   const headers = { ...Object.fromEntries(request.headers), 'accept-encoding': 'identity' }
   const send = url.startsWith('https:') ? httpsRequest : httpRequest
   const sent = send(url, {

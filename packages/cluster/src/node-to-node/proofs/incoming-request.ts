@@ -103,7 +103,7 @@ async function peekFetchBody(request: Request, maxBytes: number): Promise<Uint8A
 }
 
 function fromNodeJsRequest(request: NodeJsRequest): IncomingRequest {
-  // Express and Fastify keep the URL here when they rewrite `url`.
+  // Express and Fastify keep the original URL in `originalUrl` when they rewrite `url`.
   const original: unknown = Reflect.get(request, 'originalUrl')
   const proof = request.headers[PROOF_HEADER]
   return {

@@ -16,7 +16,10 @@ const PROOF_JWT_TYPE = 'dpop+jwt'
  */
 const PROOF_ALGORITHM = 'ES256'
 
-/** The size limit of a proof. By default, nginx accepts header lines of 8 KiB. */
+/**
+ * The size limit of a request proof. The proof must fit into one HTTP header line, which nginx limits to 8 KiB by
+ * default.
+ */
 // Limit (Proofs of requests): characters of a proof | $ | `PROOF_TOO_LARGE`
 const MAX_PROOF_CHARS = 8000
 /** The longest chain in a proof: a leaf, two intermediates and the root. */
@@ -31,7 +34,7 @@ const PROOF_ID_PATTERN = /^[\w-]{16,64}$/
 export interface ProofClaims {
   /** The random id of the proof. */
   readonly jti: string
-  /** The method. */
+  /** The HTTP method of the request. */
   readonly htm: string
   /** The URL without its query. */
   readonly htu: string
@@ -72,7 +75,7 @@ export interface RequestToSign {
   readonly method: string
   readonly target: ProofTarget
   readonly body: Uint8Array | string | undefined
-  /** Epoch milliseconds. */
+  /** The time of signing, in epoch milliseconds. */
   readonly now: number
 }
 
@@ -113,7 +116,7 @@ export async function createProofSigner(identity: {
  * Checks the size of a proof and the form of all that follows its JWT header. Returns that header, which
  * `parseProofChain` checks. An HTTP header that was sent twice fails the check, because it contains a comma.
  */
-export function readProofHeader(proof: string): string {
+export function readProofJwtHeader(proof: string): string {
   checkProofSize(proof)
   const dot = proof.indexOf('.')
   if (!AFTER_JWT_HEADER_PATTERN.test(proof.slice(dot))) throw malformedProofError('is not one signed JWT')
@@ -157,7 +160,7 @@ function toClaims({ jti, htm, htu, iat, qsh, bsh }: Readonly<Record<string, unkn
   return { jti, htm, htu, iat, qsh, bsh }
 }
 
-/** Verifies the signature of a proof that has passed `readProofHeader`, and returns its claims. */
+/** Verifies the signature of a proof that has passed `readProofJwtHeader`, and returns its claims. */
 export type VerifyProof = (proof: string) => ProofClaims
 
 /**

@@ -29,7 +29,10 @@ export function parseProofTarget(base: string, pathAndQuery: string): ProofTarge
     : { resource: base + normal.slice(0, mark), query: normal.slice(mark + 1) }
 }
 
-/** A WebSocket begins with an HTTP request, so its URL counts as an HTTP URL. Returns null for other schemes. */
+/**
+ * Parses an HTTP or WebSocket URL, and returns null for any other string. A WebSocket URL is converted to an HTTP URL,
+ * because a WebSocket begins with an HTTP request.
+ */
 function parseHttpUrl(given: URL | string): URL | null {
   const text = String(given).replace(/^ws(s?):/i, 'http$1:')
   const url = URL.canParse(text) ? new URL(text) : null

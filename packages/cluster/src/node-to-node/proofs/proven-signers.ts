@@ -7,7 +7,7 @@ import {
   createProofVerifier,
   type ProofClaims,
   parseProofChain,
-  readProofHeader,
+  readProofJwtHeader,
   type VerifyProof,
 } from './proof-format.ts'
 
@@ -27,14 +27,15 @@ export interface VerifiedSigner {
 }
 
 /** The rules by which a manager or node decides whose proofs it accepts. */
-export interface ProofSignerRules {
+export interface ProofSignerAcceptanceRules {
   readonly roots: CurrentTrustProvider<RootCertificates>
   /** Verifies a chain. The result is cached, so it must not depend on members or evictions. */
   readonly identify: (chain: CertificateChain, roots: RootCertificates) => PeerIdentity
   /**
    * Throws if the node or its certificate is no longer authorized. The result is never cached.
    *
-   * @param madeAt - The time of a new proof; null for a request that was accepted earlier.
+   * @param madeAt - The creation time of the proof that is being verified. Null when a request that was accepted
+   * earlier is checked again.
    */
   readonly judge: (signer: Pick<VerifiedSigner, 'chain' | 'peer'>, madeAt: number | null) => void
 }
@@ -49,10 +50,10 @@ export interface VerifiedSignerCache {
   readonly recheck: () => void
 }
 
-/** The cache holds chains with this many characters in total, which is about 10,000 nodes. */
+/** The limit on the total characters of the cached certificate chains. It is enough for about 10,000 nodes. */
 const MAX_CACHED_CHAIN_CHARS = 16 * 1024 * 1024
 
-export function createVerifiedSignerCache(rules: ProofSignerRules, clock: Clock): VerifiedSignerCache {
+export function createVerifiedSignerCache(rules: ProofSignerAcceptanceRules, clock: Clock): VerifiedSignerCache {
   const cache = new LRUCache<string, VerifiedSigner>({
     maxSize: MAX_CACHED_CHAIN_CHARS,
     sizeCalculation: (_signer, header) => header.length,
@@ -69,7 +70,8 @@ export function createVerifiedSignerCache(rules: ProofSignerRules, clock: Clock)
     const chain = await parseProofChain(proof)
     const peer = rules.identify(chain, roots)
     const now = clock.now()
-    // Expired certificates are ignored. An expired root or cross-signed root was not part of the verified path.
+    // Only certificates that are valid now limit the period `from` to `to`. An expired root or cross-signed root was
+    // not part of the verified path.
     const valid = [...chain, ...roots].filter(({ notBefore, notAfter }) => notBefore <= now && now <= notAfter)
     const from = Math.max(peer.notBefore, ...valid.map(({ notBefore }) => notBefore))
     const to = Math.min(peer.notAfter, ...valid.map(({ notAfter }) => notAfter))
@@ -108,7 +110,7 @@ export function createVerifiedSignerCache(rules: ProofSignerRules, clock: Clock)
 
   return {
     verify: async (proof) => {
-      const header = readProofHeader(proof)
+      const header = readProofJwtHeader(proof)
       const roots = rules.roots.present()
       const known = cache.get(header)
       const signer = known !== undefined && isCurrent(known, roots) ? known : await identify(proof, roots)

@@ -7,15 +7,15 @@ export const PROOF_LIFETIME_MS = 60_000
  * The limits on stored proof ids. Each node's ids are kept in two sets (generations). When the newer set is full, it
  * replaces the older one.
  */
-export interface ReplayLimits {
-  /** The size limit of one node's set. */
+export interface ProofIdStorageLimits {
+  /** The maximum number of proof ids in one set of a node. */
   readonly share: number
-  /** The size limit of one node's set while all nodes together have more than `total` ids. */
+  /** The lower limit that replaces `share` while all nodes together have at least `total` proof ids. */
   readonly leastShare: number
   readonly total: number
 }
 
-const DEFAULT_REPLAY_LIMITS: ReplayLimits = { share: 10_000, leastShare: 32, total: 200_000 }
+const DEFAULT_REPLAY_LIMITS: ProofIdStorageLimits = { share: 10_000, leastShare: 32, total: 200_000 }
 
 interface ProofIdBucket {
   readonly ids: Set<string>
@@ -50,13 +50,17 @@ export interface ReplayGuard {
  * accepted twice, and a new proof is always accepted. A node that sends too many proofs causes only its own delayed
  * proofs to be refused.
  */
-export function createReplayGuard({ share, leastShare, total }: ReplayLimits = DEFAULT_REPLAY_LIMITS): ReplayGuard {
+export function createReplayGuard({
+  share,
+  leastShare,
+  total,
+}: ProofIdStorageLimits = DEFAULT_REPLAY_LIMITS): ReplayGuard {
   const nodes = new Map<string, UsedProofIds>()
   let size = 0
   let sweptAt = -Infinity
   /**
-   * The creation time of the newest proof among all nodes whose ids were dropped completely. This value matters only if
-   * the clock is set back.
+   * The creation time of the newest proof of all nodes that were deleted from `nodes`. A node without an entry cannot
+   * use a proof from that time or earlier. This matters only if the clock is set back.
    */
   let forgotten = -Infinity
 

@@ -9,7 +9,7 @@ import { type IncomingRequest, toIncomingRequest } from './incoming-request.ts'
 import { hashContent, type ProofClaims } from './proof-format.ts'
 import type { PeerOfOptions, RequestPeer, RequestVerifier } from './proof-types.ts'
 import { parseProofTarget } from './proof-url.ts'
-import { createVerifiedSignerCache, type ProofSignerRules, type VerifiedSigner } from './proven-signers.ts'
+import { createVerifiedSignerCache, type ProofSignerAcceptanceRules, type VerifiedSigner } from './proven-signers.ts'
 import { createReplayGuard, PROOF_LIFETIME_MS } from './replay-guard.ts'
 
 // Table (rules of a proof):
@@ -31,8 +31,8 @@ const VERIFY_REQUEST_OPTION_TYPES = {
   onRefused: 'a function?',
 } as const
 
-export interface RequestVerifierOptions extends ProofSignerRules {
-  /** The results of `parseOrigins`. */
+export interface RequestVerifierOptions extends ProofSignerAcceptanceRules {
+  /** The origins that a proof may name, as `parseOrigins` returns them. */
   readonly origins: readonly string[]
   /** The manager's clock. */
   readonly clock: Clock
@@ -49,8 +49,11 @@ export interface RequestVerifierOptions extends ProofSignerRules {
 }
 
 /** A {@link RequestVerifier} with additional internal methods for the node or manager that owns the verifier. */
-export interface RequestVerifierWithControls extends RequestVerifier {
-  /** Call it when trust, members or evictions change. */
+export interface InternalRequestVerifier extends RequestVerifier {
+  /**
+   * Checks the signers of accepted requests again. Call this function when the trusted roots, the members or the
+   * evictions change.
+   */
   readonly recheck: () => void
   /** Aborts the signals of all peers, and refuses all further requests. */
   readonly end: (reason: Error) => void
@@ -98,10 +101,10 @@ async function checkBody(accepted: AcceptedRequest, request: IncomingRequest, op
     throw proofMismatchError('another body; see that no proxy or parser changes it')
 }
 
-export function createRequestVerifier(options: RequestVerifierOptions): RequestVerifierWithControls {
+export function createRequestVerifier(options: RequestVerifierOptions): InternalRequestVerifier {
   const { origins, clock, catchUp, announce } = options
   const over = createSharedAbortController()
-  const judge: ProofSignerRules['judge'] = (signer, madeAt) => {
+  const judge: ProofSignerAcceptanceRules['judge'] = (signer, madeAt) => {
     over.signal.throwIfAborted()
     options.judge(signer, madeAt)
   }

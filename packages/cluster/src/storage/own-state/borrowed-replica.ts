@@ -2,11 +2,14 @@ import type { StateHistory } from './history.ts'
 import type { StateReplica } from './replica.ts'
 import { type EncodedState, tryEncodeState } from './state-text.ts'
 
-/** A state up to this size is copied or compared at each use. That takes a few hundredths of a millisecond. */
-export const SMALL_STATE_BYTES = 4096
 /**
- * The initial and maximum budget for copying a larger state, in bytes. The state is copied only while this budget
- * lasts.
+ * A state up to this size is copied, or checked for mutations, each time application code reads it. That takes a few
+ * hundredths of a millisecond.
+ */
+export const MAX_SMALL_STATE_BYTES = 4096
+/**
+ * The initial and maximum budget for copying a state that is larger than `MAX_SMALL_STATE_BYTES`. Each copy subtracts the
+ * state's size from the budget. The state is not copied if the remaining budget is too small.
  */
 const MAX_COPY_BUDGET_BYTES = 1024 * 1024
 const COPY_BUDGET_PER_USE_BYTES = 64
@@ -63,7 +66,7 @@ export class StateCopyForReading {
 
   #pay(): boolean {
     const size = this.#lender.size()
-    if (size <= SMALL_STATE_BYTES || this.#wasChanged) return true
+    if (size <= MAX_SMALL_STATE_BYTES || this.#wasChanged) return true
     this.#credit = Math.min(MAX_COPY_BUDGET_BYTES, this.#credit + COPY_BUDGET_PER_USE_BYTES)
     if (size > this.#credit) return false
     this.#credit -= size

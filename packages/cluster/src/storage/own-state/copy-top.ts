@@ -1,9 +1,12 @@
 import { isMap, isSet } from 'node:util/types'
 import { plainClassOf } from '@leastwise/base'
 
-/** An object with more fields is not copied, because even listing its fields would be expensive. */
+/** A state object with more fields than this is not copied, because even listing its fields would be expensive. */
 const MAX_COPIED_FIELDS = 64
-/** At most this many entries are copied. That takes a few hundredths of a millisecond. */
+/**
+ * One shallow copy of a state copies at most this many entries of arrays, maps and sets in total. That takes a few
+ * hundredths of a millisecond.
+ */
 const MAX_COPIED_ENTRIES = 2048
 
 const isRecord = (value: unknown): value is Readonly<Record<string, unknown>> =>

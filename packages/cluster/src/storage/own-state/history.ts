@@ -20,7 +20,7 @@ export type AppStateRecord =
 /** The overhead of a record in a snapshot, in addition to its event or state. */
 const RECORD_OVERHEAD_BYTES = 160
 
-export const versionField = (version: number): { readonly version?: number } =>
+export const versionFieldOf = (version: number): { readonly version?: number } =>
   version === FIRST_VERSION ? {} : { version }
 
 /**
@@ -92,8 +92,8 @@ export class StateHistory {
   }
 
   /**
-   * Searches backwards for the nearest earlier position that `isStart` accepts or that has a checkpoint. Returns the
-   * `StateHistory` at that position and those at all later positions, oldest first.
+   * Searches backwards from this position in the event history. The search stops at a position that `isStart` accepts
+   * or that has a checkpoint. Returns that position as `start`, and all later positions as `steps`, oldest first.
    */
   since(isStart: (at: StateHistory, next: StateHistory | undefined) => boolean): {
     start: StateHistory
@@ -113,10 +113,10 @@ export class StateHistory {
     const { start, steps } = this.since(() => false)
     if (start.#checkpoint !== null) {
       const { text, isPlain } = start.#checkpoint
-      const more = { ...versionField(start.version), ...(isPlain ? {} : { exact: text }) }
+      const more = { ...versionFieldOf(start.version), ...(isPlain ? {} : { exact: text }) }
       yield { type: 'host-kept', state: decodeState(text), ...more }
     }
     for (const { event, version } of steps)
-      yield { type: 'host-recorded', event: decodeState(event), ...versionField(version) }
+      yield { type: 'host-recorded', event: decodeState(event), ...versionFieldOf(version) }
   }
 }

@@ -1,8 +1,8 @@
 import { asError, ClusterError } from '../../errors.ts'
 import { decodePlainData, encodePlainData } from '../plain-data.ts'
-import { SMALL_STATE_BYTES, StateCopyForReading } from './borrowed-replica.ts'
-import { type AppStateRecord, StateHistory, versionField } from './history.ts'
-import { type ReplicaContext, StateReplica } from './replica.ts'
+import { MAX_SMALL_STATE_BYTES, StateCopyForReading } from './borrowed-replica.ts'
+import { type AppStateRecord, StateHistory, versionFieldOf } from './history.ts'
+import { StateReplica, type StateReplicaContext } from './replica.ts'
 import type { VersionedDeciders } from './rules.ts'
 import { type EncodedState, encodeState } from './state-text.ts'
 
@@ -22,7 +22,10 @@ const EVOLVE_TO_CHECKPOINT_TIME_RATIO = 32
 /** The estimated encoding speed. It is used until the first checkpoint has been measured. */
 const ESTIMATED_ENCODING_BYTES_PER_MS = 20_000
 
-/** How many small encoded states are cached for commits in progress. Checkpoints do not count. */
+/**
+ * The maximum number of small encoded states that are cached for commits in progress. Checkpoints do not count toward
+ * this limit.
+ */
 const MAX_CACHED_STATES = 1024
 
 /** Options of {@link AppState}. */
@@ -57,7 +60,7 @@ function toStoredEvent(call: string, event: unknown): unknown {
  * the state exactly. So the timing of checkpoints affects performance, but never a result.
  */
 export class AppState {
-  readonly #origin: ReplicaContext
+  readonly #origin: StateReplicaContext
   readonly #replica: StateReplica
   readonly #onNotKept: () => void
   #isEvolving = false
@@ -81,8 +84,8 @@ export class AppState {
   }
 
   /**
-   * Returns a function that gives the state at a position in the event history, for read-only use. Each kind of caller
-   * gets its own function.
+   * Returns a function that gives the state at a position in the event history, for read-only use. Each returned
+   * function has its own copy of the state, so each kind of caller should get a separate function.
    */
   lend(call: string): (history: StateHistory) => { readonly value: unknown; readonly isShared: boolean } {
     const loan = new StateCopyForReading(new StateReplica(this.#origin), {
@@ -104,7 +107,7 @@ export class AppState {
     events: readonly unknown[],
     room: number,
   ): { readonly records: readonly AppStateRecord[]; readonly after: StateHistory } {
-    const version = versionField(this.#origin.rules.current.version)
+    const version = versionFieldOf(this.#origin.rules.current.version)
     const records = Array.from(
       events,
       (event) => ({ type: 'host-recorded', event: toStoredEvent(call, event), ...version }) as const,
@@ -127,8 +130,8 @@ export class AppState {
           'STATE_TOO_LARGE',
           `${this.#origin.name} would take more than ${room} bytes in the log; remove data from it first`,
         )
-      // In a large state, an earlier event may have added the value that cannot be stored. The new event is not refused
-      // in that case.
+      // The new event is refused only if the state could be stored before the event. In a large state, an earlier event
+      // may have added the value that cannot be stored.
       if (flaw !== null && wasStorable) throw new TypeError(`${call}: in the next state, ${flaw}`)
       if (flaw !== null) this.#onNotKept()
       return { records, after }
@@ -203,7 +206,7 @@ export class AppState {
   #isDue({ bytes }: StateHistory): boolean {
     const { size, historyBytes, tookMs } = this.#last
     return (
-      size <= SMALL_STATE_BYTES ||
+      size <= MAX_SMALL_STATE_BYTES ||
       bytes - historyBytes >= size ||
       this.#evolvedMs > EVOLVE_TO_CHECKPOINT_TIME_RATIO * Math.max(1, tookMs, size / ESTIMATED_ENCODING_BYTES_PER_MS)
     )
@@ -211,7 +214,7 @@ export class AppState {
 
   #remember(history: StateHistory, state: EncodedState): void {
     const { encoded } = this.#origin
-    if (state.bytes > SMALL_STATE_BYTES) encoded.clear()
+    if (state.bytes > MAX_SMALL_STATE_BYTES) encoded.clear()
     encoded.set(history, state)
     const [oldest = history] = encoded.keys()
     if (encoded.size > MAX_CACHED_STATES) encoded.delete(oldest)
@@ -226,7 +229,7 @@ export class AppState {
   #checkpoint(history: StateHistory, room: number, replica: StateReplica = this.#replica): string | null {
     const value = replica.valueAt(history)
     const began = performance.now()
-    let [size, flaw]: [number, string | null] = [Math.max(history.bytes, SMALL_STATE_BYTES + 1), null]
+    let [size, flaw]: [number, string | null] = [Math.max(history.bytes, MAX_SMALL_STATE_BYTES + 1), null]
     try {
       const state = encodeState(value)
       size = state.bytes
@@ -237,7 +240,7 @@ export class AppState {
       else this.#remember(history, state)
       // A small state is discarded here, and rebuilt from its encoded form. `evolve` may have returned an object that
       // the application also uses, such as a constant. The next event must not change that object.
-      if (size <= SMALL_STATE_BYTES) replica.forget()
+      if (size <= MAX_SMALL_STATE_BYTES) replica.forget()
     } catch (error) {
       flaw = asError(error).message
     }

@@ -4,7 +4,7 @@ import type { VersionedDecider, VersionedDeciders } from './rules.ts'
 import { decodeState, type EncodedState } from './state-text.ts'
 
 /** The data that all copies of one state share. */
-export interface ReplicaContext {
+export interface StateReplicaContext {
   readonly rules: VersionedDeciders
   /** The name of the state, for error messages. */
   readonly name: string
@@ -24,10 +24,10 @@ const RESTART_REPLAY = Symbol('again')
  * get an earlier state, the copy is rebuilt.
  */
 export class StateReplica {
-  readonly #origin: ReplicaContext
+  readonly #origin: StateReplicaContext
   #held: { readonly at: StateHistory; readonly value: unknown } | null = null
 
-  constructor(origin: ReplicaContext) {
+  constructor(origin: StateReplicaContext) {
     this.#origin = origin
   }
 
@@ -108,7 +108,8 @@ export class StateReplica {
     const { rules, encoded, failed } = this.#origin
     const held = this.#held
     this.#held = null
-    // A state that was already migrated cannot be used for further events of the previous version.
+    // Whether the replay can continue from a cached state. A cached state is already migrated to the current decider
+    // version, so the next event must not belong to an earlier version.
     const isUsable = (next: StateHistory | undefined): boolean =>
       next === undefined || this.#ruleFor(next.version) === rules.current
     const { start, steps } = history.since((at, next) => (at === held?.at || encoded.has(at)) && isUsable(next))

@@ -144,7 +144,7 @@ function parseVersionedDecider(call: string, given: Readonly<Record<string, unkn
 /**
  * Validates a decider and copies its initial state.
  *
- * @throws TypeError that begins with `call`.
+ * @throws TypeError with a message that begins with `call`.
  */
 export function parseVersionedDeciders(call: string, decider: unknown): VersionedDeciders {
   checkArgument(call, 'the decider', decider, 'an object')

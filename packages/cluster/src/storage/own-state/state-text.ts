@@ -37,8 +37,8 @@ class StateEncoder {
   isPlain = true
   flaw: string | null = null
   /**
-   * How many more bytes the encoding of `plain-data.ts` needs. That encoding repeats an object in each place where it
-   * occurs.
+   * How many more bytes the value needs in the encoding of `plain-data.ts` than in this encoding. `plain-data.ts`
+   * repeats a shared object in each place where it occurs.
    */
   extra = 0
   /** The objects that were visited. `length` is null while the object is being encoded. */

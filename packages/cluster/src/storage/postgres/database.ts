@@ -1,14 +1,14 @@
 import { RaftLogError } from '@leastwise/raftlog'
 import { EtcdLogError } from '@leastwise/raftlog-etcd'
 import { ClusterError, errorCodeOf } from '../../errors.ts'
-import { POSTGRES_SCHEMA, RAISED_SQLSTATES } from './schema.ts'
+import { CUSTOM_SQLSTATES, POSTGRES_SCHEMA } from './schema.ts'
 
 /** The part of a `Pool` of the package `pg` that the log uses. Each query must be a transaction of its own. */
 export interface PostgresPool {
   readonly query: (text: string, values?: string[]) => Promise<{ readonly rows: readonly unknown[] }>
 }
 
-/** Calls the functions of the schema. */
+/** A PostgreSQL database whose SQL functions implement the log's key-value store. */
 export interface PostgresDatabase {
   /** @throws EtcdLogError, or the reason of the signal. */
   readonly call: (name: SqlFunctionName, request: unknown, signal: AbortSignal) => Promise<unknown>
@@ -86,9 +86,9 @@ function translateDriverError(error: unknown): Error {
   if (error instanceof EtcdLogError || error instanceof ClusterError || error instanceof RaftLogError) return error
   const code = errorCodeOf(error) ?? ''
   const said = error instanceof Error && 'severity' in error ? `${code}: ${error.message}` : code
-  if (code === RAISED_SQLSTATES.compacted)
+  if (code === CUSTOM_SQLSTATES.compacted)
     return new EtcdLogError('ETCD_COMPACTED', 'PostgreSQL no longer has this revision; read the newest one')
-  if (code === RAISED_SQLSTATES.standby) return databaseUnreachableError('this PostgreSQL server is a standby')
+  if (code === CUSTOM_SQLSTATES.standby) return databaseUnreachableError('this PostgreSQL server is a standby')
   if (code === 'ERR_INVALID_URL')
     return new ClusterError('USAGE', 'the connection string is no URL; give postgres://USER:PASSWORD@HOST/DATABASE')
   if (code === '53100') return new EtcdLogError('ETCD_FULL', 'the disk of PostgreSQL is full; free some space')
@@ -97,7 +97,7 @@ function translateDriverError(error: unknown): Error {
       'ETCD_UNTRUSTED',
       `the login to PostgreSQL failed (${said}); check the user, the password and the certificates`,
     )
-  if (code === RAISED_SQLSTATES.refused || /^(22|23|3D|3F|42)...$/.test(code))
+  if (code === CUSTOM_SQLSTATES.refused || /^(22|23|3D|3F|42)...$/.test(code))
     return new EtcdLogError(
       'ETCD_REFUSED',
       `PostgreSQL refused the request (${said}); check the name of the database and the rights of the role`,
@@ -142,7 +142,10 @@ async function readCurrentSchemaName(pool: PostgresPool): Promise<string> {
   throw new EtcdLogError('ETCD_REFUSED', 'the role can use no schema of its search path; create one, or grant its use')
 }
 
-/** The result is a string, so the type parsers of the application's pool do not change it. */
+/**
+ * Runs `SELECT` for one SQL expression. The result is cast to text, so that the type parsers of the application's pool
+ * do not change it.
+ */
 async function selectText(pool: PostgresPool, expression: string, ...values: string[]): Promise<string | null> {
   const { rows } = await pool.query(`SELECT ${expression}::text AS answer`, values)
   return (rows[0] as { readonly answer: string | null }).answer

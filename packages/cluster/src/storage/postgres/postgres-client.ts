@@ -9,11 +9,14 @@ import {
 } from '@leastwise/raftlog-etcd'
 import { type DatabaseOptions, openDatabase, type PostgresPool } from './database.ts'
 import { type KeyVersionRow, toKeyValue } from './rows.ts'
-import { createSharedPoll } from './shared-poll.ts'
+import { createPollingWatchMethod } from './shared-poll.ts'
 
 interface RangeResult {
   readonly revision: string
-  /** The rows. If more rows exist than the limit allows, one extra row is included. */
+  /**
+   * The rows in the requested key range. If the range has more rows than the request's limit, one extra row is
+   * included.
+   */
   readonly rows: readonly KeyVersionRow[]
 }
 
@@ -44,9 +47,9 @@ const sizeOfOperations = (operations: readonly Operation[]): number =>
   operations.reduce((sum, each) => sum + (each.kind === 'put' ? each.key.length + each.value.length : 0), 0)
 
 /**
- * The key-value store of a shared log, in PostgreSQL.
+ * Creates a client for the key-value store of a shared log in PostgreSQL.
  *
- * @param target - A connection string, or a pool that stays open.
+ * @param target - A connection string, or a pool. A pool stays open when the client is closed.
  */
 export function createPostgresClient(target: string | PostgresPool, options?: DatabaseOptions): EtcdClient {
   const database = openDatabase(target, options)
@@ -83,9 +86,9 @@ export function createPostgresClient(target: string | PostgresPool, options?: Da
     compact: async (revision, { signal }) => {
       await database.call('compact', { revision: String(revision) }, signal)
     },
-    watch: createSharedPoll(database, closed.signal),
+    watch: createPollingWatchMethod(database, closed.signal),
     grantLease: async (ttlMs, { signal }) => {
-      // The id is random, so that it is not reused after a rollback of the database.
+      // The lease id is random, so that it is not reused after a rollback of the database.
       const id = (randomBytes(8).readBigUInt64BE() >> 1n) | 1n
       const seconds = Math.max(Math.ceil(ttlMs / 1000), MIN_LEASE_SECONDS)
       return { lease: id, ttlMs: await lease('grant', id, signal, seconds) }

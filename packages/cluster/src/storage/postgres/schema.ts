@@ -6,7 +6,7 @@
 // in transaction mode works.
 
 /** The SQLSTATEs that the functions raise. */
-export const RAISED_SQLSTATES = { compacted: 'LW001', refused: 'LW002', standby: 'LW003' } as const
+export const CUSTOM_SQLSTATES = { compacted: 'LW001', refused: 'LW002', standby: 'LW003' } as const
 
 // The settings of each SQL function, which force the planner to use indexes. A connection may plan its statements while
 // the tables are still very small, and keeps those plans when the tables grow.
@@ -48,11 +48,11 @@ DECLARE
   as_of bigint;
   rows jsonb;
 BEGIN
-  IF pg_is_in_recovery() THEN RAISE SQLSTATE '${RAISED_SQLSTATES.standby}'; END IF;
+  IF pg_is_in_recovery() THEN RAISE SQLSTATE '${CUSTOM_SQLSTATES.standby}'; END IF;
   SELECT * INTO STRICT head FROM leastwise_counter WHERE id;
   as_of := coalesce((request->>'revision')::bigint, head.revision);
-  IF as_of < head.compacted THEN RAISE SQLSTATE '${RAISED_SQLSTATES.compacted}'; END IF;
-  IF as_of > head.revision THEN RAISE 'the revision lies in the future' USING ERRCODE = '${RAISED_SQLSTATES.refused}'; END IF;
+  IF as_of < head.compacted THEN RAISE SQLSTATE '${CUSTOM_SQLSTATES.compacted}'; END IF;
+  IF as_of > head.revision THEN RAISE 'the revision lies in the future' USING ERRCODE = '${CUSTOM_SQLSTATES.refused}'; END IF;
   IF high IS NULL THEN
     SELECT jsonb_agg(leastwise_v1_row(k)) INTO rows FROM (
       SELECT * FROM leastwise_keys WHERE key = low AND revision <= as_of ORDER BY key, revision DESC LIMIT 1
@@ -69,7 +69,7 @@ BEGIN
   RETURN jsonb_build_object('revision', head.revision::text, 'rows', coalesce(rows, '[]'));
 END $$;`
 
-/** Small functions that the planner inlines. */
+/** Small SQL functions that PostgreSQL's query planner inlines. */
 const HELPER_FUNCTIONS_SQL = `
 CREATE OR REPLACE FUNCTION leastwise_v1_row(k leastwise_keys) RETURNS jsonb STABLE LANGUAGE sql AS $$
   SELECT jsonb_build_array(k.key, encode(k.value, 'base64'), k.revision::text, k.created::text, k.version::text, k.lease::text)
@@ -91,7 +91,7 @@ DECLARE
   newest bigint;
   ended bigint;
 BEGIN
-  IF pg_is_in_recovery() THEN RAISE SQLSTATE '${RAISED_SQLSTATES.standby}'; END IF;
+  IF pg_is_in_recovery() THEN RAISE SQLSTATE '${CUSTOM_SQLSTATES.standby}'; END IF;
   IF current_setting('synchronous_commit') NOT IN ('on', 'remote_apply') THEN
     PERFORM set_config('synchronous_commit', 'on', true);
   END IF;
@@ -142,7 +142,7 @@ BEGIN
       IF held <> 0 THEN
         -- Above READ COMMITTED, only the row lock shows that the lease was revoked after the snapshot.
         PERFORM FROM leastwise_leases WHERE id = held FOR KEY SHARE;
-        IF NOT FOUND THEN RAISE 'the lease has ended' USING ERRCODE = '${RAISED_SQLSTATES.refused}'; END IF;
+        IF NOT FOUND THEN RAISE 'the lease has ended' USING ERRCODE = '${CUSTOM_SQLSTATES.refused}'; END IF;
       END IF;
       SELECT * INTO old FROM leastwise_keys WHERE key = name ORDER BY key, revision DESC LIMIT 1;
       INSERT INTO leastwise_keys VALUES (name, writing, decode(step->>'value', 'base64'),
@@ -168,7 +168,7 @@ CREATE OR REPLACE FUNCTION leastwise_v1_changes(request jsonb) RETURNS jsonb ${P
 DECLARE
   answer jsonb;
 BEGIN
-  IF pg_is_in_recovery() THEN RAISE SQLSTATE '${RAISED_SQLSTATES.standby}'; END IF;
+  IF pg_is_in_recovery() THEN RAISE SQLSTATE '${CUSTOM_SQLSTATES.standby}'; END IF;
   PERFORM FROM leastwise_leases WHERE expires <= clock_timestamp();
   IF FOUND THEN PERFORM leastwise_v1_lock(0); END IF;
   SELECT jsonb_build_object('revision', head.revision::text, 'compacted', head.compacted::text, 'watches', (
@@ -189,7 +189,7 @@ DECLARE
   top record;
 BEGIN
   IF up_to > leastwise_v1_lock(0) THEN
-    RAISE 'the revision lies in the future' USING ERRCODE = '${RAISED_SQLSTATES.refused}';
+    RAISE 'the revision lies in the future' USING ERRCODE = '${CUSTOM_SQLSTATES.refused}';
   END IF;
   SELECT compacted INTO since FROM leastwise_counter WHERE id;
   FOR top IN
@@ -212,7 +212,7 @@ DECLARE
   named bigint := (request->>'id')::bigint;
   lasts integer := (request->>'seconds')::integer;
 BEGIN
-  IF pg_is_in_recovery() THEN RAISE SQLSTATE '${RAISED_SQLSTATES.standby}'; END IF;
+  IF pg_is_in_recovery() THEN RAISE SQLSTATE '${CUSTOM_SQLSTATES.standby}'; END IF;
   IF request->>'kind' = 'grant' THEN
     INSERT INTO leastwise_leases VALUES (named, lasts, clock_timestamp() + lasts * interval '1 second');
   ELSIF request->>'kind' = 'keep' THEN
@@ -247,7 +247,7 @@ END $$;`
  * your own migrations if the replicas' database role may not create tables.
  */
 export const POSTGRES_SCHEMA: string = [
-  // The lock ends with the transaction, so it also works through a pooler.
+  // The advisory lock is released at the end of the transaction, so it also works through a connection pooler.
   `SELECT pg_advisory_xact_lock(hashtext('leastwise schema'));`,
   CREATE_TABLES_SQL,
   HELPER_FUNCTIONS_SQL,

@@ -24,18 +24,22 @@ interface Waiting {
   readonly reject: (error: unknown) => void
 }
 
-const compactedError = (why: string): EtcdLogError =>
+const revisionCompactedError = (why: string): EtcdLogError =>
   new EtcdLogError('ETCD_COMPACTED', `${why}; read the newest revision`)
 
 /**
  * Returns the `watch` method of a client. All watches of the client share one query per poll interval. Polling ends
  * when `closed` aborts.
  */
-export function createSharedPoll(database: PostgresDatabase, closed: AbortSignal): EtcdClient['watch'] {
+export function createPollingWatchMethod(database: PostgresDatabase, closed: AbortSignal): EtcdClient['watch'] {
   const waiting = new Set<Waiting>()
   let isPolling = false
 
-  /** @returns whether a watch has more changes to read. */
+  /**
+   * Fetches the changes for the given watches in one query.
+   *
+   * @returns whether a watch has more changes to read.
+   */
   const poll = async (asked: readonly Waiting[]): Promise<boolean> => {
     const request = asked.map(({ range: { key, end }, from }) => ({ key, end, from: String(from) }))
     const answer = (await database.call('changes', request, closed)) as PollResult
@@ -43,10 +47,12 @@ export function createSharedPoll(database: PostgresDatabase, closed: AbortSignal
     let isBehind = false
     for (const [at, watch] of asked.entries()) {
       const rows = answer.watches[at] ?? []
-      if (watch.from <= BigInt(answer.compacted)) watch.reject(compactedError('PostgreSQL no longer has this revision'))
+      if (watch.from <= BigInt(answer.compacted))
+        watch.reject(revisionCompactedError('PostgreSQL no longer has this revision'))
       // The database was rolled back to an earlier revision. This error makes the code that follows the log reload the
       // newest state, and that code then detects the rollback.
-      else if (watch.from > next) watch.reject(compactedError('PostgreSQL is at an earlier revision than before'))
+      else if (watch.from > next)
+        watch.reject(revisionCompactedError('PostgreSQL is at an earlier revision than before'))
       else {
         const covered = watch.from + BigInt(REVISIONS_PER_POLL)
         watch.from = covered < next ? covered : next

@@ -60,7 +60,8 @@ export function resolveDataDirectory(path: string): string {
       ? join(path, PRIVATE_SUBDIRECTORY_NAME)
       : path
   } catch {
-    // The caller creates the directory, or reports why it cannot be used.
+    // If the directory cannot be read, `path` is returned unchanged. The caller creates the directory, or reports why
+    // it cannot be used.
     return path
   }
 }
@@ -87,8 +88,9 @@ function checkFileOwner(path: string, user: number): void {
  */
 export function secureExistingDirectory(path: string, program: DirectoryOwnerKind, user: number): void {
   const isOwn = (name: string): boolean => DATA_FILE_PATTERNS_BY_OWNER[program].test(name)
-  // The names are read before the mode. Another process may restrict the permissions and then add files between the two
-  // reads. In the opposite order, the directory would seem both open and not empty.
+  // The file names are read before the directory's mode. Between the two reads, another process may restrict the
+  // permissions and then add files. In the opposite order, the directory would then seem both writable for all users
+  // and not empty.
   const names = listNonIgnoredFileNames(path)
   const { uid, mode } = statSync(path)
   if ((mode & OTHERS_WRITE_BIT) !== 0 && (names.length > 0 || uid !== user))

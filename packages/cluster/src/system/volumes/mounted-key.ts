@@ -21,12 +21,12 @@ const isKubernetesProjectedFile = (file: string): boolean =>
   file.split(sep).some((part) => /^\.\.(data$|\d{4}_)/.test(part))
 
 /**
- * Accepts a key file whose permissions are too open because the mount has set them, and emits a warning. A file that
- * all users can write is never accepted.
+ * Whether a key file is accepted although other users can read it. The file is accepted, with a warning, if a
+ * Kubernetes volume or a read-only mount has set its permissions. A file that all users can write is never accepted.
  *
  * @param name - What the file is called in the warning.
  */
-export function acceptMountedKey(path: string, name: string): boolean {
+export function acceptKeyModeSetByMount(path: string, name: string): boolean {
   if (hasStrictFileRules()) return false
   const file = realpathSync(path)
   const { mode, uid } = statSync(file)

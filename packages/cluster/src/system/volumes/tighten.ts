@@ -40,7 +40,7 @@ export function tightenPermissionsRecursively(path: string): void {
     if (!found.isDirectory() || found.uid !== process.geteuid?.()) return
     for (const name of readdirSync(path)) tightenPermissionsRecursively(join(path, name))
   } catch (error) {
-    // A process that still runs in the directory may remove files meanwhile.
+    // A missing file is ignored, because a process that still runs in the directory may remove files meanwhile.
     if (errorCodeOf(error) !== 'ENOENT') throw error
   }
 }

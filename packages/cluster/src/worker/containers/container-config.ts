@@ -1,8 +1,8 @@
 import { basename } from 'node:path'
 import { SECRETS_DIR_VARIABLE } from '@leastwise/secrets/node'
 import type { Task } from '@leastwise/swarm'
-import { secretInVariableError } from '../../contract/container-task.ts'
-import { ENV_LABEL, HANDLER_LABEL, SIGNAL_LABEL, SPEC_LABEL } from '../../contract/labels.ts'
+import { secretInContainerEnvVarError } from '../../contract/container-task.ts'
+import { ENV_TEMPLATES_LABEL, HANDLER_LABEL, SECRET_SIGNAL_LABEL, SPEC_LABEL } from '../../contract/labels.ts'
 import { ClusterError } from '../../errors.ts'
 import type { ContainerSettings } from './container-options.ts'
 import type { PulledImage } from './pull-image.ts'
@@ -14,7 +14,7 @@ const SECRETS_DIRECTORY = '/run/secrets'
  */
 export const CONTAINER_OWNER_LABELS = {
   node: 'leastwise.node',
-  /** One run of a worker, from its start to its end. */
+  /** Identifies one run of a worker, from its start to its end. */
   run: 'leastwise.run',
   /** The worker's directory of secret files. */
   root: 'leastwise.root',
@@ -41,7 +41,7 @@ export const containerNameOf = (taskId: string, run: string): string => `leastwi
 /** @throws ClusterError `TASK_INVALID` if the task requests something that is not supported for containers. */
 export function validateContainerTask({ container, networks }: Task): void {
   const { labels, user, dir, hostname, unsupported = [] } = container
-  if (labels[ENV_LABEL] !== undefined) throw secretInVariableError()
+  if (labels[ENV_TEMPLATES_LABEL] !== undefined) throw secretInContainerEnvVarError()
   const asked = Object.entries({
     spec: labels[SPEC_LABEL] !== undefined,
     handler: labels[HANDLER_LABEL] !== undefined,
@@ -95,7 +95,7 @@ export function toContainerConfig({ id, container, serviceName }: Task, facts: C
     },
     AttachStdout: true,
     AttachStderr: true,
-    // Health checks are disabled, because the engine would write their output to its disk.
+    // Health checks are disabled, because the Docker engine would write their output to its disk.
     Healthcheck: { Test: ['NONE'] },
     ExposedPorts: Object.fromEntries(ports.map(({ containerPort }) => [containerPort, {}])),
     HostConfig: {
@@ -107,9 +107,9 @@ export function toContainerConfig({ id, container, serviceName }: Task, facts: C
       // `AutoRemove` is off. After an engine restart, it would remove the container but leave the container's anonymous
       // volumes.
       AutoRemove: false,
-      // With the engine's init process, SIGTERM ends a program that has no signal handler. The signal for changed
-      // secrets would also end such a program, so a task with that signal gets no init process.
-      Init: !hasOwnInit && container.labels[SIGNAL_LABEL] === undefined,
+      // Docker's init process lets SIGTERM end a program that has no signal handler. The signal that announces changed
+      // secrets would then also end such a program. So a task that uses that signal gets no init process.
+      Init: !hasOwnInit && container.labels[SECRET_SIGNAL_LABEL] === undefined,
       SecurityOpt: ['no-new-privileges'],
       CapDrop: ['MKNOD', 'NET_RAW'],
       IpcMode: 'private',

@@ -38,7 +38,7 @@ read -r released || "$@" || "$@"`
 
 /** A helper process that removes a worker's containers after the worker has exited for any reason. */
 export interface ContainerCleanupProcess {
-  /** Ends the process. It first removes the containers if `hasLeftovers` is true. */
+  /** Ends the cleanup process. If `hasLeftovers` is true, that process first removes the worker's containers. */
   readonly release: (hasLeftovers: boolean) => void
 }
 
@@ -56,7 +56,7 @@ export function startContainerCleanupProcess(socket: string, label: string): Con
   })
   // The error is ignored. If the cleanup process cannot start, the worker removes the containers at its next start.
   keeper.on('error', () => undefined).unref()
-  // The stream is missing if the process has no free file descriptor.
+  // `stdin` is undefined if the worker had no free file descriptor for the pipe.
   const input = keeper.stdin as Socket | undefined
   input?.on('error', () => undefined).unref()
   return {

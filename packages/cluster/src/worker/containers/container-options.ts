@@ -81,7 +81,7 @@ function parsePublishedPort(text: string): PublishedPort {
 /**
  * Validates and parses the option `containers`.
  *
- * @throws TypeError for a wrong type, and ClusterError `USAGE` for a wrong port.
+ * @throws TypeError if an option has the wrong type, and ClusterError `USAGE` for an invalid port mapping.
  */
 export function parseContainerOptions(given: ContainerOptions | string): ContainerSettings {
   const options: ContainerOptions = typeof given === 'string' ? { socket: given } : given

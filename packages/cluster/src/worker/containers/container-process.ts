@@ -40,7 +40,7 @@ export const isProcessVisible = ({ id, pid }: ContainerProcess): boolean => read
  *
  * @param send - Sends the signal through the engine, and resolves to whether the engine has accepted it.
  */
-export function createContainerReloader(
+export function createContainerReloadSignaler(
   first: ContainerProcess,
   signal: NodeJS.Signals,
   send: () => Promise<boolean>,

@@ -28,7 +28,7 @@ import { type RunningContainer, runContainer } from './run-container.ts'
 
 /** A container task that is ready to start: its image is present in the engine. */
 export interface PreparedContainer {
-  /** The image by its digest, or by the engine's id. */
+  /** The image reference with a digest, or the image's id in the container engine. */
   readonly image: string
   /** The mount for the task's secret files. The files must be written before `start` is called. */
   readonly mount: DeliveryMount
@@ -49,7 +49,7 @@ export interface ContainerRuntime {
    * @param signal - Cancels the pull and the start.
    */
   readonly prepare: (task: Task, image: string, signal: AbortSignal) => Promise<PreparedContainer>
-  /** Call it after the tasks were killed, and their files were wiped. */
+  /** Closes the container runtime. Call this function after the tasks were killed and their files were wiped. */
   readonly close: () => void
 }
 
@@ -64,7 +64,8 @@ export interface ContainerEngineDependencies {
 }
 
 /**
- * Checks the options and the engine. Call it before the node joins, so that a mistake does not use up a token.
+ * Validates the container options, and checks that the container engine answers. Call this function before the node
+ * joins, so that a configuration error does not use up a join token.
  *
  * @throws ClusterError `CONTAINER_ENGINE_UNREACHABLE`, `CONTAINER_REFUSED` or `USAGE`
  */

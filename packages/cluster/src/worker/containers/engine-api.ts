@@ -23,16 +23,19 @@ export interface EngineAnswer {
 export interface EngineApi {
   /** Resolves with the whole answer, whatever its status. */
   readonly call: (request: EngineRequest, timeoutMs?: number) => Promise<EngineAnswer>
-  /** Resolves when the headers of the answer have arrived. The signal also ends its body. */
+  /**
+   * Sends a request, and resolves when the response headers have arrived. The request's abort signal also ends the
+   * response body.
+   */
   readonly stream: (request: EngineRequest, timeoutMs?: number) => Promise<IncomingMessage>
 }
 
-export const NOT_FOUND = 404
-export const CONFLICT = 409
+export const HTTP_NOT_FOUND = 404
+export const HTTP_CONFLICT = 409
 
 const ANSWER_TIMEOUT_MS = 30_000
 const MAX_ANSWER_BYTES = 32 * 1024 * 1024
-const MAX_REASON_CHARS = 300
+const MAX_ENGINE_MESSAGE_CHARS = 300
 
 export const isSuccessStatus = (status: number | undefined): boolean =>
   status !== undefined && status >= 200 && status < 300
@@ -51,7 +54,7 @@ export function parseJsonOrNull(text: string): unknown {
 
 /** Shortens an error message of the engine to one line. The message may contain text from an image registry. */
 export const shortenEngineMessage = (message: string): string =>
-  message.replace(/\p{C}+/gu, ' ').slice(0, MAX_REASON_CHARS)
+  message.replace(/\p{C}+/gu, ' ').slice(0, MAX_ENGINE_MESSAGE_CHARS)
 
 export function engineErrorMessageOf({ status, body }: EngineAnswer): string {
   const message = getNestedField(body, 'message')

@@ -29,7 +29,7 @@ interface PrepareContainerOptions {
   readonly signal: AbortSignal
 }
 
-/** Pulls the image of a task. Returns null for a task without one. */
+/** Pulls the image of a task. Returns null if the task has no image. */
 export async function prepareContainer(
   task: Task,
   options: PrepareContainerOptions,

@@ -24,7 +24,7 @@ export interface PulledImage {
    * starts.
    */
   readonly entryPoint: string | null
-  /** The first word of the image's own command. */
+  /** The first word of the image's default command (`CMD`). */
   readonly command: string | null
   readonly stopSignal: string
 }
@@ -32,7 +32,7 @@ export interface PulledImage {
 interface PullOptions {
   readonly api: EngineApi
   readonly login: () => RegistryLogin | undefined
-  /** Called if a tag cannot be pulled, and the engine's image of that tag is used. */
+  /** Called when an image tag cannot be pulled, so that the engine's local image with that tag is used instead. */
   readonly onStale: (error: ClusterError) => void
   readonly clock: Clock
   readonly signal: AbortSignal
@@ -40,7 +40,7 @@ interface PullOptions {
 
 // Limit (Secrets and tasks): pull of an image without progress | 2 minutes | `IMAGE_UNAVAILABLE`
 const PULL_STALL_TIMEOUT_MS = 120_000
-const MAX_LINE_CHARS = 65_536
+const MAX_PULL_PROGRESS_LINE_CHARS = 65_536
 
 const imageUnavailableError = (why: string): ClusterError =>
   new ClusterError(
@@ -63,7 +63,10 @@ async function inspectImage(reference: string, { api, signal }: PullOptions) {
   return { id, image }
 }
 
-/** Go's decoder needs the padding that Node's `base64url` leaves out. */
+/**
+ * Encodes a registry login as base64url with padding. The engine's Go decoder needs the padding, which Node's
+ * `base64url` omits.
+ */
 const encodeLogin = (login: RegistryLogin, name: string): string =>
   Buffer.from(JSON.stringify({ ...login, serveraddress: registryHostOf(name) }))
     .toString('base64')
@@ -75,7 +78,7 @@ async function* readLines(response: IncomingMessage): AsyncGenerator<string> {
   let rest = ''
   for await (const text of response.setEncoding('utf8') as AsyncIterable<string>) {
     const lines = (rest + text).split('\n')
-    rest = (lines.pop() ?? '').slice(-MAX_LINE_CHARS)
+    rest = (lines.pop() ?? '').slice(-MAX_PULL_PROGRESS_LINE_CHARS)
     yield* lines
   }
   yield rest
@@ -133,7 +136,8 @@ async function pullTagOrDigest(name: string, version: string, options: PullOptio
 }
 
 /**
- * Makes sure that the engine has an image. A digest is pulled only if it is missing, and a tag each time.
+ * Makes sure that the engine has an image. An image with a digest is pulled only if the engine does not have it. An
+ * image with only a tag is pulled each time.
  *
  * @throws ClusterError `IMAGE_UNAVAILABLE` or `CONTAINER_ENGINE_UNREACHABLE`
  */

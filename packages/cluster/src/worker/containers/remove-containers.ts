@@ -6,12 +6,12 @@ import type { AnnounceNodeEvent } from '../../contract/events.ts'
 import { toPublicError } from '../../errors.ts'
 import { CONTAINER_OWNER_LABELS, type ContainerOwner, containerNameOf } from './container-config.ts'
 import {
-  CONFLICT,
   type EngineApi,
   engineRefusedError,
   getNestedField,
+  HTTP_CONFLICT,
+  HTTP_NOT_FOUND,
   isSuccessStatus,
-  NOT_FOUND,
 } from './engine-api.ts'
 
 /** A container that some worker has created. */
@@ -28,14 +28,14 @@ export interface ContainerRemover {
    * the removal is retried.
    */
   readonly remove: (container: Pick<WorkerContainer, 'run' | 'task'>) => Promise<void>
-  /** Whether a removal has not succeeded yet. */
+  /** Whether the removal of any container is still pending. */
   readonly hasPending: () => boolean
 }
 
 const RUN_ID_BYTES = 6
 /** The pause between retries, and the maximum number of retries, while the engine is already removing the container. */
 const PAUSE_AFTER_CONFLICT_MS = 50
-const MAX_CONFLICT_ANSWERS = 100
+const MAX_RETRIES_AFTER_HTTP_CONFLICT = 100
 const FIRST_RETRY_PAUSE_MS = 1_000
 const LONGEST_RETRY_PAUSE_MS = 30_000
 
@@ -76,7 +76,7 @@ function readBootId(): string {
   }
 }
 
-/** Returns the labels of a new run of a worker. */
+/** Returns the labels that identify this worker process as the owner of its containers. */
 export const createOwnerLabels = (node: string, root: string): ContainerOwner => ({
   node,
   run: randomBytes(RUN_ID_BYTES).toString('hex'),
@@ -113,8 +113,8 @@ export function createContainerRemover(
     for (let busy = 0; pending.has(name); busy += 1) {
       const query = { force: '1', v: '1' }
       const answer = await api.call({ method: 'DELETE', path: `/containers/${name}`, query, signal })
-      if (isSuccessStatus(answer.status) || answer.status === NOT_FOUND) pending.delete(name)
-      else if (answer.status === CONFLICT && busy < MAX_CONFLICT_ANSWERS)
+      if (isSuccessStatus(answer.status) || answer.status === HTTP_NOT_FOUND) pending.delete(name)
+      else if (answer.status === HTTP_CONFLICT && busy < MAX_RETRIES_AFTER_HTTP_CONFLICT)
         await clock.sleep(PAUSE_AFTER_CONFLICT_MS, { signal })
       else throw engineRefusedError('remove a container', answer)
     }

@@ -5,15 +5,15 @@ import type { Clock } from '@leastwise/identity'
 import type { RunningTask, TaskExit } from '@leastwise/secrets/node'
 import { createSharedAbortController } from '../../system/shared-abort.ts'
 import { splitStdoutAndStderr } from './container-output.ts'
-import { createContainerReloader, isProcessVisible } from './container-process.ts'
+import { createContainerReloadSignaler, isProcessVisible } from './container-process.ts'
 import {
-  CONFLICT,
   type EngineApi,
   engineRefusedError,
   engineUnreachableError,
   getNestedField,
+  HTTP_CONFLICT,
+  HTTP_NOT_FOUND,
   isSuccessStatus,
-  NOT_FOUND,
   readEngineAnswer,
 } from './engine-api.ts'
 
@@ -35,7 +35,7 @@ interface RunContainerOptions {
   readonly api: EngineApi
   readonly name: string
   readonly config: object
-  /** The signal that the image wants in place of SIGTERM. */
+  /** The stop signal that the image specifies in place of SIGTERM. */
   readonly stopSignal: string
   readonly remove: () => Promise<void>
   /** Called once each time that the connection to the engine is lost. */
@@ -47,7 +47,10 @@ interface RunContainerOptions {
   readonly closed: AbortSignal
 }
 
-/** An engine without overlay file systems copies the whole image for each container. */
+/**
+ * The timeout for starting a container. The timeout is long, because an engine without an overlay file system copies
+ * the whole image for each container.
+ */
 const START_TIMEOUT_MS = 300_000
 const RETRY_PAUSE_MS = 1_000
 // Limit (Secrets and tasks): time that a task outlasts its container engine | 1 minute | the task fails
@@ -61,9 +64,9 @@ const OUTPUT_TIMEOUT_MS = 5_000
 
 const ENDED_DURING_OUTAGE_MESSAGE = 'its container ended while the container engine was away'
 
-const unknownExit = (why: string): ContainerExit => ({ code: null, signal: null, message: why })
+const createExitWithUnknownStatus = (why: string): ContainerExit => ({ code: null, signal: null, message: why })
 
-/** The connections to one container. */
+/** Returns the functions that send engine requests for one container, and the container's output streams. */
 function createContainerConnections({ api, name }: RunContainerOptions, signal: AbortSignal) {
   const path = `/containers/${name}`
   const output = { stdout: new PassThrough(), stderr: new PassThrough() }
@@ -98,14 +101,14 @@ function createContainerConnections({ api, name }: RunContainerOptions, signal: 
     /** Returns the container's state; null if the engine no longer has the container. */
     inspect: async (): Promise<unknown> => {
       const answer = await api.call({ method: 'GET', path: `${path}/json`, signal })
-      if (answer.status === NOT_FOUND) return null
+      if (answer.status === HTTP_NOT_FOUND) return null
       if (!isSuccessStatus(answer.status)) throw engineRefusedError('inspect the container', answer)
       return getNestedField(answer.body, 'State')
     },
     /** Resolves to whether the signal was delivered, or is no longer needed. */
     send: async (sent: string): Promise<boolean> =>
       await api.call({ method: 'POST', path: `${path}/kill`, query: { signal: sent }, signal }).then(
-        ({ status }) => isSuccessStatus(status) || status === NOT_FOUND || status === CONFLICT,
+        ({ status }) => isSuccessStatus(status) || status === HTTP_NOT_FOUND || status === HTTP_CONFLICT,
         () => false,
       ),
   }
@@ -113,7 +116,10 @@ function createContainerConnections({ api, name }: RunContainerOptions, signal: 
 
 type ContainerConnections = ReturnType<typeof createContainerConnections>
 
-/** Waits for a container's exit. If the engine restarts, the container may have survived, so it is followed again. */
+/**
+ * Waits for a container's exit. A container may survive a restart of the engine. In that case, this function attaches
+ * to the container again and continues to wait.
+ */
 async function waitForExit(
   link: ContainerConnections,
   first: IncomingMessage,
@@ -146,10 +152,10 @@ async function waitForExit(
       signal.throwIfAborted()
       exit = null
       if (absentSince === null) onEngineLost(error)
-      else if (isProcessGone()) return unknownExit(ENDED_DURING_OUTAGE_MESSAGE)
+      else if (isProcessGone()) return createExitWithUnknownStatus(ENDED_DURING_OUTAGE_MESSAGE)
       absentSince ??= clock.now()
       if (clock.now() - absentSince >= MAX_ENGINE_OUTAGE_MS)
-        return unknownExit('the container engine was away for a minute')
+        return createExitWithUnknownStatus('the container engine was away for a minute')
       await clock.sleep(RETRY_PAUSE_MS, { signal })
     }
   }
@@ -205,7 +211,7 @@ export async function runContainer(options: RunContainerOptions): Promise<Runnin
   }
   const abandoned = new Promise<ContainerExit>((resolve) => {
     waiting.signal.addEventListener('abort', () => {
-      resolve(unknownExit('stopped while the container engine was away'))
+      resolve(createExitWithUnknownStatus('stopped while the container engine was away'))
     })
   })
   const ended = waitForExit(link, exit, { ...options, signal: waiting.signal }, isProcessGone).catch(
@@ -229,6 +235,6 @@ export async function runContainer(options: RunContainerOptions): Promise<Runnin
     signal: (sent) => {
       if (!waiting.signal.aborted && !isKilled) (sent === 'SIGKILL' ? kill() : terminate()).catch(() => undefined)
     },
-    reload: (sent) => createContainerReloader({ id, pid }, sent, async () => await link.send(sent)),
+    reload: (sent) => createContainerReloadSignaler({ id, pid }, sent, async () => await link.send(sent)),
   }
 }

@@ -19,12 +19,14 @@ export interface TaskFileValues {
 
 /** Gets the JWTs and certificates of a worker's tasks, and renews them. */
 export interface TaskIdentityRenewer {
-  /** Call it for each new session. */
+  /** Sets the function that requests task identities from the manager. Call `connect` for each new session. */
   readonly connect: (ask: AskForTaskIdentity | null) => void
   /**
-   * Resolves when the task has all its identity files, and returns them with its secrets. It waits for a manager.
+   * Waits until a manager has issued all identity files of the task. Returns those files together with the task's
+   * secrets.
    *
-   * @throws ClusterError `TASK_INVALID` if the manager will not issue them; the reason of `signal`.
+   * @throws ClusterError `TASK_INVALID` if the manager refuses to issue the files, or the reason of `signal` if it
+   * aborts.
    */
   readonly open: (task: Task, secrets: TaskFileValues, signal: AbortSignal) => Promise<TaskFileValues>
   /** Resolves when no file of the task is due for its renewal. Throws as `open` does. */
@@ -43,7 +45,7 @@ export interface TaskIdentityRenewer {
 interface TaskIdentityRenewerOptions {
   readonly clock: Clock
   readonly announce: AnnounceNodeEvent
-  /** Called when a task has a new value. */
+  /** Called when a task's JWT or certificate was renewed. */
   readonly onRenewed: (taskId: string) => void
 }
 
@@ -73,7 +75,7 @@ const MAX_RETRY_PAUSE_MS = 10_000
  * The maximum number of concurrent identity requests. After a key rotation, all identity files are due for renewal at
  * the same time. The requests must not delay the node's heartbeats.
  */
-const MAX_OPEN_REQUESTS = 8
+const MAX_CONCURRENT_IDENTITY_REQUESTS = 8
 /**
  * The suffix of the id under which a private key is registered for masking in the task's output. No identity file has
  * an id with this suffix.
@@ -87,7 +89,7 @@ function wakeAll(sleepers: ReadonlySet<() => void>): void {
 /** Returns the time until a file has to be renewed; 0 if it is due. */
 function timeUntilRenewal({ credential, file, wantedKeyId }: IdentityFileState, now: number): number {
   if (credential === null || (wantedKeyId ?? credential.keyId) !== credential.keyId) return 0
-  // A clock that was set back must not delay the renewal.
+  // The absolute value is used, so that a clock that was set back does not delay the renewal.
   return Math.max(0, file.lifetimeMs / 2 - Math.abs(now - credential.askedAt))
 }
 
@@ -115,7 +117,7 @@ function createRequestQueue(): <Result>(call: () => Promise<Result>) => Promise<
   const waiting = new Set<() => void>()
   let open = 0
   return async (call) => {
-    if (open < MAX_OPEN_REQUESTS) open += 1
+    if (open < MAX_CONCURRENT_IDENTITY_REQUESTS) open += 1
     else await new Promise<void>((resolve) => waiting.add(resolve))
     try {
       return await call()
@@ -136,7 +138,7 @@ export function createTaskIdentityRenewer({
   const inTurn = createRequestQueue()
   let ask: AskForTaskIdentity | null = null
 
-  /** Renews one file until its task is closed. */
+  /** Keeps renewing one identity file until `close` is called for the file's task. */
   const keepRenewed = async (
     taskId: string,
     kept: IdentityFileState,
@@ -169,7 +171,8 @@ export function createTaskIdentityRenewer({
         wakeAll(starts)
       } catch (error) {
         if (isOver()) return
-        if (kept.failure === null) announce({ event: 'secrets-delayed', taskId, ...describeFailure(error) })
+        if (kept.failure === null)
+          announce({ event: 'secrets-delayed', taskId, ...describeIdentityRequestFailure(error) })
         Object.assign(kept, { failure: error, wantedKeyId: (kept.wantedKeyId as string | null) ?? wantedKeyId })
         wakeAll(starts)
         if (asked === ask) await wait(pauseMs)
@@ -256,7 +259,7 @@ function readKeyIdOrEmpty(task: Task): string {
  * Returns the code and the message for a failed identity request. An error without a code is reported as
  * `MANAGER_UNREACHABLE`, because the end of a session aborts requests with such an error.
  */
-function describeFailure(error: unknown): { readonly code: string; readonly message: string } {
+function describeIdentityRequestFailure(error: unknown): { readonly code: string; readonly message: string } {
   const { code, message } = toPublicError(error)
   const reason =
     code === 'INTERNAL' ? { code: 'MANAGER_UNREACHABLE', message: 'no manager answers' } : { code, message }

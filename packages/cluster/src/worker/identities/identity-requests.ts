@@ -48,7 +48,7 @@ function isJwtForAudience(audience: string, text: string): boolean {
   }
 }
 
-/** Returns the certificate in canonical PEM. */
+/** Checks that a certificate has the expected public key, and returns the certificate in canonical PEM. */
 function checkCertificate(text: string, publicKey: Uint8Array): string {
   try {
     const certificate = parseCertificate(text)

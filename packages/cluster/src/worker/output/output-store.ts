@@ -9,11 +9,17 @@ const MAX_TOTAL_OUTPUT_BYTES = 64 * 1024 * 1024
 const OUTPUT_RETENTION_MS = 60 * 60 * 1000
 // Limit (Secrets and tasks): ended tasks of a worker whose output it keeps | $ | the oldest is dropped
 const MAX_ENDED_TASKS = 10_000
-const BLOCK_BYTES = 65_536
-/** The size of one batch. Each piece counts as its data plus `OUTPUT_CHUNK_OVERHEAD_BYTES` of overhead. */
-const BATCH_BYTES = 65_536
+const OUTPUT_BLOCK_BYTES = 65_536
+/**
+ * The size limit for one batch of task output. Each piece of output counts as its length plus
+ * `OUTPUT_CHUNK_OVERHEAD_BYTES`.
+ */
+const OUTPUT_BATCH_BYTES = 65_536
 const OUTPUT_CHUNK_OVERHEAD_BYTES = 128
-/** The header of each piece: its stream, its timestamp in microseconds, and its length. */
+/**
+ * The size of the header of each stored piece of output. The header holds the stream, the timestamp in microseconds,
+ * and the length.
+ */
 const OUTPUT_CHUNK_HEADER_BYTES = 13
 
 /** A buffer that holds consecutive pieces of one task's output. */
@@ -68,7 +74,7 @@ function readOutputBatch(taskId: string, { blocks, droppedAt }: StoredOutput, si
         ...(isAfterGap ? { missed: 'some' as const } : {}),
       })
       size += OUTPUT_CHUNK_OVERHEAD_BYTES + next - from
-      if (size >= BATCH_BYTES) return batch
+      if (size >= OUTPUT_BATCH_BYTES) return batch
     }
   }
   return batch
@@ -121,7 +127,10 @@ export function createOutputStore(now: () => number): OutputStore {
     }
   }
 
-  /** A new block is as large as all earlier blocks together, so a task with little output uses little memory. */
+  /**
+   * Returns a block with room for `bytes` more bytes. A new block is as large as all earlier blocks of the task
+   * together, up to `OUTPUT_BLOCK_BYTES`. So a task with little output uses little memory.
+   */
   const blockWithRoom = (owner: StoredOutput, bytes: number): OutputBlock => {
     const last = owner.blocks.at(-1)
     if (last !== undefined && last.bytes.length - last.used >= bytes) return last
@@ -129,7 +138,7 @@ export function createOutputStore(now: () => number): OutputStore {
       owner,
       used: 0,
       lastAt: 0,
-      bytes: Buffer.allocUnsafeSlow(Math.max(bytes, Math.min(owner.size, BLOCK_BYTES))),
+      bytes: Buffer.allocUnsafeSlow(Math.max(bytes, Math.min(owner.size, OUTPUT_BLOCK_BYTES))),
     }
     owner.blocks.push(block)
     blocks.add(block)

@@ -1,5 +1,5 @@
 import type { Secret } from '@leastwise/secrets'
-import { MAX_MESSAGE_CHARS, truncateTaskMessage } from '../../contract/task-message.ts'
+import { MAX_TASK_MESSAGE_CHARS, truncateTaskMessage } from '../../contract/task-message.ts'
 
 /** Masks secrets in a stream, even when a secret is split across chunks. */
 export interface SecretMask {
@@ -147,5 +147,5 @@ export function maskMessage(secrets: readonly Secret[], message: string): string
   // If the message was truncated, the bytes that the mask still buffers are dropped. Those bytes may be the start of a
   // secret.
   const bytes = Buffer.concat([shown, message.length > MAX_SCANNED_MESSAGE_CHARS ? EMPTY_BUFFER : mask.end()])
-  return truncateTaskMessage(bytes.toString('utf8', 0, 4 * MAX_MESSAGE_CHARS))
+  return truncateTaskMessage(bytes.toString('utf8', 0, 4 * MAX_TASK_MESSAGE_CHARS))
 }

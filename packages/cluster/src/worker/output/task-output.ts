@@ -47,7 +47,7 @@ export function createTaskOutputForwarder(
   writer: OutputWriter,
   { secrets, echo }: { readonly secrets: readonly Secret[]; readonly echo: Writable | null },
 ): TaskOutputForwarder {
-  /** The open streams, each with the function that passes on its last bytes. */
+  /** The open output streams. Each stream maps to a function that flushes the stream's buffered bytes. */
   const streams = new Map<Readable, () => void>()
   const taken: Promise<void>[] = []
   let isOver = false

@@ -89,7 +89,7 @@ export function openChannel<Messages extends { readonly sent: object; readonly r
   const read = createFrameReader((frame) => {
     if (!socket.destroyed) onMessage(decodeFrame(frame) as Messages['received'])
   })
-  // Each error is followed by the event `close`.
+  // The error is ignored, because the socket emits `close` after each error.
   socket.on('error', () => undefined)
   socket.on('data', (chunk: Buffer) => {
     try {

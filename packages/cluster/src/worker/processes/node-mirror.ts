@@ -22,9 +22,11 @@ import { createSecretClient, type SecretClient } from './shared-secrets.ts'
  */
 export interface NodeMirror extends Pick<SecretClient, 'connect'> {
   readonly take: (message: SessionHolderMessage) => void
-  /** Null until the first identity has arrived. */
+  /** Returns the node's id, or null until this process has received the node's identity. */
   readonly nodeId: () => string | null
-  /** Fires when the node was removed, or its directory has the identity of another node. */
+  /**
+   * Aborts when the node was removed from the cluster, or when the node's directory holds the identity of another node.
+   */
   readonly evicted: AbortSignal
   readonly close: (reason: Error) => void
 }

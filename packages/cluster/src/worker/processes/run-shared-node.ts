@@ -20,21 +20,21 @@ const RETRY_PAUSE_MS = 50
  * After this many refused connections, the process that holds the directory is assumed not to allow sharing of its
  * node. One refusal is not enough, because a process that is shutting down also closes connections without an answer.
  */
-const REFUSALS_BEFORE_GIVING_UP = 5
+const MAX_REFUSED_CONNECTION_ATTEMPTS = 5
 /**
  * How long `openNode` waits for the first answer of the process that holds the session, if `waitForDirectoryMs` is 0.
  * That process may be busy.
  */
 // Limit (Members): wait of `openNode` with `multiProcess` for the process with the session | $, or `waitForDirectoryMs` | `ALREADY_RUNNING`
-const DEFAULT_ANSWER_WAIT_MS = 30_000
-const MIN_ANSWER_WAIT_MS = 1000
+const DEFAULT_SESSION_HOLDER_WAIT_MS = 30_000
+const MIN_SESSION_HOLDER_WAIT_MS = 1000
 const GROUP_OR_OTHERS_WRITE_BITS = 0o022
 
 type FollowSessionHolderOutcome = 'absent' | 'ended' | 'refused' | 'silent'
 
 interface FollowOptions extends Pick<NodeSettings, 'announce' | 'signal'> {
   readonly clock: Clock
-  /** How long to wait for the holder's first answer; null for no limit. */
+  /** How long to wait for the first answer of the process that holds the session; null for no limit. */
   readonly timeoutMs: number | null
 }
 
@@ -108,10 +108,10 @@ async function holdOrFollowSession(settings: NodeSettings, mirror: NodeMirror): 
   const signal = AbortSignal.any([settings.signal, mirror.evicted])
   let refusals = { count: 0, since: 0 }
   const answerWaitMs =
-    waitForDirectoryMs === 0 ? DEFAULT_ANSWER_WAIT_MS : Math.max(waitForDirectoryMs, MIN_ANSWER_WAIT_MS)
+    waitForDirectoryMs === 0 ? DEFAULT_SESSION_HOLDER_WAIT_MS : Math.max(waitForDirectoryMs, MIN_SESSION_HOLDER_WAIT_MS)
   let silentSince = clock.now()
   while (!signal.aborted) {
-    const leftMs = Math.max(silentSince + answerWaitMs - clock.now(), MIN_ANSWER_WAIT_MS)
+    const leftMs = Math.max(silentSince + answerWaitMs - clock.now(), MIN_SESSION_HOLDER_WAIT_MS)
     // If the node is already open in this process, its services keep running. This process then waits without a time
     // limit for a process that holds the session.
     const timeoutMs = mirror.nodeId() === null ? leftMs : null
@@ -126,7 +126,7 @@ async function holdOrFollowSession(settings: NodeSettings, mirror: NodeMirror): 
     if (outcome === 'silent') throw sessionHolderTimeoutError(directory)
     const count = outcome === 'refused' ? refusals.count + 1 : 0
     refusals = { count, since: count > 1 ? refusals.since : clock.now() }
-    if (count >= REFUSALS_BEFORE_GIVING_UP && clock.now() - refusals.since >= waitForDirectoryMs)
+    if (count >= MAX_REFUSED_CONNECTION_ATTEMPTS && clock.now() - refusals.since >= waitForDirectoryMs)
       throw new ClusterError(
         'ALREADY_RUNNING',
         `another worker runs in ${directory} and does not share its node; give it the option multiProcess, or stop it first`,

@@ -7,13 +7,13 @@ import { createDeadline } from '../../system/deadline.ts'
 import { checkArgument, validateOptions } from '../../system/options.ts'
 import { sleepUntilWoken } from '../../system/sleepers.ts'
 import type { NodeSecrets } from '../secrets/node-secrets.ts'
-import { baseSecretId } from '../secrets/task-contents.ts'
+import { stripRotationSuffix } from '../secrets/task-contents.ts'
 import type { SecretAnswer, SecretRequest } from './messages.ts'
 
 /** Answers the secret requests of one of the node's processes. */
 export interface SecretServer {
   readonly take: (request: SecretRequest) => void
-  /** Ends all pending requests of that process. */
+  /** Ends all pending secret requests of the process that this server answers. */
   readonly close: () => void
 }
 
@@ -22,7 +22,11 @@ interface ActiveSecretRequest {
   readonly values: AsyncGenerator<Buffer, void, void> | null
 }
 
-/** @param send - Has to copy the value, which is wiped afterwards. */
+/**
+ * Creates the server that answers the secret requests of one process.
+ *
+ * @param send - Sends an answer. It must copy the secret value, because the value is wiped afterwards.
+ */
 export function createSecretServer(secrets: NodeSecrets, send: (answer: SecretAnswer) => void): SecretServer {
   const open = new Map<number, ActiveSecretRequest>()
   const cancel = (id: number): void => {
@@ -72,7 +76,10 @@ export function createSecretServer(secrets: NodeSecrets, send: (answer: SecretAn
  */
 export interface SecretClient {
   readonly secrets: NodeSecrets
-  /** Sets the function that sends requests to the current holder; null while there is no holder. */
+  /**
+   * Sets the function that sends requests to the process that holds the session. Pass null while no process holds the
+   * session.
+   */
   readonly connect: (send: ((request: SecretRequest) => void) | null) => void
   readonly take: (answer: SecretAnswer) => void
 }
@@ -97,7 +104,7 @@ export function createSecretClient(closed: AbortSignal, clock: Clock): SecretCli
   let holder: ((request: SecretRequest) => void) | null = null
   let lastId = 0
 
-  /** Returns null if the signal fires first. */
+  /** Requests a secret value from the process that holds the session. Returns null if the signal aborts first. */
   const ask = async (request: SecretRequest, signal: AbortSignal): Promise<Buffer | null> => {
     while (!signal.aborted) {
       const asked = holder
@@ -107,7 +114,8 @@ export function createSecretClient(closed: AbortSignal, clock: Clock): SecretCli
         for (const each of [...own]) each()
       }
       waiting.set(request.id, (answer) => {
-        // A holder that is closing gives no result. The request then waits for the next holder.
+        // An answer without a value and without an error means that the process with the session is closing. The
+        // request then waits for the next process that holds the session.
         if ((answer.value ?? answer.error) === undefined) return
         outcome.answer = answer
         wake()
@@ -126,7 +134,7 @@ export function createSecretClient(closed: AbortSignal, clock: Clock): SecretCli
   const begin = (method: string, name: string, options: Abortable): { id: number; signal: AbortSignal } => {
     checkArgument(method, 'name', name, 'a string')
     const { signal } = validateOptions(method, options, { signal: 'an AbortSignal?' })
-    parseSecretName(baseSecretId(name))
+    parseSecretName(stripRotationSuffix(name))
     lastId += 1
     return { id: lastId, signal: AbortSignal.any(signal === undefined ? [closed] : [closed, signal]) }
   }
@@ -136,7 +144,8 @@ export function createSecretClient(closed: AbortSignal, clock: Clock): SecretCli
       for (;;) {
         const value = await ask({ type: 'next', id, name }, signal)
         if (value === null) return
-        // A new holder first sends the current value. That value is skipped if this loop has already yielded it.
+        // A process that takes over the session first sends the current value. That value is skipped if this loop has
+        // already yielded it.
         const isRepeated = seen.last?.equals(value) === true
         seen.last?.fill(0)
         seen.last = value

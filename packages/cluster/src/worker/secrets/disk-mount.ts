@@ -15,7 +15,10 @@ import type { DeliveryMount } from './delivery-place.ts'
  */
 export const dangerouslyWriteSecretsToDisk: unique symbol = Symbol('dangerouslyWriteSecretsToDisk')
 
-/** Whether this system can verify that a directory is in memory only. Only Linux lists its mounts for that. */
+/**
+ * Whether this system can verify that a directory is on an in-memory file system. The check needs the mount list in
+ * /proc, which only Linux has.
+ */
 export const canVerifyTmpfs = (): boolean => hasProcFile('/proc/self/mountinfo')
 
 /** The capabilities of a machine on which every task runs with the rights of this process. */
@@ -38,7 +41,10 @@ export interface DiskMountOptions {
  */
 export function openTaskDirectoriesOnDisk(root: string, { mayHoldSecrets }: DiskMountOptions): DeliveryMount {
   const mount = openDiskMount(root)
-  /** Leaves no empty directory behind, even if the node is never closed. The next task creates it again. */
+  /**
+   * Removes the root directory if it is empty, so that it does not remain even if the node is never closed. The next
+   * task creates the directory again.
+   */
   const removeEmpty = (): void => {
     try {
       rmdirSync(root)

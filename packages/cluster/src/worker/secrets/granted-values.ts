@@ -5,7 +5,7 @@ import { NODE_READER_ID_PREFIX } from '../../contract/grantee.ts'
 import { VERSION_LABEL } from '../../contract/labels.ts'
 import type { SecretReporter } from './secret-reports.ts'
 import { createSecretUseTracker, type SecretUseTracker } from './secret-uptake.ts'
-import { baseSecretId } from './task-contents.ts'
+import { stripRotationSuffix } from './task-contents.ts'
 
 /** A secret that the node's own program reads through `node.secrets`, outside any task. */
 export interface GrantedSecret {
@@ -47,14 +47,14 @@ interface GrantedSecretStoreOptions {
   readonly announce: AnnounceNodeEvent
 }
 
-function changedSecretId(change: AssignmentChange): string {
+function changedSecretIdOf(change: AssignmentChange): string {
   if (change.item.kind === 'task') return ''
   if (change.action === 'remove') return change.item.id
   return change.item.secret.id
 }
 
 const isGrantedSecretChange = (change: AssignmentChange): boolean =>
-  changedSecretId(change).startsWith(NODE_READER_ID_PREFIX)
+  changedSecretIdOf(change).startsWith(NODE_READER_ID_PREFIX)
 
 const versionsOfSecret = ({ values }: Pick<GrantedSecret, 'values'>, only?: string): ReadonlyMap<string, number> =>
   new Map([...values].flatMap(([id, { version }]) => ((only ?? id) === id ? [[id, version] as const] : [])))
@@ -90,7 +90,7 @@ export function createGrantedSecretStore({
   let isClosed = false
 
   const drop = (id: string): void => {
-    const values = byId.get(baseSecretId(id))?.values
+    const values = byId.get(stripRotationSuffix(id))?.values
     values?.get(id)?.value[Symbol.dispose]()
     values?.delete(id)
   }
@@ -99,7 +99,8 @@ export function createGrantedSecretStore({
     using value = new Secret(bytes)
     const version = Number(labels[VERSION_LABEL])
     if (isClosed || !id.startsWith(`${readerId}.`) || !Number.isSafeInteger(version) || version < 1) return
-    const secret = byId.get(baseSecretId(id)) ?? createGrantedSecret(baseSecretId(id), name.toLowerCase(), reporter)
+    const secret =
+      byId.get(stripRotationSuffix(id)) ?? createGrantedSecret(stripRotationSuffix(id), name.toLowerCase(), reporter)
     byId.set(secret.id, secret)
     byName.set(secret.name, secret)
     const before = secret.values.get(id)
@@ -142,13 +143,13 @@ export function createGrantedSecretStore({
   return {
     apply: (set) => {
       const own = set.changes.filter(isGrantedSecretChange)
-      const named = new Set(own.map(changedSecretId))
+      const named = new Set(own.map(changedSecretIdOf))
       const missing = set.kind === 'complete' ? allIds().filter((id) => !named.has(id)) : []
       for (const id of missing) drop(id)
       for (const change of own)
         if (change.action === 'remove') drop(change.item.id)
         else if (change.item.kind === 'secret') store(change.item.secret)
-      for (const id of new Set([...missing, ...named].map(baseSecretId))) {
+      for (const id of new Set([...missing, ...named].map(stripRotationSuffix))) {
         const secret = byId.get(id)
         if (secret !== undefined) report(secret)
       }
@@ -157,7 +158,7 @@ export function createGrantedSecretStore({
         : { ...set, changes: set.changes.filter((change) => !isGrantedSecretChange(change)) }
     },
     find: (name) => {
-      const base = baseSecretId(name)
+      const base = stripRotationSuffix(name)
       return findIn(name, '') ?? findIn(base, name.slice(base.length))
     },
     close: () => {

@@ -8,8 +8,8 @@ export interface TaskInSecretStore extends AssignedTask {
 }
 const VERSION_NUMBER_PATTERN = /^[1-9]\d{0,14}$/
 
-/** Whether the set is partial: a Leastwise manager sends the remaining changes in the next set. */
-export const isPartialSet = (resultsIn: string): boolean => resultsIn.includes('.')
+/** Whether an assignment set is partial. A Leastwise manager sends the remaining changes in the next set. */
+export const isPartialAssignmentSet = (resultsIn: string): boolean => resultsIn.includes('.')
 
 /**
  * Converts a received assignment set to the form that the worker's secret store takes. Wiping the result also wipes the

@@ -15,8 +15,8 @@ const DELIVERY_ROOT_NAME_PATTERN = /^leastwise-[\w.-]+$/
 const SOCKET_SUFFIX = '.alive'
 
 /**
- * How often a worker tries to bind its socket. Another worker may hold the socket while it wipes the files of a dead
- * worker.
+ * The maximum number of attempts to bind the worker's socket. Another worker may hold the socket while that worker
+ * wipes the files of a dead worker.
  */
 const MAX_BIND_ATTEMPTS = 50
 const BIND_RETRY_PAUSE_MS = 100

@@ -14,7 +14,7 @@ import { sleepUntilWoken } from '../../system/sleepers.ts'
 import { createGrantedSecretStore, type GrantedSecret, type GrantedValue } from './granted-values.ts'
 import { createSecretReporter } from './secret-reports.ts'
 import { createBatchingSecretRequester, type SecretRequestOutcome } from './secret-requests.ts'
-import { baseSecretId } from './task-contents.ts'
+import { stripRotationSuffix } from './task-contents.ts'
 
 /**
  * The secrets that `secrets.grant` has given to a node or its zone. The manager sends a value only after the program
@@ -54,9 +54,15 @@ export interface NodeSecretReader {
   readonly secrets: NodeSecrets
   /** The labels to add to the node's description. */
   readonly labels: Readonly<Record<string, string>>
-  /** A worker that passes all assignments on to the task executor, except the values for the node's own program. */
+  /**
+   * A wrapper around the task executor's `Worker`. The wrapper passes on all assignments, except the secret values that
+   * the node's own program reads.
+   */
   readonly worker: Worker
-  /** Wipes the values at once, and then tells the manager. Later calls throw `reason`. Never rejects. */
+  /**
+   * Wipes the secret values at once, and then tells the manager that the node no longer reads them. Later reads of a
+   * secret throw `reason`. Never rejects.
+   */
   readonly close: (reason: Error) => Promise<void>
 }
 
@@ -66,18 +72,21 @@ const RETRY_PAUSE_MS = 1_000
 /** How long a closing node tries to tell its manager that the node no longer uses the secrets that it has read. */
 const FINAL_REPORT_TIMEOUT_MS = 2_000
 
-/** The copy avoids Node's buffer pool, whose memory is shared with other buffers. */
+/**
+ * Copies a secret into a new buffer. The buffer does not come from Node's buffer pool, whose memory is shared with
+ * other buffers.
+ */
 const copyToBuffer = (value: Secret): Buffer => value.expose((bytes) => Buffer.from(Uint8Array.from(bytes).buffer))
 
 /** Validates the arguments of a call, and returns the name in lower case. */
 function validateNameArgument(method: string, name: string, options: Abortable): string {
   checkArgument(method, 'name', name, 'a string')
   validateOptions(method, options, { signal: 'an AbortSignal?' })
-  parseSecretName(baseSecretId(name))
+  parseSecretName(stripRotationSuffix(name))
   return name.toLowerCase()
 }
 
-/** Waits for an answer. Returns an empty one if the signal fires first. */
+/** Waits for the outcome of a secret request. Returns an empty outcome if the signal aborts first. */
 async function waitForAnswer(asked: Promise<SecretRequestOutcome>, signal: AbortSignal): Promise<SecretRequestOutcome> {
   const sleepers = new Set<() => void>()
   let answer: SecretRequestOutcome = {}
@@ -109,7 +118,7 @@ export function createNodeSecretReader(
   let hasAsked = false
   let lastFailure: Error | undefined
 
-  /** Asks once, and waits a short time for the value or for a new session. */
+  /** Requests a secret from the manager once. Then waits a short time for the value to arrive, or for a new session. */
   const request = async (name: string, signal: AbortSignal): Promise<void> => {
     signal.throwIfAborted()
     const used = link

@@ -5,13 +5,18 @@ import { withoutTrailingLineBreaks } from './task-environment.ts'
 
 /** The current and former values of a task's secrets. They are masked in the task's output. */
 export interface MaskedValueStore {
-  /** All values, and each escaped form of a value in a template or a variable. The array is updated in place. */
+  /**
+   * All secret values to mask, including their escaped forms in templates and variables. The array is updated in place.
+   */
   readonly all: readonly Secret[]
-  /** Takes ownership of a value. Equal values of one secret get the same handle. */
+  /**
+   * Adds a secret value, takes ownership of it, and returns a handle for it. Equal values of one secret get the same
+   * handle.
+   */
   readonly add: (secretId: string, value: Secret) => Secret
   /** Wipes the oldest former values that exceed the limit. The values in `current` are kept. */
   readonly trim: (current: ReadonlySet<Secret>) => void
-  /** Wipes every value that no other task has. */
+  /** Releases all of the task's secret values. A value is wiped unless another task uses it. */
   readonly clear: () => void
 }
 

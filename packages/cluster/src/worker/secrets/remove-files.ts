@@ -13,7 +13,10 @@ const MAX_RETRY_PAUSE_MS = 60_000
  * as an event, and affects neither the worker nor other tasks.
  */
 export interface FileRemover {
-  /** Settles after the first attempt. A failed attempt is retried, and `onWiped` is called after the success. */
+  /**
+   * Removes the secret files of a task. Settles after the first attempt. A failed attempt is retried, and `onWiped` is
+   * called after the removal has succeeded.
+   */
   readonly remove: (taskId: string, onWiped?: () => void) => Promise<void>
   /** Records that the task is about to get files. */
   readonly placing: (taskId: string) => void
@@ -56,7 +59,8 @@ export function createFileRemover(
   const retry = async (taskId: string): Promise<void> => {
     for (let ms = FIRST_RETRY_PAUSE_MS; due.has(taskId); ms = Math.min(2 * ms, MAX_RETRY_PAUSE_MS)) {
       await clock.sleep(ms, { signal: leaving.signal })
-      // Another call may have succeeded meanwhile, and the task may have new files by now.
+      // The removal is skipped if another call has already removed the files during the pause. The task may have new
+      // files by now.
       if (due.has(taskId)) await attempt(taskId)
     }
   }

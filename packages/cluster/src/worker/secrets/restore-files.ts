@@ -6,7 +6,7 @@ import type { DeliveryMount } from './delivery-place.ts'
 /** How often a worker checks that the files of its tasks are still there. */
 const POLL_INTERVAL_MS = 2_000
 
-const FILES_NOT_VISIBLE_ERROR = {
+const RESTORED_FILES_NOT_VISIBLE_ERROR = {
   code: 'MOUNT_FAILED',
   message:
     'a program in a namespace cannot see restored secret files, so it is stopped; keep the files from being deleted',
@@ -40,7 +40,7 @@ export function createDeletedFileWatcher(
       if (there.has(taskId) || !delivered.has(taskId)) continue
       try {
         if (await place()) announce({ event: 'files-put-back', taskId })
-        else announce({ event: 'files-missing', taskId, ...FILES_NOT_VISIBLE_ERROR })
+        else announce({ event: 'files-missing', taskId, ...RESTORED_FILES_NOT_VISIBLE_ERROR })
       } catch (error) {
         if (delivered.has(taskId)) announce({ event: 'files-missing', taskId, ...toPublicError(error) })
       }

@@ -4,9 +4,9 @@ import {
   type SecretReportQueue,
   type SecretReportState,
 } from '@leastwise/swarm'
-import { ALL_SECRETS_ID } from '../../contract/labels.ts'
+import { ALL_SECRETS_WILDCARD_ID } from '../../contract/labels.ts'
 import { isIdentityFileId } from '../identities/identity-files.ts'
-import { baseSecretId } from './task-contents.ts'
+import { stripRotationSuffix } from './task-contents.ts'
 import type { VersionsBySecretId } from './task-secrets.ts'
 
 /** Reports to the manager which task has which version of a secret. Each change is reported once. */
@@ -21,7 +21,7 @@ export interface SecretReporter {
    * later version of these secrets.
    */
   readonly fixed: (taskId: string, versions: VersionsBySecretId) => void
-  /** Reports that all versions of the task are wiped, except those in `left`. */
+  /** Reports that all secret versions of the task are wiped, except those in `left`. */
   readonly wiped: (taskId: string, left?: VersionsBySecretId) => void
   /**
    * Reports that a task from an earlier run of the worker has no files any more. Only the manager knows which versions
@@ -41,7 +41,7 @@ export function createSecretReporter(
   now: () => number,
   queue: SecretReportQueue = createSecretReportQueue(),
 ): SecretReporter {
-  /** The last report for each version, by task. */
+  /** For each task, the last report about each secret version. */
   const known = new Map<string, Map<string, SecretReport>>()
   /** The versions of the secrets that each task has in its environment variables. */
   const inVariables = new Map<string, VersionsBySecretId>()
@@ -51,7 +51,7 @@ export function createSecretReporter(
     const reports: SecretReport[] = []
     for (const [id, version] of versions) {
       if (isIdentityFileId(id)) continue
-      const secretId = baseSecretId(id)
+      const secretId = stripRotationSuffix(id)
       const before = ofTask.get(`${secretId} ${version}`)
       if (before?.state === state || (before !== undefined && state === 'held')) continue
       const report = { taskId, secretId, version, state, at: now(), reason: '' }
@@ -69,11 +69,11 @@ export function createSecretReporter(
       addReports(taskId, versions, 'held')
     },
     taken: (taskId, versions) => {
-      // A rotation's `.next` or `.previous` value is not reported as in use. A program that was notified of such a
-      // value does not use the value yet. The rotation waits until the program uses the value.
+      // A rotation's `.next` or `.previous` value is not reported as in use. A notification about such a value does not
+      // mean that the program uses the value. The rotation must wait until the program does use the value.
       const fixed = inVariables.get(taskId)
       const isUsed = ([id, version]: readonly [string, number]): boolean =>
-        baseSecretId(id) === id && (fixed?.get(id) ?? version) === version
+        stripRotationSuffix(id) === id && (fixed?.get(id) ?? version) === version
       addReports(taskId, new Map([...versions].filter(isUsed)), 'taken')
     },
     fixed: (taskId, versions) => {
@@ -83,7 +83,9 @@ export function createSecretReporter(
       if (left === undefined) inVariables.delete(taskId)
       const ofTask = known.get(taskId) ?? new Map<string, SecretReport>()
       const kept = new Set(
-        [...(left ?? []), ...(inVariables.get(taskId) ?? [])].map(([id, version]) => `${baseSecretId(id)} ${version}`),
+        [...(left ?? []), ...(inVariables.get(taskId) ?? [])].map(
+          ([id, version]) => `${stripRotationSuffix(id)} ${version}`,
+        ),
       )
       const gone = [...ofTask].filter(([key]) => !kept.has(key))
       for (const [key] of gone) ofTask.delete(key)
@@ -91,13 +93,13 @@ export function createSecretReporter(
       if (gone.length > 0) queue.add(gone.map(([, report]) => ({ ...report, state: 'wiped', at: now() })))
     },
     wipedAll: (taskId) => {
-      queue.add([{ taskId, secretId: ALL_SECRETS_ID, version: 1, state: 'wiped', at: now(), reason: '' }])
+      queue.add([{ taskId, secretId: ALL_SECRETS_WILDCARD_ID, version: 1, state: 'wiped', at: now(), reason: '' }])
     },
     notNotified: (taskId, versions, reason) => {
       for (const [id, version] of versions) {
         // Secrets in environment variables are skipped. A signal cannot change a variable, and the manager already
         // knows which secrets are in variables.
-        const isAwaited = baseSecretId(id) === id && inVariables.get(taskId)?.has(id) !== true
+        const isAwaited = stripRotationSuffix(id) === id && inVariables.get(taskId)?.has(id) !== true
         if (isAwaited && known.get(taskId)?.get(`${id} ${version}`)?.state === 'held')
           refused(taskId, id, version, reason)
       }

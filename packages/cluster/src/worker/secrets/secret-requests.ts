@@ -1,6 +1,6 @@
 import { SecretsError } from '@leastwise/secrets'
 import { type AskForSecrets, MAX_REQUESTED_SECRETS } from '@leastwise/swarm'
-import { MAX_SECRETS_READ_BY_NODE } from '../../contract/grantee.ts'
+import { MAX_SECRETS_READ_WITHOUT_TASK } from '../../contract/grantee.ts'
 import { asError, ClusterError } from '../../errors.ts'
 
 /** The error does not repeat the name, because a secret value may have been passed as the name by mistake. */
@@ -16,7 +16,7 @@ function toSecretRefusalError(code: string | undefined): Error | null {
   if (code === 'NODE_FULL')
     return new ClusterError(
       code,
-      `a node reads at most ${MAX_SECRETS_READ_BY_NODE} secrets; merge some, or revoke some`,
+      `a node reads at most ${MAX_SECRETS_READ_WITHOUT_TASK} secrets; merge some, or revoke some`,
     )
   if (code === 'CLUSTER_FULL')
     return new ClusterError(code, 'the log has no room to note another reader; remove some secrets or tasks')

@@ -3,7 +3,7 @@ import type { AnnounceNodeEvent } from '../../contract/events.ts'
 import { errorCodeOf, toPublicError } from '../../errors.ts'
 import type { SecretReporter } from './secret-reports.ts'
 import type { SecretUseTracker } from './secret-uptake.ts'
-import type { TaskSecrets, VersionsBySecretId, WipeFormerFiles } from './task-secrets.ts'
+import type { TaskSecrets, VersionsBySecretId, WipeReplacedFiles } from './task-secrets.ts'
 
 // Table (new values for programs):
 // - reads the file each time | needs nothing more
@@ -15,7 +15,7 @@ import type { TaskSecrets, VersionsBySecretId, WipeFormerFiles } from './task-se
 //   change
 
 /** How long replaced secret files are kept, so that a program can finish reading the files that it has open. */
-const FORMER_FILES_RETENTION_MS = 2_000
+const REPLACED_FILES_RETENTION_MS = 2_000
 /**
  * The limit on sets of replaced files that are not wiped yet. At the limit, further updates wait. Only the newest
  * waiting update is delivered.
@@ -32,8 +32,8 @@ const MAX_SIGNATURE_RECHECK_PAUSE_MS = 60_000
  * started.
  */
 const POLL_INTERVAL_MS = 100
-const SIGNAL_UNHANDLED_AFTER_MS = 2_000
-const SLOW_POLL_MS = 1_000
+const REPORT_UNHANDLED_SIGNAL_AFTER_MS = 2_000
+const POLL_INTERVAL_AFTER_REPORT_MS = 1_000
 
 interface SecretUpdaterOptions {
   readonly taskId: string
@@ -72,7 +72,7 @@ export function createSecretUpdater(options: SecretUpdaterOptions): SecretUpdate
   let turn = 0
   /** The pause before the next check of a task whose signature was revoked. Null while such a pause is in progress. */
   let signaturePauseMs: number | null = RETRY_PAUSE_MS
-  /** The versions that the task can read now, through any path to its files. */
+  /** The secret versions that the task can read now, through the current path or a former path of its files. */
   let readable: VersionsBySecretId = secrets.versions()
   let reported: ReadonlySet<string> = new Set()
 
@@ -98,20 +98,20 @@ export function createSecretUpdater(options: SecretUpdaterOptions): SecretUpdate
     while (own === turn && !isOver()) {
       const reason = uptake.tell(versions)
       if (reason === null) return
-      if (!isReported && clock.now() - began >= SIGNAL_UNHANDLED_AFTER_MS) {
+      if (!isReported && clock.now() - began >= REPORT_UNHANDLED_SIGNAL_AFTER_MS) {
         isReported = true
         announce({ event: 'signal-unhandled', taskId })
         reporter.notNotified(taskId, versions, reason)
       }
-      await pause(isReported ? SLOW_POLL_MS : POLL_INTERVAL_MS)
+      await pause(isReported ? POLL_INTERVAL_AFTER_REPORT_MS : POLL_INTERVAL_MS)
     }
   }
   const tell = (): void => {
-    // The call rejects only when the task ends.
+    // The error is ignored, because `tellPrograms` rejects only when the task ends.
     tellPrograms().catch(() => undefined)
   }
   /** Wipes the replaced files, and returns whether that succeeded. Any remaining files are wiped when the task ends. */
-  const wipe = async (wipeFormer: WipeFormerFiles): Promise<boolean> =>
+  const wipe = async (wipeFormer: WipeReplacedFiles): Promise<boolean> =>
     await wipeFormer().then(
       () => true,
       (error: unknown) => {
@@ -120,8 +120,8 @@ export function createSecretUpdater(options: SecretUpdaterOptions): SecretUpdate
         return false
       },
     )
-  const wipeLater = (wipeFormer: WipeFormerFiles): void => {
-    const wiping = pause(FORMER_FILES_RETENTION_MS)
+  const wipeLater = (wipeFormer: WipeReplacedFiles): void => {
+    const wiping = pause(REPLACED_FILES_RETENTION_MS)
       .then(
         async () => await wipe(wipeFormer),
         () => false,
@@ -136,7 +136,7 @@ export function createSecretUpdater(options: SecretUpdaterOptions): SecretUpdate
    * Redirects the former paths to the new files, and then notifies the programs. A program may still use a former path:
    * its working directory, or a resolved path that it has stored.
    */
-  const redirectAndTell = async (wipeFormer: WipeFormerFiles, versions: VersionsBySecretId): Promise<void> => {
+  const redirectAndTell = async (wipeFormer: WipeReplacedFiles, versions: VersionsBySecretId): Promise<void> => {
     const isRedirected = await wipeFormer({ keepOpenFiles: true }).then(
       () => true,
       async () => await wipe(wipeFormer),

@@ -18,7 +18,7 @@ export interface SecretUseTracker {
    * content.
    */
   readonly watch: (name: string) => { readonly took: () => void; readonly end: () => void }
-  /** Records that a program was started with files of these versions, or newer ones. */
+  /** Records that a program was started with secret files of these versions, or of newer versions. */
   readonly started: (program: Pick<RunningTask, 'exited' | 'reload'>, versions: VersionsBySecretId) => void
   /**
    * Sends the signal to each program that was not notified of these versions yet. Returns the reason if a program could

@@ -9,7 +9,10 @@ export interface SecretValuePool {
 }
 
 function createSecretValuePool(): SecretValuePool {
-  /** A secret can have several values: former versions, and values for single tasks. */
+  /**
+   * The shared values of each secret. One secret can have several values: former versions, and values that were issued
+   * for a single task.
+   */
   const valuesOf = new Map<string, Set<Secret>>()
   const usesOf = new Map<Secret, { readonly secretId: string; count: number }>()
   return {
@@ -40,7 +43,11 @@ function createSecretValuePool(): SecretValuePool {
 
 const secretValuePoolsByMount = new WeakMap<object, SecretValuePool>()
 
-/** @param mount - Identifies the worker, since each worker has one mount. */
+/**
+ * Returns the worker's pool of secret values.
+ *
+ * @param mount - Identifies the worker, since each worker has one mount.
+ */
 export function secretValuePoolOf(mount: object): SecretValuePool {
   const values = secretValuePoolsByMount.get(mount) ?? createSecretValuePool()
   secretValuePoolsByMount.set(mount, values)

@@ -28,7 +28,7 @@ export interface RefusedVersion {
 }
 
 /** Computes the contents of one task's files from the values of its secrets. */
-export interface TaskFileContents {
+export interface TaskFileRenderer {
   /** The ids of the task's secrets. */
   readonly ids: readonly string[]
   /** Returns the ids of the secret values that a file contains. */
@@ -41,7 +41,10 @@ export interface TaskFileContents {
    * @throws SecretsError `TEMPLATE_VALUE_UNFIT` with the name of the template.
    */
   readonly render: (values: VersionedValuesBySecretId) => ReadonlyMap<string, Secret>
-  /** Returns the values that the task can get. A secret keeps its former value if a template refuses the new one. */
+  /**
+   * Selects the secret values that the task gets. A secret keeps its former value if a template refuses the new value.
+   * The refused versions are returned too.
+   */
   readonly fit: (
     wanted: VersionedValuesBySecretId,
     former: VersionedValuesBySecretId,
@@ -56,10 +59,10 @@ export interface TaskFileContents {
 const ROTATION_FILE_SUFFIXES = ['next', 'previous']
 
 /** Strips the rotation suffix from an id, since both values of a rotation are versions of one secret. */
-export const baseSecretId = (id: string): string => id.replace(/\.(?:next|previous)$/, '')
+export const stripRotationSuffix = (id: string): string => id.replace(/\.(?:next|previous)$/, '')
 
 /** @param plan - The delivery plan, with a file for each secret and for each template. */
-export function createTaskFileContents(plan: DeliveryPlan, templates: ReadonlyMap<string, Template>): TaskFileContents {
+export function createTaskFileRenderer(plan: DeliveryPlan, templates: ReadonlyMap<string, Template>): TaskFileRenderer {
   const names = new Set(plan.files.map(({ name }) => name))
   const own = plan.files.filter(({ name }) => !templates.has(name))
   // If one of the task's own files has the same name as a rotation file, the task's own file takes precedence.

@@ -5,13 +5,16 @@ import { ClusterError } from '../../errors.ts'
 const CONTAINER_SECRETS_DIRECTORY = '/run/secrets/'
 const [LINE_FEED, CARRIAGE_RETURN] = [10, 13]
 
-/** Returns a copy without trailing line breaks, as a shell does when it reads a file into a variable. */
+/**
+ * Returns a copy of a secret without trailing line breaks. A shell also removes them when it reads a file into a
+ * variable.
+ */
 export const withoutTrailingLineBreaks = (secret: Secret): Secret =>
   secret.expose((bytes) =>
     Secret.copyOf(bytes.subarray(0, bytes.findLastIndex((byte) => byte !== LINE_FEED && byte !== CARRIAGE_RETURN) + 1)),
   )
 
-function toVariableText(name: string, secret: Secret): string {
+function toEnvVarValue(name: string, secret: Secret): string {
   const text = secret.expose((bytes) => Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString('utf8'))
   if (!text.includes('\0') && !text.includes('\ufffd')) return text
   throw new ClusterError(
@@ -39,7 +42,7 @@ export function buildEnvironment(
       values.set(file, withoutTrailingLineBreaks(valueOf(file)))
     const withSecrets = [...variables].map(([name, template]) => {
       using value = renderTemplate(template, values)
-      return [name, toVariableText(name, value)] as const
+      return [name, toEnvVarValue(name, value)] as const
     })
     return Object.fromEntries([...plain, ...withSecrets])
   } finally {

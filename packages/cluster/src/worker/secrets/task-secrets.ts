@@ -11,9 +11,9 @@ import type { DeliveryMount } from './delivery-place.ts'
 import { createMaskedValueStore } from './printable-values.ts'
 import { secretValuePoolOf } from './shared-values.ts'
 import {
-  baseSecretId,
-  createTaskFileContents,
+  createTaskFileRenderer,
   type RefusedVersion,
+  stripRotationSuffix,
   type VersionedSecretValue,
   type VersionedValuesBySecretId,
 } from './task-contents.ts'
@@ -22,9 +22,9 @@ import {
 export type VersionsBySecretId = ReadonlyMap<string, number>
 
 /** Wipes the files that an update has replaced. */
-export type WipeFormerFiles = Awaited<ReturnType<DeliveryMount['exchange']>>
+export type WipeReplacedFiles = Awaited<ReturnType<DeliveryMount['exchange']>>
 
-/** The secrets of one task, for its files, its handler and the masking of its output. */
+/** The secrets of one task. They are used to write the task's files, to serve its handler, and to mask its output. */
 export interface TaskSecrets {
   /**
    * Every secret value that may still appear in the task's output, including the escaped forms in templates and
@@ -38,7 +38,7 @@ export interface TaskSecrets {
   readonly versions: (name?: string) => VersionsBySecretId
   /** The versions that the last update could not deliver to the task. */
   readonly unfit: () => readonly RefusedVersion[]
-  /** Whether there is a file of this name. */
+  /** Whether the task has a secret file with this name. */
   readonly has: (name: string) => boolean
   /**
    * Returns the newest value, by its file name.
@@ -54,8 +54,8 @@ export interface TaskSecrets {
    * @returns a function that wipes the former values, or null if no value and no version has changed.
    * @throws the mount's errors. The task keeps all its values in that case.
    */
-  readonly renew: () => Promise<WipeFormerFiles | null>
-  /** Wipes every value that no other task has. */
+  readonly renew: () => Promise<WipeReplacedFiles | null>
+  /** Releases all of the task's secret values. A value is wiped unless another task uses it. */
   readonly end: () => void
 }
 
@@ -66,9 +66,9 @@ interface TaskSecretsOptions {
   readonly templates: ReadonlyMap<string, Template>
   readonly variables: ReadonlyMap<string, Template>
   readonly reader: SecretReader
-  /** Returns the versions of the values that the secret reader returns now. */
+  /** Returns the current version number of each value that `reader` provides. */
   readonly versions: () => VersionsBySecretId
-  /** Rejects if the running task must get no new values. */
+  /** Called before new secret values are delivered to the running task. Rejects if the task must not get them. */
   readonly checkRenewal?: (() => Promise<void>) | undefined
   readonly signal: AbortSignal
 }
@@ -93,7 +93,7 @@ const toVersionMap = (values: VersionedValuesBySecretId): VersionsBySecretId =>
  * Runs `checkRenewal` if there are new values. If the check fails, returns the values that the task keeps and the
  * versions that are withheld. Otherwise returns null.
  */
-async function withholdNewValues(
+async function withholdNewValuesIfCheckFails(
   wanted: VersionedValuesBySecretId,
   former: VersionedValuesBySecretId,
   checkRenewal: TaskSecretsOptions['checkRenewal'],
@@ -109,16 +109,20 @@ async function withholdNewValues(
     const missed = fresh.filter(([id]) => !id.endsWith('.previous'))
     return {
       values: new Map([...former].filter(([id]) => wanted.has(id))),
-      unfit: missed.map(([id, { version }]) => ({ secretId: baseSecretId(id), version, error })),
+      unfit: missed.map(([id, { version }]) => ({ secretId: stripRotationSuffix(id), version, error })),
     }
   }
 }
 
-/** @throws the reader's error for a missing value, or a template's error. The task cannot start in that case. */
+/**
+ * Reads the secret values of a task, and renders its templates.
+ *
+ * @throws the reader's error for a missing value, or a template's error. The task cannot start in that case.
+ */
 export async function openTaskSecrets(options: TaskSecretsOptions): Promise<TaskSecrets> {
   const { mount, plan, templates, variables, reader, signal } = options
   const shared = secretValuePoolOf(mount)
-  const contents = createTaskFileContents(plan, templates)
+  const contents = createTaskFileRenderer(plan, templates)
   const printable = createMaskedValueStore({
     shared,
     namesOf: contents.namesOf,
@@ -153,7 +157,7 @@ export async function openTaskSecrets(options: TaskSecretsOptions): Promise<Task
     for (const [at, id] of ids.entries()) {
       const result = results[at]
       if (result?.status === 'fulfilled')
-        values.set(id, { value: printable.add(baseSecretId(id), result.value), version: versions.get(id) ?? 1 })
+        values.set(id, { value: printable.add(stripRotationSuffix(id), result.value), version: versions.get(id) ?? 1 })
     }
     if (isOver) end()
     checkOpen()
@@ -168,10 +172,12 @@ export async function openTaskSecrets(options: TaskSecretsOptions): Promise<Task
     return values
   }
   /** Delivers the newest values that the templates accept. */
-  const take = async (): Promise<WipeFormerFiles | null> => {
+  const take = async (): Promise<WipeReplacedFiles | null> => {
     const wanted = await read()
-    // The values are read before `checkRenewal` runs. So this update delivers no value that arrives during that check.
-    const kept = now === NOTHING_DELIVERED ? null : await withholdNewValues(wanted, now.values, options.checkRenewal)
+    // The values are read before `checkRenewal` runs. So a value that arrives during the check is left for the next
+    // update.
+    const kept =
+      now === NOTHING_DELIVERED ? null : await withholdNewValuesIfCheckFails(wanted, now.values, options.checkRenewal)
     checkOpen()
     const fitting = kept ?? contents.fit(wanted, now.values)
     const { values } = fitting
@@ -195,7 +201,7 @@ export async function openTaskSecrets(options: TaskSecretsOptions): Promise<Task
       unfit = [
         ...unfit,
         ...missed.flatMap(([id, { version }]) =>
-          id.endsWith('.previous') ? [] : [{ secretId: baseSecretId(id), version, error }],
+          id.endsWith('.previous') ? [] : [{ secretId: stripRotationSuffix(id), version, error }],
         ),
       ]
       throw error

@@ -7,7 +7,7 @@ import { sleepUntilWoken } from '../../system/sleepers.ts'
 type ConfirmAssignments = Parameters<Worker['applyAssignments']>[1]['confirm']
 
 /** How long the manager's confirmation of an assignment set is valid, measured from the time of the request. */
-const CONFIRMATION_VALID_MS = 1_000
+const ASSIGNMENT_CONFIRMATION_TTL_MS = 1_000
 const RETRY_PAUSE_MS = 1_000
 
 /**
@@ -68,7 +68,7 @@ export function createStaleAssignmentGuard(clock: Clock): StaleAssignmentGuard {
   }
 
   const confirmed: StaleAssignmentGuard['confirmed'] = async (setNumber, signal) => {
-    for (let validMs = CONFIRMATION_VALID_MS; !covers(setNumber, validMs); ) {
+    for (let validMs = ASSIGNMENT_CONFIRMATION_TTL_MS; !covers(setNumber, validMs); ) {
       signal.throwIfAborted()
       const before = last
       const { number, sleepers } = request(setNumber)
@@ -77,7 +77,7 @@ export function createStaleAssignmentGuard(clock: Clock): StaleAssignmentGuard {
       // a slow manager delays a task, but cannot block the task forever.
       if (last !== before && before.number >= setNumber) validMs *= 2
       if (last !== before || newest.number !== number) continue
-      // Waits for a retry, or for the new assignment set that a new session brings.
+      // The confirmation has failed. Wait for the retry pause to end, or for the assignment set of a new session.
       using retry = createDeadline(signal, RETRY_PAUSE_MS, clock)
       await sleepUntilWoken(waitingForSet, retry.signal)
     }
@@ -90,7 +90,7 @@ export function createStaleAssignmentGuard(clock: Clock): StaleAssignmentGuard {
     },
     confirmed,
     reachable: async (setNumber, signal) => {
-      if (!covers(1, CONFIRMATION_VALID_MS)) await confirmed(setNumber, signal)
+      if (!covers(1, ASSIGNMENT_CONFIRMATION_TTL_MS)) await confirmed(setNumber, signal)
       else if (last.number < setNumber) request(setNumber)
     },
   }

@@ -3,12 +3,12 @@ import { type AssignmentSet, createSecretReportQueue, type Task, type Worker } f
 import { sleepUntilWoken } from '../../system/sleepers.ts'
 import { createTaskIdentityRenewer } from '../identities/identity-keeper.ts'
 import { createOutputStore } from '../output/output-store.ts'
-import { isPartialSet, type TaskInSecretStore, toSecretSet, wipeSecretSet } from '../secrets/held-set.ts'
+import { isPartialAssignmentSet, type TaskInSecretStore, toSecretSet, wipeSecretSet } from '../secrets/held-set.ts'
 import { createSecretReporter, type SecretReporter } from '../secrets/secret-reports.ts'
 import { createStaleAssignmentGuard } from './assignment-check.ts'
 import { desiredActionOf, NOT_STARTED_STATES } from './desired-state.ts'
 import { createHandlerQueue } from './handlers/handler-queue.ts'
-import { createRemovedCopyTracker } from './removed-copies.ts'
+import { createRemovedServiceCopyTracker } from './removed-copies.ts'
 import { createReportDelay } from './report-delay.ts'
 import { startWaitingTasks } from './start-waiting.ts'
 import { createTaskStatusStore } from './status-board.ts'
@@ -23,7 +23,10 @@ export interface TaskExecutor {
    * when `wipe` is called.
    */
   readonly stop: () => Promise<void>
-  /** Kills every task, and wipes every file and secret. It does not wait for any grace period. */
+  /**
+   * Kills every task without waiting for its grace period, and wipes every file and secret. Returns how many secrets
+   * and task directories remain.
+   */
   readonly wipe: () => Promise<{ readonly held: number; readonly files: number }>
   /** Resolves when the manager knows how each task has ended, or when the manager is unreachable. */
   readonly told: () => Promise<void>
@@ -32,7 +35,7 @@ export interface TaskExecutor {
 /** How long a stopping worker tries to tell its manager how the tasks have ended. */
 const FINAL_REPORT_TIMEOUT_MS = 2_000
 
-interface RefuseSecretsDependencies extends Pick<TaskRunOptions, 'announce'> {
+interface RefusedSecretReportDependencies extends Pick<TaskRunOptions, 'announce'> {
   readonly hold: Hold<TaskInSecretStore>
   readonly reporter: SecretReporter
 }
@@ -42,7 +45,7 @@ interface RefuseSecretsDependencies extends Pick<TaskRunOptions, 'announce'> {
  * keeps its current values.
  */
 function reportRefusedSecrets(
-  { hold, reporter, announce }: RefuseSecretsDependencies,
+  { hold, reporter, announce }: RefusedSecretReportDependencies,
   { resultsIn }: AssignmentSet,
   older: readonly RefusedValue[],
 ): void {
@@ -53,7 +56,7 @@ function reportRefusedSecrets(
   }
   // Unneeded secrets are kept while the assignment set is incomplete. A task that needs such a secret may arrive in the
   // next part of the set.
-  if (isPartialSet(resultsIn)) return
+  if (isPartialAssignmentSet(resultsIn)) return
   for (const secretId of hold.dropUnneeded()) announce({ event: 'secret-refused', secretId, reason: 'not-granted' })
 }
 
@@ -73,7 +76,7 @@ export function createExecutor(options: TaskRunOptions): TaskExecutor {
     },
   })
   const board = createTaskStatusStore(delay)
-  const copies = createRemovedCopyTracker()
+  const copies = createRemovedServiceCopyTracker()
   const onEnded = (taskId: string): void => {
     copies.ended(taskId)
     if (waiting.size > 0) starting = starting.then(startWaiting)

@@ -5,7 +5,7 @@ import { filesOf, type SecretReader } from '@leastwise/secrets'
 import type { RunningTask } from '@leastwise/secrets/node'
 import type { Task } from '@leastwise/swarm'
 import type { AnnounceNodeEvent } from '../../contract/events.ts'
-import { SIGNAL_LABEL, SPEC_LABEL } from '../../contract/labels.ts'
+import { SECRET_SIGNAL_LABEL, SPEC_LABEL } from '../../contract/labels.ts'
 import { parseSignal } from '../../contract/secret-signal.ts'
 import { ClusterError } from '../../errors.ts'
 import type { PreparedContainer } from '../containers/container-runtime.ts'
@@ -35,23 +35,29 @@ export interface LaunchOptions extends PlanOptions {
   readonly clock: Clock
 }
 
-/** The callbacks for starting one task. */
+/** The inputs and callbacks for starting one task. */
 export interface TaskLaunchInputs {
   readonly reader: SecretReader
   /** The operating system user of the task's programs; null if the programs run as the worker's user. */
   readonly user: TaskUser | null
   /** The task's container; null for a program or a function. */
   readonly prepared: PreparedContainer | null
-  /** Returns the versions of the values that the secret reader returns now. */
+  /** Returns the current version number of each value that `reader` provides. */
   readonly versions: () => ReadonlyMap<string, number>
-  /** Rejects if the running task must get no new values. Undefined on a node without content trust. */
+  /**
+   * Called before new secret values are delivered to the running task. Rejects if the task must not get them. Undefined
+   * on a node without content trust.
+   */
   readonly checkRenewal: (() => Promise<void>) | undefined
   readonly openOutput: () => OutputWriter
   /** Called before the secret files are written. A function's task gets files only when it starts a program. */
   readonly placing: () => void
   /** Called when the secret files exist. Receives a function that restores the files. */
   readonly delivered: (restoreFiles: RestoreFiles) => void
-  /** The task may run only after this resolves. */
+  /**
+   * Confirms the task's assignment, and records the start in the task history. The task may run only after the promise
+   * resolves.
+   */
   readonly begin: () => Promise<void>
   readonly signal: AbortSignal
 }
@@ -61,7 +67,7 @@ export interface LaunchedTask {
   readonly running: Pick<RunningTask, 'pid' | 'signal'>
   readonly exited: Promise<ProgramOrHandlerExit>
   readonly printer: TaskOutputForwarder
-  /** Call it when the task's secrets may have changed. */
+  /** Delivers new secret values to the task. Call this function when the task's secrets may have changed. */
   readonly renew: () => void
 }
 
@@ -86,7 +92,7 @@ export async function launchTask(task: Task, options: LaunchOptions, inputs: Tas
   const specText = container.labels[SPEC_LABEL]
   const handlerName = handlerNameOf(task)
   const handler = handlerName === null ? undefined : options.handlers?.byName.get(handlerName)
-  const signalText = container.labels[SIGNAL_LABEL]
+  const signalText = container.labels[SECRET_SIGNAL_LABEL]
   const signalName = signalText === undefined ? null : parseSignal(signalText)
   const { files, templates, variables, planProgram } = planTask(task, options, reader, user)
   if (handlerName !== null && handler === undefined)

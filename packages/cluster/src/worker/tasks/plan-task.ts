@@ -4,7 +4,7 @@ import { type DeliveryPlan, planDelivery, readTemplates, type SecretReader, with
 import { type IsolationCapabilities, type IsolationPlan, planIsolation } from '@leastwise/secrets/node'
 import type { Task } from '@leastwise/swarm'
 import { containerFileMode, isContainerTask } from '../../contract/container-task.ts'
-import { ENV_LABEL, TEMPLATES_LABEL } from '../../contract/labels.ts'
+import { ENV_TEMPLATES_LABEL, TEMPLATES_LABEL } from '../../contract/labels.ts'
 import { ClusterError } from '../../errors.ts'
 import { identityReferencesOf } from '../identities/identity-files.ts'
 import { checkJwtFileIsPrivate, listJwtDirectoriesToHide } from '../jwt-file.ts'
@@ -26,7 +26,7 @@ export interface PlanOptions {
 }
 
 /** The `PATH` of every task. Tasks inherit no environment variable from the worker. */
-const TASK_PATH_VARIABLE = '/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin'
+const TASK_PATH_ENV_VALUE = '/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin'
 
 const parseUidOrGid = (text: string): number | null => (text === '' ? null : Number(text))
 
@@ -35,7 +35,8 @@ function resolveDirectory(path: string): string {
   try {
     if (statSync(resolve(path)).isDirectory()) return resolve(path)
   } catch {
-    // The error of Node.js is dropped. That error quotes the path in another form, and the path may contain a secret.
+    // The error of Node.js is not passed on, because its message quotes the resolved path, and the path may contain a
+    // secret.
   }
   throw new ClusterError(
     'TASK_INVALID',
@@ -47,7 +48,7 @@ function resolveDirectory(path: string): string {
  * Makes the secret files readable for the users inside a container. The parent directory denies access to the users of
  * the host.
  */
-const planForContainer = ({ taskId, files }: DeliveryPlan): DeliveryPlan => ({
+const adaptDeliveryPlanForContainer = ({ taskId, files }: DeliveryPlan): DeliveryPlan => ({
   taskId,
   directory: { uid: null, gid: null, mode: 0o555 },
   files: files.map((file) => ({
@@ -72,7 +73,7 @@ export function planTask(task: Task, options: PlanOptions, reader: SecretReader,
     mode,
   }))
   const templates = readTemplates(container.labels[TEMPLATES_LABEL] ?? '{}')
-  const variables = readTemplates(container.labels[ENV_LABEL] ?? '{}')
+  const variables = readTemplates(container.labels[ENV_TEMPLATES_LABEL] ?? '{}')
   const { references } = withTemplates(
     { references: [...secretFiles, ...identityReferencesOf(task)], reader },
     templates,
@@ -80,14 +81,14 @@ export function planTask(task: Task, options: PlanOptions, reader: SecretReader,
   // Only the task can enter the directory, regardless of who owns the files in it.
   const access = user === null ? { gid: null, mode: 0o500 } : { gid: user.gid, mode: 0o550 }
   const files = isContainerTask(task)
-    ? planForContainer(planDelivery(id, references, null))
+    ? adaptDeliveryPlanForContainer(planDelivery(id, references, null))
     : { ...planDelivery(id, references, user), directory: { uid: null, ...access } }
   const planProgram = (
     command: string,
     args: readonly string[],
     { env = {}, cwd }: ProgramCwdAndEnv = {},
   ): IsolationPlan => {
-    // The directory may have been renamed, so its current path is used.
+    // The data directory may have been renamed, so its current path is looked up.
     const home = realpathSync(options.dataDirectory)
     const { jwtFile } = options
     const request = {
@@ -97,7 +98,7 @@ export function planTask(task: Task, options: PlanOptions, reader: SecretReader,
       command,
       args,
       ...(cwd === undefined ? {} : { cwd: resolveDirectory(cwd) }),
-      env: { PATH: TASK_PATH_VARIABLE, HOME: '/', ...env, LEASTWISE_TASK_ID: id, LEASTWISE_NODE_ID: options.nodeId },
+      env: { PATH: TASK_PATH_ENV_VALUE, HOME: '/', ...env, LEASTWISE_TASK_ID: id, LEASTWISE_NODE_ID: options.nodeId },
       hide: [home, ...(jwtFile === undefined ? [] : listJwtDirectoriesToHide(jwtFile, options.share, home))],
       share: options.share,
       ...(user === null ? {} : { user, sharesUser: runsAs?.isShared === true }),

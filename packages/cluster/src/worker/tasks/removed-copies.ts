@@ -4,7 +4,7 @@ import type { Task } from '@leastwise/swarm'
  * Tracks the copies (replicas) of services that were removed but still run. The manager does not wait for a removed
  * task to end. So the worker itself delays the start of new copies of the same service.
  */
-export interface RemovedCopyTracker {
+export interface RemovedServiceCopyTracker {
   readonly started: (task: Task) => void
   readonly removed: (taskId: string) => void
   readonly ended: (taskId: string) => void
@@ -12,7 +12,7 @@ export interface RemovedCopyTracker {
   readonly delays: (task: Task) => boolean
 }
 
-export function createRemovedCopyTracker(): RemovedCopyTracker {
+export function createRemovedServiceCopyTracker(): RemovedServiceCopyTracker {
   const serviceByTask = new Map<string, string>()
   const removedByService = new Map<string, Set<string>>()
   return {

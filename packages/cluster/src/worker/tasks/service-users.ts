@@ -29,8 +29,8 @@ export interface TaskUidAllocator {
 const USERS_FILE_NAME = 'service-users.json'
 const USERS_FILE_VERSION = 1
 // Limit (Secrets and tasks): services whose user a worker remembers | $ | `TASK_INVALID`
-const MAX_SERVICES = 10_000
-const MAX_KEY_CHARS = 512
+const MAX_REMEMBERED_SERVICE_USERS = 10_000
+const MAX_SERVICE_USER_KEY_CHARS = 512
 /** The lowest user id for tasks. No person and no system program has this id or a higher one. */
 const FIRST_TASK_UID = TASK_USER_RANGE.first
 
@@ -49,7 +49,7 @@ function parseUsers(text: string): ReadonlyMap<string, number> {
       new Set(Object.values(users)).size === entries.length
     if (version === USERS_FILE_VERSION && isValid) return new Map(entries)
   } catch {
-    // A file that cannot be parsed causes the error below.
+    // The parse error is ignored, because the function throws its own error below.
   }
   throw unreadableUsersFileError()
 }
@@ -78,10 +78,10 @@ export function createTaskUidAllocator(dataDirectory: string, draw: () => number
     const users = await load()
     const found = users.get(key)
     if (found !== undefined) return found
-    if (users.size >= MAX_SERVICES || key.length > MAX_KEY_CHARS)
+    if (users.size >= MAX_REMEMBERED_SERVICE_USERS || key.length > MAX_SERVICE_USER_KEY_CHARS)
       throw new ClusterError(
         'TASK_INVALID',
-        `this worker remembers the users of at most ${MAX_SERVICES} services, with short names; remove old ones from ${USERS_FILE_NAME}`,
+        `this worker remembers the users of at most ${MAX_REMEMBERED_SERVICE_USERS} services, with short names; remove old ones from ${USERS_FILE_NAME}`,
       )
     const uid = drawBeside(users)
     const added = new Map(users).set(key, uid)
@@ -114,8 +114,8 @@ export async function chooseTaskUser(
   const { serviceName, slot } = task
   if (slot === 0 || serviceName === '' || isContainerTask(task)) return { uid: await users.forTask(), isShared: false }
   const signedName = (await admitted?.nameWithoutService()) ?? null
-  // Each name is URL-encoded. Otherwise a manager could choose a service name that equals the key of another signed
-  // task.
+  // Each name is URL-encoded, so that it contains no `/`. Otherwise a manager could choose a service name that gives
+  // the same key, and so the same user id, as another signed task.
   const key = [serviceName, ...(signedName === null ? [] : [signedName])].map(encodeURIComponent).join('/')
   return { uid: await users.forService(key), isShared: true }
 }

@@ -2,7 +2,7 @@ import { setImmediate as nextTurn } from 'node:timers/promises'
 import { isContainerTask } from '../../contract/container-task.ts'
 import { hasIdentity } from '../identities/identity-files.ts'
 import { handlerNameOf } from './handlers/handler-registry.ts'
-import type { createRemovedCopyTracker } from './removed-copies.ts'
+import type { createRemovedServiceCopyTracker } from './removed-copies.ts'
 import type { TaskRunner, Waiting } from './task-runs.ts'
 
 // Limit (Secrets and tasks): function tasks whose starts a worker records together | $ | the next ones wait
@@ -16,7 +16,7 @@ const MAX_STARTS_TOGETHER = 32
 export async function startWaitingTasks(
   waiting: Map<string, Waiting>,
   runs: Pick<TaskRunner, 'isFull' | 'start'>,
-  copies: ReturnType<typeof createRemovedCopyTracker>,
+  copies: ReturnType<typeof createRemovedServiceCopyTracker>,
 ): Promise<void> {
   let group: Promise<void>[] = []
   for (const [taskId, turn] of waiting) {

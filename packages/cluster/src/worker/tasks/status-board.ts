@@ -12,7 +12,7 @@ export interface TaskStatusStore {
    * such caller.
    */
   readonly told: (options: { readonly signal: AbortSignal }) => Promise<void>
-  /** Yields all states, then each change, until the signal fires. */
+  /** Yields the current state of every task, and then each change, until the signal aborts. */
   readonly updates: (options: {
     readonly signal: AbortSignal
   }) => AsyncGenerator<readonly TaskStatusUpdate[], void, void>

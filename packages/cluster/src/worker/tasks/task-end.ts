@@ -8,7 +8,10 @@ export interface ProgramOrHandlerExit extends TaskExit {
   readonly message: string
   /** Whether a stop request interrupted the task's work. */
   readonly isInterrupted: boolean
-  /** Whether a function ended because of its abort signal, and no process received `signal`. */
+  /**
+   * True if a task's function ended because of its abort signal. No process has received the signal in the field
+   * `signal` then.
+   */
   readonly isAbortOnly?: boolean
   /** Whether a function had not returned when its grace period ended. A function cannot be killed. */
   readonly isAbandoned?: boolean

@@ -11,7 +11,7 @@ export interface TaskEnd {
   readonly state: Extract<TaskState, 'complete' | 'failed' | 'rejected' | 'shutdown'>
   readonly exitCode: number | null
   readonly error: string
-  /** The result of a complete task. Releases before 0.3 do not store this field, and ignore it. */
+  /** The result message of a task that has completed. Releases before 0.3 neither write nor read this field. */
   readonly message?: string
 }
 
@@ -52,7 +52,7 @@ const TASKS_FORGOTTEN_TOGETHER = 1000
  */
 const MAX_HISTORY_LINES = 2 * MAX_ENDED_TASKS
 const HISTORY_HEADER_LINE = JSON.stringify({ format: 'leastwise-task-history', version: 1 })
-const NEW_FILE_FLAGS =
+const NEW_HISTORY_FILE_OPEN_FLAGS =
   constants.O_WRONLY | constants.O_CREAT | constants.O_EXCL | constants.O_APPEND | constants.O_NOFOLLOW
 
 const historyFilePath = (dataDirectory: string): string => join(dataDirectory, 'tasks.jsonl')
@@ -92,8 +92,8 @@ const unreadableHistoryError = (): ClusterError =>
   )
 
 /**
- * Parses the history file. Damaged lines at the end of the file are ignored: a crash can leave such lines, and the
- * tasks in those lines had not started.
+ * Parses the task history file. Damaged lines at the end of the file are ignored, because a crash can leave such lines.
+ * A task whose start line is damaged in this way never ran.
  */
 function parseLines(text: string): readonly HistoryLine[] {
   const [head, ...rest] = text.split('\n')
@@ -147,7 +147,7 @@ export async function openTaskHistory(dataDirectory: string): Promise<TaskHistor
     file = null
     const fresh = `${path}.new`
     await rm(fresh, { force: true })
-    const written = await open(fresh, NEW_FILE_FLAGS | DURABLE_WRITES_FLAG, 0o600)
+    const written = await open(fresh, NEW_HISTORY_FILE_OPEN_FLAGS | DURABLE_WRITES_FLAG, 0o600)
     try {
       const all = [...ends].map(([taskId, end]) => JSON.stringify(running.has(taskId) ? [taskId] : [taskId, end]))
       await written.writeFile(`${[HISTORY_HEADER_LINE, ...all].join('\n')}\n`)
@@ -180,7 +180,9 @@ export async function openTaskHistory(dataDirectory: string): Promise<TaskHistor
       throw error
     }
   }
-  /** Lines that arrive while the disk is busy are written together in the next batch. */
+  /**
+   * Appends a line to the task history file. Lines that arrive during a write are written together in the next batch.
+   */
   const write = async (line: HistoryLine | null): Promise<void> => {
     waiting.push(line)
     next ??= last = last.catch(() => undefined).then(flush)

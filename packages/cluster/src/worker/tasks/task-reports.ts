@@ -39,7 +39,8 @@ export function createTaskStatusReporter({
   }
 
   /**
-   * A task's result is stored before it is reported, so that a manager never knows a result that this node could lose.
+   * Stores a task's result in the task history. The result is stored before it is reported, so that the manager never
+   * knows a result that this node could lose.
    */
   const store = async (taskId: string, end: TaskEnd): Promise<void> => {
     await history.end(taskId, end).catch((error: unknown) => {

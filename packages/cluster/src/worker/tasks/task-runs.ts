@@ -52,7 +52,7 @@ interface TaskRunnerDependencies {
   readonly onEnded: (taskId: string) => void
 }
 
-/** A task that waits to start, and the number of its assignment set. */
+/** A task that waits to start, and the sequence number of the assignment set in which the task arrived. */
 export interface Waiting {
   readonly task: Task
   readonly setNumber: number
@@ -73,7 +73,7 @@ export interface TaskRunner {
   readonly has: (taskId: string) => boolean
   /** Whether the node has reached its limit of running tasks. A task counts until its grace period is over. */
   readonly isFull: () => boolean
-  /** Call it when the task may have new secrets. */
+  /** Delivers new secret values to a task. Call this function when the task's secrets may have changed. */
   readonly renew: (taskId: string) => void
   /** Stops a task that the manager no longer wants. Resolves when the task has ended. */
   readonly stop: (taskId: string) => Promise<void>
@@ -85,7 +85,7 @@ export interface TaskRunner {
   readonly wipeEarlierRun: (taskId: string) => void
 }
 
-/** The state of a task after `start`. */
+/** The state of a task for which `TaskRunner.start` was called. */
 interface StartedTask {
   readonly id: string
   readonly graceMs: number
@@ -184,7 +184,7 @@ function createTaskLauncher(
 
 /** Waits until the tasks have stopped or the signal aborts, and keeps the process alive meanwhile. */
 async function waitUnlessAborted(stopped: Promise<void>, signal: AbortSignal): Promise<void> {
-  // The timers of an injected clock may not keep the process alive.
+  // This timer keeps the process alive. The timers of an injected clock may not do so.
   const alive = setInterval(() => undefined, MAX_STOP_GRACE_MS)
   await Promise.race([stopped, sleepUntilWoken(new Set(), signal)]).finally(() => {
     clearInterval(alive)
@@ -213,8 +213,8 @@ export function createTaskRunner(options: TaskRunOptions, parts: TaskRunnerDepen
   }
 
   /**
-   * Wipes the files and reports the wipe. The previous run of the worker may already have wiped the files, but its
-   * report may not have reached the manager.
+   * Wipes the files of a task from the worker's previous run, and reports the wipe. That run may already have wiped the
+   * files, but its report may not have reached the manager.
    */
   const wipeEarlierRun = (taskId: string): void => {
     void files.remove(taskId, () => {
@@ -321,7 +321,7 @@ export function createTaskRunner(options: TaskRunOptions, parts: TaskRunnerDepen
     },
     stopAll: async () => {
       const longestMs = [...started.values()].reduce((most, { graceMs }) => Math.max(most, graceMs), 0)
-      // A process that survives SIGKILL must not block the worker's stop.
+      // The wait has a time limit, so that a process that survives SIGKILL cannot block the worker's stop.
       using limit = createDeadline(killing.signal, Math.min(longestMs, MAX_STOP_GRACE_MS) + KILL_WAIT_TIMEOUT_MS, clock)
       await waitUnlessAborted(stopAll(), limit.signal)
     },

@@ -10,12 +10,12 @@ import type { TaskSecrets, VersionsBySecretId } from '../secrets/task-secrets.ts
 
 /** Keeps the secrets of a running task up to date, and reports to the manager which versions the task uses. */
 export interface TrackedTask extends Pick<SecretUseTracker, 'read' | 'watch'> {
-  /** Records that a program of the task was started with files of these versions, or newer ones. */
+  /** Records that a program of the task was started with secret files of these versions, or of newer versions. */
   readonly started: (
     program: Pick<RunningTask, 'exited' | 'reload' | 'signal'>,
     facts: { readonly level: IsolationLevel; readonly versions: VersionsBySecretId },
   ) => void
-  /** Call it when the task's secrets may have changed. */
+  /** Delivers new secret values to the task. Call this function when the task's secrets may have changed. */
   readonly renew: () => void
   /**
    * Stops the programs that would not see the secret files after the files are restored. Returns whether there were
@@ -34,7 +34,7 @@ interface TrackTaskOptions {
   /** The signal that notifies programs of new values; null for none. */
   readonly signal: NodeJS.Signals | null
   readonly graceMs: number
-  /** Called when the task has new values. */
+  /** Called when the task has new secret values. */
   readonly renewed: () => void
   readonly reporter: SecretReporter
   readonly announce: AnnounceNodeEvent

@@ -11,9 +11,10 @@ import { readTaskFieldsToVerify, type TaskFieldsToVerify } from './task-fields.t
 /** A task that the operators have signed. */
 export interface AdmittedTask {
   /**
-   * Returns the name under which the task was signed, if the signature does not name the task's service. Otherwise
-   * returns null. An unsigned service name comes only from the manager. So that name alone must not give the task the
-   * operating system user of other tasks.
+   * Returns the name under which the task was signed, or null if the signature includes the task's service name.
+   *
+   * The manager can choose any service name that is not signed. So an unsigned service name alone must not let a task
+   * share an operating system user with other tasks.
    */
   readonly nameWithoutService: () => Promise<string | null>
   /** The verified image as `NAME@sha256:HEX`. Start exactly this reference. Null for a program or a function. */
@@ -57,7 +58,7 @@ interface AdmissionInputs {
 }
 
 /** How long an admission decision is valid. A task that starts later is checked again. */
-const VERDICT_VALID_MS = 1_000
+const ADMISSION_VERDICT_TTL_MS = 1_000
 /**
  * The timeout for resolving a tag at the registry. After the timeout, the node runs the image with the signed digest.
  */
@@ -83,7 +84,7 @@ function createPolicyRefresher(policy: SignedPolicy): () => Promise<void> {
   }
 }
 
-const reasonCount = (verdict: Verdict): number => (verdict.allowed ? 0 : verdict.reasons.length)
+const countDenialReasons = (verdict: Verdict): number => (verdict.allowed ? 0 : verdict.reasons.length)
 
 /** Admits only the tasks that the node's operators have signed. */
 export function createSignedTaskAdmission(policy: SignedPolicy, loginFor?: RegistryLoginLookup): Admission {
@@ -111,7 +112,8 @@ export function createSignedTaskAdmission(policy: SignedPolicy, loginFor?: Regis
     const known = facts.signatures
     if (image === undefined || known === undefined) return
     const fresh = await fetchSignatures(image, facts).catch(() => known)
-    // The known tag is kept. The tag pointed to this digest when the task started, but may point to another digest now.
+    // The tag from the earlier lookup is kept. The tag pointed to the running image's digest when the task started, but
+    // may point to another digest now.
     facts.signatures = fresh === null || known?.tag === undefined ? fresh : { ...fresh, tag: known.tag }
   }
 
@@ -140,7 +142,7 @@ export function createSignedTaskAdmission(policy: SignedPolicy, loginFor?: Regis
       facts.files = { ...facts.files, ...(await hashFiles(paths)) }
       verdicts = askAll()
     }
-    return verdicts.reduce((best, verdict) => (reasonCount(verdict) < reasonCount(best) ? verdict : best))
+    return verdicts.reduce((best, verdict) => (countDenialReasons(verdict) < countDenialReasons(best) ? verdict : best))
   }
 
   /** Throws unless the task is signed. Returns the digest of the task's image, or null for a task without an image. */
@@ -171,8 +173,8 @@ export function createSignedTaskAdmission(policy: SignedPolicy, loginFor?: Regis
   }
 
   /**
-   * Whether a new task would run an image with another digest. `facts.signatures` is left out, because those signatures
-   * belong to the running digest.
+   * Whether a new start of this task would run an image with a different digest. `facts.signatures` is not used,
+   * because those signatures belong to the digest of the running image.
    */
   const isReplaced = async (
     asked: TaskFieldsToVerify,
@@ -198,7 +200,7 @@ export function createSignedTaskAdmission(policy: SignedPolicy, loginFor?: Regis
         return verdict.allowed ? verdict.name : null
       },
       checkStart: async () => {
-        if (Math.abs(policy.now() - admittedAt) <= VERDICT_VALID_MS) return
+        if (Math.abs(policy.now() - admittedAt) <= ADMISSION_VERDICT_TTL_MS) return
         await update(work, facts)
         facts.files = {}
         await requireSignature(work, facts)

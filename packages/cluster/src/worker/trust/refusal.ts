@@ -1,6 +1,6 @@
 import type { Template } from '@leastwise/secrets'
 import type { Denial } from '@leastwise/trust'
-import { MAX_MESSAGE_CHARS } from '../../contract/task-message.ts'
+import { MAX_TASK_MESSAGE_CHARS } from '../../contract/task-message.ts'
 import { detectTemplateFormat } from '../../contract/tasks/task-templates.ts'
 import { ClusterError } from '../../errors.ts'
 import { formatSigningFlags, quoteForShell } from '../../trust/signing-flags.ts'
@@ -38,12 +38,12 @@ const CODES_FIXABLE_BY_SIGNING: ReadonlySet<RefusalReason['code']> = new Set([
   'TAG_MOVED',
 ])
 
-const MAX_SUBJECTS = 4
+const MAX_ITEMS_LISTED_IN_REFUSAL = 4
 const SHOWN_KEY_SUFFIX_CHARS = 12
 /**
  * The number of characters of a refusal message that a manager keeps, not counting the error code before the message.
  */
-const MAX_REFUSAL_MESSAGE_CHARS = MAX_MESSAGE_CHARS - 'TASK_UNTRUSTED: '.length
+const MAX_REFUSAL_MESSAGE_CHARS = MAX_TASK_MESSAGE_CHARS - 'TASK_UNTRUSTED: '.length
 
 function describeUnsignedTask({ handler, image }: TaskFieldsToVerify): string {
   if (handler !== undefined) return 'this function'
@@ -79,13 +79,16 @@ export function formatReasons(all: readonly RefusalReason[], work: TaskFieldsToV
   const reasons = selectSpecificReasons(all)
   const format = (code: RefusalReason['code']): string => {
     const subjects = [...new Set(reasons.flatMap((one) => (one.code === code ? (one.subject ?? []) : [])))]
-    const shown = subjects.length > MAX_SUBJECTS ? [...subjects.slice(0, MAX_SUBJECTS), 'and more'] : subjects
+    const shown =
+      subjects.length > MAX_ITEMS_LISTED_IN_REFUSAL
+        ? [...subjects.slice(0, MAX_ITEMS_LISTED_IN_REFUSAL), 'and more']
+        : subjects
     const text =
       code === 'NOT_SIGNED' ? `the operators have not signed ${describeUnsignedTask(work)}` : REASON_TEXTS[code]
     return `${code}: ${text ?? 'the signed metadata is not valid now'}${shown.map((one) => ` (${one})`).join('')}`
   }
   const texts = [...new Set(reasons.map(({ code }) => code))].map(format)
-  const missing = listMissingSigners(reasons).slice(0, MAX_SUBJECTS).map(formatSigner)
+  const missing = listMissingSigners(reasons).slice(0, MAX_ITEMS_LISTED_IN_REFUSAL).map(formatSigner)
   return [...texts, ...(missing.length === 0 ? [] : [`missing signers: ${missing.join(', ')}`])].join('; ')
 }
 
@@ -131,10 +134,10 @@ function formatSigningCommand(work: TaskFieldsToVerify, missing: readonly string
 }
 
 /**
- * Whether all template names are plain file names. With a path as the name, the suggested signing command could read
- * and publish any file of the operator.
+ * Whether all template names are plain file names. If a name were a path, the suggested signing command could read any
+ * file on the operator's machine and publish it.
  */
-const hasPlainFileNames = ({ templates = new Map() }: TaskFieldsToVerify): boolean =>
+const areTemplateNamesPlainFileNames = ({ templates = new Map() }: TaskFieldsToVerify): boolean =>
   [...templates.keys()].every((file: string) => !/[/,]/.test(file))
 
 /**
@@ -165,13 +168,13 @@ export function toUntrustedTaskError(
   const unsignable = specific.filter((reason) => reason.unsignable === true)
   if (unsignable.length > 0)
     return new ClusterError('TASK_UNTRUSTED', `${why}${explainWhySigningCannotHelp(unsignable, work)}`)
-  if (!specific.some(({ code }) => CODES_FIXABLE_BY_SIGNING.has(code)) || !hasPlainFileNames(work))
+  if (!specific.some(({ code }) => CODES_FIXABLE_BY_SIGNING.has(code)) || !areTemplateNamesPlainFileNames(work))
     return new ClusterError('TASK_UNTRUSTED', why)
   const line = formatSigningCommand(work, listMissingSigners(specific))
   const paths = (work.templates?.size ?? 0) === 0 ? '' : ", with the path of each template's file as PATH"
   const whole = `${why}; to sign it${paths}: ${line}`
-  // This text replaces a command line that is too long. A manager would truncate that line, and the truncated command
-  // could sign a different task.
+  // This hint is used if the signing command is too long for the message. A manager would truncate the command, and the
+  // truncated command could sign a different task.
   const pointer = `${why}; to sign it, give trust sign the flags of the task, or see the worker's event task-rejected`
   return new UnsignedWorkError(whole.length <= MAX_REFUSAL_MESSAGE_CHARS ? whole : pointer, line)
 }

@@ -10,8 +10,8 @@ interface ParsedSignedTemplates {
   readonly variables: ReadonlyMap<string, Template>
 }
 
-/** Replaces a template that is not signed. The empty text matches no signature. */
-const UNSIGNED_TEMPLATE = ''
+/** The placeholder for the text of a template that is not signed. The empty text matches no signature. */
+const UNSIGNED_TEMPLATE_PLACEHOLDER = ''
 
 const parsedTemplatesCache = new WeakMap<ExactFields, Promise<ParsedSignedTemplates>>()
 
@@ -32,7 +32,7 @@ async function parseTemplatesByName<Source>(
 ): Promise<ReadonlyMap<string, Template>> {
   const all = new Map<string, Template>()
   for (const [name, source] of Object.entries(sources ?? {})) {
-    // A text that cannot be parsed matches no task.
+    // A signed template or variable that cannot be parsed is skipped, so it matches no task.
     const template = await parse(name, source).catch(() => null)
     if (template !== null) all.set(name, template)
   }
@@ -51,8 +51,8 @@ const parseSignedTemplates = async (
 })
 
 /**
- * Describes a task for the signature check. A template or variable is described by its signed text, if parsing that
- * text gives the form that the task has.
+ * Describes a task for the signature check. The signed text of each template and variable is parsed. If the result
+ * equals the task's template or variable, the description contains that signed text.
  */
 function describeTaskWithSignedTexts(
   work: TaskFieldsToVerify,
@@ -62,7 +62,7 @@ function describeTaskWithSignedTexts(
   const { image = null, handler, command = [], templates = [], variables = [], ...fields } = work
   const sources = [...templates].map(([file, template]) => {
     const source = isDeepStrictEqual(texts?.templates.get(file), template) ? signed.templates?.[file] : undefined
-    return [file, source ?? UNSIGNED_TEMPLATE] as const
+    return [file, source ?? UNSIGNED_TEMPLATE_PLACEHOLDER] as const
   })
   const env: (readonly [string, string])[] = []
   const environment: string[] = []

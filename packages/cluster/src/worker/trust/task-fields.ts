@@ -34,7 +34,7 @@ type TaskLabelName = (typeof labels)[Extract<keyof typeof labels, `${string}_LAB
 const unsignableError = (what: string): ClusterError =>
   new ClusterError('TASK_UNTRUSTED', `NOT_SIGNED: this node runs signed work only, and ${what} cannot be signed`)
 
-/** The field cannot be signed, so it has to be empty. */
+/** The rule for a field that cannot be signed. The task is refused unless the field is empty. */
 const requireEmptyField: FieldRule<string | readonly unknown[]> = (value, _, name) => {
   if (value.length > 0) throw unsignableError(`a task with ${name}`)
   return {}
@@ -43,7 +43,7 @@ const requireEmptyField: FieldRule<string | readonly unknown[]> = (value, _, nam
 /** The rule for a field that changes neither the code that runs nor the rights of the task. */
 const ignoreField = (): TaskFieldsToVerify => ({})
 
-/** The rule of another field includes this field. */
+/** The rule for a field that is checked by the rule of another field. */
 const fieldCoveredByOtherRule = ignoreField
 
 function toMapWithUniqueKeys<Value>(
@@ -73,7 +73,7 @@ function readSecretFileFields(file: SecretFile) {
   return [target, { name: secretName, mode, ...uid, ...gid }] as const
 }
 
-function readPlainVariable(text: string): readonly [string, Template] {
+function parseLiteralEnvVariable(text: string): readonly [string, Template] {
   const at = text.indexOf('=')
   if (at < 1) throw unsignableError('a variable without a name or a value')
   return [text.slice(0, at), [text.slice(at + 1)]]
@@ -90,14 +90,15 @@ const LABEL_RULES: Readonly<Record<TaskLabelName, FieldRule<string>>> = {
     return {}
   },
   [labels.TEMPLATES_LABEL]: (json) => ({ templates: readTemplates(json) }),
-  [labels.ENV_LABEL]: fieldCoveredByOtherRule,
-  // The id of the signing keys is not signed, because that id only decides when the identity files are renewed.
+  [labels.ENV_TEMPLATES_LABEL]: fieldCoveredByOtherRule,
+  // The key id in the identity label needs no signature, because that id only decides when the identity files are
+  // renewed.
   [labels.IDENTITY_LABEL]: (label) => ({ identity: parseAssignedIdentity(label).identity }),
-  [labels.SIGNAL_LABEL]: (signal) => ({ secretSignal: parseSignal(signal) }),
+  [labels.SECRET_SIGNAL_LABEL]: (signal) => ({ secretSignal: parseSignal(signal) }),
   [labels.TIMEOUT_LABEL]: (_, task) => ({ timeoutMs: timeLimitOf(task) ?? 0 }),
   // Restrictions need no signature, because they can only cause a task to be refused.
   [labels.RESTRICTIONS_LABEL]: ignoreField,
-  // This label is meant for secrets, so a task must not set it.
+  // The version label belongs on secrets, so a task must not have it.
   [labels.VERSION_LABEL]: requireEmptyField,
 }
 
@@ -119,8 +120,8 @@ const CONTAINER_RULES: FieldRules<ContainerSpec> = {
   command: (command, { container: { args } }) => ({ command: [...command, ...args] }),
   args: fieldCoveredByOtherRule,
   env: (env, { container }) => {
-    const withSecrets = readTemplates(container.labels[labels.ENV_LABEL] ?? '{}')
-    return { variables: toMapWithUniqueKeys([...env.map(readPlainVariable), ...withSecrets], 'variables') }
+    const withSecrets = readTemplates(container.labels[labels.ENV_TEMPLATES_LABEL] ?? '{}')
+    return { variables: toMapWithUniqueKeys([...env.map(parseLiteralEnvVariable), ...withSecrets], 'variables') }
   },
   secrets: (files) => ({
     secrets: Object.fromEntries(toMapWithUniqueKeys(files.map(readSecretFileFields), 'secret files')),

@@ -2,7 +2,7 @@ import { createSerialQueue, equalBytes } from '@leastwise/base'
 import { type ClockSkew, createTrigger, isSkewed, issuerClock, renewals, type Trigger } from '@leastwise/identity'
 import { systemVerifier } from '@leastwise/identity/node'
 import { awaitUnlessAborted, linkSignals } from '../../abortable.ts'
-import { acceptTrustBundle } from '../../agent/acceptance.ts'
+import { validateReceivedTrustBundle } from '../../agent/acceptance.ts'
 import { randomFraction } from '../../agent/backoff.ts'
 import type { AgentEvent, NodeCredentials } from '../../agent/events.ts'
 import { raceJobs } from '../../agent/first-of.ts'
@@ -65,7 +65,8 @@ export function createAgentIdentity(options: RunAgentOptions): AgentIdentity {
     if (bridges.length > 0) learned = { trustBundle, bridges }
   }
 
-  // A new certificate and a new bundle may arrive together. Each change must start from the result of the previous one.
+  // Changes of the credentials run one at a time, because each change must start from the result of the previous
+  // change. A new certificate and a new trust bundle may arrive together.
   const inTurn = createSerialQueue()
   const change = async (decide: () => Promise<NodeCredentials>): Promise<NodeCredentials> =>
     await inTurn(async () => {
@@ -83,7 +84,7 @@ export function createAgentIdentity(options: RunAgentOptions): AgentIdentity {
   const withTrustBundle = async (pem: Uint8Array, held: NodeCredentials): Promise<NodeCredentials> =>
     equalBytes(pem, held.trustBundle)
       ? held
-      : await acceptTrustBundle(pem, held, { now: clock.now(), verifier: systemVerifier })
+      : await validateReceivedTrustBundle(pem, held, { now: clock.now(), verifier: systemVerifier })
 
   return {
     current: (): NodeCredentials => credentials,
@@ -125,8 +126,8 @@ export interface CertificateRenewer {
 }
 
 /**
- * Gives the handshake its own timeout. The timeout of a call is too short for both a handshake and the answer of a busy
- * manager.
+ * Waits for the TLS handshake, with a separate timeout. The timeout of a call is too short to cover both the handshake
+ * and the answer of a busy manager.
  */
 async function waitForHandshake(
   link: ManagerLink,
@@ -250,9 +251,9 @@ export function createCertificateRenewer(
   let isUnreachable = false
   let isFailing = false
   /**
-   * Two kinds of node retry after a short pause, no matter how long the failures have lasted. One is a node with an
-   * expired certificate and an unreachable manager, because that node can do no work. The other is a node that renews
-   * with a JWT, because that node stops when its certificate expires.
+   * Waits until the next renewal attempt. In two cases the pause stays short, no matter how long the failures have
+   * lasted. First, the certificate has expired and the manager is unreachable, so the node can do no work. Second, the
+   * node renews with a JWT, so it stops when its certificate expires.
    */
   const wake: Trigger['wake'] = async ({ signal }) => {
     if (options.renewalJwt === undefined ? !isUnreachable || !expired() : !isFailing) {

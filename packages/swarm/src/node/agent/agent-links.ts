@@ -1,7 +1,7 @@
 import { Code, ConnectError } from '@connectrpc/connect'
 import { awaitUnlessAborted } from '../../abortable.ts'
 import type { NodeCredentials } from '../../agent/events.ts'
-import { randomUpTo } from '../../agent/spread.ts'
+import { pickRandomDurationUpTo } from '../../agent/spread.ts'
 import type { Clock, RandomSource } from '../../ports.ts'
 import { CALL_TIMEOUT_MS, type ManagerLink } from './manager-link.ts'
 
@@ -31,7 +31,10 @@ export interface SessionLinksOptions {
  */
 const RECONNECT_BEFORE_EXPIRY_MS = 300_000
 
-/** Whether a manager has refused the caller's certificate. A manager returns these codes before it does any work. */
+/**
+ * Whether a manager has refused the caller's certificate. A manager returns `PermissionDenied` and `Unauthenticated`
+ * before it does any work for the call.
+ */
 const isCallerRefusedError = (error: unknown): boolean =>
   error instanceof ConnectError && (error.code === Code.PermissionDenied || error.code === Code.Unauthenticated)
 
@@ -106,7 +109,7 @@ export function openSessionLinks(options: SessionLinksOptions): SessionLinks {
   let calls = streams
   let opening: ManagerLink | null = null
   let changing = Promise.resolve()
-  /** The certificate chain of the connection for unary calls, which may still be opening. */
+  /** The node's certificate chain for the newest unary-call connection. That connection may not be open yet. */
   let { certificateChain } = began
   /**
    * Closes a connection after a delay. A call may still be in progress on the connection, and a failure of that call
@@ -133,7 +136,8 @@ export function openSessionLinks(options: SessionLinksOptions): SessionLinks {
       return
     }
     next[Symbol.dispose]()
-    // The connection could not be opened. Clearing the chain makes the next call try again.
+    // The connection could not be opened. Clearing `certificateChain` makes the next call try to open a connection
+    // again.
     if (chain === certificateChain) certificateChain = ''
   }
   const followRenewal = (): void => {
@@ -144,7 +148,10 @@ export function openSessionLinks(options: SessionLinksOptions): SessionLinks {
   }
 
   let noticeMs: number | null = null
-  /** Runs with each heartbeat, so that a clock jump is noticed without a timer. */
+  /**
+   * Calls `onExpiring` if the manager's certificate expires soon. This check runs with each heartbeat, so that a clock
+   * jump is noticed without a timer.
+   */
   const checkExpiry = (): void => {
     const notAfter = streams.managerNotAfter?.() ?? Infinity
     const leftMs = notAfter - clock.now()
@@ -152,7 +159,7 @@ export function openSessionLinks(options: SessionLinksOptions): SessionLinks {
     // The connection is kept for at least half of the time from its start to the certificate's expiry. Moving at once
     // could repeat endlessly, because the manager may present the same certificate again.
     noticeMs ??= Math.min(
-      RECONNECT_BEFORE_EXPIRY_MS + randomUpTo(RECONNECT_BEFORE_EXPIRY_MS, random),
+      RECONNECT_BEFORE_EXPIRY_MS + pickRandomDurationUpTo(RECONNECT_BEFORE_EXPIRY_MS, random),
       (notAfter - beganAt) / 2,
     )
     if (leftMs <= noticeMs && noticeMs > CALL_TIMEOUT_MS) onExpiring()

@@ -21,7 +21,7 @@ export interface SessionNoticeHandlerOptions
 /** Handles the messages that a manager sends in a session. */
 export interface SessionNoticeHandler {
   readonly take: (notice: SessionNotice) => Promise<void>
-  /** Retries failed saves until the signal aborts. */
+  /** Retries the failed saves of the trust bundle and of the list of managers, until the signal aborts. */
   readonly retrySaves: (signal: AbortSignal) => Promise<void>
 }
 

@@ -1,5 +1,10 @@
 import { awaitUnlessAborted, linkSignals, listenForAbort } from '../../abortable.ts'
-import { MAX_SESSION_BACKOFF_MS, nextSessionBackoff, randomFraction, STABLE_SESSION_MS } from '../../agent/backoff.ts'
+import {
+  MAX_SESSION_BACKOFF_MS,
+  MIN_SESSION_MS_FOR_BACKOFF_RESET,
+  nextSessionBackoff,
+  randomFraction,
+} from '../../agent/backoff.ts'
 import { createEventQueue } from '../../agent/event-queue.ts'
 import type { AgentEvent } from '../../agent/events.ts'
 import { raceJobs } from '../../agent/first-of.ts'
@@ -7,8 +12,8 @@ import { createManagerPool, type ManagerPool } from '../../agent/manager-pool.ts
 import { createRegistrationRateLimit } from '../../agent/registration-pace.ts'
 import { planSessionReconnect } from '../../agent/session-move.ts'
 import { createSessionTimeout, RESPONSIVE_MANAGER_TIMEOUT_MS } from '../../agent/session-timeout.ts'
-import { randomUpTo } from '../../agent/spread.ts'
-import { type PreparedSession, runConsecutiveSessions } from '../../agent/succession.ts'
+import { pickRandomDurationUpTo } from '../../agent/spread.ts'
+import { type PreparedSession, runSessionsWithHandover } from '../../agent/succession.ts'
 import { buildTlsReport } from '../../agent/tls-report.ts'
 import { errorCodeForEvent, errorCodeOf } from '../../wire/status.ts'
 import { provideDepartureFunctions } from './agent-departure.ts'
@@ -112,17 +117,17 @@ function createSessionLoop(options: RunAgentOptions, { pool, identity, renewal, 
     for (let backoffMs = 0; ; ) {
       const startedAt = clock.now()
       try {
-        await runConsecutiveSessions(signal, session, async (error, waiting) => {
+        await runSessionsWithHandover(signal, session, async (error, waiting) => {
           if (isEvictionError(error)) throw error
           await learnBridges(error, address, waiting)
-          await clock.sleep(randomUpTo(MAX_SESSION_BACKOFF_MS, random), { signal: waiting })
+          await clock.sleep(pickRandomDurationUpTo(MAX_SESSION_BACKOFF_MS, random), { signal: waiting })
         })
       } catch (error) {
         signal.throwIfAborted()
         if (isEvictionError(error)) throw error
         // Only a long session resets the backoff. A server that ends every session at once must not be retried in a
         // tight loop.
-        const good = clock.now() - startedAt >= STABLE_SESSION_MS
+        const good = clock.now() - startedAt >= MIN_SESSION_MS_FOR_BACKOFF_RESET
         backoffMs = nextSessionBackoff(good ? 0 : backoffMs)
         const limitMs = errorCodeOf(error) === 'REGISTRATION_LIMIT' ? registrations.pauseMs(clock.now()) : 0
         // A node with an expired certificate cannot open a session. Such a node retries with long pauses, but retries

@@ -1,7 +1,7 @@
 import { createCsr, parseTrustBundle } from '@leastwise/identity'
 import { createNodeKey, exportPrivateKey, systemVerifier } from '@leastwise/identity/node'
 import { awaitUnlessAborted } from '../../abortable.ts'
-import { acceptCertificate } from '../../agent/acceptance.ts'
+import { validateIssuedCertificate } from '../../agent/acceptance.ts'
 import type { NodeCredentials } from '../../agent/events.ts'
 import { type CertificateIssuanceClient, obtainCertificate } from '../../agent/obtain.ts'
 import { SwarmError } from '../../errors.ts'
@@ -140,7 +140,7 @@ export async function obtainCredentials(
     random,
     signal,
   })
-  const accepted = await acceptCertificate(certificate, {
+  const accepted = await validateIssuedCertificate(certificate, {
     publicKey: key.publicKey,
     nodeId: expected.nodeId ?? nodeId,
     bundle: parseTrustBundle(trustBundle),

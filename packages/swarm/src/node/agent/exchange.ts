@@ -9,7 +9,7 @@ export interface ResponseHeadersAndTrailers {
   trailer: IncomingHttpHeaders
 }
 
-/** A call and its callbacks. */
+/** The parameters and callbacks of one gRPC call from a client. */
 export interface ClientCall {
   readonly method: DescMethod
   readonly signal: AbortSignal | undefined

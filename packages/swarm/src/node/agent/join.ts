@@ -6,7 +6,7 @@ import type { NodeCredentials } from '../../agent/events.ts'
 import { SwarmError } from '../../errors.ts'
 import type { Availability, NodeRole } from '../../node-description.ts'
 import type { Clock, RandomSource } from '../../ports.ts'
-import { isValidityPeriodError } from '../../wire/answer.ts'
+import { isCertificateValidityPeriodError } from '../../wire/answer.ts'
 import { errorCodeForEvent } from '../../wire/status.ts'
 import { fetchCrossSignedRoots, isUntrustedManagerError } from '../server/bridges.ts'
 import { createPendingKey, obtainCredentials, type PendingKey, requireRuleJoin } from './certificate-request.ts'
@@ -26,7 +26,7 @@ import { fetchTrustBundle } from './trust-bundle.ts'
 /** The number of attempts in one {@link joinCluster} call. Docker's nodes use the same number. */
 export const JOIN_ATTEMPTS = 5
 
-/** Pause between two attempts, in milliseconds. */
+/** The pause between two join attempts, in milliseconds. */
 export const JOIN_PAUSE_MS = 2000
 
 /** Options of {@link joinCluster}. */
@@ -63,7 +63,7 @@ export interface JoinOptions extends LinkOptions {
   readonly signal: AbortSignal
 }
 
-/** Only these errors are retried. Any other error would occur again. */
+/** The error codes after which a join is retried. Any other error would occur again on a retry. */
 const RETRYABLE_JOIN_ERROR_CODES: ReadonlySet<string> = new Set([
   'MANAGER_UNREACHABLE',
   'REGISTRATION_LIMIT',
@@ -113,14 +113,15 @@ export async function joinCluster(options: JoinOptions): Promise<NodeCredentials
     try {
       return await requestCertificate(address, bundle, [])
     } catch (error) {
-      if (isValidityPeriodError(error))
+      if (isCertificateValidityPeriodError(error))
         throw new SwarmError(
           'MANAGER_UNTRUSTED',
           `the certificate of the manager is not valid at ${formatTime(clock.now())}, the time of this machine; compare the clocks of both${describeRootValidity(bundle)}`,
           { cause: error },
         )
       if (!isUntrustedManagerError(error)) throw error
-      // During a root rotation in a Docker cluster, TLS needs the cross-signed root.
+      // TLS has refused the manager. During a root rotation in a Docker cluster, TLS needs the cross-signed root to
+      // verify the manager.
       const bridges = await fetchCrossSignedRoots({ address, trustBundle: bundle.pem, clusterId: null, clock, signal })
       if (bridges.length === 0) throw error
       return await requestCertificate(address, bundle, bridges)

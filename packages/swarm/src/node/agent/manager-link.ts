@@ -81,14 +81,14 @@ export type LinkTrust =
   | { readonly kind: 'unverified' }
 
 /**
- * The fixed base URL of all requests. Not every address is valid in a URL, and Node writes IPv6 addresses into a
- * request without brackets.
+ * The base URL of all requests. The manager's real address is not used, because not every address is valid in a URL.
+ * Also, Node.js writes an IPv6 address into a request without brackets.
  */
 const BASE_URL = 'https://swarm-manager'
 
 /** Selects how connections to managers are opened. */
 export interface LinkOptions {
-  /** Default: {@link openManagerLink}. */
+  /** Opens a connection to a manager. The default is {@link openManagerLink}. */
   readonly openLink?: (address: string, trust: LinkTrust) => ManagerLink
 }
 
@@ -109,7 +109,10 @@ export interface ManagerLink extends Disposable {
   readonly logBroker: Client<typeof LogBroker>
   readonly logs: Client<typeof Logs>
   readonly metadata: Client<typeof Metadata>
-  /** The method `ask` is optional, because an implementation of this interface for release 0.2 does not have it. */
+  /**
+   * The client for secret reports. Its method `ask` is optional, because a `ManagerLink` that was written for release
+   * 0.2 does not have that method.
+   */
   readonly secretReports: Pick<Client<typeof SecretReports>, 'report'> & Partial<Client<typeof SecretReports>>
 }
 

@@ -18,7 +18,7 @@ export interface PendingKeyStoreOptions {
  * working as soon as the manager has granted the request.
  */
 export interface PendingKeyStore {
-  /** True if an earlier attempt may have been granted. */
+  /** True if a manager may already have granted an earlier certificate request for this key. */
   readonly wasAsked: () => boolean
   /** Returns the key for the request. A new key is saved before it is returned. */
   readonly take: () => Promise<PendingKey>
@@ -50,7 +50,7 @@ export function createPendingKeyStore({ kept, save, own }: PendingKeyStoreOption
     current = null
   }
   const pendingKey = (): PendingKey | null => {
-    // If a certificate was issued for the saved key, that key is now the current key and not the next one.
+    // The saved key is no longer pending if the node's current certificate was issued for that key.
     const certified = parseCertificateChain(own().certificateChain)[0]?.publicKey ?? new Uint8Array()
     return current === null || equalBytes(current.publicKey, certified) ? null : current
   }

@@ -3,7 +3,7 @@ import { isUnimplementedError } from '../../wire/answer.ts'
 import { type ManagerLink, runStreamingCall } from './manager-link.ts'
 
 /** The timeout for reading one file, in milliseconds. */
-const FILE_TIMEOUT_MS = 60_000
+const METADATA_FILE_TIMEOUT_MS = 60_000
 
 /** The file that {@link readMetadata} reads. */
 export interface MetadataFile {
@@ -28,7 +28,7 @@ export async function readMetadata(
   let length = 0
   try {
     const answer = runStreamingCall(signal, (options) =>
-      metadata.fetch({ name }, { ...options, timeoutMs: FILE_TIMEOUT_MS }),
+      metadata.fetch({ name }, { ...options, timeoutMs: METADATA_FILE_TIMEOUT_MS }),
     )
     for await (const { part } of answer) {
       if (part.length === 0) continue

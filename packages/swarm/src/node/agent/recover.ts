@@ -65,11 +65,14 @@ export async function recoverIdentity(link: ManagerLink, options: RecoverOptions
   })
 }
 
-/** {@link RecoverOptions}, and the options for waiting. */
+/**
+ * Options of {@link recoverWhenApproved}: the {@link RecoverOptions}, and the options for waiting for an operator's
+ * approval.
+ */
 export interface RecoverWhenApprovedOptions extends RecoverOptions {
   /** Opens a connection to the current manager. Called for each attempt. */
   readonly open: () => ManagerLink
-  /** Called before each pause. */
+  /** Called before each pause between two recovery requests. */
   readonly onWait: (retryInMs: number) => void
 }
 

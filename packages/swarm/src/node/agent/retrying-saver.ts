@@ -4,7 +4,9 @@ import type { Clock, RandomSource } from '../../ports.ts'
 
 /** The pause before the first retry of a failed save, in milliseconds. It doubles with each failure. */
 const FIRST_PAUSE_MS = 1000
-/** The longest pause. When a full disk has space again, the save succeeds within a minute. */
+/**
+ * The longest pause between two retries of a save. When a full disk has space again, the save succeeds within a minute.
+ */
 export const MAX_PAUSE_MS = 60_000
 
 /** Options of {@link createRetryingSaver}. */

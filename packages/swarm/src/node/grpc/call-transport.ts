@@ -24,7 +24,11 @@ import { toFetchHeaders } from './direct-calls.ts'
 
 const GRPC_PREFIX_BYTES = 5
 
-/** @throws ConnectError if the message cannot be encoded. Only that call fails. */
+/**
+ * Encodes a request message with its gRPC prefix.
+ *
+ * @throws ConnectError if the message cannot be encoded. Only the call with that message fails.
+ */
 function encodeFramed<I extends DescMessage>(input: I, message: MessageInitShape<I>): Uint8Array {
   try {
     return encodeEnvelope(0, toBinary(input, create(input, message)))
@@ -61,7 +65,7 @@ function decodePlainSuccessAnswer<O extends DescMessage>(
 }
 
 /** Creates a Connect transport that parses an answer which has already arrived. */
-const createReceivedAnswerTransport = (
+const createTransportForReceivedAnswer = (
   received: ResponseHeadersAndTrailers,
   body: AsyncIterable<Uint8Array>,
   readMaxBytes: number,
@@ -87,8 +91,8 @@ const createReceivedAnswerTransport = (
   })
 
 /**
- * Sends the messages in order while the call is open. After the call has ended, the stream is not used, because the
- * stream may be closing.
+ * Sends the request messages in order. Nothing is written after the call has ended, because the HTTP/2 stream may be
+ * closing.
  */
 async function sendMessages<I extends DescMessage>(
   stream: ClientHttp2Stream,
@@ -145,7 +149,7 @@ export function createCallTransport(session: ClientSession, readMaxBytes: number
       const body = Buffer.concat(parts)
       const message = decodePlainSuccessAnswer(method.output, received, body)
       if (message === null)
-        return await createReceivedAnswerTransport(received, createAsyncIterable([body]), readMaxBytes).unary(
+        return await createTransportForReceivedAnswer(received, createAsyncIterable([body]), readMaxBytes).unary(
           ...([method, undefined, undefined, undefined, input] as const),
         )
       return {
@@ -213,7 +217,7 @@ export function createCallTransport(session: ClientSession, readMaxBytes: number
         try {
           while (received.header[':status'] === undefined && !state.isOver) await waitForChange()
           if (state.failure === null && !isPlainSuccessHeader(received.header)) {
-            const fallback = createReceivedAnswerTransport(received, parts(), readMaxBytes)
+            const fallback = createTransportForReceivedAnswer(received, parts(), readMaxBytes)
             yield* (await fallback.stream(method, undefined, undefined, undefined, createAsyncIterable([]))).message
             return
           }
@@ -227,7 +231,7 @@ export function createCallTransport(session: ClientSession, readMaxBytes: number
             validateTrailer(toFetchHeaders(received.trailer), toFetchHeaders(received.header))
         } finally {
           finish()
-          // The manager may answer before the whole request was sent.
+          // The stream is cancelled, because the manager may have answered before the whole request was sent.
           state.stream?.close(constants.NGHTTP2_CANCEL)
         }
       }

@@ -200,6 +200,8 @@ const singleHeaderValue = (value: string | string[] | undefined): string | null 
   typeof value === 'string' ? value : null
 
 /**
+ * Creates the fast path for a gRPC method.
+ *
  * @param maxCallMs - The longest timeout that a caller may ask for.
  * @returns null if the method has a streamed request, or if the access check is not its only interceptor.
  */
@@ -219,7 +221,10 @@ export function createFastPathMethod(
   const checkCaller = ({ values }: FastPathCall): void => {
     gate(name, values.get(callerKey))
   }
-  /** Caches the encoding of frozen messages. A handler that returns the same message again saves most of the work. */
+  /**
+   * Caches the encoded bytes of frozen messages. If a handler returns the same message again, the cache saves most of
+   * the work of the call.
+   */
   const known = new WeakMap<object, Uint8Array>()
   const encodeMessage = (message: MessageInitShape<DescMessage>): Uint8Array => {
     const before = known.get(message)

@@ -38,7 +38,7 @@ export class MemoryReservation {
   get requestMs(): number {
     return this.#share.requestMs
   }
-  /** Reserves bytes. Returns false if the peer's quota has too few left. */
+  /** Reserves memory from the peer's quota. Returns false if the quota has fewer than `bytes` bytes left. */
   hold(bytes: number): boolean {
     const fits = this.#share.hold(bytes)
     if (fits) this.#bytes += bytes

@@ -3,14 +3,14 @@ import type { CallStream } from '../http2/call-stream.ts'
 
 /** The parts of an answer, in the order in which they are sent. */
 export interface GrpcAnswer {
-  /** Called when the first chunk of the body is ready. */
+  /** Returns the response headers. Called when the first chunk of the body is ready. */
   readonly header: () => OutgoingHttpHeaders
   readonly body: AsyncIterable<Uint8Array> | null
-  /** Called when the body has ended. */
+  /** Returns the response trailers. Called when the body has ended. */
   readonly trailer: () => OutgoingHttpHeaders
 }
 
-/** Ends an answer that its caller does not read. */
+/** Resets a call whose answer was aborted, if the caller has stopped reading that answer. */
 export class UnreadAnswerTerminator {
   readonly #call: CallStream
   #isDone = false

@@ -37,7 +37,8 @@ export function toCallStream(stream: ServerHttp2Stream): CallStream {
   const change = (): void => {
     call.onChange?.()
   }
-  // The reset is deferred, because this code may run while the caller's input is being processed.
+  // The reset is deferred, because this code may run while `node:http2` processes input from the same caller. Resetting
+  // a stream is unsafe at that time.
   const close = (reason?: number): void => {
     setImmediate(() => {
       stream.close(reason)

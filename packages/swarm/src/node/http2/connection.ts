@@ -2,7 +2,7 @@ import type { Duplex } from 'node:stream'
 import type { OnCall } from './call-stream.ts'
 import { FrameReader } from './frame-reader.ts'
 import {
-  buildFrame,
+  buildControlFrame,
   buildSettingsFrame,
   ERROR_CODE,
   FLAG,
@@ -40,9 +40,12 @@ export interface Http2ServerConnectionOptions {
 // Limit (Connections to a manager): replies to pings, settings and refused calls that wait to be sent | $ | the connection is closed
 const MAX_UNSENT_REPLIES = 1024
 const UNREAD_REPLIES_ERROR = new Error('the peer asks for more replies than it reads')
-/** The burst limit for calls that end before their answer. `ALLOWED_ABORTED_CALLS_PER_MS` is the sustained rate. */
+/**
+ * The burst limit for calls that are reset before they are answered. `ALLOWED_ABORTED_CALLS_PER_MS` is the limit for
+ * the sustained rate.
+ */
 // Limit (Connections to a manager): calls on a connection that are reset or malformed | $, and 33 more each second | the connection is closed
-const MAX_ABORTED_CALLS = 1000
+const MAX_ABORTED_CALL_BURST = 1000
 const ALLOWED_ABORTED_CALLS_PER_MS = 0.033
 /** How long the peer has to close a connection that has ended, in milliseconds. */
 const CLOSE_GRACE_MS = 1000
@@ -112,7 +115,7 @@ export class Http2ServerConnection implements ConnectionForStream {
   /** Accepts no more calls, and closes the connection when the open calls have ended. */
   close(): void {
     if (this.#state !== 'open') return
-    this.#socket.write(buildFrame(FRAME_TYPE.goAway, 0, 0, this.#lastId, ERROR_CODE.none))
+    this.#socket.write(buildControlFrame(FRAME_TYPE.goAway, 0, 0, this.#lastId, ERROR_CODE.none))
     this.#closeWhenIdle()
   }
 
@@ -151,11 +154,14 @@ export class Http2ServerConnection implements ConnectionForStream {
 
   #fail(reason: Http2ErrorCode): void {
     if (this.#state === 'over') return
-    this.#socket.write(buildFrame(FRAME_TYPE.goAway, 0, 0, this.#lastId, reason))
+    this.#socket.write(buildControlFrame(FRAME_TYPE.goAway, 0, 0, this.#lastId, reason))
     this.#closeSocket()
   }
 
-  /** Sends a reply that the peer can trigger without limit. Closes the connection if too many replies are unsent. */
+  /**
+   * Sends a control frame in reply to the peer, which can request any number of such replies. Closes the connection if
+   * too many replies are unsent.
+   */
   #reply(frame: Buffer): void {
     this.#unsentReplies += 1
     if (this.#unsentReplies > MAX_UNSENT_REPLIES) {
@@ -182,12 +188,12 @@ export class Http2ServerConnection implements ConnectionForStream {
   }
 
   admit(stream: ServerCallStream, bytes: number): void {
-    this.#reply(buildFrame(FRAME_TYPE.windowUpdate, 0, stream.id, bytes))
+    this.#reply(buildControlFrame(FRAME_TYPE.windowUpdate, 0, stream.id, bytes))
   }
 
   reset(stream: ServerCallStream, reason: number): void {
     if (this.#state === 'over') return
-    this.#reply(buildFrame(FRAME_TYPE.reset, 0, stream.id, reason))
+    this.#reply(buildControlFrame(FRAME_TYPE.reset, 0, stream.id, reason))
     this.#removeStream(stream)
   }
 
@@ -199,7 +205,7 @@ export class Http2ServerConnection implements ConnectionForStream {
       const reason = reader.read(chunk)
       if (reason !== null) this.#fail(reason)
     } catch {
-      // The peer has triggered a bug in this code. Only its own connection is closed.
+      // The peer's input has triggered a bug in this code. Only that peer's connection is closed.
       this.destroy()
     }
     this.#socket.uncork()
@@ -235,7 +241,7 @@ export class Http2ServerConnection implements ConnectionForStream {
         if (id !== 0) return ERROR_CODE.protocol
         if (content.length !== 8) return ERROR_CODE.frameSize
         if ((flags & FLAG.ack) === 0)
-          this.#reply(buildFrame(FRAME_TYPE.ping, FLAG.ack, 0, content.readUInt32BE(0), content.readUInt32BE(4)))
+          this.#reply(buildControlFrame(FRAME_TYPE.ping, FLAG.ack, 0, content.readUInt32BE(0), content.readUInt32BE(4)))
         return null
       case FRAME_TYPE.goAway:
         if (id !== 0) return ERROR_CODE.protocol
@@ -255,7 +261,7 @@ export class Http2ServerConnection implements ConnectionForStream {
     this.#admitted -= content.length
     if (this.#admitted < 0) return ERROR_CODE.flowControl
     if (this.#admitted < INITIAL_WINDOW_BYTES >> 1) {
-      this.#reply(buildFrame(FRAME_TYPE.windowUpdate, 0, 0, INITIAL_WINDOW_BYTES - this.#admitted))
+      this.#reply(buildControlFrame(FRAME_TYPE.windowUpdate, 0, 0, INITIAL_WINDOW_BYTES - this.#admitted))
       this.#admitted = INITIAL_WINDOW_BYTES
     }
     const stream = this.#streams.get(id)
@@ -290,7 +296,8 @@ export class Http2ServerConnection implements ConnectionForStream {
       if (headers === undefined || !endsStream) return this.#resetBroken(open, ERROR_CODE.protocol)
       return this.#onRequestPart(open, true)
     }
-    // These are trailers of a stream that was answered or reset meanwhile, or they arrive after GOAWAY.
+    // The stream id is not new. Either the headers are the trailers of a stream that was already answered or reset, or
+    // the headers have arrived after GOAWAY.
     if (id <= this.#lastId) return this.#countBroken()
     this.#lastId = id
     if (this.#state !== 'open') return this.#countBroken()
@@ -319,8 +326,9 @@ export class Http2ServerConnection implements ConnectionForStream {
       if (content.readUInt16BE(at) === SETTING_ID.initialWindow) this.#streamWindow = content.readUInt32BE(at + 2)
       if (this.#streamWindow > MAX_UINT31) return ERROR_CODE.flowControl
     }
-    // The peer uses a larger flow-control window only after this acknowledgement.
-    this.#reply(buildFrame(FRAME_TYPE.settings, FLAG.ack, 0))
+    // The settings are acknowledged before more data is sent, because the peer applies a larger flow-control window
+    // only after the acknowledgement.
+    this.#reply(buildControlFrame(FRAME_TYPE.settings, FLAG.ack, 0))
     const more = this.#streamWindow - before
     if (more === 0) return null
     for (const stream of this.#streams.values()) stream.window += more
@@ -360,10 +368,10 @@ export class Http2ServerConnection implements ConnectionForStream {
    */
   #countBroken(): Http2ErrorCode | null {
     const now = this.#options.now()
-    // The clock may have been set back.
+    // The elapsed time would be negative if the clock was set back, so it is limited to 0.
     const passedMs = Math.max(0, now - this.#brokenAt)
     this.#broken = Math.max(0, this.#broken - passedMs * ALLOWED_ABORTED_CALLS_PER_MS) + 1
     this.#brokenAt = now
-    return this.#broken > MAX_ABORTED_CALLS ? ERROR_CODE.calm : null
+    return this.#broken > MAX_ABORTED_CALL_BURST ? ERROR_CODE.calm : null
   }
 }

@@ -14,7 +14,10 @@ export type OnFrame = (type: number, flags: number, id: number, content: Buffer)
 export class FrameReader {
   readonly #onFrame: OnFrame
   #hasPreface = false
-  /** An incomplete frame. `#size` counts the bytes of that frame, or of the preface, that have arrived. */
+  /**
+   * The buffer for an incomplete frame. `#size` is the number of bytes that have arrived of that frame, or of the
+   * client preface.
+   */
   #partial: Buffer | null = null
   #size = 0
 

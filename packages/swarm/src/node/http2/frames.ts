@@ -50,7 +50,7 @@ function writeFrameHeader(into: Buffer, at: number, length: number, type: number
 }
 
 /** Builds a frame whose payload is these 32-bit numbers. */
-export function buildFrame(type: number, flags: number, id: number, ...numbers: readonly number[]): Buffer {
+export function buildControlFrame(type: number, flags: number, id: number, ...numbers: readonly number[]): Buffer {
   // The buffer does not come from Node's pool, because an unsent frame would keep the whole pool in memory.
   const frame = Buffer.alloc(FRAME_HEADER_BYTES + 4 * numbers.length)
   let at = writeFrameHeader(frame, 0, 4 * numbers.length, type, flags, id)

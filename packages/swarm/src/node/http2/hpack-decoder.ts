@@ -1,12 +1,12 @@
 import {
-  createField,
+  createHeaderField,
   getCachedField,
   type HeaderField,
   STATIC_FIELDS,
   type ValidatedHeaderName,
   validateHeaderName,
 } from './hpack-field.ts'
-import { readHuffman } from './huffman.ts'
+import { decodeHuffmanString } from './huffman.ts'
 
 /**
  * The error for a header block that cannot be decoded. The compression tables of the client and the server may now
@@ -38,7 +38,11 @@ class HeaderBlockReader {
     return this.#at >= this.#bytes.length
   }
 
-  /** @param mask - The bits of the next byte in which the number begins. */
+  /**
+   * Reads an HPACK integer.
+   *
+   * @param mask - Selects the bits of the first byte that belong to the integer.
+   */
   number(mask: number): number {
     let number = this.next & mask
     this.#at++
@@ -59,7 +63,9 @@ class HeaderBlockReader {
     this.#at += length
     if (this.#at > this.#bytes.length) throw new HpackError('a string is longer than its block')
     const bytes = this.#bytes.subarray(from, this.#at)
-    const text = isCoded ? readHuffman(bytes) : Buffer.from(bytes.buffer, bytes.byteOffset, length).toString('latin1')
+    const text = isCoded
+      ? decodeHuffmanString(bytes)
+      : Buffer.from(bytes.buffer, bytes.byteOffset, length).toString('latin1')
     if (text === null) throw new HpackError('a string is not in the Huffman code')
     return text
   }
@@ -110,7 +116,7 @@ export class HpackDecoder {
       return field
     }
     if (next >= 0x20) throw new HpackError('the size of the table changes after a field')
-    return createField(this.#name(block, 0x0f), block.text(), next >= 0x10)
+    return createHeaderField(this.#name(block, 0x0f), block.text(), next >= 0x10)
   }
 
   #name(block: HeaderBlockReader, mask: number): ValidatedHeaderName {

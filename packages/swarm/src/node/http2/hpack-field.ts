@@ -10,14 +10,14 @@ export const HEADER_KIND = { wrong: -1, plain: 0, method: 1, scheme: 2, path: 4,
  */
 export interface ValidatedHeaderName {
   readonly name: string
-  /** The {@link HEADER_KIND} of a field with this name and a valid value. */
+  /** The {@link HEADER_KIND} that a field with this name has if the field's value is valid. */
   readonly namePart: number
 }
 
 /** One header field. Equal fields may share one object. */
 export interface HeaderField extends ValidatedHeaderName {
   readonly value: string
-  /** One of {@link HEADER_KIND}. */
+  /** The kind of the field: a value of {@link HEADER_KIND}. */
   readonly part: number
   /** True if the sender asks that no intermediary indexes the field. */
   readonly isSensitive: boolean
@@ -44,7 +44,7 @@ function headerKindOf({ name, namePart }: ValidatedHeaderName, value: string): n
   return name !== 'te' || value.toLowerCase() === 'trailers' ? HEADER_KIND.plain : HEADER_KIND.wrong
 }
 
-export const createField = (named: ValidatedHeaderName, value: string, isSensitive = false): HeaderField => ({
+export const createHeaderField = (named: ValidatedHeaderName, value: string, isSensitive = false): HeaderField => ({
   name: named.name,
   namePart: named.namePart,
   value,
@@ -59,14 +59,14 @@ const fieldCache = new Map<string, HeaderField>()
 /** Returns a field for the table of a connection. Most connections have the same fields, so equal fields are shared. */
 export function getCachedField(named: ValidatedHeaderName, value: string): HeaderField {
   const { name } = named
-  if (name.length + value.length > MAX_CACHED_FIELD_LENGTH) return createField(named, value)
+  if (name.length + value.length > MAX_CACHED_FIELD_LENGTH) return createHeaderField(named, value)
   const key = `${name} ${value}`
   const known = fieldCache.get(key)
   if (known?.name === name) return known
   // A full cache is cleared. If a peer fills the cache, the only effect is that other connections use a little more
   // memory.
   if (fieldCache.size === MAX_CACHED_FIELDS) fieldCache.clear()
-  const field = createField(named, value)
+  const field = createHeaderField(named, value)
   fieldCache.set(key, field)
   return field
 }
@@ -83,5 +83,5 @@ refresh|retry-after|server|set-cookie|strict-transport-security|transfer-encodin
   .split(/[|\n]/)
   .map((field) => {
     const [name = '', value = ''] = field.split('=')
-    return createField(validateHeaderName(name), value)
+    return createHeaderField(validateHeaderName(name), value)
   })

@@ -27,7 +27,7 @@ export interface HeaderReader {
 export interface HeaderReaderOptions {
   /** The limit for one header list. Each field counts with its name, its value and 32 bytes. */
   readonly maxBytes: number
-  /** The table size that this side announces in its settings. */
+  /** The size of the HPACK dynamic table that this endpoint announces in its SETTINGS frame. */
   readonly tableBytes?: number
 }
 
@@ -105,7 +105,11 @@ export const createHeaderReader = (options: HeaderReaderOptions): HeaderReader =
 /** The first index of each name in the static table. */
 const STATIC_INDEXES = new Map(STATIC_FIELDS.map(({ name }, number) => [name, number] as const).reverse())
 
-/** @param head - The bits of the first byte that precede the number. */
+/**
+ * Encodes an HPACK integer.
+ *
+ * @param head - The bits of the first byte that precede the integer.
+ */
 function encodeInteger(number: number, mask: number, head = 0): string {
   if (number < mask) return String.fromCharCode(head | number)
   let text = String.fromCharCode(head | mask)

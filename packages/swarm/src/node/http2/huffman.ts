@@ -20,7 +20,7 @@ const remainingLeaves = HUFFMAN_CODE_LENGTHS.map((bits, byte) => ({ bits, byte }
  * A leaf is stored as the bitwise complement of the decoded byte.
  */
 const DECODING_TREE = new Int16Array(2 * END_OF_STRING_SYMBOL)
-let treeSize = 0
+let decodingTreeSize = 0
 
 /** Builds a subtree. The code is canonical: from left to right, leaves are ordered by depth, and then by byte. */
 function buildSubtree(depth: number): number {
@@ -29,8 +29,8 @@ function buildSubtree(depth: number): number {
     remainingLeaves.shift()
     return ~leaf.byte
   }
-  const place = treeSize
-  treeSize += 2
+  const place = decodingTreeSize
+  decodingTreeSize += 2
   DECODING_TREE[place] = buildSubtree(depth + 1)
   DECODING_TREE[place + 1] = buildSubtree(depth + 1)
   return place
@@ -38,7 +38,7 @@ function buildSubtree(depth: number): number {
 buildSubtree(0)
 
 /** Decodes a string in the Huffman code of HPACK, with one character for each byte. Returns null if it is invalid. */
-export function readHuffman(coded: Uint8Array): string | null {
+export function decodeHuffmanString(coded: Uint8Array): string | null {
   const text = Buffer.allocUnsafe(Math.floor((coded.length * 8) / MIN_CODE_BITS))
   let length = 0
   let place = 0
@@ -53,7 +53,7 @@ export function readHuffman(coded: Uint8Array): string | null {
       place = 0
       depth = 0
     }
-  // The rest of the last byte is filled with ones.
+  // The unused bits of the last byte are padding, and must all be 1.
   const filling = 2 ** depth - 1
   return depth < 8 && ((coded.at(-1) ?? 0) & filling) === filling ? text.toString('latin1', 0, length) : null
 }

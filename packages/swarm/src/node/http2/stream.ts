@@ -25,12 +25,12 @@ export class ServerCallStream implements CallStream {
   hasEnded = false
   /** The request bytes that are still expected. NaN if the request has no `content-length`. */
   missing: number = Number.NaN
-  /** The bytes that have arrived and are not read yet, and their number. */
+  /** The request bytes that have arrived and are not read yet. `#size` is the number of those bytes. */
   #arrived: Uint8Array | null = null
   #size = 0
   /**
-   * Three byte counts: the size of the receive buffer, the bytes that the peer may still send, and the bytes read since
-   * the last WINDOW_UPDATE.
+   * `#room` is the size of the receive buffer. `#admitted` is the number of bytes that the peer may still send.
+   * `#taken` is the number of bytes read since the last WINDOW_UPDATE.
    */
   #room: number
   #admitted: number
@@ -59,7 +59,10 @@ export class ServerCallStream implements CallStream {
     return this.piece !== null
   }
 
-  /** Shrinks the receive window, after the peer has acknowledged the setting. */
+  /**
+   * Shrinks the stream's receive window. Call this method after the peer has acknowledged the SETTINGS frame with the
+   * smaller window.
+   */
   shrinkWindow(room: number): void {
     this.#admitted -= this.#room - room
     this.#room = room

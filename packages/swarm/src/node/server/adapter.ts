@@ -20,7 +20,9 @@ import { UnreadAnswerTerminator, writeAnswer } from '../grpc/write-answer.ts'
 import type { CallStream } from '../http2/call-stream.ts'
 import type { PeerQuota } from './peer-quotas.ts'
 
-/** The sender of a request, as authenticated by its connection, and its resource quota. */
+/**
+ * The peer that sent a request, and that peer's resource quota. The peer was authenticated when its connection opened.
+ */
 export interface AuthenticatedCaller {
   readonly peer: PeerIdentity | null
   readonly share: PeerQuota
@@ -84,7 +86,7 @@ export function createCallHandler({ routes, maxCallMs }: CallHandlerOptions): Ca
   const methods = new Map(
     router.handlers.map((handler): [string, MethodRoute] => {
       const { requestPath } = handler
-      // A fixed host name is used. The one that the caller sends is not needed, and may be invalid.
+      // The URL has a fixed host name. The host name from the caller's request is not needed, and may be invalid.
       return [requestPath, { handler, directly: direct.get(requestPath) ?? null, url: `https://manager${requestPath}` }]
     }),
   )
@@ -138,7 +140,7 @@ export function createCallHandler({ routes, maxCallMs }: CallHandlerOptions): Ca
     }
     const message = await readRequestMessage(stream, reservation)
     const answered = directly.answer(message, call)
-    // A long-lived stream releases the memory of its request at once.
+    // A server stream can last a long time, so the memory that was reserved for its request is released at once.
     if (answered !== null && directly.isStreaming) reservation.end()
     else stream.whenOver(reservation.end)
     closeStreamOnFailure(

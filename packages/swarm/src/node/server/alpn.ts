@@ -8,13 +8,14 @@ import type { TLSSocket } from 'node:tls'
  * server that requires ALPN would permanently lose each such node at its next reconnect. Clients that offer another
  * protocol are still refused.
  */
-export function acceptWithoutAlpn(server: Http2SecureServer): void {
+export function acceptHttp2WithoutAlpn(server: Http2SecureServer): void {
   server.on('unknownProtocol', (socket: TLSSocket) => {
     if (typeof socket.alpnProtocol === 'string') {
       socket.destroy()
       return
     }
-    // The server reads this property to choose the protocol. The handshake would have set it in the same way.
+    // The HTTP/2 server reads `alpnProtocol` to choose the protocol. A handshake with ALPN would have set the same
+    // value.
     socket.alpnProtocol = 'h2'
     server.emit('secureConnection', socket)
   })

@@ -10,8 +10,9 @@ import { errorCodeOf } from '../../wire/status.ts'
 const FETCH_TIMEOUT_MS = 5000
 
 /**
- * Returns the cross-signed root from the node's own chain as PEM, if it has Docker's form. TLS needs it in addition to
- * the trust bundle, to verify chains while a Docker cluster rotates its root.
+ * Returns the cross-signed roots in the node's own certificate chain, as PEM. Only self-issued certificates count,
+ * which is the form that Docker uses. While a Docker cluster rotates its root, TLS needs these roots in addition to the
+ * trust bundle.
  */
 export function findCrossSignedRootsInChain(
   { certificateChain, trustBundle }: NodeCredentials,
@@ -46,7 +47,7 @@ export async function fetchCrossSignedRoots({
   clock,
   signal,
 }: FetchCrossSignedRootsOptions): Promise<readonly string[]> {
-  // Only Docker's managers present such roots, and those managers have no URL.
+  // Only Docker's managers present these cross-signed roots, and Docker's managers are never reached through a URL.
   if (isManagerUrl(address)) return []
   using scope = linkSignals(signal)
   const { host, port } = parseManagerAddress(address)

@@ -1,15 +1,15 @@
 /**
- * Queues a call under `queueName`, and calls `begin` when the call is next. The returned function removes the call from
- * the queue, unless it is already first.
+ * Queues a call under `queueName`, and calls `begin` when it is the call's turn. The returned function removes the call
+ * from the queue, unless the call is already at the front.
  */
-export type CallQueues = (queueName: string, begin: () => void) => () => void
+export type EnqueueCall = (queueName: string, begin: () => void) => () => void
 
 /**
  * Starts one call from each queue in each turn of the event loop. A peer that sends many calls thus delays only itself.
  * A call never starts in the turn in which its request arrived. So a call can safely reset streams, which is unsafe
  * while the peer's input is being processed.
  */
-export function createCallQueues(): CallQueues {
+export function createCallQueues(): EnqueueCall {
   /**
    * For each queue, the call that starts in the next turn of the event loop. `others` holds the remaining calls of each
    * queue.

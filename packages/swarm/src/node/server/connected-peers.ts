@@ -43,7 +43,8 @@ export interface Http2Connection {
 /** All peers that are connected to one server. */
 export interface ConnectedPeers extends Pick<ConnectionSlots, 'sockets' | 'take'> {
   /**
-   * Identifies the peer. Returns null, and closes the connection, if the peer is refused. Otherwise call `enter` next.
+   * Identifies the peer of a connection. If the peer is refused, closes the connection and returns null. If the peer is
+   * accepted, call `enter` next.
    */
   readonly identify: (socket: TLSSocket) => ConnectedPeer | null
   readonly enter: (connection: Http2Connection, connected: ConnectedPeer) => void

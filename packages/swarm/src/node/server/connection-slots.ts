@@ -3,9 +3,9 @@ import { isIPv6, type Socket } from 'node:net'
 /** Limits on the number of connections. */
 export interface ConnectionCountLimits {
   readonly maxConnections: number
-  /** The limit for one address. It counts only connections whose peer is not authenticated yet. */
+  /** The connection limit for one address. Only connections whose peer is not authenticated yet are counted. */
   readonly maxConnectionsPerAddress: number
-  /** The limit for one authenticated peer. */
+  /** The connection limit for one authenticated peer. */
   readonly maxConnectionsPerPeer: number
 }
 
@@ -32,7 +32,7 @@ export type ConnectionEndpoints = Pick<Socket, 'localPort' | 'remoteAddress' | '
  * higher limit applies instead.
  */
 // Limit (Connections to a manager): callers that are not known yet, from all addresses | $, or the number for one address if that is more | `CONNECTIONS_TOO_MANY`: one of them is disconnected
-export const MAX_UNKNOWN_PEERS = 2048
+export const MAX_UNAUTHENTICATED_CONNECTIONS = 2048
 
 /**
  * Returns the /64 network of an IPv6 address, because one host controls that whole network. Other addresses are
@@ -87,7 +87,7 @@ export function createConnectionSlots(
   limits: ConnectionCountLimits,
   onLimitReached: OnLimitReached = () => undefined,
 ): ConnectionSlots {
-  const maxUnknownPeers = Math.max(MAX_UNKNOWN_PEERS, limits.maxConnectionsPerAddress)
+  const maxUnknownPeers = Math.max(MAX_UNAUTHENTICATED_CONNECTIONS, limits.maxConnectionsPerAddress)
   const slots = new Map<string, ConnectionSlot>()
   const unknownPeers: SlotGroups = new Map()
   const known: SlotGroups = new Map()
@@ -96,7 +96,10 @@ export function createConnectionSlots(
     slot.leave()
     if (slots.get(slot.end) === slot) slots.delete(slot.end)
   }
-  /** Closes the connection at index `older` of a group, counted from the oldest. Returns false if there is none. */
+  /**
+   * Closes one connection of a group. `older` is the connection's index, where 0 is the oldest connection. Returns
+   * false if the group has no connection at that index.
+   */
   const closeAt = (share: Iterable<ConnectionSlot>, older: number): boolean => {
     let left = older
     for (const slot of share) {

@@ -8,7 +8,10 @@ import { connectionKey } from './connection-slots.ts'
  */
 const MAX_CLIENT_HELLO_BYTES = 16_384
 
-/** After this many consecutive new connections, one handshake starts even though more connections are arriving. */
+/**
+ * Handshakes normally wait while new connections are arriving. After this many consecutive new connections, one
+ * handshake starts anyway.
+ */
 const MAX_ACCEPTS_BEFORE_HANDSHAKE = 64
 
 /**

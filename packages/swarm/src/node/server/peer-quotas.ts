@@ -3,7 +3,7 @@ import { MAX_REQUEST_BYTES } from '../../wire/limits.ts'
 /** The resources that one peer may use at the same time. */
 interface QuotaLimits {
   readonly calls: number
-  /** The total size of all requests that are being read or processed. */
+  /** The limit on the total size of a peer's requests that are being read or processed. */
   readonly bytes: number
   /** Time in which a whole request must arrive, in milliseconds. */
   readonly requestMs: number
@@ -13,7 +13,7 @@ interface QuotaLimits {
  * The quota of a connection without a certificate. A joining node sends one request at a time, and the largest is a
  * certificate request with a JWT of 16 KiB.
  */
-const UNKNOWN_PEER_QUOTA: QuotaLimits = {
+const UNAUTHENTICATED_PEER_QUOTA: QuotaLimits = {
   // Limit (Connections to a manager): open calls of a caller that is not known yet | $ | the call is refused
   calls: 4,
   // Limit (Connections to a manager): requests being read or worked on, of a caller that is not known yet | $ | `REQUEST_TOO_LARGE`
@@ -81,17 +81,21 @@ export interface PeerQuotas {
    * own.
    */
   readonly enter: (nodeId: string | null) => PeerQuota
-  /** Call this once for each call of `enter`. */
+  /** Records that a connection has closed. Call this function once for each call of `enter`. */
   readonly leave: (nodeId: string | null) => void
 }
 
-/** @param calls - The largest number of open calls of a node. */
+/**
+ * Creates the tracker for the quotas of all peers.
+ *
+ * @param calls - The maximum number of open calls of one node.
+ */
 export function createPeerQuotas(calls: number): PeerQuotas {
   const limits = nodeQuotaLimits(calls)
   const nodes = new Map<string, { readonly share: PeerQuota; connections: number }>()
   return {
     enter: (nodeId) => {
-      if (nodeId === null) return new QuotaCounter(UNKNOWN_PEER_QUOTA)
+      if (nodeId === null) return new QuotaCounter(UNAUTHENTICATED_PEER_QUOTA)
       const node = nodes.get(nodeId) ?? { share: new QuotaCounter(limits), connections: 0 }
       node.connections += 1
       nodes.set(nodeId, node)

@@ -1,6 +1,6 @@
 import type { LogBroker } from '../../manager/log-broker.ts'
 import { requireField } from '../../wire/fields.ts'
-import { decodeOutput, encodeRange } from '../../wire/task-output.ts'
+import { decodeOutput, encodeOutputRange } from '../../wire/task-output.ts'
 import { type ManagerLink, runStreamingCall } from '../agent/manager-link.ts'
 
 /**
@@ -14,7 +14,7 @@ export async function* readLogsThrough(
   ...[task, { follow = false, since = 0, signal }]: Parameters<LogBroker['read']>
 ): ReturnType<LogBroker['read']> {
   using open = link
-  const request = { ...task, options: encodeRange({ follow, since }) }
+  const request = { ...task, options: encodeOutputRange({ follow, since }) }
   for await (const { message } of runStreamingCall(signal, (options) => open.logs.read(request, options)))
     yield decodeOutput(task.nodeId, requireField(message, 'manager', 'output'))
 }

@@ -13,7 +13,7 @@ import { toCallStream } from '../http2/call-stream.ts'
 import { Http2ServerConnection } from '../http2/connection.ts'
 import { enableKeepAlive } from '../keep-alive.ts'
 import { DEFAULT_SERVER_LIMITS, type ServerLimits } from '../limits.ts'
-import { acceptWithoutAlpn } from './alpn.ts'
+import { acceptHttp2WithoutAlpn } from './alpn.ts'
 import { type ConnectedPeer, createConnectedPeers } from './connected-peers.ts'
 import { createHandshakeQueue, limitHandshakeTime } from './handshakes.ts'
 import type { ServedSession, SwarmServerOptions } from './server-options.ts'
@@ -95,7 +95,7 @@ export function createSwarmServer(options: SwarmServerOptions): SwarmServer {
     session.setTimeout(limits.firstCallTimeoutMs, () => {
       session.destroy()
     })
-    // A node's connection may be idle for a long time. An anonymous connection has no reason to be idle.
+    // After the first call, only anonymous connections have an idle timeout. A node's connection may stay idle.
     session.once('stream', () => {
       session.setTimeout(member !== null ? 0 : limits.anonymousIdleMs)
     })
@@ -113,7 +113,7 @@ export function createSwarmServer(options: SwarmServerOptions): SwarmServer {
     const destroy = (): void => {
       connection.destroy()
     }
-    // The socket's own timeout is not used, because any byte from the peer restarts it.
+    // A separate timer limits the wait for the first call, because any byte from the peer restarts a socket's timeout.
     let late: NodeJS.Timeout | null = setTimeout(destroy, limits.firstCallTimeoutMs)
     const stopTimer = (): void => {
       if (late !== null) clearTimeout(late)
@@ -155,7 +155,8 @@ export function createSwarmServer(options: SwarmServerOptions): SwarmServer {
   }
 
   const serveTls = (server: Server): void => {
-    // This also serves a client that negotiates no protocol, as a stock Docker engine does after its first renewal.
+    // This listener also serves a client that negotiates no protocol (ALPN). A stock Docker engine is such a client
+    // after its first certificate renewal.
     server.on('secureConnection', (socket) => {
       const connected = peers.identify(socket)
       if (connected !== null) serveSocket(socket, connected)
@@ -163,9 +164,10 @@ export function createSwarmServer(options: SwarmServerOptions): SwarmServer {
   }
 
   const serveHttp2 = (server: Http2SecureServer): void => {
-    acceptWithoutAlpn(server)
+    acceptHttp2WithoutAlpn(server)
     server.on('sessionError', () => undefined)
-    // A session exposes only a proxy of its socket. The real socket arrives here, in the same turn of the event loop.
+    // An HTTP/2 session exposes only a proxy of its socket. So the real socket is saved from `secureConnection`, which
+    // is emitted in the same turn of the event loop.
     let arriving: TLSSocket | null = null
     server.prependListener('secureConnection', (socket: TLSSocket) => {
       arriving = socket

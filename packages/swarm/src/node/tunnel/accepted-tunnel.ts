@@ -22,7 +22,7 @@ export class AcceptedTunnel extends Tunnel {
     this.localAddress = localAddress
   }
 
-  /** Does nothing, because a tunnel sends pings. */
+  /** Does nothing. A tunnel sends WebSocket pings, so it needs no TCP keep-alive. */
   setKeepAlive(): this {
     return this
   }
@@ -32,7 +32,7 @@ export class AcceptedTunnel extends Tunnel {
     return this
   }
 
-  /** Does nothing, because the deadline of the TLS handshake also closes a silent tunnel. */
+  /** Does nothing. A silent tunnel is closed by the timeout of the TLS handshake. */
   setTimeout(): this {
     return this
   }

@@ -11,7 +11,10 @@ export interface PathClaim {
   readonly onRequest: (response: ServerResponse) => void
 }
 
-/** Node 22.21 and 24.9 added this callback. It decides whether a request is an upgrade. */
+/**
+ * An HTTP server with `shouldUpgradeCallback`, which decides whether a request is an upgrade. Node.js 22.21 and 24.9
+ * added this callback.
+ */
 type HttpServer = Server & { shouldUpgradeCallback?: (request: IncomingMessage) => boolean }
 
 const claimsByServer = new WeakMap<Server, Map<string, PathClaim>>()
@@ -28,8 +31,8 @@ function declineUpgrade(server: Server, request: IncomingMessage, socket: Duplex
   const headers = rawHeaders.flatMap((name, at) =>
     at % 2 === 1 || /^(?:proxy-)?connection\s*$/i.test(name) ? [] : [`${name}: ${rawHeaders[at + 1] ?? ''}`],
   )
-  // `Connection: close` ensures that no further request is read from this connection. Node may have dropped headers
-  // that exceeded its limit.
+  // Node.js may have dropped headers that exceeded its limit, so the rebuilt request may be incomplete. `Connection:
+  // close` ensures that no further request is read from this connection.
   const lines = [`${method} ${url} HTTP/${httpVersion}`, 'Connection: close', ...headers, '', '']
   socket.unshift(Buffer.concat([Buffer.from(lines.join('\r\n'), 'latin1'), head]))
   server.emit('encrypted' in socket ? 'secureConnection' : 'connection', socket)

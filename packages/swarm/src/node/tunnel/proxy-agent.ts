@@ -45,7 +45,7 @@ function proxyAuthorizationHeader({ username, password }: URL): Record<string, s
  * Returns one origin for each parent domain of the URL's host, with the URL's scheme and port. An IP address has no
  * parent domain.
  */
-function parentDomainOrigins(url: string): readonly string[] {
+function listParentDomainOrigins(url: string): readonly string[] {
   const { protocol, hostname, port } = new URL(url)
   const labels = isIP(hostname) === 0 ? hostname.replace(/\.$/, '').split('.') : []
   return labels
@@ -62,13 +62,15 @@ function parentDomainOrigins(url: string): readonly string[] {
 export async function forwardProxyFor(url: string, signal: AbortSignal): Promise<ForwardProxy | null> {
   const { getProxyForUrl } = await import('proxy-from-env')
   const named = getProxyForUrl(url)
-  // A name in NO_PROXY also covers its subdomains, as in curl and Go. The library matches only the name itself.
-  if (named === '' || parentDomainOrigins(url).some((origin) => getProxyForUrl(origin) === '')) return null
+  // A name in NO_PROXY also covers its subdomains, as in curl and Go. `proxy-from-env` matches only the exact name, so
+  // each parent domain is checked too.
+  if (named === '' || listParentDomainOrigins(url).some((origin) => getProxyForUrl(origin) === '')) return null
   // If a proxy URL has no scheme, the library adds the scheme of the target URL. Other tools assume `http:`, so this
   // code does too.
   const text = Object.values(process.env).includes(named) ? named : named.replace(/^https:/, 'http:')
   const proxy = URL.canParse(text) ? new URL(text) : null
-  // With an unescaped `/`, `?` or `#` in the password, the credentials would be parsed as host and port.
+  // A proxy URL with an `@` after the host is refused. Its password contains an unescaped `/`, `?` or `#`, so the
+  // credentials were parsed as host and port.
   if (
     proxy === null ||
     !/^https?:$/.test(proxy.protocol) ||
@@ -76,7 +78,8 @@ export async function forwardProxyFor(url: string, signal: AbortSignal): Promise
   )
     throw unusableProxyError()
   const { HttpsProxyAgent } = await import('https-proxy-agent')
-  // The agent's debug output prints its URL, so the credentials are passed as a header.
+  // The credentials are passed as a header and not in the proxy URL, because the debug output of `HttpsProxyAgent`
+  // prints that URL.
   return {
     host: proxy.host,
     agent: new HttpsProxyAgent(proxy.origin, { headers: proxyAuthorizationHeader(proxy), signal }),

@@ -69,7 +69,7 @@ export async function createTunnelServer(options: {
       )
     },
     onRequest: (response) => {
-      // HTTP/2 forbids this header, and Node throws for it.
+      // The `Upgrade` header is sent only with HTTP/1. HTTP/2 forbids the header, and Node.js would throw an error.
       const upgrade = response.req.httpVersionMajor === 1 ? { upgrade: 'websocket' } : {}
       response.writeHead(426, { 'cache-control': 'no-store', 'content-type': 'text/plain', ...upgrade })
       response.end(UPGRADE_MISSING_MESSAGE)

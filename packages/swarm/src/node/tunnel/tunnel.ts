@@ -53,7 +53,8 @@ export class Tunnel extends Duplex {
     // `autoDestroy` is off, because the TLS socket destroys the tunnel. If the tunnel closed itself at the end of its
     // input, TLS would discard data that is still unread.
     super({ allowHalfOpen: false, autoDestroy: false })
-    // An error before TLS has taken the stream must not end the process.
+    // The empty listener prevents an unhandled `error` event, which would end the process. Such an error can occur
+    // before TLS uses the stream.
     this.on('error', () => undefined)
   }
 
@@ -69,7 +70,8 @@ export class Tunnel extends Duplex {
     })
     socket.on('ping', (data) => {
       this.#silentPeriods = 0
-      // Only one pong is buffered for a peer that does not read.
+      // No pong is sent while the previous pong is unsent. So at most one pong is buffered for a peer that does not
+      // read.
       if (this.#isPonging) return
       this.#isPonging = true
       socket.pong(data, undefined, () => {

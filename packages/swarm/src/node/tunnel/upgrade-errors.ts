@@ -2,7 +2,7 @@ import { type IncomingMessage, STATUS_CODES } from 'node:http'
 import { TunnelError } from '../../errors.ts'
 import { CODE_TRAILER, errorCodeOf } from '../../wire/status.ts'
 
-// These errors never quote the server's answer, because its sender is not authenticated.
+// The errors in this file never quote the server's answer, because the server is not authenticated.
 
 const HTTP_UPGRADE_REQUIRED = 426
 /** Some proxies answer a wrong password with 401 instead of 407. */

@@ -72,7 +72,8 @@ export async function openIntermediate(
   { certificate: root, intermediates }: IssuingParts,
 ): Promise<Authority> {
   const parts = { certificate: parseCertificate(pem), signer: openSigner(privateKey) }
-  // The root itself must have signed the intermediate, regardless of the chain that is sent with a leaf certificate.
+  // This first call only verifies that the root itself has signed the intermediate. The check does not depend on the
+  // chain that is sent with leaf certificates.
   await openAuthority({ ...parts, intermediates: [parts.certificate, root] }, systemCrypto)
   return await openAuthority({ ...parts, intermediates: [parts.certificate, ...intermediates] }, systemCrypto)
 }

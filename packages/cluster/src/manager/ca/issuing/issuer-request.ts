@@ -1,15 +1,17 @@
 import { type Certificate, parseCertificateChain } from '@leastwise/identity'
 import { decodePlainData, encodePlainData } from '../../../storage/plain-data.ts'
 import type { ManagerIdentity } from '../../keys/manager-keys.ts'
-import { signStatement, verifyCurrentManager } from '../../keys/signed-statements.ts'
+import { signStatement, verifySignedByCurrentManager } from '../../keys/signed-statements.ts'
 import type { ClusterState } from '../../state/cluster-state.ts'
 import { requireFoundedAuthority } from '../../state/founded-cluster.ts'
 import type { IssuerRecord, SignedStatement } from '../../state/parts/issuer-list.ts'
 
 /**
- * The label in a signed request for an intermediate. Without a signature, any writer of the log could request an
- * intermediate in the name of another manager. That intermediate would stay valid after the writer is evicted. So a
- * request is signed with the manager's node key. Only a root CA can issue the certificate for a manager's node key.
+ * The label that marks a signed statement as a request for an intermediate certificate.
+ *
+ * A manager signs each request with its node key, whose certificate only a root CA can issue. Without that signature,
+ * any writer of the log could request an intermediate in the name of another manager. That intermediate would stay
+ * valid after the writer is evicted.
  */
 
 const ISSUER_REQUEST_LABEL = 'leastwise-orchestrator intermediate request v1'
@@ -18,7 +20,7 @@ const ISSUER_REQUEST_LABEL = 'leastwise-orchestrator intermediate request v1'
  * How long a request is valid. An old request must not be answered, since an attacker may have obtained the request's
  * private key by then. The clocks of managers must differ by less than this time.
  */
-export const REQUEST_LIFETIME_MS = 3_600_000
+export const ISSUER_REQUEST_LIFETIME_MS = 3_600_000
 
 export interface IssuerRequest {
   readonly clusterId: string
@@ -64,8 +66,8 @@ export async function verifyRequestingManager(
   if (pending === null || request === null) return null
   const { clusterId } = requireFoundedAuthority(state)
   if (request.clusterId !== clusterId || request.nodeId !== managerId || request.csr !== pending.csr) return null
-  if (Math.abs(now - request.at) > REQUEST_LIFETIME_MS) return null
-  const peer = await verifyCurrentManager(pending.proof, state, now)
+  if (Math.abs(now - request.at) > ISSUER_REQUEST_LIFETIME_MS) return null
+  const peer = await verifySignedByCurrentManager(pending.proof, state, now)
   if (peer?.nodeId !== managerId) return null
   return parseCertificateChain(pending.proof.chain)[0] ?? null
 }

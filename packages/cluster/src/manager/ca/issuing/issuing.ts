@@ -38,7 +38,7 @@ import { listNodeIdsAwaitingSigning } from './unsigned.ts'
 export interface CertificateIssuingOptions
   extends Pick<ManagerComponents, 'now' | 'store'>,
     Partial<Pick<ManagerComponents, 'sleep'>> {
-  /** Signs with the root key if that key is not in the log; otherwise null. */
+  /** The signer for a root key that is stored outside the log; null if there is no such signer. */
   readonly outside: RootSigner | null
   /**
    * The intermediate that issues the certificates of workers. If null, the root signs the certificates of workers. The
@@ -52,7 +52,7 @@ export interface CertificateIssuingOptions
 
 // The decay factor of the signing latency estimate. One slow signature raises the estimate for the next few
 // certificates.
-const LATENCY_DECAY = 0.9
+const SIGNING_LATENCY_DECAY_FACTOR = 0.9
 
 /**
  * Opens the authority that currently signs certificates. The authority uses the key in the log. If the log has no key,
@@ -113,7 +113,7 @@ export function createCertificateIssuing(options: CertificateIssuingOptions): Ce
       { now: at, signal },
     )
     await store.commit((latest) => {
-      // The node may have a newer request or another role by now. This certificate is then dropped.
+      // The signed certificate is dropped if the node has a newer request or another role by now.
       const current = nodeOf(latest.membership, nodeId)
       if (current?.csr !== csr || current.roleEpoch !== roleEpoch || current.certificate !== null) return []
       // A certificate of the previous root must not be given to a node after a new root has begun to issue.
@@ -135,8 +135,9 @@ export function createCertificateIssuing(options: CertificateIssuingOptions): Ce
       }
       return [{ part: 'membership', command: { type: 'record-certificate', ...record }, now: now() }]
     })
-    issueLatencyMs = Math.max(performance.now() - began, issueLatencyMs * LATENCY_DECAY)
-    // If the root or the role changed during the signing, this call signs again with the current values.
+    issueLatencyMs = Math.max(performance.now() - began, issueLatencyMs * SIGNING_LATENCY_DECAY_FACTOR)
+    // If the root or the node's role changed during the signing, the request is still pending. This call then signs it
+    // again with the current values.
     await issueNow(nodeId)
   }
 

@@ -1,7 +1,7 @@
 import { type Clock, renewals, type Trigger } from '@leastwise/identity'
 import { systemRandom } from '@leastwise/identity/node'
 import { errorCodeOf } from '../../../errors.ts'
-import { certificateValidity } from '../../keys/identity-views.ts'
+import { certificateValidityOf } from '../../keys/identity-views.ts'
 import type { ManagerComponents } from '../../ports/parts.ts'
 
 interface CertificateRenewalDependencies
@@ -32,8 +32,8 @@ async function renewOnSchedule(
   { nodeId, keys, identity, announce, clock, wake }: CertificateRenewalDependencies,
   signal: AbortSignal,
 ): Promise<void> {
-  const schedule = renewals(certificateValidity(keys.identity()), {
-    renew: async () => certificateValidity(await identity.renew()),
+  const schedule = renewals(certificateValidityOf(keys.identity()), {
+    renew: async () => certificateValidityOf(await identity.renew()),
     clock,
     jitter: () => new DataView(systemRandom.bytes(4).buffer).getUint32(0) / 2 ** 32,
     signal,

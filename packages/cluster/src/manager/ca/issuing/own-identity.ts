@@ -9,7 +9,7 @@ import { certificateFingerprint } from './fingerprint.ts'
 export interface ManagerIdentityUpdaterOptions extends Pick<ManagerComponents, 'nodeId' | 'now' | 'store'> {
   readonly keys: Pick<ManagerKeys, 'identity' | 'saveIdentity' | 'shared'>
   /**
-   * Creates the next identity and records it in the log.
+   * Creates this manager's next identity (key and certificate), and records the certificate in the log.
    *
    * @param key - `new` if the current key must be replaced.
    */
@@ -19,8 +19,9 @@ export interface ManagerIdentityUpdaterOptions extends Pick<ManagerComponents, '
 }
 
 /**
- * The limit on renewal attempts. Until the former certificate is revoked, an attacker with the former key can also
- * request a renewal. If the attacker's renewal comes first, this manager must try again.
+ * The maximum number of attempts to renew this manager's certificate after its key was exposed. Until the former
+ * certificate is revoked, an attacker with the former key can also request a renewal. If the attacker's renewal comes
+ * first, this manager must try again.
  */
 const MAX_RENEWAL_ATTEMPTS = 3
 
@@ -44,7 +45,11 @@ export function createManagerIdentityUpdater({
     replaced = new AbortController()
   })
 
-  /** @returns whether the cluster now accepts only this manager's current certificate. */
+  /**
+   * Makes the cluster stop accepting this manager's other certificates.
+   *
+   * @returns whether the cluster now accepts only this manager's current certificate.
+   */
   const endOthers = async (exposed: boolean): Promise<boolean> => {
     const [leaf] = parseCertificateChain(keys.identity().certificateChain ?? '')
     if (leaf === undefined) return false

@@ -29,7 +29,7 @@ import {
   type StoredIssuer,
   toSigningAuthority,
 } from './issuer-key.ts'
-import { REQUEST_LIFETIME_MS, signIssuerRequest } from './issuer-request.ts'
+import { ISSUER_REQUEST_LIFETIME_MS, signIssuerRequest } from './issuer-request.ts'
 
 export interface ManagerIssuerOptions
   extends Pick<ManagerComponents, 'announce' | 'nodeId' | 'now' | 'store'>,
@@ -44,7 +44,7 @@ const RETRY_PAUSE_MS = 2_000
  * A pending request is sent again after this time. This is long before the request expires, because the clocks of
  * managers may differ.
  */
-const RESEND_REQUEST_AFTER_MS = REQUEST_LIFETIME_MS / 2
+const RESEND_REQUEST_AFTER_MS = ISSUER_REQUEST_LIFETIME_MS / 2
 
 const intermediateMissingError = (): ClusterError =>
   new ClusterError(
@@ -88,7 +88,7 @@ export function createManagerIssuer(options: ManagerIssuerOptions): ManagerIssue
       : null
   }
 
-  /** Starts using the certificate that was signed for the pending key. */
+  /** Starts using the new intermediate certificate, if the log has one for this manager's pending request. */
   const take = async (parts: IssuingParts): Promise<void> => {
     const { pending } = kept
     const answer = store
@@ -102,8 +102,8 @@ export function createManagerIssuer(options: ManagerIssuerOptions): ManagerIssue
       certificate = parseCertificate(answer.certificate)
       await openIntermediate(current, parts)
     } catch (error) {
-      // The root began to change during the signing, or the certificate in the log is unusable. The next request uses a
-      // new key.
+      // The new intermediate is unusable: a root rotation began during the signing, or the certificate in the log is
+      // invalid. The pending key is discarded, so the next request uses a new key.
       await keep({ ...kept, pending: null })
       throw error
     }

@@ -14,8 +14,11 @@ export function findPinnedKey(keys: Pick<ManagerKeys, 'companion' | 'identity'>)
   return Buffer.from(pinned).toString('hex') === keyFingerprint(key.publicKey) ? key : null
 }
 
-/** Returns the field by which an answer reports that a new key has replaced a pinned key. */
-export const pinnedKeyReplacedField = (keys: Pick<ManagerKeys, 'companion' | 'identity'>): UnpinningAnswer =>
+/**
+ * Returns `{ unpinned: true }` if the manager's key is pinned, and otherwise an empty object. An operation that is
+ * about to replace the key adds the result to its answer.
+ */
+export const pinnedKeyReplacedFieldOf = (keys: Pick<ManagerKeys, 'companion' | 'identity'>): UnpinningAnswer =>
   findPinnedKey(keys) === null ? {} : { unpinned: true }
 
 /**

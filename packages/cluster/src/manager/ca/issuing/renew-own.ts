@@ -10,9 +10,9 @@ import { rootKeyUnavailableError } from '../root/root-at-hand.ts'
 export interface ManagerCertificateRenewalOptions extends Pick<ManagerComponents, 'nodeId' | 'store'> {
   readonly issueNow: (nodeId: string) => Promise<void>
   readonly trustBundle: string
-  /** The key to keep. By default a new key is created. */
+  /** An existing private key to reuse for the new certificate. By default a new key is created. */
   readonly kept?: LocalSigner
-  /** Default {@link MANAGER_RENEWAL_WAIT_MS}. */
+  /** How long to wait for another manager to sign the request. The default is {@link MANAGER_RENEWAL_WAIT_MS}. */
   readonly waitMs?: number
   readonly signal: AbortSignal
 }

@@ -13,8 +13,8 @@ export interface Refusal {
 /** A queue that retries certificate requests which could not be signed. */
 export interface SigningRetryQueue {
   /**
-   * Signs the requests of all these nodes, and keeps refused requests for a retry. Rejects on any error other than a
-   * refusal.
+   * Signs the certificate requests of all given nodes. A request that the signer refuses is queued for a retry. Any
+   * other error rejects the call.
    */
   readonly all: (nodeIds: Iterable<string>) => Promise<void>
   /**
@@ -33,8 +33,8 @@ export interface SigningRetryQueueOptions extends Pick<ManagerComponents, 'sleep
 }
 
 /** The first pause before a retry. While no request can be signed, the pause doubles until it reaches the maximum. */
-export const FIRST_PAUSE_MS = 500
-export const LONGEST_PAUSE_MS = 30_000
+export const FIRST_SIGNING_RETRY_PAUSE_MS = 500
+export const MAX_SIGNING_RETRY_PAUSE_MS = 30_000
 
 function toSigningRefusal(error: unknown): Refusal | null {
   if (error instanceof IdentityError) return error
@@ -59,7 +59,11 @@ export function createSigningRetryQueue({ issueNow, sleep, onPutOff }: SigningRe
     return refusal
   }
 
-  /** @returns false if the signer is unavailable now, so that the other requests need not be tried. */
+  /**
+   * Tries to sign the certificate request of one node.
+   *
+   * @returns false if the signer is unavailable now. The caller then need not try the other requests.
+   */
   const signOne = async (nodeId: string): Promise<boolean> => {
     try {
       await issueNow(nodeId)
@@ -86,16 +90,17 @@ export function createSigningRetryQueue({ issueNow, sleep, onPutOff }: SigningRe
     add,
     state: () => ({ requests: waiting.size, code }),
     run: async (signal) => {
-      for (let pauseMs = FIRST_PAUSE_MS; !signal.aborted; ) {
+      for (let pauseMs = FIRST_SIGNING_RETRY_PAUSE_MS; !signal.aborted; ) {
         if (waiting.size === 0) {
-          pauseMs = FIRST_PAUSE_MS
+          pauseMs = FIRST_SIGNING_RETRY_PAUSE_MS
           await sleepUntilWoken(sleepers, signal)
           continue
         }
         await sleep(pauseMs, { signal })
         const before = waiting.size
         await all([...waiting])
-        pauseMs = waiting.size < before ? FIRST_PAUSE_MS : Math.min(2 * pauseMs, LONGEST_PAUSE_MS)
+        pauseMs =
+          waiting.size < before ? FIRST_SIGNING_RETRY_PAUSE_MS : Math.min(2 * pauseMs, MAX_SIGNING_RETRY_PAUSE_MS)
       }
     },
   }

@@ -33,8 +33,8 @@ export async function renewCertificatesOverMaxLifetime(
       command: { type: 'request-renewal', nodeId, now: at },
     }))
   }
-  // This manager renews its own certificate once for each change of the lifetime. After a failure, the regular renewal
-  // schedule retries.
+  // The configured lifetime for which this manager has last started to renew its own certificate. The manager starts
+  // one renewal for each change of the lifetime. If that renewal fails, the regular renewal schedule retries.
   let renewedFor: number | null = null
   while (!signal.aborted) {
     try {

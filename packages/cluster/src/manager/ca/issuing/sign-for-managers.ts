@@ -14,7 +14,7 @@ import type { ManagerComponents } from '../../ports/parts.ts'
 import { requireFoundedAuthority } from '../../state/founded-cluster.ts'
 import { type IssuerRecord, MAX_LIVE_INTERMEDIATES } from '../../state/parts/issuer-list.ts'
 import type { ClusterTrustDomain } from '../../state/parts/trust-domain.ts'
-import { hasRootKey, openLocalIssuer, systemCrypto } from '../root/root-at-hand.ts'
+import { canSignWithIssuingKey, openLocalIssuer, systemCrypto } from '../root/root-at-hand.ts'
 import { verifyRequestingManager } from './issuer-request.ts'
 
 export type SignManagerRequestsOptions = Pick<
@@ -50,7 +50,8 @@ async function signIntermediate(
  * Signs the intermediates and certificates of managers that lack the root key, until the signal aborts. This function
  * runs on a manager that has the root key.
  *
- * A request without a valid proof stays pending, and costs one check per attempt.
+ * A request for an intermediate stays pending if it lacks a valid signature of the requesting manager. Each later
+ * attempt checks that request once more.
  */
 export async function signRequestsOfOtherManagers(
   { store, rootSigner, issuing, now, sleep = sleepWithUnrefTimer, announce }: SignManagerRequestsOptions,
@@ -64,7 +65,7 @@ export async function signRequestsOfOtherManagers(
     const { pending, managerId } = record
     const state = store.state()
     const parts = issuingPartsOf(requireFoundedAuthority(state), now())
-    if (pending === null || !hasRootKey(parts, rootSigner) || now() < (refused.get(pending) ?? 0)) return
+    if (pending === null || !canSignWithIssuingKey(parts, rootSigner) || now() < (refused.get(pending) ?? 0)) return
     const manager =
       record.issued.length < MAX_LIVE_INTERMEDIATES ? await verifyRequestingManager(record, state, now()) : null
     if (manager === null) {
@@ -104,7 +105,7 @@ export async function signRequestsOfOtherManagers(
         announce({ event: 'intermediate-delayed', nodeId: record.managerId, code: errorCodeOf(error) ?? 'INTERNAL' })
       }
     }
-    if (!hasRootKey(issuingPartsOf(requireFoundedAuthority(state), now()), rootSigner)) return
+    if (!canSignWithIssuingKey(issuingPartsOf(requireFoundedAuthority(state), now()), rootSigner)) return
     for (const { nodeId, role, csr } of unsignedNodes(state.membership)) {
       // Each request is tried once. `issueOrRetry` retries refused requests by itself.
       if (role !== 'manager' || tried.get(nodeId) === csr) continue

@@ -7,12 +7,12 @@ import { requireFoundedAuthority } from '../../state/founded-cluster.ts'
  * Whether the log holds the private key of the root that will stay in use. During a rotation this is the next root.
  * Otherwise it is the current root.
  */
-const logHasRootKey = ({ roots: [inForce], rotation }: FoundedAuthority): boolean =>
+const isRootKeyStoredInLog = ({ roots: [inForce], rotation }: FoundedAuthority): boolean =>
   (rotation?.target?.root ?? inForce).privateKey !== null
 
 /**
- * Whether old connections may finish their requests. Returns false while the replacement of a root with an exposed key
- * is planned or in progress.
+ * Whether the state of the root rotation allows connections under the old root to finish their requests. Returns false
+ * while the replacement of a root with an exposed key is planned or in progress.
  */
 export const allowsConnectionDraining = ({ rotation }: FoundedAuthority): boolean =>
   rotation === null ||
@@ -23,15 +23,16 @@ export const shouldDrainOldRootConnections = (authority: FoundedAuthority): bool
   authority.bridges[0]?.drains === true && allowsConnectionDraining(authority)
 
 /**
- * Returns the commands that plan a root rotation. The rotation is needed when a manager is removed or demoted, and that
- * manager could read the root key in the log. The commands only record the plan in the log. The new key is created
- * after the removed manager has lost its read access.
+ * Returns the commands that plan a root rotation. The rotation is needed when a manager that could read the root key in
+ * the log is removed or demoted. The commands only record the plan in the log. The new root key is created after the
+ * removed manager has lost its read access.
  *
- * The commands also drop the keys that sign the identities of tasks. Those keys are replaced in the same way.
+ * The commands also drop the keys that sign the identities of tasks. New keys for tasks are also created only after
+ * that manager has lost its read access.
  *
  * Commit these commands together with the commands that remove or demote the manager.
  */
-export function planExposedRootRotation(
+export function planRootRotationForRemovedManager(
   state: ClusterState,
   nodeId: string,
   { kind }: Pick<LogEngine, 'kind'>,
@@ -41,7 +42,7 @@ export function planExposedRootRotation(
   // Only etcd needs a rotation. A log in a data directory or in PostgreSQL was never readable by another manager.
   if (kind !== 'etcd' || nodeOf(state.membership, nodeId)?.role !== 'manager') return []
   const withdrawal = { part: 'taskKeys', command: { type: 'withdraw' } } as const
-  if (!logHasRootKey(authority)) return [withdrawal]
+  if (!isRootKeyStoredInLog(authority)) return [withdrawal]
   const policy = { ...(authority.rotation?.policy ?? DEFAULT_ROTATION_POLICY), isExposed: true, drains: false } as const
   return [{ part: 'authority', command: { type: 'plan-rotation', policy, now } }, withdrawal]
 }

@@ -50,9 +50,11 @@ export async function testExternalCa(
 }
 
 /**
- * Returns the authority of a new cluster whose root key is in an external CA, after a dry run.
+ * Tests the external CA with a trial request, and returns the signing authority for a new cluster whose root key is in
+ * that CA.
  *
- * @throws ClusterError `USAGE` without a root; also the errors of parsing the root and of the dry run.
+ * @throws ClusterError `USAGE` if the settings have no root certificate; also the errors of parsing the root and of the
+ * trial request.
  */
 export async function openExternalCaForNewCluster(
   settings: ExternalCaSettings,

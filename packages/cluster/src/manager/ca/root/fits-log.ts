@@ -13,8 +13,9 @@ export function checkRootSettingsMatchLog(
   { externalCa: settings, rootSigner, issueFrom }: ExternalRootKeyAccess & { readonly issueFrom: IssueFrom },
 ): void {
   if (settings === null) {
-    // These settings are accepted. A hardware token may be configured for the next root only. A manager that issues
-    // from an intermediate needs no root key, because another manager with the root key signs everything else.
+    // Without an external CA, a manager may start in three cases. First, the log has the root key; an HSM may then be
+    // configured for the next root only. Second, the manager has a root signer. Third, the manager issues from an
+    // intermediate; another manager with the root key then signs everything else.
     if (root.privateKey !== null || rootSigner !== null || issueFrom === 'intermediate') return
     throw new ClusterError(
       'EXTERNAL_CA_NEEDED',

@@ -31,7 +31,10 @@ export async function openHsm({ library, token: label, key, pin }: HsmSettings):
   }
 }
 
-/** The error codes that a key of another application in the same token may cause. */
+/**
+ * The error codes that can occur when the search for a root key tries another application's key in the same PKCS #11
+ * token.
+ */
 const UNUSABLE_KEY_CODES: readonly IdentityErrorCode[] = [
   'HSM_KEY_ABSENT',
   'HSM_KEY_UNSAFE',

@@ -52,9 +52,9 @@ export async function importSuppliedCa(
 }
 
 /**
- * Returns the only root in a PEM file. The key of this root is held outside the cluster.
+ * Parses a PEM file that must hold exactly one root certificate. The key of this root is held outside the cluster.
  *
- * @throws ClusterError `USAGE` with the message `refusal` if the file has other roots.
+ * @throws ClusterError `USAGE`, with `refusal` as its message, if the file has more than one root.
  */
 export async function parseSingleRoot(pem: string, now: number, refusal: string): Promise<Certificate> {
   const bundle = parseTrustBundle(pem)
@@ -69,7 +69,8 @@ export interface SuppliedCa {
   /** The certificates, in PEM. */
   readonly certificates: string
   /**
-   * The key of the intermediate if there is one, or else of the root, as PKCS #8 DER. Null if an external CA has it.
+   * The private key, as PKCS #8 DER. This is the intermediate's key if there is an intermediate, and otherwise the
+   * root's key. Null if an external CA has the key.
    */
   readonly privateKey: Uint8Array<ArrayBuffer> | null
 }

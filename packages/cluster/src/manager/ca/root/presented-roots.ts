@@ -35,16 +35,16 @@ export function watchPresentedRoots({
     fresh.add(socket)
     socket.once('close', () => {
       open.delete(socket)
-      // Closed sockets are removed here so that `fresh` cannot grow without limit. While a rotation waits for old join
-      // tokens to expire, nothing may read `fresh` for days.
+      // `fresh` holds the sockets that have not been checked yet. Closed sockets are removed from it, so that it cannot
+      // grow without limit. While a rotation waits for old join tokens to expire, days can pass without a check.
       fresh.delete(socket)
     })
     if (requireFoundedAuthority(store.state()).rotation === null) fresh.clear()
   }
 
   /**
-   * Returns the roots that peers presented since the last call. After the rotation's target has changed, it checks all
-   * open connections.
+   * Returns the roots to which the certificates of peers chain. Checks only the connections that have opened since the
+   * last call. If the rotation's target root has changed, checks all open connections.
    */
   const presented = async (authority: FoundedAuthority): Promise<readonly RootObservation[]> => {
     const sockets = [...(authority.rotation?.aim === aim ? fresh : open)]
@@ -67,8 +67,8 @@ export function watchPresentedRoots({
     try {
       return [...seen, observePresented(own, { ...trust, verifier: systemVerifier })]
     } catch (error) {
-      // The current root has expired or is not valid yet, so this manager's own chain is left out. The new root will
-      // issue its next certificate.
+      // This manager's own certificate chain fails the verification if the current root has expired or is not valid
+      // yet. The chain is then left out of the result. The new root will issue this manager's next certificate.
       if (!(error instanceof IdentityError)) throw error
       return seen
     }

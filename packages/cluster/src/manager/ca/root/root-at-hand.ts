@@ -23,7 +23,7 @@ export const systemCrypto: LocalAuthorityOptions = {
  * Whether this manager can sign with the current issuing key. An external CA does not count, because an external CA
  * signs only the certificates of nodes.
  */
-export const hasRootKey = ({ privateKey }: IssuingParts, rootSigner: RootSigner | null): boolean =>
+export const canSignWithIssuingKey = ({ privateKey }: IssuingParts, rootSigner: RootSigner | null): boolean =>
   privateKey !== null || rootSigner?.signer !== undefined
 
 /**
@@ -53,7 +53,7 @@ export const rootKeyUnavailableError = (): ClusterError =>
  * Returns the CA that issues certificates for a root. This is the root itself, or the intermediate that was imported
  * with the root.
  */
-export function issuingPartsOfRoot({
+export function issuingAuthorityPartsOf({
   certificate,
   privateKey,
   intermediates = [],
@@ -65,7 +65,7 @@ export function issuingPartsOfRoot({
 /**
  * Opens the current authority, to sign data other than node certificates.
  *
- * @param instead - What the operator can do when an external CA has the key.
+ * @param instead - Advice for the operator. It is appended to the error message if an external CA has the key.
  * @throws ClusterError `ROOT_KEY_OUTSIDE` if an external CA or another manager has the key, or if the configured
  * hardware token does not have it.
  */
@@ -74,7 +74,7 @@ export const openCurrentIssuer = async (
   rootSigner: RootSigner | null,
   instead: string,
 ): Promise<Authority> =>
-  await openLocalIssuer(issuingPartsOfRoot(root), rootSigner, () => {
+  await openLocalIssuer(issuingAuthorityPartsOf(root), rootSigner, () => {
     const why = rootSigner === null ? ROOT_KEY_MISSING_MESSAGE : `the key of the root is with an external ca${instead}`
     return new ClusterError('ROOT_KEY_OUTSIDE', why)
   })

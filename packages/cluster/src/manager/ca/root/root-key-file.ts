@@ -12,7 +12,7 @@ import { doNothing } from './new-root.ts'
 export const ROOT_KEY_FILE_FLAG = 'root-key-file'
 
 /** The size limit for a key file. A key in PEM has a few hundred bytes. */
-const MAX_FILE_BYTES = 16 * 1024
+const MAX_ROOT_KEY_FILE_BYTES = 16 * 1024
 
 const keyFileUsageError = (problem: string, options?: ErrorOptions): ClusterError =>
   new ClusterError('USAGE', `the file that --${ROOT_KEY_FILE_FLAG} names ${problem}`, options)
@@ -26,7 +26,7 @@ const numberedKeyPath = (path: string, number: number): string => (number === 1 
 const readKey = (path: string): Signer =>
   openSigner(
     parsePrivateKeyFile(
-      readPrivateFile(path, MAX_FILE_BYTES, keyFileUsageError),
+      readPrivateFile(path, MAX_ROOT_KEY_FILE_BYTES, keyFileUsageError),
       `the file that --${ROOT_KEY_FILE_FLAG} names`,
     ),
   )

@@ -13,7 +13,7 @@ import { openRootKeyFile } from './root-key-file.ts'
 //   exclude each other
 
 /** The location of the key of the current or next root, when that key is not in the log. */
-export type RootPlace =
+export type ExternalRootKeyLocation =
   | { readonly kind: 'external-ca'; readonly settings: ExternalCaSettings }
   | { readonly kind: 'signer'; readonly open: () => Promise<LocalRootSigner> }
 
@@ -22,7 +22,7 @@ export type RootPlace =
  * created. Each root rotation creates the next key, labelled `root 2`, `root 3` and so on if `key` is `root`. Former
  * keys stay in the token until you delete them.
  */
-export function hsmRoot(options: HsmSettings): RootPlace {
+export function hsmRoot(options: HsmSettings): ExternalRootKeyLocation {
   const settings = validateOptions('hsmRoot', options, {
     key: 'a string',
     library: 'a string',
@@ -33,7 +33,7 @@ export function hsmRoot(options: HsmSettings): RootPlace {
 }
 
 /** Stores the keys of the cluster's roots in files on this machine only, or on a removable disk. */
-export function fileRoot(path: string): RootPlace {
+export function fileRoot(path: string): ExternalRootKeyLocation {
   checkArgument('fileRoot', 'path', path, 'a string')
   return { kind: 'signer', open: async () => await Promise.resolve(openRootKeyFile(path)) }
 }
@@ -55,7 +55,7 @@ export function fileRoot(path: string): RootPlace {
  * - **Revoke** at `…/revoke`, when a node is removed. If the CA cannot revoke, the cluster still refuses the node,
  *   based on the cluster's own lists.
  */
-export function externalRoot(options: ExternalRootOptions): RootPlace {
+export function externalRoot(options: ExternalRootOptions): ExternalRootKeyLocation {
   const names = {
     ...({ authenticator: 'anything?', client: 'an object?', forNextRoot: 'true or false?' } as const),
     ...({ root: 'a string?', serverRoots: 'a string?', urls: 'a list of strings' } as const),

@@ -21,10 +21,10 @@ import type { LogEngine } from '../../ports/engine.ts'
 import type { ManagerIdentityUpdater } from '../../ports/own-identity.ts'
 import type { ManagerComponents } from '../../ports/parts.ts'
 import type { ClusterCommand, ClusterState } from '../../state/cluster-state.ts'
-import { evictionCommands } from '../../state/eviction-commands.ts'
+import { buildEvictionCommands } from '../../state/eviction-commands.ts'
 import { requireFoundedAuthority } from '../../state/founded-cluster.ts'
 import type { PresenceTracker } from '../../state/presence-board.ts'
-import { planExposedRootRotation } from './exposed-root.ts'
+import { planRootRotationForRemovedManager } from './exposed-root.ts'
 import { watchPresentedRoots } from './presented-roots.ts'
 import { startRootRotation } from './start-rotation.ts'
 
@@ -48,7 +48,10 @@ export interface RootRotationDriverOptions
 }
 
 export interface RootRotationDriver {
-  /** Called for each connection with an authenticated peer. The rotation relies on the chain that the peer presents. */
+  /**
+   * Called for each connection with an authenticated peer. The peer's certificate chain shows the rotation which root
+   * the peer uses.
+   */
   readonly saw: (socket: TLSSocket) => void
   /** Performs the steps of root rotations until the signal aborts. */
   readonly run: (signal: AbortSignal) => Promise<void>
@@ -63,7 +66,7 @@ const RETRY_PAUSE_MS = 60_000
 const NODES_PER_LOG_ENTRY = 1000
 
 /** Lists the members, and whether each is reachable. */
-export const listRotationMembers = (
+export const listMembersWithReachability = (
   state: ClusterState,
   self: string,
   presence: Pick<PresenceTracker, 'get'>,
@@ -74,15 +77,15 @@ const isReachable = (nodeId: string, self: string, presence: Pick<PresenceTracke
   nodeId === self || presence.get(nodeId) === 'ready'
 
 /** Waits in real time, without keeping the process alive. */
-export const pauseBetweenSteps = async (ms: number, signal: AbortSignal): Promise<void> => {
+export const sleepBetweenRotationSteps = async (ms: number, signal: AbortSignal): Promise<void> => {
   await sleep(ms, undefined, { signal, ref: false }).catch(() => undefined)
 }
 
 /**
- * Returns the commands that finish a rotation. Each current join token contains the digest of the old root, and stops
- * working after `tokenOverlapMs`. So the commands set the expiry of those tokens to that time.
+ * Returns the commands that finish a root rotation. The commands also make all current join tokens expire after
+ * `tokenOverlapMs`, because each of these tokens contains the digest of the old root.
  */
-function finishRootRotationCommands(
+function buildFinishRootRotationCommands(
   state: ClusterState,
   members: RotationMembers,
   now: number,
@@ -97,7 +100,7 @@ function finishRootRotationCommands(
 }
 
 export function createRootRotationDriver(options: RootRotationDriverOptions): RootRotationDriver {
-  const { pauseRotation = pauseBetweenSteps } = options
+  const { pauseRotation = sleepBetweenRotationSteps } = options
   const { nodeId: self, store, keys, presence, load, identity, engine, rootSigner, recheck, now, announce } = options
   const { saw, presented } = watchPresentedRoots(options)
   const roster = createRotationRoster({ isReachable: (nodeId) => isReachable(nodeId, self, presence) })
@@ -107,8 +110,8 @@ export function createRootRotationDriver(options: RootRotationDriverOptions): Ro
     requireFoundedAuthority(await store.commit(plan))
 
   /**
-   * Plans another rotation if the root's key is still exposed. The record of the exposure must survive the end of the
-   * current rotation.
+   * Returns the command that plans another root rotation, if the root's key is still marked as exposed. Without that
+   * plan, the mark would be lost when the current rotation ends.
    */
   const stillExposed = (state: ClusterState): readonly ClusterCommand[] => {
     const { rotation } = requireFoundedAuthority(state)
@@ -167,14 +170,14 @@ export function createRootRotationDriver(options: RootRotationDriverOptions): Ro
         due
           .slice(at, at + NODES_PER_LOG_ENTRY)
           .flatMap((nodeId) => [
-            ...planExposedRootRotation(state, nodeId, engine, now()),
-            ...evictionCommands(state, nodeId, 'did not come over to the new root in time', now()),
+            ...planRootRotationForRemovedManager(state, nodeId, engine, now()),
+            ...buildEvictionCommands(state, nodeId, 'did not come over to the new root in time', now()),
           ]),
       )
     if (due.length > 0) recheck()
     await askNext()
     if (countBehind(requireFoundedAuthority(store.state()), members(store.state()), now()) > 0) return
-    await order((state) => [...finishRootRotationCommands(state, members(state), now()), ...stillExposed(state)])
+    await order((state) => [...buildFinishRootRotationCommands(state, members(state), now()), ...stillExposed(state)])
     announce({ event: 'root-rotation', phase: requireFoundedAuthority(store.state()).rotation?.phase ?? 'idle' })
   }
 
@@ -215,8 +218,8 @@ export function createRootRotationDriver(options: RootRotationDriverOptions): Ro
         try {
           await step(signal)
         } catch (error) {
-          // Another command changed the state first, or a request was replaced by a newer one. The next step uses the
-          // new state.
+          // A step can fail because another command changed the state first, or because a certificate request was
+          // replaced by a newer one. The next step uses the new state.
           announce({ event: 'root-rotation-delayed', code: errorCodeOf(error) ?? 'INTERNAL' })
         }
         await pauseRotation(POLL_INTERVAL_MS, signal)

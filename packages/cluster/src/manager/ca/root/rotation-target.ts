@@ -35,10 +35,10 @@ export interface RotationTargetOptions {
 const rootKeyUnavailableError = (what: string): ClusterError => new ClusterError('ROOT_KEY_OUTSIDE', what)
 
 /**
- * Creates or validates the target root of a rotation, and has the current root cross-sign it. Nothing is written to the
- * log yet.
+ * Creates or validates the target root of a rotation, and cross-signs the target root with the current root. Nothing is
+ * written to the log yet.
  *
- * @param brought - The CA that the operator supplied; null creates a root here.
+ * @param brought - The CA that the operator supplied. If null, this function creates a root.
  * @throws ClusterError `ROOT_KEY_OUTSIDE` if this manager cannot sign with the current root or with the new one; also
  * the errors of importing and cross-signing.
  */
@@ -58,8 +58,8 @@ export async function prepareRotationTarget(
     throw rootKeyUnavailableError(
       'the key of the root is with an external ca; name the new root with --ca-cert and --ca-key',
     )
-  // The counter makes the name unique among this cluster's roots. The name distinguishes the certificate chains of the
-  // old and the new root.
+  // `aims` counts the target roots of all rotations, so each root of this cluster gets a unique name. The name
+  // distinguishes the certificate chains of the old and the new root.
   const commonName = `swarm-ca-${authority.aims + 2}`
   const { root, signer, discard } =
     brought === null ? await createRootCa(rootSigner, { now, commonName }) : await importTargetRoot(brought, options)

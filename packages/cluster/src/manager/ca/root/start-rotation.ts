@@ -40,8 +40,8 @@ export async function startRootRotation(
     await store.commit((state) => {
       start.isUsed = isWanted(requireFoundedAuthority(state))
       if (!start.isUsed) return []
-      // This rotation may replace one that was planned because the root key was exposed. In that case, the old
-      // connections must still be closed at once.
+      // This rotation may replace a rotation that was planned because the root key was exposed. In that case,
+      // connections under the old root must still be closed at once.
       const drains = policy.drains === true && allowsConnectionDraining(requireFoundedAuthority(state))
       return [
         { part: 'authority', command: { type: 'plan-rotation', policy: { ...policy, drains }, now: at } },

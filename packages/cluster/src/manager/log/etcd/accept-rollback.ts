@@ -1,10 +1,10 @@
 import type { SharedLog } from '@leastwise/raftlog-etcd'
-import { SKIP_EVICTION_NUMBERS_COMMAND } from '../skip-eviction-numbers.ts'
+import { SKIP_EVICTION_LIST_NUMBERS_COMMAND } from '../skip-eviction-numbers.ts'
 import { openSharedStore, type SharedStoreOptions } from './shared-store.ts'
 
 /**
  * Prepares a shared log after the operator has accepted a rollback of the log. Call this function before saving the
- * operator's acceptance. If the manager crashes in between, the next start then calls this function again.
+ * operator's acceptance. If the manager crashes between the two steps, the next start then calls this function again.
  */
 export async function prepareLogAfterRollback(
   log: SharedLog,
@@ -16,7 +16,7 @@ export async function prepareLogAfterRollback(
     // `fail` can be an empty function, because an error while reading the log also rejects `openSharedStore` or
     // `commit`.
     const store = await openSharedStore(log, { ...options, signal, fail: () => undefined })
-    await store.commit(() => [SKIP_EVICTION_NUMBERS_COMMAND])
+    await store.commit(() => [SKIP_EVICTION_LIST_NUMBERS_COMMAND])
   } finally {
     done.abort()
   }

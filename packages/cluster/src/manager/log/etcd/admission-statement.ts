@@ -38,11 +38,11 @@ export interface AdmissionAnswer {
 }
 
 /** How long an admission request is valid. The clocks of managers must differ by less than this time. */
-export const MAX_REQUEST_AGE_MS = 600_000
+export const MAX_ADMISSION_REQUEST_AGE_MS = 600_000
 
 const ADMISSION_REQUEST_LABEL = 'leastwise-orchestrator admission request v1'
 const ADMISSION_ANSWER_LABEL = 'leastwise-orchestrator admission answer v1'
-const MAX_RECORD_BYTES = 64 * 1024
+const MAX_ADMISSION_RECORD_BYTES = 64 * 1024
 
 export const encodeAdmissionRequest = (request: AdmissionRequest): Uint8Array =>
   encodePlainData([ADMISSION_REQUEST_LABEL, { ...request }])
@@ -64,7 +64,7 @@ function tryDecodeValue(bytes: Uint8Array, maxBytes: number): unknown {
 export function decodeLabelledStatement(
   statement: Uint8Array,
   label: string,
-  maxBytes: number = MAX_RECORD_BYTES,
+  maxBytes: number = MAX_ADMISSION_RECORD_BYTES,
 ): unknown {
   const pair = tryDecodeValue(statement, maxBytes)
   return Array.isArray(pair) && pair.length === 2 && pair[0] === label ? pair[1] : null
@@ -73,7 +73,10 @@ export function decodeLabelledStatement(
 const nullIfBoxKeyInvalid = <Said extends { readonly boxKey: Uint8Array }>(said: Said | null): Said | null =>
   said?.boxKey.length === 32 ? said : null
 
-export const decodeSignedStatement = (bytes: Uint8Array, maxBytes: number = MAX_RECORD_BYTES): SignedStatement | null =>
+export const decodeSignedStatement = (
+  bytes: Uint8Array,
+  maxBytes: number = MAX_ADMISSION_RECORD_BYTES,
+): SignedStatement | null =>
   readTypedFields(tryDecodeValue(bytes, maxBytes), { statement: 'bytes', signature: 'bytes', chain: 'string' })
 
 export const decodeAdmissionRequest = (bytes: Uint8Array): AdmissionRequest | null =>

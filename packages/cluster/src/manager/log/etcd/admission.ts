@@ -5,7 +5,11 @@ import { type EtcdClient, EtcdLogError, type KeyPin, type KeyRange, type SharedL
 import { ClusterError } from '../../../errors.ts'
 import { createDeadline } from '../../../system/deadline.ts'
 import type { ManagerIdentity } from '../../keys/manager-keys.ts'
-import { signStatement, verifyCurrentManager, verifySigningManager } from '../../keys/signed-statements.ts'
+import {
+  signStatement,
+  verifySignedByCurrentManager,
+  verifySignedByManagerCertificate,
+} from '../../keys/signed-statements.ts'
 import { requireFoundedAuthority } from '../../state/founded-cluster.ts'
 import type { SignedStatement } from '../../state/parts/issuer-list.ts'
 import type { ClusterStore } from '../../state/store.ts'
@@ -17,7 +21,7 @@ import {
   encodeAdmissionAnswer,
   encodeAdmissionRequest,
   encodeSignedStatement,
-  MAX_REQUEST_AGE_MS,
+  MAX_ADMISSION_REQUEST_AGE_MS,
 } from './admission-statement.ts'
 import { isLogMemberIdOfNode } from './member-id.ts'
 
@@ -48,8 +52,8 @@ export interface RequestAdmissionOptions {
 }
 
 /**
- * Asks the existing managers to give this manager access to the log, and waits for one answer. A manager that already
- * has access gets the same answer.
+ * Asks the existing managers to give this manager access to the log, and waits for the first valid answer. The call
+ * also succeeds if this manager already has access.
  *
  * @returns the generation and fingerprint of the current data key, which are needed to open the log.
  * @throws {@link ClusterError} `ADMISSION_REFUSED` when no manager answered in time.
@@ -81,7 +85,8 @@ export async function requestAdmission(options: RequestAdmissionOptions): Promis
         if (pin !== null) return pin
       } catch (error) {
         signal.throwIfAborted()
-        // The failure of an etcd member is not a refusal. The request is idempotent, so it is sent again.
+        // A temporary failure of an etcd server does not mean that the admission was refused. The request is
+        // idempotent, so it is sent again.
         if (!isOver()) {
           if (!isTransientError(error)) throw error
           silence = error
@@ -122,10 +127,14 @@ async function verifyAdmissionAnswer(
   const record = decodeSignedStatement(bytes)
   const answer = record === null ? null : decodeAdmissionAnswer(record.statement)
   if (record === null || answer === null) return null
-  // Any writer of etcd can write an answer. Only a manager can sign one, and the answer must match this request.
+  // Any writer of etcd can forge an answer. So the answer must match this request, and must be signed by a manager.
   if (answer.clusterId !== clusterId || answer.memberId !== memberId || !areBytesEqual(answer.boxKey, boxKey))
     return null
-  const peer = await verifySigningManager(record, { trustBundle, clusterId: parseClusterId(clusterId), now })
+  const peer = await verifySignedByManagerCertificate(record, {
+    trustBundle,
+    clusterId: parseClusterId(clusterId),
+    now,
+  })
   return peer === null ? null : { generation: answer.generation, mark: answer.mark }
 }
 
@@ -172,8 +181,8 @@ async function answerAdmissionRequest(
   try {
     await log.membership.admit({ id: memberId, publicKey: boxKey })
   } catch (error) {
-    // Another key already has this member id, or the log has its maximum number of members. The requester gets no
-    // answer, and the leader continues.
+    // The admission fails if another key already has this member id, or if the log has its maximum number of members.
+    // The requester then gets no answer, and the leader continues with other requests.
     if (error instanceof RangeError || (error instanceof EtcdLogError && error.code === 'MEMBER_EXISTS')) return
     throw error
   }
@@ -196,8 +205,11 @@ async function isAdmissionRequestValid(
   now: number,
 ): Promise<boolean> {
   const state = store.state()
-  if (request.clusterId !== requireFoundedAuthority(state).clusterId || Math.abs(now - request.at) > MAX_REQUEST_AGE_MS)
+  if (
+    request.clusterId !== requireFoundedAuthority(state).clusterId ||
+    Math.abs(now - request.at) > MAX_ADMISSION_REQUEST_AGE_MS
+  )
     return false
-  const peer = await verifyCurrentManager(record, state, now)
+  const peer = await verifySignedByCurrentManager(record, state, now)
   return peer?.nodeId === request.nodeId && isLogMemberIdOfNode(request.memberId, request.nodeId)
 }

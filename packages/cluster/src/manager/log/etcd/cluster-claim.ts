@@ -49,7 +49,10 @@ export async function readClaimedClusterId(
 }
 
 /** @throws {@link ClusterError} `CLUSTER_EXISTS` */
-export async function refuseSecondCluster(etcd: EtcdClient, options: { readonly signal: AbortSignal }): Promise<void> {
+export async function checkEtcdHasNoCluster(
+  etcd: EtcdClient,
+  options: { readonly signal: AbortSignal },
+): Promise<void> {
   if ((await readClaimedClusterId(etcd, options)) !== null) throw clusterExistsError()
 }
 

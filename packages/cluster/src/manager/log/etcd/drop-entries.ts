@@ -2,8 +2,11 @@ import type { SnapshotSource } from '@leastwise/raftlog'
 import type { SharedLog } from '@leastwise/raftlog-etcd'
 import { errorCodeOf } from '../../../errors.ts'
 
-/** The limit on attempts. If several managers upload snapshots at the same time, only one upload succeeds. */
-const MAX_SNAPSHOT_ROUNDS = 16
+/**
+ * The maximum number of attempts to upload a snapshot. Retries are needed because only one upload succeeds when several
+ * managers upload snapshots at the same time.
+ */
+const MAX_SNAPSHOT_ATTEMPTS = 16
 
 /**
  * Replaces all current entries of a shared log with a snapshot, and asks etcd to compact the old revisions of those
@@ -21,7 +24,7 @@ export async function replaceEntriesWithSnapshot(
       await log.saveSnapshot(await snapshot(upTo))
     } catch (error) {
       await log.refresh({ signal })
-      if (keptUpTo() < upTo && (errorCodeOf(error) !== 'LOG_CONFLICT' || round === MAX_SNAPSHOT_ROUNDS)) throw error
+      if (keptUpTo() < upTo && (errorCodeOf(error) !== 'LOG_CONFLICT' || round === MAX_SNAPSHOT_ATTEMPTS)) throw error
     }
   await log.compact(keptUpTo())
 }

@@ -4,7 +4,7 @@ import { systemClock, systemRandom } from '@leastwise/raftlog/node'
 import { createMemberKey, EtcdLogError, openMemberKey } from '@leastwise/raftlog-etcd'
 import { createId } from '@leastwise/tokens'
 import { errorCodeOf } from '../../../errors.ts'
-import { ENTRIES_PER_SNAPSHOT } from '../../../storage/log-store.ts'
+import { LOG_ENTRIES_BETWEEN_SNAPSHOTS } from '../../../storage/log-store.ts'
 import { duplicatedIdentityError } from '../../nodes/two-holders.ts'
 import type { LogEngine } from '../../ports/engine.ts'
 import { replaceEntriesWithSnapshot } from './drop-entries.ts'
@@ -64,8 +64,8 @@ export function createEtcdEngine(member: EtcdLogMember, own: LocalLogMembership)
   }
   /**
    * The generation of the data key when `settle` last succeeded; null after a start. `settle` removes this manager's
-   * old keys from the log and saves the result. A new generation means that a member was removed. Before its removal,
-   * that member may have added another member with this manager's node id. So `settle` must run again.
+   * old keys from the log's members. It runs again for each new generation, which means that a member was removed.
+   * That member may have added a forged member with this manager's node id.
    */
   let settledUnder: number | null = null
   let waiting: Promise<void> | null = null
@@ -81,7 +81,8 @@ export function createEtcdEngine(member: EtcdLogMember, own: LocalLogMembership)
     try {
       await waiting
     } catch (error) {
-      // A disk that is full for a while must not stop the manager. The background work retries and reports the error.
+      // Resetting `settledUnder` makes the background job retry the save and report the error. A temporarily full disk
+      // must not stop the manager.
       settledUnder = null
       throw error
     }
@@ -107,7 +108,7 @@ export function createEtcdEngine(member: EtcdLogMember, own: LocalLogMembership)
   const erasures = createSerialQueue()
   let nextErasure: Promise<void> | null = null
   const isNewKey = (): boolean => log.membership.pin.generation !== membership.pin?.generation
-  const isFarBehind = (): boolean => log.head.index - (membership.head?.index ?? 0n) >= ENTRIES_PER_SNAPSHOT
+  const isFarBehind = (): boolean => log.head.index - (membership.head?.index ?? 0n) >= LOG_ENTRIES_BETWEEN_SNAPSHOTS
 
   return {
     kind: 'etcd',
@@ -125,8 +126,8 @@ export function createEtcdEngine(member: EtcdLogMember, own: LocalLogMembership)
       return store
     },
     lock: async (wrapper, { identity, snapshot }) => {
-      // A new box key (this manager's key pair for the log) is added. The old box key was exposed on the disk, and can
-      // decrypt the log's data key. Removing the old box key later also changes the data key.
+      // This manager gets a new box key (its key pair for the log), because the old box key was exposed on the disk and
+      // can decrypt the log's data key. A later step removes the old box key, which also changes the data key.
       await inTurn(async () => {
         const key = createMemberKey(systemRandom)
         const number = membership.number + 1
@@ -152,13 +153,12 @@ export function createEtcdEngine(member: EtcdLogMember, own: LocalLogMembership)
       await inTurn(async () => {
         await log.refresh()
         const own = logMemberIdOf(nodeId, membership.number)
-        // The removed manager may have added other log members, with ids that contain the node id of the local manager.
+        // The removed manager may have added forged log members under this manager's node id. They are removed too.
         const isGone = (id: string): boolean =>
           isLogMemberIdOfNode(id, expelled) || (isLogMemberIdOfNode(id, nodeId) && id !== own)
         await removeLogMembers(log, isGone, { snapshot })
       })
-      // This also saves the fingerprint of the new data key. The next start trusts only data keys that descend from
-      // that key.
+      // Saves the fingerprint of the new data key. The next start trusts only that data key and its successors.
       await remember()
     },
     erase: async ({ snapshot }) => {

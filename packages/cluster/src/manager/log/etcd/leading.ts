@@ -1,9 +1,9 @@
 import { type Membership, nodeOf } from '@leastwise/identity'
 import { systemClock } from '@leastwise/raftlog/node'
 import { EtcdLogError, type Leadership, type SharedLog } from '@leastwise/raftlog-etcd'
-import type { Announce } from '../../../contract/events.ts'
+import type { AnnounceManagerEvent } from '../../../contract/events.ts'
 import { errorCodeOf } from '../../../errors.ts'
-import { ENTRIES_PER_SNAPSHOT } from '../../../storage/log-store.ts'
+import { LOG_ENTRIES_BETWEEN_SNAPSHOTS } from '../../../storage/log-store.ts'
 import { listNodeIdsAwaitingSigning } from '../../ca/issuing/unsigned.ts'
 import type { LeaderJobDependencies } from '../../ports/engine.ts'
 import { admitManagers } from './admission.ts'
@@ -14,21 +14,21 @@ import { removeLogMembers } from './remove-members.ts'
 /** A leader that does not respond is replaced after this time. */
 export const LEADERSHIP_TTL_MS = 4000
 /**
- * The manager that admits a node normally signs its certificate at once. If the request is still pending after this
- * time, the leader signs it.
+ * How long a certificate request may stay pending before the leader signs it. Normally the manager that admits a node
+ * signs the node's certificate at once.
  */
 const LEADER_SIGNING_DELAY_MS = 1000
 const RETRY_PAUSE_MS = 500
 /** Limits how often a large state gets a snapshot. On average, snapshots add at most this many bytes per log entry. */
-const SNAPSHOT_BYTES_PER_ENTRY = 1024
+const MAX_SNAPSHOT_BYTES_PER_LOG_ENTRY = 1024
 
 const TRANSIENT_ERROR_CODES: ReadonlySet<string> = new Set([
   'APPEND_UNKNOWN',
-  // An operator has to free space in etcd. Until then, this manager keeps answering requests.
+  // `ETCD_FULL` lasts until an operator frees space in etcd. This manager keeps answering requests meanwhile.
   'ETCD_FULL',
   'ETCD_UNREACHABLE',
   'LEADERSHIP_LOST',
-  // Another manager does the same work, or has done it.
+  // `LOG_CONFLICT` means that another manager is doing the same job, or has done it.
   'LOG_CONFLICT',
   'MEMBER_UNKNOWN',
 ])
@@ -83,7 +83,7 @@ async function acquireLeadership(log: SharedLog, signal: AbortSignal): Promise<L
 export async function runJobsWithRestart<Args extends readonly unknown[]>(
   jobs: readonly ((...given: Args) => Promise<void>)[],
   given: Args,
-  announce: Announce,
+  announce: AnnounceManagerEvent,
   ends: AbortSignal,
 ): Promise<void> {
   const hasEnded = (): boolean => ends.aborted
@@ -148,8 +148,8 @@ async function finishManagerRemovals(
     if (isReadableOnlyByManagers(log, membership)) continue
     await systemClock.sleep(LEADER_SIGNING_DELAY_MS, { signal })
     await log.refresh({ signal })
-    // The order matters: the log's members are read first, and the cluster's state second. A node becomes a manager
-    // before it is added to the log. So the state already lists every new member as a manager.
+    // The log's members are read first, and the cluster's state second. A node becomes a manager in the state before it
+    // is added to the log's members. So with this order, a new member is never mistaken for a removed manager.
     await store.upToDate()
     const isGone = (id: string): boolean => !isLogMemberAManager(store.state().membership, id)
     await removeLogMembers(log, isGone, { snapshot: store.snapshot, signal })
@@ -165,7 +165,7 @@ export async function saveSnapshotsPeriodically(
   let size = 0
   for await (const _state of store.watch({ signal })) {
     const entries = log.lastIndex - (log.snapshotAt?.index ?? 0n)
-    if (entries < ENTRIES_PER_SNAPSHOT || Number(entries) * SNAPSHOT_BYTES_PER_ENTRY < size) continue
+    if (entries < LOG_ENTRIES_BETWEEN_SNAPSHOTS || Number(entries) * MAX_SNAPSHOT_BYTES_PER_LOG_ENTRY < size) continue
     const kept = await store.snapshot(0n)
     size = kept.data.length
     await log.saveSnapshot(kept)

@@ -4,7 +4,7 @@ import { createMemberKey, type EtcdClient } from '@leastwise/raftlog-etcd'
 import { createEtcdLog } from '@leastwise/raftlog-etcd/node'
 import { deleteKeysIfEtcdHasNoCluster } from './cluster-claim.ts'
 import { logMemberIdOf } from './member-id.ts'
-import { LOG_ID } from './open-member.ts'
+import { CLUSTER_LOG_ID } from './open-member.ts'
 import type { LocalLogMembership } from './own-membership.ts'
 
 const FIRST_BOX_KEY_NUMBER = 1
@@ -27,10 +27,10 @@ export async function moveIntoEtcd(
   source: SealedLog,
   { etcd, clusterId, nodeId, signal }: MoveIntoEtcdOptions,
 ): Promise<LocalLogMembership> {
-  await deleteKeysIfEtcdHasNoCluster(etcd, `/leastwise/${clusterId}/${LOG_ID}`, { signal })
+  await deleteKeysIfEtcdHasNoCluster(etcd, `/leastwise/${clusterId}/${CLUSTER_LOG_ID}`, { signal })
   const key = createMemberKey(systemRandom)
   const member = { id: logMemberIdOf(nodeId, FIRST_BOX_KEY_NUMBER), key }
-  await using log = await createEtcdLog({ etcd, clusterId, logId: LOG_ID, member }, { signal })
+  await using log = await createEtcdLog({ etcd, clusterId, logId: CLUSTER_LOG_ID, member }, { signal })
   const snapshot = await source.loadSnapshot()
   if (snapshot !== null) await log.installSnapshot(snapshot)
   for await (const entries of source.batches({ from: (snapshot?.index ?? 0n) + 1n, signal })) {

@@ -17,18 +17,20 @@ import { logMemberIdOf } from './member-id.ts'
 import { decodeKeyPin, decodeLogMembership, encodeLogMembership, MEMBERSHIP_ENTRY_NAME } from './own-membership.ts'
 
 /** Name of the cluster's one log in etcd. */
-export const LOG_ID = 'cluster'
+export const CLUSTER_LOG_ID = 'cluster'
 /** How long to wait for admission. Another manager must be running and must notice the request. */
 export const ADMISSION_WAIT_MS = 30_000
 
 export interface OpenLogMemberOptions extends SharedLogMember {
   readonly etcd: EtcdClient
-  /** The new epoch number with which the operator has accepted a rolled-back log; null if the operator has not. */
+  /**
+   * The epoch number that the operator has passed to accept a rolled-back log; null if the operator has passed none.
+   */
   readonly accepted: number | null
 }
 
 /** The name of the key file entry that holds the fingerprint of a data key which this manager is about to create. */
-const PENDING_KEY_PIN_NAME = 'etcd-coming-key'
+const PENDING_KEY_PIN_ENTRY_NAME = 'etcd-coming-key'
 
 const hasErrorCode = (error: unknown, ...codes: readonly string[]): boolean => codes.includes(errorCodeOf(error) ?? '')
 
@@ -52,11 +54,11 @@ export async function openLogAsMember(parts: OpenLogMemberOptions): Promise<LogE
       {
         etcd,
         clusterId,
-        logId: LOG_ID,
+        logId: CLUSTER_LOG_ID,
         member: { id, key },
         ...known,
         onNewKey: async ({ generation, mark }) => {
-          await keys.saveSealed(PENDING_KEY_PIN_NAME, encodePlainData({ generation, mark }))
+          await keys.saveSealed(PENDING_KEY_PIN_ENTRY_NAME, encodePlainData({ generation, mark }))
         },
       },
       { signal },
@@ -76,7 +78,7 @@ export async function openLogAsMember(parts: OpenLogMemberOptions): Promise<LogE
    * the newer key just before a crash. Otherwise another manager must confirm the newer key.
    */
   const confirmed = async (): Promise<SharedLog> => {
-    const coming = decodeKeyPin(keys.sealed(PENDING_KEY_PIN_NAME))
+    const coming = decodeKeyPin(keys.sealed(PENDING_KEY_PIN_ENTRY_NAME))
     if (coming !== null) {
       const log = await pinned(coming).catch((error: unknown) => {
         if (hasErrorCode(error, 'LOG_UNCONFIRMED', 'LOG_ROLLED_BACK', 'ROSTER_NOT_AUTHENTIC')) return null

@@ -29,7 +29,7 @@ export interface LocalLogMembership {
   readonly epoch?: number
 }
 
-/** The name of the key file entry that holds this data. */
+/** The name of the key file entry that holds this manager's `LocalLogMembership`. */
 export const MEMBERSHIP_ENTRY_NAME = 'etcd-member'
 
 /**

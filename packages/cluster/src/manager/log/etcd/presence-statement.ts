@@ -20,8 +20,8 @@ export interface PresenceStatement {
   /** The time of the statement, in epoch milliseconds. A later statement replaces an earlier one. */
   readonly at: number
   /**
-   * The name of the sending process. If two processes have one manager's identity, the name of the older process sorts
-   * first. Earlier releases omit this field.
+   * A unique name of the sending process, which begins with a timestamp. If two processes use the same manager
+   * identity, the name of the older process sorts first. Earlier releases omit this field.
    */
   readonly holder?: string
   /** The manager's version. Releases before 0.3 omit this field. */
@@ -33,14 +33,14 @@ const PRESENCE_STATEMENT_LABEL = 'leastwise-orchestrator presence v1'
 export const MAX_PRESENCE_BYTES = 1024 * 1024
 
 /** The bytes of a statement that are reserved for the signature and the signer's certificates. */
-const SIGNATURE_BYTES = 16 * 1024
+const SIGNATURE_AND_CHAIN_RESERVED_BYTES = 16 * 1024
 
 export function encodePresence(whole: PresenceStatement): Uint8Array {
   const { hosts: _hosts, ...withoutHosts } = whole
   const { abilities: _abilities, ...bare } = withoutHosts
   for (const statement of [whole, withoutHosts]) {
     const bytes = encodePlainData([PRESENCE_STATEMENT_LABEL, statement])
-    if (bytes.length <= MAX_PRESENCE_BYTES - SIGNATURE_BYTES) return bytes
+    if (bytes.length <= MAX_PRESENCE_BYTES - SIGNATURE_AND_CHAIN_RESERVED_BYTES) return bytes
   }
   return encodePlainData([PRESENCE_STATEMENT_LABEL, bare])
 }

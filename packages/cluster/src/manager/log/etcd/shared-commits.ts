@@ -14,7 +14,10 @@ interface SharedLogReader extends Pick<ClusterStore, 'state' | 'upToDate'> {
   readonly broken: () => Error | null
   /** Resolves when the entry with this index is applied. */
   readonly reached: (index: bigint) => Promise<void>
-  /** Resolves when the log position is saved for every entry that revoked a right. */
+  /**
+   * Resolves when this manager has saved a log position that covers every entry which revoked a right. The saved
+   * position lets the manager detect a rollback of those entries.
+   */
   readonly beRemembered: () => Promise<void>
 }
 
@@ -43,7 +46,10 @@ export function createSharedLogCommitter(log: SharedLog, reader: SharedLogReader
   const queue: Waiting[] = []
   let working = false
 
-  /** Decides the first commands of the batch, as many as one append can hold. The others go back into the queue. */
+  /**
+   * Computes the events for the first commands of the batch, as many as fit into one append. The remaining commands go
+   * back into the queue.
+   */
   const decideAll = (
     batch: Waiting[],
   ): {
@@ -79,8 +85,9 @@ export function createSharedLogCommitter(log: SharedLog, reader: SharedLogReader
       const { decided, refused } = decideAll(batch)
       const entries = decided.filter(({ events }) => events.length > 0).map(({ entry }) => entry)
       if (entries.length === 0) {
-        // The commands were refused or produced no events, so nothing is appended. Only an append would prove that the
-        // state was current. So the log is read to its end, and the commands are decided again if the state was stale.
+        // The commands were refused or produced no events, so nothing is appended. Without an append, nothing proves
+        // that the commands were decided on the newest state. So the log is read to its end, and the commands are
+        // decided again if there were newer entries.
         if (!isFresh) await upToDate()
         if (reader.index() !== decidedOn) continue
       } else
@@ -92,8 +99,8 @@ export function createSharedLogCommitter(log: SharedLog, reader: SharedLogReader
           await upToDate()
           continue
         }
-      // A command without events may be the retry of a command that revoked a right. So the caller of a command without
-      // events also waits until the log position is saved.
+      // The caller of a command that revokes a right waits until the log position is saved. The caller of a command
+      // without events waits too, because that command may be the retry of a revocation.
       const mustWait = ({ events }: DecidedCommit): boolean => events.length === 0 || hasRevokingEvent(events)
       for (const one of decided) if (!mustWait(one)) one.waiting.resolve(one.state)
       for (const { waiting, state } of decided.filter(mustWait))

@@ -2,7 +2,7 @@ import type { Clock } from '@leastwise/raftlog'
 import type { EtcdClient, KeyRange } from '@leastwise/raftlog-etcd'
 import { VERSION } from '../../../system/version.ts'
 import type { ManagerIdentity } from '../../keys/manager-keys.ts'
-import { signStatement, verifyCurrentManager } from '../../keys/signed-statements.ts'
+import { signStatement, verifySignedByCurrentManager } from '../../keys/signed-statements.ts'
 import type { ManagerComponents } from '../../ports/parts.ts'
 import { requireFoundedAuthority } from '../../state/founded-cluster.ts'
 import { groupNodesByAbilities } from '../../state/shared-abilities.ts'
@@ -17,7 +17,7 @@ const LEASE_KEEP_ALIVE_MS = 2000
 /**
  * A statement that is older than this time is ignored. So the clocks of managers must differ by less than this time.
  */
-const MAX_STATEMENT_AGE_MS = 600_000
+const MAX_PRESENCE_STATEMENT_AGE_MS = 600_000
 
 const presenceKeyRange = (clusterId: string): KeyRange => {
   const start = `/leastwise-orchestrator/${clusterId}/present/`
@@ -96,7 +96,8 @@ export async function receivePresence(options: SharedPresenceOptions): Promise<v
     if (managerId === self) {
       const other = heard?.holder ?? holder
       if (other === holder) return
-      // Repeating the statement tells the newer process that an older process has the same identity.
+      // If this process is the older one, it publishes its presence statement again. The newer process then learns that
+      // an older process has the same identity.
       if (holder < other) presence.repeat()
       onRival(other < holder)
       return
@@ -112,7 +113,8 @@ export async function receivePresence(options: SharedPresenceOptions): Promise<v
     // A statement with this manager's own id is skipped here, because it may be left over from the manager's previous
     // run.
     for (const { key, value } of now.kvs) if (managerIn(key) !== self) await take(key, value)
-    // If etcd was down for all managers, the others need a moment to write their statements again.
+    // After an outage of etcd, the other managers need a moment to publish their lists of connected nodes again. So the
+    // received lists count as complete only after `PRESENCE_TTL_MS`.
     if (!presence.isCurrent()) presence.currentFrom(clock.now() + PRESENCE_TTL_MS)
     for await (const { events } of etcd.watch(range, now.revision + 1n, { signal })) {
       for (const { kind, key, value } of events) {
@@ -138,7 +140,7 @@ async function verifyPresenceStatement(
   const { clusterId } = requireFoundedAuthority(state)
   if (record === null || statement?.clusterId !== clusterId || statement.managerId !== managerId) return null
   const now = clock.now()
-  if (Math.abs(now - statement.at) > MAX_STATEMENT_AGE_MS) return null
-  const peer = await verifyCurrentManager(record, state, now)
+  if (Math.abs(now - statement.at) > MAX_PRESENCE_STATEMENT_AGE_MS) return null
+  const peer = await verifySignedByCurrentManager(record, state, now)
   return peer?.nodeId === managerId ? statement : null
 }

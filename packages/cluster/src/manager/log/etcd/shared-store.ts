@@ -3,7 +3,7 @@ import { trustBundleOf } from '@leastwise/identity'
 import type { Snapshot } from '@leastwise/raftlog'
 import type { SharedLog } from '@leastwise/raftlog-etcd'
 import { asError } from '../../../errors.ts'
-import { createFollowFunction } from '../../../storage/follow.ts'
+import { createStateFollowFunction } from '../../../storage/follow.ts'
 import type { StateChange } from '../../../storage/log-store.ts'
 import { createBatchedWakeUp, createWatchFunction, sleepUntilWoken } from '../../../system/sleepers.ts'
 import { emptyCluster } from '../../state/cluster-decider.ts'
@@ -32,12 +32,12 @@ export interface SharedStoreOptions {
 }
 
 /**
- * The cluster's state in a log that other managers write as well.
+ * Opens the store for the cluster's state, on a log that other managers also write to.
  *
- * One reader applies all entries of the log, whichever manager wrote them. A command is decided on the applied state,
- * and its events are appended at exactly the next index. If another manager was faster, nothing is appended and the
- * command is decided again. So a manager never commits a decision that is based on a stale state, even if it has missed
- * a change of leader.
+ * One reader applies all entries of the log, regardless of which manager wrote them. A command is decided on the
+ * applied state, and its events are appended at exactly the next index. If another manager has appended first, nothing
+ * is appended and the command is decided again. So a manager never commits a decision that is based on a stale state,
+ * even if it has missed a change of leader.
  */
 export async function openSharedStore(
   log: SharedLog,
@@ -58,7 +58,8 @@ export async function openSharedStore(
   const sleepers = new Set<() => void>()
   const wakeAll = createBatchedWakeUp(sleepers)
   let isOpen = false
-  // The index of the last entry that revoked a right, and the index up to which `remember` has saved the log position.
+  // `takenAt` is the index of the last entry that revoked a right. `rememberedAt` is the index up to which `remember`
+  // has saved the log position.
   let takenAt = 0n
   let rememberedAt = 0n
   let remembering: Promise<void> | null = null
@@ -162,6 +163,6 @@ export async function openSharedStore(
       listeners.push(listener)
     },
     watch: createWatchFunction(() => durable, sleepers),
-    follow: createFollowFunction(() => durable, sleepers),
+    follow: createStateFollowFunction(() => durable, sleepers),
   }
 }

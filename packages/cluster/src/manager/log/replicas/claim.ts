@@ -16,14 +16,14 @@ import type { ManagerIdentity } from '../../keys/manager-keys.ts'
 import { decideCluster, evolveCluster } from '../../state/cluster-decider.ts'
 import type { ClusterCommand, ClusterState } from '../../state/cluster-state.ts'
 import { encodeClusterSnapshot } from '../../state/store.ts'
-import { LOG_ID } from '../etcd/open-member.ts'
+import { CLUSTER_LOG_ID } from '../etcd/open-member.ts'
 import { removeLogMembers } from '../etcd/remove-members.ts'
 import type { RollbackAnchorRequirements } from './replica-anchor.ts'
 import type { ReplicaKey } from './replica-key.ts'
 import { decryptRow, encryptRow, type RowsByKey, readRows, replicaKeyRange, replicaRowKey } from './rows.ts'
-import { STOP_MARK_KEY } from './stop-mark.ts'
+import { ROLLBACK_MARKER_ROW_KEY } from './stop-mark.ts'
 
-/** The ids of a cluster and of its one manager. */
+/** The id of a cluster, and the node id that all replicas of its manager share. */
 export interface ClusterAndNodeIds {
   readonly clusterId: string
   readonly nodeId: string
@@ -60,7 +60,7 @@ interface UnlockKeyRow extends ClusterAndNodeIds, KeyPin {
  * log. Without the fingerprint, any writer of the database could substitute its own log, encrypted to the member's
  * public key.
  */
-export function putUnlockKeyRow(
+export function buildUnlockKeyRowPutOperation(
   { id, rowSecret }: ReplicaKey,
   { clusterId, nodeId, log }: ClusterAndNodeIds & { readonly log: SharedLog },
   retired: readonly string[],
@@ -84,7 +84,7 @@ export function readUnlockKeyRow(claim: RowsByKey, { id, rowSecret }: ReplicaKey
 }
 
 /** A cluster that is about to move into a database. */
-export interface ClusterToStore extends ClusterAndNodeIds {
+export interface ClusterToMoveIntoDatabase extends ClusterAndNodeIds {
   readonly state: ClusterState
   /** The index of the last entry that is part of the state. */
   readonly index: bigint
@@ -95,7 +95,10 @@ export interface ClusterToStore extends ClusterAndNodeIds {
  * Adds the manager's identity to the state. Also removes the stored addresses and versions of managers, which no longer
  * apply.
  */
-function withReplicaIdentity({ state, identity: { privateKey, certificateChain } }: ClusterToStore): ClusterState {
+function withReplicaIdentity({
+  state,
+  identity: { privateKey, certificateChain },
+}: ClusterToMoveIntoDatabase): ClusterState {
   const commands: ClusterCommand[] = [
     ...[...state.managers.keys()].map(
       (id) => ({ part: 'managers', command: { type: 'withdraw', nodeId: id } }) as const,
@@ -112,22 +115,22 @@ function withReplicaIdentity({ state, identity: { privateKey, certificateChain }
  *
  * @returns false if the database has a cluster or a stop mark (the record of a rollback).
  */
-export async function claimDatabase(
+export async function storeClusterIfDatabaseHasNone(
   client: EtcdClient,
-  cluster: ClusterToStore,
+  cluster: ClusterToMoveIntoDatabase,
   key: ReplicaKey,
   signal: AbortSignal,
 ): Promise<boolean> {
   const { clusterId } = cluster
   await using memory = memoryEtcd({ clock: systemClock }).connect()
-  await using log = await createEtcdLog({ etcd: memory, clusterId, logId: LOG_ID, member: key }, { signal })
+  await using log = await createEtcdLog({ etcd: memory, clusterId, logId: CLUSTER_LOG_ID, member: key }, { signal })
   await log.installSnapshot(await encodeClusterSnapshot(withReplicaIdentity(cluster), cluster.index, 1n))
   const all = { key: '/leastwise/', end: '/leastwise0' }
   const puts = [...(await readRows(memory, all, signal))].map(
     ([at, value]) => ({ kind: 'put', key: at, value }) as const,
   )
   const chunks = puts.filter((put) => put.key.includes('/snapshots/'))
-  const compare = [CLUSTER_CLAIM_KEY, STOP_MARK_KEY].map(
+  const compare = [CLUSTER_CLAIM_KEY, ROLLBACK_MARKER_ROW_KEY].map(
     (at): Compare => ({ key: at, target: 'version', is: '=', value: 0n }),
   )
   const early = chunks.slice(0, -1)
@@ -136,7 +139,7 @@ export async function claimDatabase(
     { kind: 'delete', key: all.key, end: `${all.key}${clusterId}/` },
     { kind: 'delete', key: `${all.key}${clusterId}0`, end: all.end },
     ...puts.filter((put) => !early.includes(put)),
-    putUnlockKeyRow(key, { ...cluster, log }, []),
+    buildUnlockKeyRowPutOperation(key, { ...cluster, log }, []),
     { kind: 'put', key: CLUSTER_CLAIM_KEY, value: Buffer.from(clusterId) },
   ]
   return (await client.txn({ compare, success }, { signal })).succeeded
@@ -166,11 +169,19 @@ export async function openClaimedReplicaLog(
     if (row.retired.includes(keys[0]?.id ?? ''))
       throw new RaftLogError('KEYS_WRONG', 'the first unlock key was retired; give the new key first, or alone')
     const { clusterId, nodeId, generation, mark } = row
-    const options = { etcd: client, clusterId, logId: LOG_ID, member: key, pin: { generation, mark }, ...anchored }
+    const options = {
+      etcd: client,
+      clusterId,
+      logId: CLUSTER_LOG_ID,
+      member: key,
+      pin: { generation, mark },
+      ...anchored,
+    }
     try {
       return { client, log: await openEtcdLog(options, { signal }), key, clusterId, nodeId }
     } catch (error) {
-      // The row belongs to a retired unlock key, and a crash prevented its removal.
+      // `MEMBER_UNKNOWN` means that this unlock key was retired, and that a crash prevented the removal of its row. The
+      // next key is tried.
       if (errorCodeOf(error) !== 'MEMBER_UNKNOWN') throw error
     }
   }
@@ -187,13 +198,13 @@ export async function switchToUnlockKey(
   const retired =
     readUnlockKeyRow(await readClusterClaim(client, signal), claimed.key)?.retired.filter((id) => id !== key.id) ?? []
   await log.membership.admit({ id: key.id, publicKey: key.key.publicKey })
-  await client.txn({ compare: [], success: [putUnlockKeyRow(key, claimed, retired)] }, { signal })
+  await client.txn({ compare: [], success: [buildUnlockKeyRowPutOperation(key, claimed, retired)] }, { signal })
   await log.membership.become(key, { signal })
 }
 
 /**
- * Removes all other unlock keys. That changes the data key, so the row of the remaining unlock key gets the new data
- * key's fingerprint.
+ * Removes all unlock keys except the key with which the log was opened. The removal changes the data key, so the new
+ * data key's fingerprint is written to the row of the remaining unlock key.
  */
 export async function retireOtherUnlockKeys(
   claimed: OpenedReplicaLog,
@@ -207,7 +218,10 @@ export async function retireOtherUnlockKeys(
     ...new Set([...(readUnlockKeyRow(await readClusterClaim(client, signal), key)?.retired ?? []), ...others]),
   ]
   const write = async (...more: readonly Operation[]): Promise<void> => {
-    await client.txn({ compare: [], success: [putUnlockKeyRow(key, claimed, retired), ...more] }, { signal })
+    await client.txn(
+      { compare: [], success: [buildUnlockKeyRowPutOperation(key, claimed, retired), ...more] },
+      { signal },
+    )
   }
   await write()
   await removeLogMembers(log, (id) => others.includes(id), { snapshot, signal })

@@ -24,7 +24,7 @@ type ReadOptions = Parameters<LogBroker['read']>[1]
 const MAX_UNREAD_ROWS = 8
 const MAX_ROW_BYTES = 128 * 1024
 /** The overhead of one piece of output in a row, in addition to its data. */
-const PIECE_OVERHEAD_BYTES = 128
+const OUTPUT_CHUNK_OVERHEAD_IN_ROW_BYTES = 128
 const POLL_INTERVAL_MS = 100
 const MAX_READ_ATTEMPTS = 3
 /** The size of an uncompressed P-256 public key. Each answer begins with the sender's public key. */
@@ -43,8 +43,8 @@ function createKeyExchange(): ECDH {
 }
 
 /**
- * Derives the shared secret for one read of a task's output. The secret includes a token from the encrypted request.
- * Only a replica can decrypt that request, so the token authenticates the other side.
+ * Derives the shared secret for one read of a task's output. The secret combines the ECDH result with a token from the
+ * encrypted request. Only a replica can decrypt that request, so knowing the token proves that the peer is a replica.
  */
 const deriveSharedSecret = (own: ECDH, point: Uint8Array, token: Uint8Array): Uint8Array =>
   Buffer.concat([own.computeSecret(point), token])
@@ -104,7 +104,7 @@ async function answerOutputRequest(
     const follow = (said as { readonly follow?: unknown }).follow === true
     const options = { since: ask.since, follow, signal: AbortSignal.any([signal, failed.signal]) }
     for await (const output of work.logs.read({ nodeId: ask.nodeId, taskId: ask.taskId }, options)) {
-      bytes += output.data.length + PIECE_OVERHEAD_BYTES
+      bytes += output.data.length + OUTPUT_CHUNK_OVERHEAD_IN_ROW_BYTES
       if (outputs.push({ ...output, data: Uint8Array.from(output.data) }) === 1) {
         sending = sending.then(flush)
         sending.catch((error: unknown) => {
@@ -134,7 +134,8 @@ export async function answerOutputRequests(
         if (running.has(key)) continue
         const reading = new AbortController()
         running.set(key, reading)
-        // A failure is ignored, because the requesting replica asks again when its request row has disappeared.
+        // After a failure, the request row is deleted and the error is ignored. The requesting replica asks again when
+        // its request row has disappeared.
         answerOutputRequest(replica, work, key, row, reading.signal)
           .catch(async () => await replica.client.txn({ compare: [], success: [{ kind: 'delete', key }] }, { signal }))
           .catch(() => undefined)

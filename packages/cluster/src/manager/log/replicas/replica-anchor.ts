@@ -1,12 +1,15 @@
 import type { AnchorHead, RollbackAnchor } from '@leastwise/raftlog'
 import type { KeyPin, LogHead, SharedLog } from '@leastwise/raftlog-etcd'
 import { errorCodeOf } from '../../../errors.ts'
-import { rolledBackError } from './stop-mark.ts'
+import { databaseRolledBackError } from './stop-mark.ts'
 
 // The anchor's format was designed for a log on disk. Replicas reuse its fields: `sequence` is the number of frames,
 // `offset` is the generation of the data key, and `rings` holds that key's fingerprint.
 
-/** The limit on attempts to advance the anchor. Each conflict means that another replica has advanced it. */
+/**
+ * The maximum number of attempts to advance the rollback anchor. Each conflict means that another replica has advanced
+ * the anchor first.
+ */
 const MAX_ADVANCE_ATTEMPTS = 16
 /** The error codes of a race: another replica has advanced the anchor, or has changed the data key during a read. */
 const RACE_ERROR_CODES = ['ANCHOR_CONFLICT', 'RECORD_UNKNOWN_KEY']
@@ -30,10 +33,10 @@ export const toAnchorRequirements = ({
 })
 
 /**
- * Reads the newest head of the log, and refuses a log that does not continue from the anchored position.
+ * Reads the newest head of the log, and refuses a log that does not continue from the position in the rollback anchor.
  *
- * @param anchored - Read this position from the anchor before the call. A log that was not rolled back is then never
- * older than this position.
+ * @param anchored - The position in the anchor. The caller must read the anchor before this call, so that only a
+ * rolled-back log can be older than this position.
  */
 async function readHeadAndCheckAnchor(
   log: SharedLog,
@@ -42,7 +45,8 @@ async function readHeadAndCheckAnchor(
 ): Promise<LogHead> {
   const head = await log.refresh({ signal, remembered })
   const { generation, mark } = log.membership.pin
-  if (generation < pin.generation || (generation === pin.generation && mark !== pin.mark)) throw rolledBackError(null)
+  if (generation < pin.generation || (generation === pin.generation && mark !== pin.mark))
+    throw databaseRolledBackError(null)
   return head
 }
 

@@ -21,13 +21,18 @@ import {
 import { answerOutputRequests, createOutputReader } from './output-relay.ts'
 import { deriveReplicaKey } from './replica-key.ts'
 import { createReplicaKeys, replicasUnsupportedError } from './replica-keys.ts'
-import { countReplicasLackingKey, type LocalReplica, publishPresence, receivePresence } from './replica-presence.ts'
+import {
+  countReplicasNotUsingUnlockKey,
+  type LocalReplica,
+  publishPresence,
+  receivePresence,
+} from './replica-presence.ts'
 import { followRows, readRows, replicaRowKey } from './rows.ts'
-import { rolledBackError, STOP_MARK_KEY, writeStopMark } from './stop-mark.ts'
+import { databaseRolledBackError, ROLLBACK_MARKER_ROW_KEY, writeRollbackMarker } from './stop-mark.ts'
 
 /**
- * The interval at which old row versions are deleted. A timer is needed because connection reports and task output add
- * rows without adding log entries.
+ * The interval at which old row versions are deleted. A timer is needed because lists of connected nodes and task
+ * output add rows without adding log entries.
  */
 const COMPACTION_INTERVAL_MS = 10_000
 /** How long a stopping replica waits for a database that does not answer. */
@@ -40,7 +45,7 @@ async function runMaintenance(
   signal: AbortSignal,
 ): Promise<void> {
   for (;;) {
-    const { revision } = await etcd.range({ key: STOP_MARK_KEY }, { signal })
+    const { revision } = await etcd.range({ key: ROLLBACK_MARKER_ROW_KEY }, { signal })
     await systemClock.sleep(COMPACTION_INTERVAL_MS, { signal })
     await etcd.compact(revision, { signal })
     await log.refresh({ signal })
@@ -90,7 +95,7 @@ export interface ReplicaComponents extends Pick<ManagerComponents, 'engine' | 'k
 
 /** The dependencies of a replica, in addition to its log. */
 export interface ReplicaDependencies {
-  /** Opens another database client. That client creates the tables again if they are missing. */
+  /** Opens a second database client. The new client recreates the tables if they are missing. */
   readonly connect: () => EtcdClient
   /** Saves the log's position in the rollback anchor, if there is one. */
   readonly remember: (signal: AbortSignal) => Promise<void>
@@ -108,7 +113,10 @@ export function createReplicaComponents(
   const closing = new AbortController()
   const { signal: closed } = closing
   const [told, heard] = [createLatch(), createLatch()]
-  /** The writes that must finish when the replica stops: releasing leases, and writing the rollback marker. */
+  /**
+   * The writes that must finish when the replica stops: releasing leases, and writing the stop mark (the record of a
+   * rollback).
+   */
   const farewells: Promise<unknown>[] = []
   const awaitedAtClose = async (work: Promise<void>): Promise<void> => {
     farewells.push(work)
@@ -118,7 +126,7 @@ export function createReplicaComponents(
   let isMarked = false
   const mark = async (): Promise<void> => {
     await using other = connect()
-    await writeStopMark(other, systemClock.now(), closed)
+    await writeRollbackMarker(other, systemClock.now(), closed)
   }
   /** Stops the replica after a rollback of the database, and rewords the errors of the shared log for replicas. */
   const judge = (error: unknown): unknown => {
@@ -127,9 +135,9 @@ export function createReplicaComponents(
     if (!isMarked) {
       isMarked = true
       farewells.push(mark().catch(() => undefined))
-      fail(rolledBackError(null))
+      fail(databaseRolledBackError(null))
     }
-    return rolledBackError(null)
+    return databaseRolledBackError(null)
   }
   /**
    * Advances the rollback anchor. If the anchor proves a rollback, the replica stops, even if no caller waits for the
@@ -141,10 +149,10 @@ export function createReplicaComponents(
     })
   }
   const obeyStopMark = async (signal: AbortSignal): Promise<void> => {
-    for await (const rows of followRows(client, { key: STOP_MARK_KEY }, signal))
+    for await (const rows of followRows(client, { key: ROLLBACK_MARKER_ROW_KEY }, signal))
       if (rows.size > 0 && !isMarked) {
         isMarked = true
-        fail(rolledBackError(null))
+        fail(databaseRolledBackError(null))
       }
   }
 
@@ -193,7 +201,7 @@ export function createReplicaComponents(
       outputThrough: createOutputReader(replica),
       keepOnlyKey: async (unlockKey, snapshot) => {
         const next = deriveReplicaKey(unlockKey)
-        const lacking = await countReplicasLackingKey(replica, next.id, closed)
+        const lacking = await countReplicasNotUsingUnlockKey(replica, next.id, closed)
         if (lacking > 0)
           throw new ClusterError(
             'REPLICA_LACKS_KEY',

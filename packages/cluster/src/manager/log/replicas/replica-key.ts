@@ -2,7 +2,7 @@ import type { KeyWrapper } from '@leastwise/raftlog'
 import { nodeCipherSuite } from '@leastwise/raftlog/node'
 import { type MemberKey, openMemberKey } from '@leastwise/raftlog-etcd'
 import { parseUnlockKey } from '@leastwise/tokens'
-import { createLockWrapper } from '../../../storage/lock-wrapper.ts'
+import { createWrapperForParsedUnlockKey } from '../../../storage/lock-wrapper.ts'
 
 /** The keys that a replica derives from one unlock key. The log treats each unlock key as one member. */
 export interface ReplicaKey {
@@ -10,7 +10,10 @@ export interface ReplicaKey {
   readonly id: string
   /** The key pair with which this member receives the log's data key. */
   readonly key: MemberKey
-  /** The secret that encrypts the row with the cluster's ids and the data key's fingerprint. */
+  /**
+   * The secret that encrypts this unlock key's database row. That row holds the cluster id, the manager id and the data
+   * key's fingerprint.
+   */
   readonly rowSecret: Uint8Array
   /** The key wrapper that encrypts backups. */
   readonly wrapper: KeyWrapper
@@ -23,7 +26,7 @@ export function deriveReplicaKey(text: string): ReplicaKey {
     unlockKey.expose((secret) =>
       nodeCipherSuite.hkdf(secret, new Uint8Array(32), Buffer.from(`leastwise replica ${purpose} v1`), bytes),
     )
-  const wrapper = createLockWrapper(unlockKey)
+  const wrapper = createWrapperForParsedUnlockKey(unlockKey)
   wrapper.forget()
   return {
     id: Buffer.from(derive('member id', 16)).toString('hex'),

@@ -24,7 +24,7 @@ function readReplicaIdentity(state: ClusterState): ManagerIdentity {
   return { ...state.replicas, trustBundle: trustBundleOf(requireFoundedAuthority(state)) }
 }
 
-/** The keys of a replica. They can be used once `follow` was called. */
+/** The keys of a replica. Call `follow` before you use the keys. */
 export interface ReplicaKeys extends ManagerKeys {
   readonly shared: NonNullable<ManagerKeys['shared']>
   /** Loads the manager's identity from the store, now and after each change. */
@@ -52,8 +52,8 @@ export function createReplicaKeys(log: SharedLog, nodeId: string, wrapper: () =>
     saving = certificateChain
     try {
       await current.store.commit(({ membership }) => {
-        // If this replica has lost the lock, another replica may have renewed the certificate. This replica's key must
-        // not be stored with that certificate.
+        // If this replica has lost the lock on the manager's identity, another replica may have renewed the
+        // certificate. This replica's private key does not match that certificate, and must not be stored.
         const self = nodeOf(membership, nodeId)
         if (self?.certificate !== certificateChain || self.publicKeyHash !== publicKeyHash)
           throw new ClusterError('INTERNAL', 'another replica has renewed the certificate meanwhile')
@@ -80,8 +80,8 @@ export function createReplicaKeys(log: SharedLog, nodeId: string, wrapper: () =>
       },
       exclusively: async (task) => {
         const { store, signal } = open()
-        // The log is read first, because this call fails at once if the database is down. Acquiring the lock would wait
-        // instead.
+        // The log is read before the lock is acquired, because the read fails at once if the database is down.
+        // Acquiring the lock would block instead.
         await store.upToDate()
         await using _lock = await log.campaign({ name: 'identity', ttlMs: LEADERSHIP_TTL_MS, signal })
         await store.upToDate()

@@ -103,8 +103,8 @@ export async function receivePresence(
       for (const [key, value] of rows) {
         if (idOf(key) === replica.replicaId || heard.get(key) === value) continue
         heard.set(key, value)
-        // If decryption fails, the sender may have a newer key, so the log is read and decryption is tried again. A
-        // sender with an older key repeats its statement in a moment.
+        // If decryption fails, the sender may have a newer manager key. So this replica reads the log to get that key,
+        // and tries again. A sender with an older key soon publishes its statement again.
         const statement =
           decryptReplicaPresence(replica, key, value) ??
           (await store.upToDate().then(() => decryptReplicaPresence(replica, key, value)))
@@ -112,7 +112,8 @@ export async function receivePresence(
         presence.elsewhere(idOf(key), statement)
         for (const { nodeId, heardAt } of statement.left) presence.recall(nodeId, { host: null, heardAt })
       }
-      // If the database was down for all replicas, the others need a moment to write their statements again.
+      // After an outage of the database, the other replicas need a moment to publish their lists of connected nodes
+      // again. So the received lists count as complete only after `PRESENCE_TTL_MS`.
       if (isFirst && !presence.isCurrent()) presence.currentFrom(systemClock.now() + PRESENCE_TTL_MS)
       isFirst = false
       onHeard()
@@ -124,7 +125,7 @@ export async function receivePresence(
 }
 
 /** Counts the other running replicas that do not report using the unlock key with this id. */
-export async function countReplicasLackingKey(
+export async function countReplicasNotUsingUnlockKey(
   replica: LocalReplica,
   keyId: string,
   signal: AbortSignal,

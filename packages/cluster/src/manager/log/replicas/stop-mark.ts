@@ -5,11 +5,11 @@ import { type RowsByKey, replicaRowKey } from './rows.ts'
 // rollback. That replica writes the mark, so that a new replica does not accept the older log. The mark protects only
 // against accidents, because a hostile database can delete it.
 
-export const STOP_MARK_KEY: string = replicaRowKey('claim/stopped')
+export const ROLLBACK_MARKER_ROW_KEY: string = replicaRowKey('claim/stopped')
 
 /** Returns the number in the stop mark, or null if there is no stop mark. */
-export function readStopMark(rows: RowsByKey): number | null {
-  const value = rows.get(STOP_MARK_KEY)
+export function readRollbackMarker(rows: RowsByKey): number | null {
+  const value = rows.get(ROLLBACK_MARKER_ROW_KEY)
   if (value === undefined) return null
   const text = Buffer.from(value).toString()
   return /^[1-9]\d{0,8}$/.test(text) ? Number(text) : 1
@@ -19,24 +19,29 @@ export function readStopMark(rows: RowsByKey): number | null {
  * Writes the stop mark. The operator must pass the mark's number to accept the rollback. The number is derived from the
  * current time, so it cannot be reused to accept a later rollback.
  */
-export async function writeStopMark(client: EtcdClient, now: number, signal: AbortSignal): Promise<void> {
+export async function writeRollbackMarker(client: EtcdClient, now: number, signal: AbortSignal): Promise<void> {
   const put = {
     kind: 'put',
-    key: STOP_MARK_KEY,
+    key: ROLLBACK_MARKER_ROW_KEY,
     value: Buffer.from(String((Math.floor(now / 1000) % 999_999_999) + 1)),
   } as const
   await client.txn(
-    { compare: [{ key: STOP_MARK_KEY, target: 'version', is: '=', value: 0n }], success: [put] },
+    { compare: [{ key: ROLLBACK_MARKER_ROW_KEY, target: 'version', is: '=', value: 0n }], success: [put] },
     { signal },
   )
 }
 
-export async function removeStopMark(client: EtcdClient, signal: AbortSignal): Promise<void> {
-  await client.txn({ compare: [], success: [{ kind: 'delete', key: STOP_MARK_KEY }] }, { signal })
+export async function removeRollbackMarker(client: EtcdClient, signal: AbortSignal): Promise<void> {
+  await client.txn({ compare: [], success: [{ kind: 'delete', key: ROLLBACK_MARKER_ROW_KEY }] }, { signal })
 }
 
-/** @param mark - Null if the mark is not known yet. */
-export const rolledBackError = (mark: number | null): EtcdLogError =>
+/**
+ * Creates the error for a database that was rolled back.
+ *
+ * @param mark - The number in the stop mark, which the operator must pass to accept the rollback. Null if the number is
+ * not known yet.
+ */
+export const databaseRolledBackError = (mark: number | null): EtcdLogError =>
   new EtcdLogError(
     'LOG_ROLLED_BACK',
     `the database has lost changes that a replica had seen; restore its newest state${

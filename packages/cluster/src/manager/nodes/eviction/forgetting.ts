@@ -8,18 +8,18 @@ import type { ClusterState } from '../../state/cluster-state.ts'
 export const CLEANUP_INTERVAL_MS = 3_600_000
 
 /**
- * The system clock is trusted if it is ahead of the latest time in the log by less than this duration. This is half the
- * safety margin of a temporary node's eviction.
+ * The system clock is trusted if it is less than this far ahead of the latest time in the log. The value is half of the
+ * safety margin that is added to the expiry of a temporary node's eviction.
  */
-const MAX_TRUSTED_CLOCK_LEAD_MS = 43_200_000
+const MAX_TRUSTED_CLOCK_AHEAD_OF_LOG_MS = 43_200_000
 
 export type ExpiryCleanupOptions = Pick<ManagerComponents, 'announce' | 'store'> & SteadyClock
 
 /** Returns a time that the log proves to be in the past. Returns null if the log has nothing that could expire. */
-function latestTimeKnownToHavePassed({ absences, evictions, issuers }: ClusterState): number | null {
+function findLatestTimeProvenByLog({ absences, evictions, issuers }: ClusterState): number | null {
   let latest = absences.past
-  // Temporary nodes are removed automatically, even while the clock is wrong. So the times of their evictions are not
-  // trusted.
+  // The evictions of temporary nodes are skipped. These nodes are removed automatically, even while the clock is wrong,
+  // so the timestamps of their evictions cannot be trusted.
   for (const { at, reason } of evictionsIn(evictions))
     if (reason !== 'cessation-of-operation') latest = Math.max(latest ?? at, at)
   for (const { issued } of issuers.values())
@@ -32,10 +32,11 @@ function latestTimeKnownToHavePassed({ absences, evictions, issuers }: ClusterSt
  * runs even if no new eviction occurs. If nothing has expired, nothing is written. If several managers check at the
  * same time, only one writes.
  *
- * A clock that is ahead must not make an eviction expire. The time used is the latest time in the log at the start,
- * plus this manager's uptime. So an expired entry may stay longer, by the time during which no manager ran.
+ * A system clock that is ahead must not make an eviction expire. So evictions expire according to a trusted time: the
+ * latest time in the log when this manager started, plus this manager's uptime. The trusted time does not advance while
+ * no manager runs, so an expired entry may stay that much longer.
  *
- * A cluster with temporary nodes writes this trusted time into the log every hour, so that a restart does not reset the
+ * A cluster with temporary nodes writes the trusted time into the log every hour, so that a restart does not reset the
  * trusted time.
  *
  * @throws the reason of `signal`.
@@ -47,15 +48,16 @@ export async function removeExpiredEntries(options: ExpiryCleanupOptions, signal
     signal.throwIfAborted()
     try {
       await store.commit((state) => {
-        log.past ??= latestTimeKnownToHavePassed(state)
+        log.past ??= findLatestTimeProvenByLog(state)
         const values = { part: 'secrets', command: { type: 'clear-up', now: now() } } as const
         if (log.past === null) return [values]
         const noted = state.absences.past
         if (noted !== null) {
           log.past = Math.max(log.past, noted)
-          // Each restart makes the trusted time late, by the time since the last timestamp in the log. A plausible
-          // system time is adopted here, so that those delays do not accumulate.
-          if (now() - log.past < MAX_TRUSTED_CLOCK_LEAD_MS) log.past = now()
+          // `log.past` is the trusted time by which evictions expire. With each restart it falls behind the real time,
+          // because it resumes from the last timestamp in the log. So it is set to the system time if the system time
+          // is plausible.
+          if (now() - log.past < MAX_TRUSTED_CLOCK_AHEAD_OF_LOG_MS) log.past = now()
         }
         const at = Math.min(now(), log.past)
         return [

@@ -6,11 +6,11 @@ import type { ClusterStore } from '../../state/store.ts'
 /** The interval at which a manager reads a shared log to its end. */
 export const LOG_READ_INTERVAL_MS = 15_000
 /**
- * A manager that cannot read its log relies on the known evictions for this time. A node trusts an eviction list
- * equally long.
+ * How long a manager that cannot read its log keeps accepting nodes, based on the evictions that it already knows. A
+ * node trusts an eviction list for the same time.
  */
 // Limit (Members): time for which a manager that cannot read etcd or PostgreSQL accepts nodes | 1 day | `EVICTIONS_STALE`
-const MAX_LAG_MS = EVICTION_LIST_LIFETIME_MS
+const MAX_LOG_LAG_MS = EVICTION_LIST_LIFETIME_MS
 
 /** Measures how long this manager has been unable to read its log. Other managers may have evicted nodes meanwhile. */
 export interface LogLagMonitor {
@@ -36,7 +36,7 @@ export function createLogLagMonitor({ engine, store, clock, recheck }: LogLagMon
   return {
     ms: () => lagMs,
     check: () => {
-      if (lagMs < MAX_LAG_MS) return
+      if (lagMs < MAX_LOG_LAG_MS) return
       throw new IdentityError(
         'EVICTIONS_STALE',
         'this manager has not read its log for a day, and may have missed evictions; see that it reaches etcd or PostgreSQL',
@@ -57,7 +57,7 @@ export function createLogLagMonitor({ engine, store, clock, recheck }: LogLagMon
         )
         const passedMs = await sleepAndMeasure(clock, LOG_READ_INTERVAL_MS, signal)
         if (!read.hasSucceeded) lagMs += passedMs
-        if (lagMs >= MAX_LAG_MS) recheck()
+        if (lagMs >= MAX_LOG_LAG_MS) recheck()
       }
     },
   }

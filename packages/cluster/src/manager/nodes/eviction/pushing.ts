@@ -11,8 +11,11 @@ import type { ManagerIdentity } from '../../keys/manager-keys.ts'
 import type { ClusterStore } from '../../state/store.ts'
 
 /** Streams the list of evictions to every node that asks for it. */
-export interface EvictionPusher extends EvictionsPort {
-  /** Call it when this manager starts to use another certificate. */
+export interface EvictionListPublisher extends EvictionsPort {
+  /**
+   * Call this function when this manager starts to use another certificate, so that the nodes get a newly signed
+   * eviction list.
+   */
   readonly adopted: () => void
   /** Notifies the nodes of each change by any manager, until the signal aborts. */
   readonly run: (signal: AbortSignal) => Promise<void>
@@ -23,7 +26,7 @@ export interface EvictionPusher extends EvictionsPort {
  * the root key, so this also works with an external CA. During a root rotation, the chain is valid for nodes that trust
  * the old root or the new one.
  */
-export function createEvictionPusher({
+export function createEvictionListPublisher({
   clusterId,
   store,
   identity,
@@ -35,7 +38,7 @@ export function createEvictionPusher({
   readonly identity: () => ManagerIdentity
   readonly clock: Clock
   readonly lagMs: () => number
-}): EvictionPusher {
+}): EvictionListPublisher {
   let by: { readonly chain: string; readonly signer: ListSigner } | null = null
   const publisher = createEvictionPublisher({
     clusterId,
@@ -53,7 +56,8 @@ export function createEvictionPusher({
     },
   })
   return {
-    // No abort signal is passed, because a signal would use more memory than all other data of one stream.
+    // No abort signal is passed, to save memory: a signal for each node's stream would be larger than all other data of
+    // that stream.
     lists: (known) => publisher.lists(known, {}),
     adopted: publisher.changed,
     run: async (signal) => {

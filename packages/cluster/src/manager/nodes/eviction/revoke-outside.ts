@@ -1,5 +1,5 @@
 import { type EvictionBook, evictionBook, evictionsSince, IdentityError, type Revocation } from '@leastwise/identity'
-import { FIRST_PAUSE_MS, LONGEST_PAUSE_MS } from '../../ca/issuing/retry-queue.ts'
+import { FIRST_SIGNING_RETRY_PAUSE_MS, MAX_SIGNING_RETRY_PAUSE_MS } from '../../ca/issuing/retry-queue.ts'
 import type { ManagerComponents } from '../../ports/parts.ts'
 import { currentRootCertificate, requireFoundedAuthority } from '../../state/founded-cluster.ts'
 
@@ -7,8 +7,8 @@ export type ExternalRevocationOptions = Pick<ManagerComponents, 'announce' | 'ro
 
 /**
  * Reports each evicted certificate to the external CA, so that the CA also lists the certificate as revoked. The
- * cluster does not wait for these reports. After a start all evictions are reported again, because nothing records
- * which reports a crash prevented.
+ * cluster does not wait for these reports. Nothing records which reports were sent, and a crash may have prevented
+ * some. So all evictions are reported again after each start.
  *
  * @throws the reason of `signal`.
  */
@@ -19,7 +19,7 @@ export async function revokeAtExternalCa(
   const ca = rootSigner?.ca
   if (ca === undefined) return
   const tell = async (revocation: Revocation): Promise<void> => {
-    for (let pauseMs = FIRST_PAUSE_MS; ; pauseMs = Math.min(2 * pauseMs, LONGEST_PAUSE_MS)) {
+    for (let pauseMs = FIRST_SIGNING_RETRY_PAUSE_MS; ; pauseMs = Math.min(2 * pauseMs, MAX_SIGNING_RETRY_PAUSE_MS)) {
       try {
         await ca(currentRootCertificate(store.state())).revoke(revocation, { signal })
         return
@@ -27,7 +27,7 @@ export async function revokeAtExternalCa(
         signal.throwIfAborted()
         if (!(error instanceof IdentityError)) throw error
         const { code, retryable } = error
-        if (pauseMs === FIRST_PAUSE_MS)
+        if (pauseMs === FIRST_SIGNING_RETRY_PAUSE_MS)
           announce({ event: 'revocation-delayed', serial: revocation.serial, code, retryable })
         if (!retryable) return
         await sleep(pauseMs, { signal })

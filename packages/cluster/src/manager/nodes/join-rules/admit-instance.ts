@@ -8,14 +8,14 @@ import {
   type JoinRuleNode,
   joinRuleNodeOf,
 } from '../../state/parts/identity/join-rules.ts'
-import { checkEvictionListHasRoom, nodeRemovalCommands } from '../temporary/departure.ts'
+import { buildNodeRemovalCommands, checkEvictionListHasRoom } from '../temporary/departure.ts'
 import { JoinRefusal } from './refusal.ts'
 import type { VerifiedJwt } from './verify-jwt.ts'
 
 type Admission = Pick<MembershipCommand & { type: 'admit' }, 'csr' | 'nodeId' | 'now' | 'publicKeyHash'>
 
 /** Checks that a JWT has the same subject and pod as the node. Returns the command that marks the JWT as used. */
-export function consumeJwtCommand(node: JoinRuleNode, rule: JoinRule, jwt: VerifiedJwt): ClusterCommand {
+export function buildMarkJwtUsedCommand(node: JoinRuleNode, rule: JoinRule, jwt: VerifiedJwt): ClusterCommand {
   const isSamePod = node.isPod ? jwt.instance === node.instance : !jwt.isPod
   if (node.rule !== rule.name || node.subject !== jwt.subject || !isSamePod)
     throw new JoinRefusal('other-instance', `the node ${node.nodeId} has joined with another rule, subject or pod`)
@@ -27,7 +27,11 @@ export function consumeJwtCommand(node: JoinRuleNode, rule: JoinRule, jwt: Verif
  * Throws if the instance (the pod or `jti` of the JWT) may not join. If the instance has a node with an expired
  * certificate, returns the commands that remove that node.
  */
-function checkInstanceAndRemoveOldNode(state: ClusterState, jwt: VerifiedJwt, now: number): readonly ClusterCommand[] {
+function checkInstanceAndPlanOldNodeRemoval(
+  state: ClusterState,
+  jwt: VerifiedJwt,
+  now: number,
+): readonly ClusterCommand[] {
   const known = lookUpEntry(state.joinRules.instances, jwt.instance)
   if (known === null) return []
   if (!jwt.isPod) throw new JoinRefusal('reused', `the node ${known.nodeId} has used this JWT`)
@@ -39,7 +43,9 @@ function checkInstanceAndRemoveOldNode(state: ClusterState, jwt: VerifiedJwt, no
     throw new JoinRefusal('instance-has-node', `the pod already has the node ${known.nodeId}`)
   if (jwt.issuedAt <= known.issuedAt)
     throw new JoinRefusal('reused', `the JWT is not newer than the last one of the node ${known.nodeId}`)
-  return holder === null ? [] : nodeRemovalCommands(state, known.nodeId, 'replaced after its certificate expired', now)
+  return holder === null
+    ? []
+    : buildNodeRemovalCommands(state, known.nodeId, 'replaced after its certificate expired', now)
 }
 
 /**
@@ -55,8 +61,8 @@ export function planJoinByRule(
 ): { readonly nodeId: string; readonly commands: readonly ClusterCommand[] } {
   const { nodeId, publicKeyHash: keyHash, now } = admission
   const before = lookUpEntry(state.joinRules.nodesByKey, keyHash)
-  if (before !== null) return { nodeId: before.nodeId, commands: [consumeJwtCommand(before, rule, jwt)] }
-  const removal = checkInstanceAndRemoveOldNode(state, jwt, now)
+  if (before !== null) return { nodeId: before.nodeId, commands: [buildMarkJwtUsedCommand(before, rule, jwt)] }
+  const removal = checkInstanceAndPlanOldNodeRemoval(state, jwt, now)
   const formerId = lookUpEntry(state.joinRules.instances, jwt.instance)?.nodeId ?? ''
   const freed = joinRuleNodeOf(state.joinRules, formerId)?.rule === rule.name ? 1 : 0
   if (countJoinRuleNodes(state.joinRules, rule.name) - freed >= rule.maxNodes)
@@ -71,7 +77,7 @@ export function planJoinByRule(
       ...removal,
       { part: 'membership', command: { type: 'admit', ...admission, ...terms } },
       { part: 'joinRules', command: { type: 'add-node', node } },
-      consumeJwtCommand(node, rule, jwt),
+      buildMarkJwtUsedCommand(node, rule, jwt),
     ],
   }
 }

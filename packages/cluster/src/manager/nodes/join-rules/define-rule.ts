@@ -8,16 +8,16 @@ import type { JoinRule } from '../../state/parts/identity/join-rules.ts'
 
 const DEFAULT_MAX_NODES = 100
 // Limit (Join rules): claims of a rule | $ | `USAGE`
-const MAX_CLAIMS = 16
+const MAX_CLAIMS_PER_JOIN_RULE = 16
 // Limit (Join rules): a JWK Set in a rule | $ | `USAGE`
-const MAX_STORED_KEYS_BYTES = 32_768
+const MAX_STORED_JWKS_BYTES = 32_768
 
 const PRINTABLE_PATTERN = /^\P{C}{1,512}$/u
 const LOOPBACK_HOST_PATTERN = /^(?:localhost|127(?:\.\d+){3}|\[::1\])$/
 
 /**
- * The claims that identify an account, a repository or a project. All other claims can be matched by any customer of a
- * platform.
+ * The claims that identify an account, a repository or a project. A rule with only other claims could admit any
+ * customer of the platform that issues the JWTs.
  */
 const OWNER_IDENTIFYING_CLAIMS = [
   'sub',
@@ -66,7 +66,8 @@ function buildRequiredClaims(rule: NewJoinRule): JoinRule['claims'] {
   const claims = [...Object.entries(rule.claims ?? {}), ...(platform === null ? [] : [platform])]
   if (new Set(claims.map(([name]) => name)).size < claims.length)
     throw usageError("the platform's option already sets one of the claims; leave that claim out")
-  if (claims.length > MAX_CLAIMS) throw usageError(`a rule has at most ${MAX_CLAIMS} claims; leave some out`)
+  if (claims.length > MAX_CLAIMS_PER_JOIN_RULE)
+    throw usageError(`a rule has at most ${MAX_CLAIMS_PER_JOIN_RULE} claims; leave some out`)
   if (claims.some(([name, value]) => name === '__proto__' || ![name, value].every((s) => PRINTABLE_PATTERN.test(s))))
     throw usageError('the name and the value of a claim have 1 to 512 printable characters; correct them')
   if (claims.some(([name, value]) => name === 'iss' && value !== rule.issuer))
@@ -79,9 +80,9 @@ function buildRequiredClaims(rule: NewJoinRule): JoinRule['claims'] {
 }
 
 /** Returns a JWK Set in compact form. A private key is refused, so that no private key is written to the log. */
-function normalizeKeys(text: string): string {
-  if (Buffer.byteLength(text) > MAX_STORED_KEYS_BYTES)
-    throw usageError(`the keys have more than ${MAX_STORED_KEYS_BYTES} bytes; leave out those that are not in use`)
+function normalizeJwks(text: string): string {
+  if (Buffer.byteLength(text) > MAX_STORED_JWKS_BYTES)
+    throw usageError(`the keys have more than ${MAX_STORED_JWKS_BYTES} bytes; leave out those that are not in use`)
   try {
     const { keys } = JSON.parse(text) as { readonly keys: readonly JsonWebKey[] }
     const types = keys.map((key) => createPublicKey({ key, format: 'jwk' }).asymmetricKeyType)
@@ -116,7 +117,7 @@ export function buildJoinRule(rule: NewJoinRule, createdAt: number): JoinRule {
     maxNodes,
     createdAt,
     ...(zone === undefined ? {} : { zone: parseZone(zone) }),
-    ...(keys === undefined ? {} : { keys: normalizeKeys(keys) }),
+    ...(keys === undefined ? {} : { keys: normalizeJwks(keys) }),
     ...(caFile === undefined ? {} : { caFile }),
     ...(tokenFile === undefined ? {} : { tokenFile }),
   }

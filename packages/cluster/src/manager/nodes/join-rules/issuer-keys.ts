@@ -14,21 +14,21 @@ import { JoinRefusal } from './refusal.ts'
 // Limit (Join rules): time to fetch the keys of an issuer | $ | `JOIN_JWT_REJECTED`
 const FETCH_TIMEOUT_MS = 3000
 // Limit (Join rules): a discovery document or a JWK Set of an issuer | $ | `JOIN_JWT_REJECTED`
-const MAX_DOCUMENT_BYTES = 262_144
+const MAX_ISSUER_DOCUMENT_BYTES = 262_144
 // Limit (Join rules): shortest time between two fetches for a rule | $ | a JWT of an unknown key is refused
 const MIN_FETCH_INTERVAL_MS = 30_000
 /** Cached keys that are older than this time are fetched again before use, so that a withdrawn key stops working. */
 const REFRESH_AFTER_MS = 600_000
 // Limit (Join rules): use of fetched keys while the issuer does not answer | $ | `JOIN_JWT_REJECTED`
-const MAX_KEYS_AGE_MS = 3_600_000
+const MAX_CACHED_JWKS_AGE_MS = 3_600_000
 
 const UNTRUSTED_CERTIFICATE_CODE_PATTERN = /CERT|^UNABLE_TO_|^INVALID_(?:CA|PURPOSE)$/
 
 const keysUnavailableRefusal = (message: string): JoinRefusal => new JoinRefusal('keys-unavailable', message)
 
 /**
- * Reads the bearer token for an issuer. A remote operator chooses the path. So the file must hold a JWT of this issuer,
- * which prevents the manager from sending any other file.
+ * Reads the bearer token for an issuer. The file must hold a JWT of this issuer. Without this check, a remote operator,
+ * who chooses the path, could make the manager send out the content of any file.
  */
 async function readBearerToken(path: string, issuer: string): Promise<string> {
   const token = (await readCredentialFile(path, "the issuer's token file")).trim()
@@ -48,11 +48,11 @@ async function fetchIssuerKeys({ issuer, caFile, tokenFile }: JoinRule): Promise
   const token = tokenFile === undefined ? null : await readBearerToken(tokenFile, issuer)
   const discovery = new URL(`${issuer.replace(/\/$/, '')}/.well-known/openid-configuration`)
   const get = async (url: URL, what: string): Promise<Readonly<Record<string, unknown>>> => {
-    // With `caFile`, another origin also gets the token. The key URL of Kubernetes has the IP address of the API
-    // server, whose certificate comes from the same CA.
+    // The bearer token is sent to another origin only if `caFile` is set. Kubernetes needs this: its `jwks_uri` has the
+    // IP address of the API server, whose certificate comes from the same CA.
     const isTrusted = token !== null && (url.origin === discovery.origin || caFile !== undefined)
     const headers = { connection: 'close', ...(isTrusted ? { authorization: `Bearer ${token}` } : {}) }
-    const { status, body } = await send(url, { method: 'GET', headers, maxBytes: MAX_DOCUMENT_BYTES, signal })
+    const { status, body } = await send(url, { method: 'GET', headers, maxBytes: MAX_ISSUER_DOCUMENT_BYTES, signal })
     if (status !== 200)
       throw keysUnavailableRefusal(`the issuer answers the request for its ${what} with status ${status}`)
     return Object(JSON.parse(body.toString())) as Readonly<Record<string, unknown>>
@@ -97,7 +97,8 @@ export function createJwtKeyResolver(rule: JoinRule, now: () => number): JWTVeri
     return await last.failure
   }
   const usableKeys = (failure: JoinRefusal | null): JWTVerifyGetKey => {
-    if (held === null || ageOf(held) > MAX_KEYS_AGE_MS) throw failure ?? keysUnavailableRefusal('the keys are too old')
+    if (held === null || ageOf(held) > MAX_CACHED_JWKS_AGE_MS)
+      throw failure ?? keysUnavailableRefusal('the keys are too old')
     return held.find
   }
   return async (header, token) => {

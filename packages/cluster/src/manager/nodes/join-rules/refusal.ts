@@ -1,7 +1,10 @@
 import { SwarmError } from '@leastwise/swarm'
 import type { JoinRefusalReason } from '../../../contract/answers/join-rules.ts'
 
-/** The refusal of a JWT. The caller receives only the code. The message is for operators, and quotes no JWT. */
+/**
+ * The error for a refused JWT. The joining node receives only the error code. The message is for operators, and quotes
+ * no JWT.
+ */
 export class JoinRefusal extends SwarmError {
   readonly reason: JoinRefusalReason
 

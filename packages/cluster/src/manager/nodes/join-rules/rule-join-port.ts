@@ -11,14 +11,16 @@ import type { ClusterState } from '../../state/cluster-state.ts'
 import { requireFoundedAuthority } from '../../state/founded-cluster.ts'
 import { type JoinRule, joinRuleNodeOf } from '../../state/parts/identity/join-rules.ts'
 import { checkIdentityNotDuplicated } from '../two-holders.ts'
-import { consumeJwtCommand, planJoinByRule } from './admit-instance.ts'
+import { buildMarkJwtUsedCommand, planJoinByRule } from './admit-instance.ts'
 import { JoinRefusal } from './refusal.ts'
 import type { createJwtVerifier, VerifiedJwt } from './verify-jwt.ts'
 
-/** Any caller can cause a refusal, so the same refusal is announced once in this time. */
-const ANNOUNCE_INTERVAL_MS = 10_000
+/**
+ * Identical `join-refused` events are emitted at most once in this interval, because any caller can cause a refusal.
+ */
+const REFUSAL_EVENT_INTERVAL_MS = 10_000
 // Limit (Join rules): different events `join-refused` in 10 seconds, for each rule and reason | $ | further ones are dropped
-const MAX_ANNOUNCED_REFUSALS = 16
+const MAX_REFUSAL_EVENTS_PER_INTERVAL = 16
 
 function requireJoinRule({ joinRules }: ClusterState, name: string): JoinRule {
   const rule = lookUpEntry(joinRules.rules, name)
@@ -26,7 +28,7 @@ function requireJoinRule({ joinRules }: ClusterState, name: string): JoinRule {
   return rule
 }
 
-/** The rule may have been removed or replaced while the JWT was verified. */
+/** Throws if the join rule was removed or replaced while the JWT was being verified. */
 function checkRuleUnchanged(state: ClusterState, rule: JoinRule): void {
   if (!isDeepStrictEqual(requireJoinRule(state, rule.name), rule))
     throw new JoinRefusal('rule-unknown', 'the rule was replaced during the request')
@@ -58,7 +60,7 @@ export function createJoinByRulePort({
       await work()
     } catch (error) {
       if (!(error instanceof JoinRefusal)) throw error
-      if (Math.abs(now() - announced.since) >= ANNOUNCE_INTERVAL_MS)
+      if (Math.abs(now() - announced.since) >= REFUSAL_EVENT_INTERVAL_MS)
         Object.assign(announced, { since: now(), kinds: new Map() })
       // An unknown rule name is untrusted input, so the event does not include it.
       const rule = lookUpEntry(store.state().joinRules.rules, name)?.name ?? null
@@ -66,7 +68,7 @@ export function createJoinByRulePort({
       const kind = `${reason} ${rule}`
       const refusal = `${nodeId ?? ''} ${message}`
       const refusals = announced.kinds.get(kind) ?? new Set<string>()
-      if (!refusals.has(refusal) && refusals.size < MAX_ANNOUNCED_REFUSALS) {
+      if (!refusals.has(refusal) && refusals.size < MAX_REFUSAL_EVENTS_PER_INTERVAL) {
         announced.kinds.set(kind, refusals.add(refusal))
         announce({ event: 'join-refused', rule, reason, message, ...(nodeId === undefined ? {} : { nodeId }) })
       }
@@ -103,7 +105,7 @@ export function createJoinByRulePort({
       const node = joinRuleNodeOf(store.state().joinRules, nodeId)
       const renew = async (): Promise<void> => {
         const rule = node === null ? null : requireJoinRule(store.state(), node.rule)
-        const use = node === null || rule === null ? [] : [consumeJwtCommand(node, rule, await verify(jwt, rule))]
+        const use = node === null || rule === null ? [] : [buildMarkJwtUsedCommand(node, rule, await verify(jwt, rule))]
         await store.commit((state) => {
           checkIdentityNotDuplicated(state, nodeId)
           if (rule !== null) checkRuleUnchanged(state, rule)

@@ -5,12 +5,12 @@ import { type JoinRule, MAX_JWT_LIFETIME_MS } from '../../state/parts/identity/j
 import { createJwtKeyResolver } from './issuer-keys.ts'
 import { JoinRefusal } from './refusal.ts'
 
-/** The facts of a verified JWT. */
+/** The data that is taken from a verified JWT. */
 export interface VerifiedJwt {
   readonly subject: string
   /**
-   * Identifies the pod, or the `jti` if the JWT names no pod. A hash of the JWT would not be unique, because a
-   * signature has several encodings.
+   * Identifies the JWT's pod, or the JWT's `jti` if the JWT names no pod. A hash of the JWT cannot serve as this id,
+   * because the same signature has several encodings, each with a different hash.
    */
   readonly instance: string
   readonly isPod: boolean
@@ -18,8 +18,8 @@ export interface VerifiedJwt {
 }
 
 // Limit (Join rules): lead of the issuer's clock | $ | `JOIN_JWT_REJECTED`
-const MAX_CLOCK_LEAD_MS = 60_000
-const SUBJECT_PATTERN = /^\P{C}{1,1024}$/u
+const MAX_ISSUER_CLOCK_AHEAD_MS = 60_000
+const JWT_SUBJECT_PATTERN = /^\P{C}{1,1024}$/u
 
 const jwtExpiredRefusal = (): JoinRefusal => new JoinRefusal('expired', 'the JWT has expired')
 const jwtNotYetValidRefusal = (): JoinRefusal =>
@@ -91,16 +91,16 @@ export function createJwtVerifier(now: () => number) {
       algorithms: ['RS256', 'ES256'],
       requiredClaims: ['sub', 'iat', 'exp'],
       currentDate: new Date(now()),
-      clockTolerance: MAX_CLOCK_LEAD_MS / 1000,
+      clockTolerance: MAX_ISSUER_CLOCK_AHEAD_MS / 1000,
     }).catch((error: unknown) => {
       throw toJoinRefusal(error)
     })
     const { sub: subject, iat = 0, exp = 0 } = payload
     const issuedAt = Math.floor(iat * 1000)
     if (exp * 1000 <= now()) throw jwtExpiredRefusal()
-    if (issuedAt > now() + MAX_CLOCK_LEAD_MS) throw jwtNotYetValidRefusal()
+    if (issuedAt > now() + MAX_ISSUER_CLOCK_AHEAD_MS) throw jwtNotYetValidRefusal()
     if (exp * 1000 - issuedAt > MAX_JWT_LIFETIME_MS) throw new JoinRefusal('lifetime', 'the JWT lasts more than a day')
-    if (typeof subject !== 'string' || !SUBJECT_PATTERN.test(subject))
+    if (typeof subject !== 'string' || !JWT_SUBJECT_PATTERN.test(subject))
       throw new JoinRefusal('malformed', 'the JWT has no valid claim sub')
     for (const [name, wanted] of Object.entries(rule.claims))
       if (!claimEquals(readObjectProperty(payload, name), wanted))

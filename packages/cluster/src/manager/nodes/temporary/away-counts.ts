@@ -3,7 +3,7 @@ import { DEFAULT_STOP_GRACE_MS } from '../../../contract/stop-grace.ts'
 import { valuesOfMap } from '../../../storage/shared-map.ts'
 import type { ClusterState } from '../../state/cluster-state.ts'
 import { type Absence, absenceOf } from '../../state/parts/absences.ts'
-import { isStoppingWithWorker, tasksOnNode } from '../../state/parts/task-records.ts'
+import { isStoppingForWorkerShutdown, tasksOnNode } from '../../state/parts/task-records.ts'
 import type { PresenceTracker } from '../../state/presence-board.ts'
 import { isOutageSuspected } from './suspect-outage.ts'
 
@@ -39,7 +39,10 @@ interface AbsenceCounter {
    * session between two checks.
    */
   heardAt: number | null
-  /** The other manager that last reported the node as connected, and the time since that manager's last report. */
+  /**
+   * `manager` is the other manager that last reported the node as connected. `silentMs` is the time since that
+   * manager's last report.
+   */
   manager: string | null
   silentMs: number
   /**
@@ -80,7 +83,7 @@ export interface AbsenceCounters {
 function longestStopGraceOnNode({ tasks }: ClusterState, nodeId: string): number {
   let graceMs = 0
   for (const task of valuesOfMap(tasksOnNode(tasks, nodeId)))
-    if (isStoppingWithWorker(task)) graceMs = Math.max(graceMs, task.stopGraceMs ?? DEFAULT_STOP_GRACE_MS)
+    if (isStoppingForWorkerShutdown(task)) graceMs = Math.max(graceMs, task.stopGraceMs ?? DEFAULT_STOP_GRACE_MS)
   return graceMs
 }
 
@@ -109,7 +112,8 @@ export function createAbsenceCounters(
 
   /** Returns how much of the elapsed time counts as absence of the node. */
   const countedFor = (nodeId: string, count: AbsenceCounter, passedMs: number): number => {
-    // A manager that sends no reports may be unable to reach the log, but may still serve the node.
+    // `count.manager` is cleared only when that manager sends reports. A manager that sends no reports may be unable to
+    // reach the log, but may still serve the node.
     if (count.manager !== null && presence.isReporting(count.manager)) count.manager = null
     const { heardAt } = presence.seen(nodeId)
     if (!count.isCounting || heardAt !== count.heardAt) {
@@ -148,8 +152,8 @@ export function createAbsenceCounters(
       for (const [nodeId, count] of counts) {
         const saved = absenceOf(absences, nodeId)?.awayMs ?? null
         if (presence.get(nodeId) === 'ready') {
-          // A recorded absence of 0 is kept. The value 0 means that the node has announced its stop. Such a node stays
-          // connected for a moment.
+          // A connected node counts as returned, unless its recorded absence is 0. The value 0 means that the node has
+          // announced that it is stopping. Such a node stays connected for a moment.
           if (saved !== null && saved > 0) findings.returned.push(nodeId)
           Object.assign(count, { awayMs: 0, manager: presence.managerOf(nodeId), isCounting: false })
           continue
@@ -165,7 +169,7 @@ export function createAbsenceCounters(
             ? EXPIRED_NODE_RECOVERY_WAIT_MS
             : Math.min(removeAfterMs, RECONNECT_GRACE_MS)
         const limitMs = Math.max(removeAfterMs, recoveryClaimOf(recoveries, nodeId) === null ? 0 : APPROVAL_WAIT_MS)
-        // The first comparison avoids reading the tasks of most nodes.
+        // The first comparison is only an optimization: for most nodes it is false, so their tasks need not be read.
         const isOver = count.awayMs >= limitMs && count.awayMs >= limitMs + longestStopGraceOnNode(state, nodeId)
         if (isOver && undisturbedMs >= returnMs) findings.due.push(nodeId)
         else if (count.awayMs >= (saved ?? 0) + ABSENCE_SAVE_INTERVAL_MS)

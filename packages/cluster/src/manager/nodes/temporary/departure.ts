@@ -2,7 +2,7 @@ import { IdentityError, MAX_EVICTIONS, nodeOf } from '@leastwise/identity'
 import { SwarmError, type SwarmManager } from '@leastwise/swarm'
 import type { ManagerComponents } from '../../ports/parts.ts'
 import type { ClusterCommand, ClusterState } from '../../state/cluster-state.ts'
-import { evictionCommands } from '../../state/eviction-commands.ts'
+import { buildEvictionCommands } from '../../state/eviction-commands.ts'
 import { absenceOf } from '../../state/parts/absences.ts'
 import type { ClusterStore } from '../../state/store.ts'
 
@@ -11,25 +11,25 @@ import type { ClusterStore } from '../../state/store.ts'
  * current members and for evictions by operators, so that no eviction is ever left out.
  */
 // Limit (Members): evictions at which no temporary node can join | $; a removed node usually has two | `MANAGER_REFUSED`
-const TEMPORARY_JOIN_EVICTION_LIMIT = MAX_EVICTIONS / 4
+const EVICTIONS_BLOCKING_TEMPORARY_JOINS = MAX_EVICTIONS / 4
 
 /** @throws IdentityError `MEMBERSHIP_FULL` if the list of evictions may have no room for another temporary node. */
 export function checkEvictionListHasRoom({ evictions }: Pick<ClusterState, 'evictions'>): void {
-  if (evictions.size < TEMPORARY_JOIN_EVICTION_LIMIT) return
+  if (evictions.size < EVICTIONS_BLOCKING_TEMPORARY_JOINS) return
   throw new IdentityError('MEMBERSHIP_FULL', 'too many nodes were removed lately; wait until their evictions expire')
 }
 
 /**
- * Returns the commands that evict a node. The commands also remove the oldest ended tasks, because the node's orphaned
- * tasks end without a report from the node.
+ * Returns the commands that evict a node. The commands also trim the task history to its limit, because the node's
+ * tasks now end as `orphaned`, without a report from the node.
  */
-export const nodeRemovalCommands = (
+export const buildNodeRemovalCommands = (
   state: ClusterState,
   nodeId: string,
   reason: string,
   now: number,
 ): readonly ClusterCommand[] => [
-  ...evictionCommands(state, nodeId, reason, now),
+  ...buildEvictionCommands(state, nodeId, reason, now),
   { part: 'tasks', command: { type: 'trim-history' } },
 ]
 
@@ -52,7 +52,7 @@ export const createDepartureHandlers = ({
       // The node may have been promoted since its call was authorized.
       if (nodeOf(state.membership, nodeId)?.role === 'manager')
         throw new SwarmError('CALLER_ROLE', 'a manager cannot leave; remove it through another manager')
-      return nodeRemovalCommands(state, nodeId, 'left the cluster', now())
+      return buildNodeRemovalCommands(state, nodeId, 'left the cluster', now())
     })
   },
   stop: async (nodeId) => {

@@ -4,12 +4,15 @@ import { type SteadyClock, sleepAndMeasure } from '../../../system/steady-clock.
 import type { ManagerComponents } from '../../ports/parts.ts'
 import { watchMembers } from '../watch-members.ts'
 import { type AbsenceChanges, type AbsenceCounters, createAbsenceCounters } from './away-counts.ts'
-import { nodeRemovalCommands, recordNodeReconnected } from './departure.ts'
+import { buildNodeRemovalCommands, recordNodeReconnected } from './departure.ts'
 
 /** The pause between two checks of the temporary nodes. */
 export const CHECK_INTERVAL_MS = 5000
-/** A longer delay of a check means that the process was paused, the log was slow, or the clock was changed. */
-const MAX_CHECK_DELAY_MS = 10_000
+/**
+ * The longest tolerated delay of a check for absent nodes. A longer delay means that the process was paused, the log
+ * was slow, or the clock was changed. That time does not count as absence.
+ */
+const MAX_NORMAL_CHECK_DELAY_MS = 10_000
 /**
  * The maximum number of node removals in one log entry, which must stay below the size limit of etcd. These removals
  * also share one update of the eviction list.
@@ -38,7 +41,7 @@ async function commitAbsenceChanges(
     await store.commit((state) =>
       batch
         .filter((nodeId) => presence.isCurrent() && isStillAway(nodeId))
-        .flatMap((nodeId) => nodeRemovalCommands(state, nodeId, 'away for too long', clock.now())),
+        .flatMap((nodeId) => buildNodeRemovalCommands(state, nodeId, 'away for too long', clock.now())),
     )
   for (const batch of inBatches(toSave, ABSENCES_PER_LOG_ENTRY))
     await store.commit(({ membership }) => {
@@ -65,7 +68,8 @@ export async function removeAbsentNodes(options: RemoveAbsentNodesOptions, signa
     try {
       await store.upToDate()
       follow()
-      if (!presence.isCurrent() || Math.abs(clock.now() - before - passedMs) > MAX_CHECK_DELAY_MS) counts.interrupt()
+      if (!presence.isCurrent() || Math.abs(clock.now() - before - passedMs) > MAX_NORMAL_CHECK_DELAY_MS)
+        counts.interrupt()
       else await commitAbsenceChanges(options, counts, counts.count(store.state(), passedMs, clock.now()))
       isFailing = false
     } catch (error) {

@@ -10,7 +10,7 @@ export interface WorkerConnectivity {
   readonly workers: ReadonlyMap<string, NodeRecord>
   readonly absences: Absences
   readonly presence: Pick<PresenceTracker, 'get' | 'seen'>
-  /** When this manager started, and the workers that were members then. */
+  /** `at` is the time at which this manager started. `has` tells whether a worker was a member at that time. */
   readonly start: { readonly at: number; readonly has: (nodeId: string) => boolean }
   /** The time of the most recent join of any node. A join shows that a manager was reachable. */
   readonly joinedAt: number
@@ -19,10 +19,12 @@ export interface WorkerConnectivity {
 }
 
 /**
- * Whether the managers seem to be unreachable for their nodes, for example because a proxy is down. That is the case if
- * no worker is connected, the last workers disconnected together, and no node has joined since. Nodes that announced
- * their stop, or that were absent before, do not count. A single disconnected node is a sign of an outage only if nodes
- * connect through a URL. In that case, a stopped proxy and a killed node look the same.
+ * Whether the managers seem to be unreachable for their nodes, for example because a proxy is down. An outage is
+ * suspected if no worker is connected, the last workers disconnected together, and no node has joined since. Nodes that
+ * announced their stop, or that were absent before, do not count.
+ *
+ * A single disconnected node is enough only if nodes connect through a URL. With a URL, the manager cannot distinguish
+ * a stopped proxy from a killed node.
  */
 export function isOutageSuspected(connectivity: WorkerConnectivity): boolean {
   const { workers, absences, presence, start, joinedAt, hasUrl } = connectivity

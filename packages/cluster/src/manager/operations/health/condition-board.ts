@@ -1,5 +1,5 @@
 import type { SecretSummary } from '@leastwise/secrets'
-import { CONDITION_KINDS, type Condition, conditionSubject } from '../../../contract/condition.ts'
+import { CONDITION_KINDS, type Condition, conditionIdentityFieldsOf } from '../../../contract/condition.ts'
 import { errorCodeOf } from '../../../errors.ts'
 import type { HealthConditionTracker } from '../../ports/condition-board.ts'
 import type { ManagerComponents } from '../../ports/parts.ts'
@@ -7,11 +7,11 @@ import type { ExternalSources } from '../../secrets/sources/external-sources.ts'
 import { toExternalSecret } from '../../secrets/sources/sourced-secrets.ts'
 import type { ServiceReconciler } from '../../services/service-keeper.ts'
 import {
-  expiringSecretConditions,
   findTrustRefreshFailures,
   findZonesNotReady,
-  refusedSecretConditions,
-  staleSecretConditions,
+  listExpiringSecretConditions,
+  listRefusedSecretConditions,
+  listStaleSecretConditions,
 } from './find-conditions.ts'
 
 // Table (places of conditions):
@@ -33,20 +33,20 @@ export interface HealthConditionTrackerOptions
  * How long an operator's request waits for a log that does not answer. The background check waits longer, so that high
  * load causes no false alarm.
  */
-const OPERATOR_LOG_TIMEOUT_MS = 2_000
-const BACKGROUND_LOG_TIMEOUT_MS = 5_000
+const OPERATOR_LOG_CHECK_TIMEOUT_MS = 2_000
+const BACKGROUND_LOG_CHECK_TIMEOUT_MS = 5_000
 /** The pause between a change and the next check of the health conditions. */
 const MIN_CHECK_PAUSE_MS = 1_000
 /**
- * A health check scans all nodes and secrets. In a large cluster, the pause is the duration of a check multiplied by
- * this factor.
+ * The ratio of the pause between two health checks to the duration of one check. A check scans all nodes and secrets,
+ * so a large cluster gets a longer pause.
  */
 const PAUSE_TO_CHECK_DURATION_RATIO = 50
-const LONGEST_PAUSE_MS = 15_000
+const MAX_CHECK_PAUSE_MS = 15_000
 /** The longest single sleep. A longer wait is split into steps, because timers have a maximum delay. */
 const LONGEST_SLEEP_MS = 86_400_000
 
-const healthConditionKey = (condition: Condition): string => JSON.stringify(conditionSubject(condition))
+const healthConditionKey = (condition: Condition): string => JSON.stringify(conditionIdentityFieldsOf(condition))
 
 /**
  * Whether a health condition has begun. Only `zone-not-ready` and `secret-expired` can begin in the future. For any
@@ -69,15 +69,16 @@ export function createHealthConditionTracker(parts: HealthConditionTrackerOption
 
   const list = (): readonly Condition[] => {
     const state = store.state()
-    // While the log is unreachable, this manager cannot see the workers that are connected to other managers.
+    // While the log is unreachable, this manager cannot see the workers that are connected to other managers. So a
+    // `zone-not-ready` condition is then listed only if it was listed before.
     const isKnown = (zone: Condition): boolean =>
       (unreachable === null && presence.isCurrent()) || standing.has(healthConditionKey(zone))
     const found = [
       ...(unreachable === null ? [] : [unreachable]),
       ...findZonesNotReady(parts, startedAt).filter(isKnown),
-      ...staleSecretConditions(state, outside.stale()),
-      ...expiringSecretConditions(state),
-      ...refusedSecretConditions(state),
+      ...listStaleSecretConditions(state, outside.stale()),
+      ...listExpiringSecretConditions(state),
+      ...listRefusedSecretConditions(state),
       ...findTrustRefreshFailures(parts),
       ...parts.keeper.conditions(),
     ]
@@ -86,9 +87,9 @@ export function createHealthConditionTracker(parts: HealthConditionTrackerOption
     nextAt = Number.POSITIVE_INFINITY
     for (const condition of found) {
       const key = healthConditionKey(condition)
-      // These kinds of health condition keep their original start time. For a zone, a new worker ends the condition
-      // only when the worker is ready. For failing metadata refreshes, the node does not report when the failures
-      // began.
+      // Two kinds of health condition keep their original start time. `zone-not-ready` keeps it because a new worker
+      // ends the condition only when that worker is ready. `trust-stale` keeps it because the node does not report when
+      // its metadata refreshes began to fail.
       const keepsStart = condition.kind === 'zone-not-ready' || condition.kind === 'trust-stale'
       const since = keepsStart ? (before.get(key)?.since ?? condition.since) : condition.since
       if (hasHealthConditionBegun({ ...condition, since }, at)) after.push([key, { ...condition, since }])
@@ -97,7 +98,7 @@ export function createHealthConditionTracker(parts: HealthConditionTrackerOption
     const current = new Map(after.sort(compareHealthConditions))
     standing = current
     for (const [key, one] of before)
-      if (!current.has(key)) announce({ event: 'condition-ended', ...conditionSubject(one) })
+      if (!current.has(key)) announce({ event: 'condition-ended', ...conditionIdentityFieldsOf(one) })
     for (const [key, { since: _, ...one }] of current)
       if (!before.has(key)) announce({ event: 'condition-began', ...one })
     return [...current.values()]
@@ -106,9 +107,9 @@ export function createHealthConditionTracker(parts: HealthConditionTrackerOption
   const ofSecret = (secret: SecretSummary): readonly Condition[] => {
     const state = store.state()
     return [
-      ...staleSecretConditions(state, toExternalSecret(secret) === null ? [] : outside.stale()),
-      ...expiringSecretConditions(state, [secret.id]),
-      ...refusedSecretConditions(state),
+      ...listStaleSecretConditions(state, toExternalSecret(secret) === null ? [] : outside.stale()),
+      ...listExpiringSecretConditions(state, [secret.id]),
+      ...listRefusedSecretConditions(state),
     ].filter((one) => one.secretId === secret.id && hasHealthConditionBegun(one, now()))
   }
 
@@ -138,7 +139,7 @@ export function createHealthConditionTracker(parts: HealthConditionTrackerOption
       list()
       pauseMs = Math.min(
         Math.max(MIN_CHECK_PAUSE_MS, (performance.now() - began) * PAUSE_TO_CHECK_DURATION_RATIO),
-        LONGEST_PAUSE_MS,
+        MAX_CHECK_PAUSE_MS,
       )
       timer.abort()
       timer = new AbortController()
@@ -158,7 +159,7 @@ export function createHealthConditionTracker(parts: HealthConditionTrackerOption
      * outage, or when the workers of another manager change.
      */
     async function* checks(): AsyncGenerator<boolean, void, void> {
-      for (;;) yield await checkLog(BACKGROUND_LOG_TIMEOUT_MS)
+      for (;;) yield await checkLog(BACKGROUND_LOG_CHECK_TIMEOUT_MS)
     }
     const sources = engine.kind === 'file' ? [store.watch({ signal }), presence.watchHere({ signal })] : [checks()]
     try {
@@ -169,5 +170,5 @@ export function createHealthConditionTracker(parts: HealthConditionTrackerOption
     }
   }
 
-  return { list, ofSecret, checkLog: async () => await checkLog(OPERATOR_LOG_TIMEOUT_MS), run }
+  return { list, ofSecret, checkLog: async () => await checkLog(OPERATOR_LOG_CHECK_TIMEOUT_MS), run }
 }

@@ -11,7 +11,7 @@ import { nodeStateOf } from '../node-answer.ts'
 /** How long a worker may take to connect after it has joined, or after this manager has started. */
 const CONNECT_GRACE_MS = 10_000
 
-const secretIdAndName = ({ secrets }: ClusterState, secretId: string): Pick<Condition, 'secret' | 'secretId'> => ({
+const secretIdAndNameOf = ({ secrets }: ClusterState, secretId: string): Pick<Condition, 'secret' | 'secretId'> => ({
   secretId,
   secret: inspectSecret(secrets, secretId)?.name ?? '',
 })
@@ -50,15 +50,15 @@ export function findZonesNotReady(
  * Returns health conditions for the secrets that could not be updated from their source, and for the expiry of those
  * secrets' leases.
  */
-export const staleSecretConditions = (state: ClusterState, stale: readonly StaleSecret[]): readonly Condition[] =>
+export const listStaleSecretConditions = (state: ClusterState, stale: readonly StaleSecret[]): readonly Condition[] =>
   stale.flatMap(({ secretId, code, cause, since }): readonly Condition[] => {
     const secret = inspectSecret(state.secrets, secretId)
     const endsAt = secret === null ? undefined : toExternalSecret(secret)?.lease?.endsAt
     return [
-      { kind: 'secret-stale', ...secretIdAndName(state, secretId), code, reason: cause, since },
+      { kind: 'secret-stale', ...secretIdAndNameOf(state, secretId), code, reason: cause, since },
       ...(endsAt === undefined
         ? []
-        : [{ kind: 'secret-expired', ...secretIdAndName(state, secretId), since: endsAt } as const]),
+        : [{ kind: 'secret-expired', ...secretIdAndNameOf(state, secretId), since: endsAt } as const]),
     ]
   })
 
@@ -66,7 +66,7 @@ export const staleSecretConditions = (state: ClusterState, stale: readonly Stale
  * Returns health conditions for the secrets whose current value has an expiry time, in the past or the future. Only an
  * update sets an expiry time.
  */
-export const expiringSecretConditions = (
+export const listExpiringSecretConditions = (
   state: ClusterState,
   ids: readonly string[] = changedSecrets(secretCatalogue.initial, state.secrets),
 ): readonly Condition[] =>
@@ -74,14 +74,14 @@ export const expiringSecretConditions = (
     const current = secretVersions(state.secrets, secretId).find((one) => one.state === 'current')
     if (current?.expiresAt === undefined) return []
     const { valueVersion: version, expiresAt: since } = current
-    return [{ kind: 'secret-expired', ...secretIdAndName(state, secretId), version, since }]
+    return [{ kind: 'secret-expired', ...secretIdAndNameOf(state, secretId), version, since }]
   })
 
 /**
  * Returns a health condition for each active task whose node has refused a secret version that the task should have
  * now.
  */
-export const refusedSecretConditions = (state: ClusterState): readonly Condition[] =>
+export const listRefusedSecretConditions = (state: ClusterState): readonly Condition[] =>
   [...valuesOfMap(state.receipts.refusing)].flatMap(({ taskId, nodeId, secrets }) => {
     const granted = grantOf(state.secrets, taskId)?.secretIds ?? []
     return granted.flatMap((secretId): readonly Condition[] => {
@@ -93,7 +93,7 @@ export const refusedSecretConditions = (state: ClusterState): readonly Condition
       const refusal = refusals.find(({ version }) => wanted.some(({ valueVersion }) => valueVersion === version))
       if (refusal === undefined) return []
       const { version, reason, at: since } = refusal
-      return [{ kind: 'task-held-back', ...secretIdAndName(state, secretId), version, taskId, nodeId, reason, since }]
+      return [{ kind: 'task-held-back', ...secretIdAndNameOf(state, secretId), version, taskId, nodeId, reason, since }]
     })
   })
 

@@ -3,12 +3,12 @@ import type { TaskState } from '@leastwise/swarm'
 import type { NodeAnswer } from '../../../contract/answers/nodes.ts'
 import { CONDITION_KINDS, type Condition } from '../../../contract/condition.ts'
 import { valuesOfMap } from '../../../storage/shared-map.ts'
-import { certificateValidity } from '../../keys/identity-views.ts'
+import { certificateValidityOf } from '../../keys/identity-views.ts'
 import { currentRootCertificate } from '../../state/founded-cluster.ts'
 import { MAX_STORED_BYTES } from '../../state/stored-size.ts'
 import { nodeStateOf } from '../node-answer.ts'
 import type { OperationContext } from '../operation-context.ts'
-import { rootStatus } from '../root-operations.ts'
+import { buildRootRotationStatus } from '../root-operations.ts'
 
 interface MetricSample {
   readonly value: number
@@ -83,7 +83,7 @@ export function formatMetrics(context: OperationContext): string {
   const tasks = new Map<TaskState, number>()
   for (const task of valuesOfMap(state.tasks.byId)) tasks.set(task.state, (tasks.get(task.state) ?? 0) + 1)
   const valid = ends.filter((end) => end > now)
-  const { phase, remaining } = rootStatus(context)
+  const { phase, remaining } = buildRootRotationStatus(context)
   return [
     formatConditionMetrics(context.conditions.list()),
     formatMetric(
@@ -106,7 +106,7 @@ export function formatMetrics(context: OperationContext): string {
       'When a certificate ends: of the root, of this manager, and of the node whose valid certificate ends first.',
       [
         { value: currentRootCertificate(state).notAfter / 1000, labels: { of: 'root' } },
-        { value: certificateValidity(keys.identity()).notAfter / 1000, labels: { of: 'manager' } },
+        { value: certificateValidityOf(keys.identity()).notAfter / 1000, labels: { of: 'manager' } },
         ...(valid.length === 0
           ? []
           : [{ value: valid.reduce((first, end) => Math.min(first, end)) / 1000, labels: { of: 'node' } }]),

@@ -9,29 +9,31 @@ import { currentRootCertificate, requireFoundedAuthority } from '../../state/fou
 import { TASK_STATES } from '../../state/parts/task-list.ts'
 import { nodeStateOf, toNodeAnswer } from '../node-answer.ts'
 import type { OperationContext } from '../operation-context.ts'
-import { rootStatus } from '../root-operations.ts'
+import { buildRootRotationStatus } from '../root-operations.ts'
 
 /**
- * The fraction of a certificate's lifetime that is left when its renewal is overdue. Nodes renew before four fifths of
- * the lifetime have passed.
+ * A certificate's renewal is overdue when less than this fraction of its lifetime is left. Nodes normally renew before
+ * four fifths of the lifetime have passed.
  */
-const RENEWAL_OVERDUE_FRACTION_LEFT = 0.2
+const LIFETIME_FRACTION_LEFT_WHEN_OVERDUE = 0.2
 /**
  * A warning is given when the root's remaining validity is less than this many lifetimes of a node certificate. A
  * certificate cannot be valid longer than its root, so new certificates will soon get shorter lifetimes.
  */
-const ROOT_EXPIRY_WARNING_LIFETIMES = 2
-const MAX_LISTED_ITEMS = 3
+const ROOT_EXPIRY_WARNING_NODE_LIFETIMES = 2
+const MAX_ITEMS_LISTED_PER_WARNING = 3
 
 /** Returns one warning about these items, or none if there are no items. */
 function createWarningIfAny(kind: Warning['kind'], all: readonly string[], at?: number): readonly Warning[] {
   if (all.length === 0) return []
-  return [{ kind, count: all.length, some: all.slice(0, MAX_LISTED_ITEMS), ...(at === undefined ? {} : { at }) }]
+  return [
+    { kind, count: all.length, some: all.slice(0, MAX_ITEMS_LISTED_PER_WARNING), ...(at === undefined ? {} : { at }) },
+  ]
 }
 
 /**
- * Returns the secrets that are not in use. An ended task that is still in the task history counts as a user. So the
- * secret of a nightly job is in use.
+ * Returns the names of the secrets that are not in use. A secret counts as used as long as one of its tasks is in the
+ * task history, even if the task has ended. So the secret of a nightly job is not reported as unused.
  */
 function findUnusedSecrets({ secrets, tasks, grants, services }: ClusterState): readonly string[] {
   const used = new Set<string>()
@@ -51,7 +53,9 @@ function collectWarnings(state: ClusterState, nodes: readonly NodeRecord[], now:
     .flatMap(({ nodeId, notAfter, removeAfterMs }) =>
       // Temporary nodes cause no warning. Their certificates always have a short lifetime, and the nodes are expected
       // to disappear.
-      removeAfterMs === undefined && notAfter !== null && notAfter < now + lifetimeMs * RENEWAL_OVERDUE_FRACTION_LEFT
+      removeAfterMs === undefined &&
+      notAfter !== null &&
+      notAfter < now + lifetimeMs * LIFETIME_FRACTION_LEFT_WHEN_OVERDUE
         ? [{ nodeId, notAfter }]
         : [],
     )
@@ -62,7 +66,7 @@ function collectWarnings(state: ClusterState, nodes: readonly NodeRecord[], now:
   )
   return [
     ...createWarningIfAny('nodes-duplicated', duplicated ?? []),
-    ...(root.notAfter < now + lifetimeMs * ROOT_EXPIRY_WARNING_LIFETIMES
+    ...(root.notAfter < now + lifetimeMs * ROOT_EXPIRY_WARNING_NODE_LIFETIMES
       ? createWarningIfAny('root-ending', [''], root.notAfter)
       : []),
     ...createWarningIfAny(
@@ -83,7 +87,7 @@ function collectWarnings(state: ClusterState, nodes: readonly NodeRecord[], now:
  * Returns a warning if the log is unreachable. The command line of release 0.2 can show this problem only as a warning,
  * and cannot show other health conditions.
  */
-async function unreachableLogWarning({
+async function buildUnreachableLogWarnings({
   conditions,
 }: Pick<OperationContext, 'conditions'>): Promise<readonly Warning[]> {
   if (await conditions.checkLog()) return []
@@ -95,8 +99,8 @@ async function unreachableLogWarning({
 }
 
 /** The current overview, with warnings if the log is unreachable or certificates cannot be signed. */
-export async function currentOverview(context: OperationContext): Promise<OverviewAnswer> {
-  const log = await unreachableLogWarning(context)
+export async function buildOverviewWithLiveWarnings(context: OperationContext): Promise<OverviewAnswer> {
+  const log = await buildUnreachableLogWarnings(context)
   const { requests: count, code } = context.issuing.putOff()
   const signing: readonly Warning[] =
     count === 0 ? [] : [{ kind: 'signing-delayed', count, some: code === null ? [] : [code] }]
@@ -132,7 +136,7 @@ export function buildOverview(context: OperationContext): OverviewAnswer {
     const key = `${zone ?? '~'} ${at.state}`
     workers.set(key, { ...at, count: (workers.get(key)?.count ?? 0) + 1 })
   }
-  const rotation = rootStatus(context)
+  const rotation = buildRootRotationStatus(context)
   return {
     at: now,
     warnings: collectWarnings(state, nodes, now),

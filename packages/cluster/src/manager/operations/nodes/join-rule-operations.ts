@@ -8,7 +8,7 @@ import { createJoinRule, listJoinRules, removeJoinRule } from '../../../contract
 import { ClusterError } from '../../../errors.ts'
 import { lookUpEntry, valuesOfMap } from '../../../storage/shared-map.ts'
 import { buildJoinRule } from '../../nodes/join-rules/define-rule.ts'
-import { nodeRemovalCommands } from '../../nodes/temporary/departure.ts'
+import { buildNodeRemovalCommands } from '../../nodes/temporary/departure.ts'
 import { REMOVALS_PER_LOG_ENTRY } from '../../nodes/temporary/remove-absent.ts'
 import type { ClusterCommand, ClusterState } from '../../state/cluster-state.ts'
 import { requireFoundedAuthority } from '../../state/founded-cluster.ts'
@@ -33,7 +33,7 @@ function toJoinRuleAnswer(state: ClusterState, { keys, ...rule }: JoinRule, now:
   }
 }
 
-function setJoinRuleCommands({ joinRules }: ClusterState, rule: JoinRule): readonly ClusterCommand[] {
+function buildSetJoinRuleCommands({ joinRules }: ClusterState, rule: JoinRule): readonly ClusterCommand[] {
   const before = lookUpEntry(joinRules.rules, rule.name)
   if (before === null) {
     if (countJoinRuleNodes(joinRules, rule.name) > 0)
@@ -42,8 +42,8 @@ function setJoinRuleCommands({ joinRules }: ClusterState, rule: JoinRule): reado
       throw new ClusterError('USAGE', `the cluster has ${MAX_JOIN_RULES} join rules; remove one`)
     return [
       { part: 'joinRules', command: { type: 'set', rule } },
-      // The current time is recorded, because the evictions of temporary nodes expire according to a trusted time in
-      // the log.
+      // The current time is recorded in the log as a trusted time. The rule's nodes are temporary, and the evictions of
+      // temporary nodes expire according to that trusted time.
       { part: 'absences', command: { type: 'note-time', past: rule.createdAt } },
     ]
   }
@@ -56,11 +56,11 @@ function setJoinRuleCommands({ joinRules }: ClusterState, rule: JoinRule): reado
   return isDeepStrictEqual(before, next) ? [] : [{ part: 'joinRules', command: { type: 'set', rule: next } }]
 }
 
-export function joinRuleOperations({ store, now, recheck }: OperationContext): readonly OperationHandler[] {
+export function createJoinRuleHandlers({ store, now, recheck }: OperationContext): readonly OperationHandler[] {
   return [
     defineHandler(createJoinRule, async (given) => {
       const rule = buildJoinRule(given, now())
-      const state = await store.commit((latest) => setJoinRuleCommands(latest, rule))
+      const state = await store.commit((latest) => buildSetJoinRuleCommands(latest, rule))
       return toJoinRuleAnswer(state, lookUpEntry(state.joinRules.rules, rule.name) ?? rule, now())
     }),
     defineHandler(listJoinRules, (input) => {
@@ -84,7 +84,7 @@ export function joinRuleOperations({ store, now, recheck }: OperationContext): r
           ...[...valuesOfMap(state.joinRules.nodes)]
             .filter(({ rule }) => rule === name)
             .slice(0, REMOVALS_PER_LOG_ENTRY)
-            .flatMap(({ nodeId }) => nodeRemovalCommands(state, nodeId, 'its join rule was removed', now())),
+            .flatMap(({ nodeId }) => buildNodeRemovalCommands(state, nodeId, 'its join rule was removed', now())),
         ])
         left = countJoinRuleNodes(after.joinRules, name)
       }

@@ -2,14 +2,14 @@ import type { NodeRecord } from '@leastwise/identity'
 import { listSecrets, secretVersions } from '@leastwise/secrets'
 import { listTokens } from '@leastwise/tokens'
 import type { RadiusStep } from '../../../contract/answers/secrets.ts'
-import { findOriginalVersion } from '../../../contract/rotation-stage.ts'
+import { findFirstVersionWithSameValue } from '../../../contract/rotation-stage.ts'
 import { valuesOfMap } from '../../../storage/shared-map.ts'
 import type { ClusterState } from '../../state/cluster-state.ts'
 import { requireFoundedAuthority } from '../../state/founded-cluster.ts'
 import { findGrantForNode } from '../../state/parts/grant-book.ts'
 import { listStoredReceipts } from '../../state/parts/receipt-book.ts'
 import { hasTaskEnded, listIdentityUses, tasksOnNode } from '../../state/parts/task-list.ts'
-import { listNodeReaderRecords, validVersionsSentToNode } from '../../state/reader-commands.ts'
+import { listNodeReaderRecords, listValidVersionsPossiblySent } from '../../state/reader-commands.ts'
 
 // Table (theft of a worker):
 // - the running machine | the secrets and identities of its tasks, in memory; new ones until you remove the node
@@ -34,12 +34,12 @@ function findValidVersions({ secrets }: ClusterState, id: string): ValidSecretVe
   const versions = secretVersions(secrets, id)
   const valid = new Set(
     versions.flatMap(({ state, valueVersion }) =>
-      state === 'retired' || state === 'former' ? [] : findOriginalVersion(versions, valueVersion),
+      state === 'retired' || state === 'former' ? [] : findFirstVersionWithSameValue(versions, valueVersion),
     ),
   )
   const createdAt = (version: number): number => versions.find((one) => one.valueVersion === version)?.createdAt ?? 0
   return {
-    has: (version) => valid.has(findOriginalVersion(versions, version)),
+    has: (version) => valid.has(findFirstVersionWithSameValue(versions, version)),
     since: Math.min(...[...valid].map(createdAt)),
   }
 }
@@ -48,7 +48,7 @@ function findValidVersions({ secrets }: ClusterState, id: string): ValidSecretVe
  * Returns the ids of the secrets whose current value has reached a node, each with the reason why the node got the
  * value.
  */
-function secretsExposedToNode(state: ClusterState, nodeId: string): ReadonlyMap<string, string> {
+function findSecretsExposedToNode(state: ClusterState, nodeId: string): ReadonlyMap<string, string> {
   const reached = new Map<string, string>()
   const noted = new Set<string>()
   const known = new Map<string, ValidSecretVersions>()
@@ -59,21 +59,22 @@ function secretsExposedToNode(state: ClusterState, nodeId: string): ReadonlyMap<
   }
   for (const { taskId, secretId, version, ...receipt } of listStoredReceipts(state.receipts)) {
     if (receipt.nodeId !== nodeId) continue
-    // A `refused` receipt shows that the node received this value. The receipt does not show which value the task has,
-    // so the task is not added to `noted`.
+    // A `refused` receipt shows that the node received this value, but not which value the task has. So the task is not
+    // added to `noted`, the set of tasks whose values are known from receipts.
     if (receipt.state !== 'refused') noted.add(`${taskId ?? '-'} ${secretId}`)
     // Only valid values count. A value that has been replaced is useless to an attacker.
     if (validOf(secretId).has(version))
       reached.set(secretId, taskId === undefined ? 'it was granted to the node' : `task ${taskId} had it`)
   }
   for (const reader of listNodeReaderRecords(state, nodeId))
-    if (validVersionsSentToNode(state, reader).length > 0) reached.set(reader.secretId, 'the node has read it')
+    if (listValidVersionsPossiblySent(state, reader).length > 0) reached.set(reader.secretId, 'the node has read it')
   for (const task of valuesOfMap(tasksOnNode(state.tasks, nodeId)))
     for (const { secretId, version } of task.secrets) {
       // The manager sent each new value to the task until the task ended, regardless of the node's reports.
       const wasSentIt = version === undefined && (task.endedAt ?? Infinity) >= validOf(secretId).since
       if (!hasTaskEnded(task)) reached.set(secretId, `task ${task.id} has it`)
-      // If a task is older than the stored receipts, the manager does not know which value the task had.
+      // If no stored receipt refers to the task, the manager does not know which value the task had. The secret then
+      // counts as exposed.
       else if (wasSentIt || !noted.has(`${task.id} ${secretId}`)) reached.set(secretId, `task ${task.id} had it`)
     }
   return reached
@@ -107,7 +108,7 @@ export function listCompromiseRecoverySteps(
   { node, locked, now }: { readonly node: NodeRecord | null; readonly locked: boolean; readonly now: number },
 ): readonly RadiusStep[] {
   const isManager = node?.role === 'manager'
-  const reached = secretsExposedToNode(state, nodeId)
+  const reached = findSecretsExposedToNode(state, nodeId)
   const steps: RadiusStep[] = []
   if (node !== null)
     steps.push({

@@ -43,7 +43,7 @@ function listNodeReaders({ grants, membership }: ClusterState, id: string, what:
 }
 
 /** Lists, by zone, the workers on which a task could get a secret. */
-function listWorkersThatCouldRead(
+function listWorkersEligibleForSecret(
   state: ClusterState,
   { zones, services }: SecretSummary,
   what: string,
@@ -86,8 +86,8 @@ export function listSecretReaders(
     ),
     ...listNodeReaders(state, secret.id, 'the secret'),
     ...copies.flatMap((copy) => listNodeReaders(state, copy.id, inWords(copy))),
-    ...listWorkersThatCouldRead(state, secret, 'it'),
-    ...copies.flatMap((copy) => (copy.taskId === null ? listWorkersThatCouldRead(state, copy, inWords(copy)) : [])),
+    ...listWorkersEligibleForSecret(state, secret, 'it'),
+    ...copies.flatMap((copy) => (copy.taskId === null ? listWorkersEligibleForSecret(state, copy, inWords(copy)) : [])),
     ...listOperators(state.operators).map(({ name }) => ({
       ...({ kind: 'operator', id: name } as const),
       why: 'an operator may start a task that prints it',

@@ -15,14 +15,14 @@ import { valuesOfMap } from '../../../storage/shared-map.ts'
 import { createDeadline } from '../../../system/deadline.ts'
 import { findNode } from '../../nodes/find-node.ts'
 import {
+  buildServiceDefinitionCommands,
+  buildServiceRemovalCommands,
+  buildServiceRestartCommand,
   isSameService,
   mergeServiceRequest,
   type ParsedService,
   parseServiceRequest,
   requireService,
-  serviceDefinitionCommands,
-  serviceRemovalCommands,
-  serviceRestartCommand,
 } from '../../services/define-service.ts'
 import type { ClusterCommand, ClusterState } from '../../state/cluster-state.ts'
 import { findService } from '../../state/parts/service-list.ts'
@@ -67,7 +67,7 @@ async function waitUntilServiceSettled(
   }
 }
 
-export function serviceOperations(context: OperationContext): readonly OperationHandler[] {
+export function createServiceHandlers(context: OperationContext): readonly OperationHandler[] {
   const { store, presence, keeper, now } = context
   const change = async (name: string, plan: (state: ClusterState) => readonly ClusterCommand[]) => {
     const state = await store.commit(plan)
@@ -76,8 +76,8 @@ export function serviceOperations(context: OperationContext): readonly Operation
   const parse = async ({ nodeId: given, ...request }: ServiceRequest): Promise<ParsedService> => {
     await prepareTaskKeys(context, request)
     if (given === undefined) return await parseServiceRequest(request)
-    // The service's current node is not looked up, because that node may have been removed. The service can then still
-    // be changed or applied again.
+    // If the request names the node that the service already has, the node is not looked up. So the service can still
+    // be changed or applied again after that node was removed.
     const isPresent = findService(store.state().services, request.name)?.current.work.nodeId === given
     const { nodeId } = isPresent ? { nodeId: given } : findNode(store.state(), given, { role: 'worker', presence })
     return await parseServiceRequest({ ...request, nodeId })
@@ -85,7 +85,7 @@ export function serviceOperations(context: OperationContext): readonly Operation
   return [
     defineHandler(applyService, async (request) => {
       const wanted = await parse(request)
-      return await change(wanted.name, (state) => serviceDefinitionCommands(state, wanted, now()))
+      return await change(wanted.name, (state) => buildServiceDefinitionCommands(state, wanted, now()))
     }),
     defineHandler(createService, async (request) => {
       const wanted = await parse(request)
@@ -96,20 +96,20 @@ export function serviceOperations(context: OperationContext): readonly Operation
             'SERVICE_EXISTS',
             'a service with this name exists, and differs; change it with service update, or add --replace',
           )
-        return serviceDefinitionCommands(state, wanted, now())
+        return buildServiceDefinitionCommands(state, wanted, now())
       })
     }),
     defineHandler(updateService, async (changes) => {
       const { name } = changes
-      // The request is parsed outside the commit. If the service has changed meanwhile, the request is merged with the
-      // service again.
+      // The changes are merged with the stored service and parsed before the commit. If the service has changed by the
+      // time of the commit, the loop repeats these steps.
       for (;;) {
         const before = requireService(store.state(), name)
         const wanted = await parse(mergeServiceRequest(before, changes))
         const outcome = { isCurrent: false }
         const answer = await change(name, (state) => {
           outcome.isCurrent = requireService(state, name).request === before.request
-          return outcome.isCurrent ? serviceDefinitionCommands(state, wanted, now()) : []
+          return outcome.isCurrent ? buildServiceDefinitionCommands(state, wanted, now()) : []
         })
         if (outcome.isCurrent) return answer
       }
@@ -117,7 +117,7 @@ export function serviceOperations(context: OperationContext): readonly Operation
     defineHandler(
       restartService,
       async ({ name }) =>
-        await change(name, (state) => [serviceRestartCommand(state, requireService(state, name), now())]),
+        await change(name, (state) => [buildServiceRestartCommand(state, requireService(state, name), now())]),
     ),
     defineHandler(listServices, (input) =>
       answerListRequest(input, {
@@ -142,7 +142,7 @@ export function serviceOperations(context: OperationContext): readonly Operation
         },
     ),
     defineHandler(removeService, async ({ name }) => {
-      await store.commit((state) => serviceRemovalCommands(state, name, now()))
+      await store.commit((state) => buildServiceRemovalCommands(state, name, now()))
       return { id: name }
     }),
   ]

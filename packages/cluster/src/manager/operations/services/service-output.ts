@@ -13,7 +13,7 @@ const PER_TASK_ERROR_CODES: ReadonlySet<string | null> = new Set([
   'OUTPUT_UNREACHABLE',
 ])
 
-export const serviceOutputOperations = (context: OperationContext): readonly OperationHandler[] => [
+export const createServiceOutputHandlers = (context: OperationContext): readonly OperationHandler[] => [
   defineHandler(readServiceOutput, ({ name }) => {
     const { endedTasks, tasks } = toServiceDetails(context, requireService(context.store.state(), name))
     return async function* (signal) {

@@ -14,7 +14,7 @@ const toTaskKeysAnswer = ({ former, current, next }: TaskKeyRing): TaskKeysAnswe
 })
 
 /** Publishes and rotates the keys that sign the identities of tasks. */
-export const taskKeyOperations = (context: OperationContext): readonly OperationHandler[] => [
+export const createTaskKeyHandlers = (context: OperationContext): readonly OperationHandler[] => [
   defineHandler(readOidcDocuments, () => formatOidcDocuments(context.store.state())),
   defineHandler(rotateTaskKeys, async (options) => toTaskKeysAnswer(await rotateTaskKeyRing(context, options))),
   defineHandler(readTaskCa, async () => {

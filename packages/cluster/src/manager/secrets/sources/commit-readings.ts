@@ -6,11 +6,11 @@ import type { ClusterCommand, ClusterState } from '../../state/cluster-state.ts'
 import type { SourceReadResults } from './source-client.ts'
 import type { SourceRestrictions } from './source-limits.ts'
 import { type ExternalSecret, findExternalSecret } from './sourced-secrets.ts'
-import type { StaleSecretTracker, SyncOutcome } from './staleness.ts'
+import type { SecretSyncOutcome, StaleSecretTracker } from './staleness.ts'
 
 /** The result of one read of a group. A group is a set of source paths that change together. */
 export interface SourceGroupReadResult {
-  /** The secrets that get their values from these paths, as they were before the read. */
+  /** The secrets that get their values from the group's source paths, in their state before the read. */
   readonly secrets: readonly ExternalSecret[]
   readonly readings: SourceReadResults
   /** Whether a `SOURCE:PATH` belongs to this group. */
@@ -29,8 +29,9 @@ interface SecretValueChange {
 }
 
 /**
- * After another manager has replaced a value, this manager waits this long before it may write the old value back. This
- * manager's copy of the source may be out of date: Kubernetes updates a volume up to 90 seconds late.
+ * How long this manager waits before it may write back a value that another manager has replaced. The wait is needed
+ * because this manager's copy of the secret source may be out of date. For example, Kubernetes updates a volume up to
+ * 90 seconds late.
  */
 const MAX_SOURCE_LAG_MS = 120_000
 
@@ -72,9 +73,9 @@ function findSecretsAddedDuringRead(
 }
 
 /**
- * Returns the groups whose values must not be committed. There are two cases. In the first case, another read has
- * changed one of the group's secrets meanwhile, and that read may be newer. In the second case, a task has received
- * another secret of the group, which this commit would not update.
+ * Returns the groups of source paths whose read results are outdated, and must not be committed. A result is outdated
+ * if another read has changed one of the group's secrets meanwhile, because that read may be newer. A result is also
+ * outdated if a task has meanwhile received another secret of the group, which this commit would not update.
  */
 function findOutdatedReadResults(
   state: ClusterState,
@@ -98,11 +99,11 @@ function findOutdatedReadResults(
  * Commits the changed values in one step, and returns the groups of source paths that must be read again. Never
  * rejects.
  */
-export type ReadResultCommitter = (
+export type SourceReadResultCommitter = (
   groups: readonly SourceGroupReadResult[],
 ) => Promise<ReadonlySet<SourceGroupReadResult>>
 
-export function createReadResultCommitter(options: ReadResultCommitterOptions): ReadResultCommitter {
+export function createSourceReadResultCommitter(options: ReadResultCommitterOptions): SourceReadResultCommitter {
   const { store, now, limits, staleness } = options
   /** For each secret id, the last value that this manager read from the source and that matched the stored value. */
   const agreed = new Map<string, { readonly digest: string; readonly at: number }>()
@@ -115,7 +116,7 @@ export function createReadResultCommitter(options: ReadResultCommitterOptions): 
     return digest
   }
 
-  const agree = ({ secret: { id }, value }: SecretValueChange): SyncOutcome => {
+  const agree = ({ secret: { id }, value }: SecretValueChange): SecretSyncOutcome => {
     // The entry is deleted before it is set again, so that the map stays ordered by age.
     agreed.delete(id)
     agreed.set(id, { digest: digestOf(value), at: now() })
@@ -124,7 +125,10 @@ export function createReadResultCommitter(options: ReadResultCommitterOptions): 
 
   const isLagging = ({ secret, value }: SecretValueChange): boolean => agreed.get(secret.id)?.digest === digestOf(value)
 
-  /** Returns the commands for the changes that the state accepts. `results` gets the outcome of each decided change. */
+  /**
+   * Returns the commands for the value changes that are valid in the given state. For each change that is checked,
+   * `results` receives the error, or null if there is none.
+   */
   const plan = (
     state: ClusterState,
     changes: readonly SecretValueChange[],
@@ -151,7 +155,7 @@ export function createReadResultCommitter(options: ReadResultCommitterOptions): 
     })
   }
 
-  const commit = async (changes: readonly SecretValueChange[]): Promise<readonly SyncOutcome[]> => {
+  const commit = async (changes: readonly SecretValueChange[]): Promise<readonly SecretSyncOutcome[]> => {
     const results = new Map<SecretValueChange, Error | null>()
     try {
       if (changes.length > 0) await store.commit((state) => plan(state, changes, results))
@@ -168,7 +172,7 @@ export function createReadResultCommitter(options: ReadResultCommitterOptions): 
       if (Math.abs(now() - at) < MAX_SOURCE_LAG_MS) break
       agreed.delete(id)
     }
-    const outcomes: SyncOutcome[] = []
+    const outcomes: SecretSyncOutcome[] = []
     const changes = groups.flatMap((group) => {
       const changed: SecretValueChange[] = []
       for (const secret of group.secrets) {

@@ -32,13 +32,17 @@ export function checkSources(sources: SourcesByName): void {
   }
 }
 
-/** @param stopped - Aborts every request. */
+/**
+ * Creates the manager's access to its external secret sources.
+ *
+ * @param stopped - Aborts every request to a source.
+ */
 export function createExternalSources(
   sources: SourcesByName,
   parts: Pick<ManagerComponents, 'announce' | 'now' | 'sleep' | 'store'>,
   stopped: AbortSignal,
 ): ExternalSources {
-  // Each running request listens to this signal.
+  // Each running request to a source adds an abort listener. So a separate signal without a listener limit is used.
   const stop = new AbortController()
   const { signal } = stop
   setMaxListeners(0, signal)

@@ -58,7 +58,8 @@ export async function followSources(options: FollowSourcesOptions, signal: Abort
   }
   const startReads = async (): Promise<void> => {
     staleness.forgetRemoved()
-    // A group of source paths that is still being read is skipped, so that a slow group does not delay other groups.
+    // The reads are not awaited, so that a slow group of source paths does not delay other groups. `follow` skips a
+    // group that is still being read.
     for (const client of clients) if (client.kind === 'reading') stored.follow(client).catch(() => undefined)
     await limits.locateAll()
   }

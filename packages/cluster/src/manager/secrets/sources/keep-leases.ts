@@ -7,10 +7,10 @@ import type { LeasingSourceClient, SourceClient } from './source-client.ts'
 import type { SourceRestrictions } from './source-limits.ts'
 import {
   belongsToEndedTask,
+  buildUpdateSourceLabelsCommands,
   type ExternalSecret,
   findExternalSecret,
   type SourceLease,
-  updateSourceLabelsCommands,
 } from './sourced-secrets.ts'
 import type { StaleSecretTracker } from './staleness.ts'
 
@@ -24,7 +24,7 @@ const SHORTEST_PAUSE_MS = 100
 /** The longest single sleep. The clock is read again after each sleep, because the clock may have been adjusted. */
 const LONGEST_PAUSE_MS = 30_000
 /** The tolerance for comparing lifetimes. Sources round lifetimes to seconds. */
-const LIFETIME_ROUNDING_MS = 1_000
+const LEASE_LIFETIME_TOLERANCE_MS = 1_000
 
 /**
  * Returns the pause before the next attempt. The pause gets shorter as the lease nears its expiry, and longer again
@@ -32,13 +32,13 @@ const LIFETIME_ROUNDING_MS = 1_000
  */
 function pauseMsAfterFailure(lease: SourceLease | null, now: number): number {
   const leftMs = lease === null ? -Infinity : lease.endsAt - now
-  const ms = leftMs > 0 ? Math.max(leftMs / 4, SHORTEST_PAUSE_MS) : Math.max(-leftMs / 2, LIFETIME_ROUNDING_MS)
+  const ms = leftMs > 0 ? Math.max(leftMs / 4, SHORTEST_PAUSE_MS) : Math.max(-leftMs / 2, LEASE_LIFETIME_TOLERANCE_MS)
   return Math.min(ms, LONGEST_PAUSE_MS)
 }
 
 /** Whether a renewal has extended the lease. A lease at its maximum lifetime is not extended. */
 const wasLeaseExtended = (before: SourceLease, after: SourceLease): boolean =>
-  after.endsAt - before.endsAt > Math.min(LIFETIME_ROUNDING_MS, (before.endsAt - before.renewAt) / 2)
+  after.endsAt - before.endsAt > Math.min(LEASE_LIFETIME_TOLERANCE_MS, (before.endsAt - before.renewAt) / 2)
 
 /**
  * Gives a secret a new value with a new lease. The former lease is not revoked, because tasks may still use the former
@@ -58,7 +58,7 @@ async function replaceLease(
       const present = findExternalSecret(state, id)
       // Another manager may have replaced the lease already.
       if (present === null || present.lease?.id !== secret.lease?.id) return []
-      const labels = updateSourceLabelsCommands(present, { lease }, now())
+      const labels = buildUpdateSourceLabelsCommands(present, { lease }, now())
       if (hasCurrentValue(state, id, value)) return labels
       return [
         ...labels,
@@ -91,8 +91,8 @@ async function keepLeaseAlive(
 ): Promise<void> {
   const { store, now, staleness } = options
   /**
-   * The current lease. While a renewal cannot be written to the log, this lease is newer than the lease in the secret's
-   * label.
+   * The secret's current lease. If a renewal is not written to the log yet, this lease is newer than the lease in the
+   * secret's label.
    */
   let held = first
   let isWriting = false
@@ -107,7 +107,7 @@ async function keepLeaseAlive(
       .commit((state) => {
         const [secret, lease] = [findExternalSecret(state, id), held]
         if (secret === null || lease === null || secret.lease?.id !== lease.id) return []
-        return secret.lease.endsAt < lease.endsAt ? updateSourceLabelsCommands(secret, { lease }, now()) : []
+        return secret.lease.endsAt < lease.endsAt ? buildUpdateSourceLabelsCommands(secret, { lease }, now()) : []
       })
       .catch(() => undefined)
     isWriting = false
@@ -116,8 +116,8 @@ async function keepLeaseAlive(
   const renew = async (lease: SourceLease | null): Promise<boolean> => {
     if (lease === null || lease.endsAt <= now()) return false
     const longer = await client.renew(lease.id).catch((error: unknown) => {
-      // Only `SOURCE_FAILED` is rethrown. After any other refusal of the renewal, the source may still create a new
-      // lease.
+      // Only `SOURCE_FAILED` is rethrown. After any other error, the caller asks for a new lease, because the source
+      // may still create one.
       if (errorCodeOf(error) === 'SOURCE_FAILED') throw error
       return null
     })
@@ -135,10 +135,12 @@ async function keepLeaseAlive(
     const { lease } = secret
     if (held === null || lease?.id !== held.id || lease.endsAt > held.endsAt) held = lease
     const dueInMs = (held?.renewAt ?? -Infinity) - now()
-    // Clears the recorded failure if no renewal is due. Another manager may have renewed the lease.
+    // If no renewal is due, the lease is valid, possibly because another manager has renewed it. So the recorded
+    // failure is cleared.
     if (dueInMs > 0 && (hasFailed || secret.failure !== null)) void staleness.record([{ id, error: null }])
     if (dueInMs > 0) hasFailed = false
-    // A clock that was set back must not make the pause longer.
+    // If the system clock was set back, `notBefore` is too far in the future. It is then reset, so that the pause does
+    // not get longer.
     if (notBefore - now() > LONGEST_PAUSE_MS) notBefore = now()
     const waitMs = belongsToEndedTask(store.state(), secret) ? Infinity : Math.max(dueInMs, notBefore - now())
     if (waitMs > 0) {
@@ -151,7 +153,8 @@ async function keepLeaseAlive(
     } catch (error) {
       hasFailed = true
       notBefore = now() + pauseMsAfterFailure(held, now())
-      // This call throws if the manager is stopping. The stop is then not recorded as a failure of the source.
+      // `rest` throws if the manager is stopping. So an error that the shutdown has caused is not recorded as a failure
+      // of the source.
       await rest(0)
       void staleness.record([{ id, error: asError(error) }])
     }
@@ -173,7 +176,7 @@ async function keepLeaseAlive(
  */
 export async function keepLeasesAlive(options: LeaseRenewalOptions, signal: AbortSignal): Promise<void> {
   const { store, sleep, clientOf } = options
-  /** For each secret id, the controller that wakes its `keepLease` loop. */
+  /** For each secret id, the controller that wakes the secret's `keepLeaseAlive` loop. */
   const alarms = new Map<string, AbortController>()
   const start = async (client: LeasingSourceClient, secret: ExternalSecret): Promise<void> => {
     const rest = async (ms: number): Promise<void> => {

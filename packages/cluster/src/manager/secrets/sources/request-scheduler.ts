@@ -16,8 +16,9 @@ export interface RequestScheduler {
   /**
    * Queues a request, and retries it if the source is busy for a short time.
    *
-   * @param key - Identifies the requested item. The request for the key with the oldest answer is sent first, so a
-   * failing key is sent last. Null means that a caller is waiting, and such a request is sent before all others.
+   * @param key - Identifies the requested item. Requests are ordered by the last answer for their key, the oldest
+   * first. So a key whose request has just failed is sent last. Pass null if a caller is waiting for the answer. A
+   * request with null is sent before all others.
    */
   readonly inTurn: <Answer>(key: string | null, request: SourceRequest<Answer>) => Promise<Answer>
   /** Sends a request once, bypassing the queue. */
@@ -42,9 +43,12 @@ const DEFAULT_BUSY_PAUSES_MS = [1_000, 2_000, 4_000] as const
  * block the others.
  */
 const CONCURRENCY_SLOT_TIMEOUT_MS = 1_000
-/** The first request runs alone for this time, so that a busy source gets one request and not a burst. */
-const FIRST_REQUEST_EXCLUSIVE_MS = 200
-const MAX_TRACKED_KEYS = 100_000
+/**
+ * The first queued request runs alone for up to this time. So a busy source gets only one request, and not many at
+ * once.
+ */
+const FIRST_REQUEST_RUNS_ALONE_MS = 200
+const MAX_TRACKED_REQUEST_KEYS = 100_000
 
 interface QueuedRequest {
   readonly key: string | null
@@ -54,7 +58,11 @@ interface QueuedRequest {
   giveUpAt?: number
 }
 
-/** @param width - How many requests run at a time. */
+/**
+ * Creates the scheduler for the requests to one secret source.
+ *
+ * @param width - The maximum number of concurrent requests.
+ */
 export function createRequestScheduler(width: number, clock: Clock, signal: AbortSignal): RequestScheduler {
   /** Requests without a key, in the order of their arrival. */
   let urgent: QueuedRequest[] = []
@@ -70,7 +78,8 @@ export function createRequestScheduler(width: number, clock: Clock, signal: Abor
   const answeredAs = new Map<string, number>()
   const sleepers = new Set<() => void>()
 
-  // A clock that was set back must not make the pause longer.
+  // Returns the remaining pause. The pause ends if the clock was set back to before its start, because the pause would
+  // otherwise get longer.
   const pauseMs = (): number => (pause === null || clock.now() < pause.from ? 0 : pause.until - clock.now())
 
   const heed = (error: Error): void => {
@@ -154,7 +163,7 @@ export function createRequestScheduler(width: number, clock: Clock, signal: Abor
       } else if (running >= width) await sleepUntilWoken(sleepers, signal)
       else {
         const turn = nextTurn()
-        if (turn !== undefined && isFirst) await occupyPlace(turn, FIRST_REQUEST_EXCLUSIVE_MS)
+        if (turn !== undefined && isFirst) await occupyPlace(turn, FIRST_REQUEST_RUNS_ALONE_MS)
         else if (turn !== undefined) void occupyPlace(turn, CONCURRENCY_SLOT_TIMEOUT_MS)
         isFirst = false
       }
@@ -182,7 +191,7 @@ export function createRequestScheduler(width: number, clock: Clock, signal: Abor
           if (readRetryAfterMs(error) === null || clock.now() >= turn.giveUpAt) reject(asError(error))
           else enqueue(turn)
         }
-        if (answeredAs.size >= MAX_TRACKED_KEYS) answeredAs.clear()
+        if (answeredAs.size >= MAX_TRACKED_REQUEST_KEYS) answeredAs.clear()
         answers += 1
         if (key !== null) answeredAs.set(key, answers)
       }

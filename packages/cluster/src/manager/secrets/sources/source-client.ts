@@ -59,7 +59,7 @@ const LONGEST_LEASE_MS: number = 3650 * 86_400_000
 /** The shortest and the longest pause after a failed renewal of a source's credential. */
 const CREDENTIAL_RETRY_PAUSES_MS = [250, 5_000] as const
 
-const FORWARDED_ERROR_CODES: ReadonlySet<string> = new Set([
+const ERROR_CODES_WITH_SAFE_MESSAGES: ReadonlySet<string> = new Set([
   'SECRET_NOT_GRANTED',
   'SECRET_UNKNOWN',
   'SECRET_VALUE_SIZE',
@@ -71,20 +71,23 @@ const FORWARDED_ERROR_CODES: ReadonlySet<string> = new Set([
  * Converts an error of a source to an error with a code. Only known errors keep their message, because other messages
  * may contain a secret value.
  */
-function toCodedError(error: unknown): Error {
-  if (FORWARDED_ERROR_CODES.has(errorCodeOf(error) ?? '')) return asError(error)
+function sanitizeSourceError(error: unknown): Error {
+  if (ERROR_CODES_WITH_SAFE_MESSAGES.has(errorCodeOf(error) ?? '')) return asError(error)
   if (readRetryAfterMs(error) !== null)
     return sourceFailedError('the source is busy and has asked for a pause; wait', error)
   return sourceFailedError('a source of secrets did not answer as it should; see whether it is well', error)
 }
 
-const throwCodedError = (error: unknown): never => {
-  throw toCodedError(error)
+const throwSanitizedSourceError = (error: unknown): never => {
+  throw sanitizeSourceError(error)
 }
 
-/** Wipes a value that is invalid for a secret, and returns an error instead. */
+/**
+ * Returns the value from a source if it is valid for a secret, and otherwise an error with a code. A value that is
+ * empty or too large is wiped.
+ */
 function validateSourceValue(result: Error | Secret | undefined): Error | Secret {
-  if (isError(result)) return toCodedError(result)
+  if (isError(result)) return sanitizeSourceError(result)
   if (typeof result?.expose !== 'function') return sourceFailedError('the source gave no Secret; correct the source')
   if (result.wiped) return sourceFailedError('the source gave a wiped Secret; let it return a new one each time')
   const { sizeBytes } = result
@@ -127,7 +130,7 @@ function createReadingMethods(
       const send = async (signal: AbortSignal) => await readPaths(froms.map(pathWithoutSourceName), signal)
       const results = await pace
         .inTurn(isUrgent ? null : groupOf(froms[0] ?? ''), { send, discard: wipeAllSecrets })
-        .catch(toCodedError)
+        .catch(sanitizeSourceError)
       return new Map(froms.map((from, at) => [from, isError(results) ? results : validateSourceValue(results[at])]))
     },
   }
@@ -145,7 +148,7 @@ function createLeasingMethods(
     const send = async (signal: AbortSignal): Promise<void> => {
       await source.revoke(id, { signal })
     }
-    await pace.inTurn(id, { send }).catch(throwCodedError)
+    await pace.inTurn(id, { send }).catch(throwSanitizedSourceError)
   }
   const giveBack = ({ id, value }: { readonly id: string; readonly value: Error | Secret }): void => {
     wipeAllSecrets([value])
@@ -161,7 +164,7 @@ function createLeasingMethods(
         const { id, value, lifetimeMs } = await source.lease(pathWithoutSourceName(from), { signal })
         return { id, value: validateSourceValue(value), lease: held(id, lifetimeMs, askedAt) }
       }
-      const made = await pace.inTurn(null, { send, discard: giveBack }).catch(throwCodedError)
+      const made = await pace.inTurn(null, { send, discard: giveBack }).catch(throwSanitizedSourceError)
       const { value, lease } = made
       if (lease !== null && !isError(value)) return { value, lease }
       giveBack(made)
@@ -172,12 +175,16 @@ function createLeasingMethods(
         const askedAt = now()
         return held(id, (await source.renew(id, { signal })) ?? 0, askedAt)
       }
-      return await pace.inTurn(null, { send }).catch(throwCodedError)
+      return await pace.inTurn(null, { send }).catch(throwSanitizedSourceError)
     },
   }
 }
 
-/** @param signal - Aborts every request. */
+/**
+ * Creates the manager's client for one secret source.
+ *
+ * @param signal - Aborts every request to the source.
+ */
 export function createSourceClient(
   name: string,
   source: SecretSource,
@@ -207,7 +214,7 @@ export function createSourceClient(
     if (source.locate === undefined) return normalize(from)
     const send = async (until: AbortSignal) =>
       (await source.locate?.(pathWithoutSourceName(from), { signal: until })) ?? normalize(from)
-    return await pace.atOnce({ send }).catch(throwCodedError)
+    return await pace.atOnce({ send }).catch(throwSanitizedSourceError)
   }
   return {
     normalize,

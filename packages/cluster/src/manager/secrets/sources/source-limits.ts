@@ -9,7 +9,7 @@ import type { ExternalSecretIndex } from './sourced-index.ts'
 import type { ExternalSecret } from './sourced-secrets.ts'
 
 /** A task that should get a value. */
-export interface ReceivingTask {
+export interface TaskReceivingSecret {
   readonly nodeId: string
   readonly service?: string | undefined
 }
@@ -19,7 +19,10 @@ export interface ReceivingTask {
  * the secrets that read the same location.
  */
 export interface SourceRestrictions {
-  /** Resolves paths to their locations in the source. `reachFor` also needs the locations of the restricted secrets. */
+  /**
+   * Resolves paths to their canonical locations in the source. `withLimited` also resolves the paths of the secrets
+   * that have zone or service restrictions. `reachFor` needs those locations.
+   */
   readonly locate: (froms: readonly string[], options: { readonly withLimited: boolean }) => Promise<void>
   /** Resolves the paths of all secrets again. Never rejects. */
   readonly locateAll: () => Promise<void>
@@ -30,10 +33,10 @@ export interface SourceRestrictions {
    * @throws SecretsError `SECRET_WRONG_ZONE` or `SECRET_WRONG_SERVICE` if no restricted secret at this location allows
    * the task.
    */
-  readonly reachFor: (state: ClusterState, from: string, receiver: ReceivingTask) => Reach
+  readonly reachFor: (state: ClusterState, from: string, receiver: TaskReceivingSecret) => Reach
   /**
-   * Checks a secret that was created for one task against restrictions that were added later. Returns the error if the
-   * task may not get a new value; otherwise null.
+   * Checks whether the task for which a secret was created may still get new values. Zone or service restrictions may
+   * have been added since the secret's creation. Returns the error if the task is refused; otherwise null.
    */
   readonly refusalOf: (state: ClusterState, secret: ExternalSecret) => Error | null
   /** Returns the other secrets that read the same location in the source. */
@@ -67,7 +70,8 @@ export function createSourceRestrictions({
     try {
       locations.set(from, { location: await client.locate(from), at })
     } catch (error) {
-      // A fallback location is cached, so that tasks of other sources do not wait for this path again.
+      // After a failed lookup, the normalized path is cached as the location. So tasks that use other sources do not
+      // wait for this lookup again.
       if (!locations.has(from)) locations.set(from, { location: client.normalize(from), at: -Infinity })
       throw error
     }
@@ -106,7 +110,8 @@ export function createSourceRestrictions({
       const clients = new Set(froms.map(clientOf))
       const limited = [...(withLimited ? index(store.state()).limited.values() : [])].map(({ from }) => from)
       const own = new Set([...froms, ...limited.filter((from) => clients.has(clientOf(from)))])
-      // A failure of another source must not cause the task to be refused.
+      // These restricted paths belong to sources that the task does not use. Their lookup errors are ignored, so that
+      // the task is not refused because of them.
       const others = new Set(limited.filter((from) => !own.has(from) && !locations.has(from)))
       await Promise.all([...[...own].map(locateOne), Promise.allSettled([...others].map(locateOne))])
     },

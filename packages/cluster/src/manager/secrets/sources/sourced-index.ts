@@ -3,7 +3,8 @@ import type { ClusterState } from '../../state/cluster-state.ts'
 import { type ExternalSecret, findExternalSecret } from './sourced-secrets.ts'
 
 /**
- * The secrets whose values come from a source, by id. The next call of the index function modifies these maps in place.
+ * The secrets whose values come from a source, by id. The next call of the {@link ExternalSecretIndex} modifies these
+ * maps in place.
  */
 export interface ExternalSecrets {
   readonly all: ReadonlyMap<string, ExternalSecret>

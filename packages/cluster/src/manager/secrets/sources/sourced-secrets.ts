@@ -123,7 +123,7 @@ export const findExternalSecret = ({ secrets }: Pick<ClusterState, 'secrets'>, i
 /**
  * Returns the command that updates a secret's lease or failure label. Returns no command if the labels are unchanged.
  */
-export function updateSourceLabelsCommands(
+export function buildUpdateSourceLabelsCommands(
   secret: ExternalSecret,
   change: Partial<Pick<ExternalSecret, 'failure' | 'lease'>>,
   now: number,

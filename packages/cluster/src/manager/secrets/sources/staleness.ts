@@ -4,10 +4,10 @@ import type { ManagerComponents } from '../../ports/parts.ts'
 import type { ExternalSecretIndex } from './sourced-index.ts'
 import {
   belongsToEndedTask,
+  buildUpdateSourceLabelsCommands,
   type ExternalSecret,
   findExternalSecret,
   type SourceFailure,
-  updateSourceLabelsCommands,
 } from './sourced-secrets.ts'
 
 /** A secret that currently cannot be updated from its source. */
@@ -16,7 +16,7 @@ export interface StaleSecret extends SourceFailure {
 }
 
 /** The result of one attempt to update a secret from its source. */
-export interface SyncOutcome {
+export interface SecretSyncOutcome {
   readonly id: string
   /** The error of the attempt; null if the secret has the value of its source. */
   readonly error: Error | null
@@ -29,7 +29,7 @@ export interface SyncOutcome {
  */
 export interface StaleSecretTracker {
   /** Records the results, and never rejects. A failure that cannot be written to the log stays in memory. */
-  readonly record: (outcomes: readonly SyncOutcome[]) => Promise<void>
+  readonly record: (outcomes: readonly SecretSyncOutcome[]) => Promise<void>
   readonly list: () => readonly StaleSecret[]
   /** Deletes the failure records of secrets that were removed. */
   readonly forgetRemoved: () => void
@@ -37,7 +37,10 @@ export interface StaleSecretTracker {
 
 /** A failure that this manager has seen itself. */
 interface LocalSourceFailure extends SourceFailure {
-  /** The secret as it was at the last attempt. A later change shows that another manager can read the source. */
+  /**
+   * The secret as it was at this manager's last attempt to read the source. If the secret has changed since then,
+   * another manager can read the source.
+   */
   readonly seen: ExternalSecret
   isWritten: boolean
 }
@@ -62,7 +65,7 @@ export function createStaleSecretTracker(
   const own = new Map<string, LocalSourceFailure>()
 
   /** Stores the outcome in memory. Returns whether the secret's failure label must change. */
-  const remember = ({ id, error }: SyncOutcome): boolean => {
+  const remember = ({ id, error }: SecretSyncOutcome): boolean => {
     const [seen, before] = [findExternalSecret(store.state(), id), own.get(id)]
     if (seen === null || error === null) {
       own.delete(id)
@@ -82,7 +85,7 @@ export function createStaleSecretTracker(
         if (secret === null || (secret.failure === null && Object.keys(secret.labels).length >= MAX_LABELS)) return []
         const failure = mine && { code: mine.code, cause: mine.cause, since: secret.failure?.since ?? mine.since }
         // A failure does not count as an update of the secret, so the update time stays the same.
-        return updateSourceLabelsCommands(secret, { failure: failure ?? null }, secret.updatedAt)
+        return buildUpdateSourceLabelsCommands(secret, { failure: failure ?? null }, secret.updatedAt)
       }),
     )
     for (const id of ids) {

@@ -6,7 +6,7 @@ import { createDeadline } from '../../../system/deadline.ts'
 import type { ManagerComponents } from '../../ports/parts.ts'
 import type { ClusterState } from '../../state/cluster-state.ts'
 import {
-  createReadResultCommitter,
+  createSourceReadResultCommitter,
   hasCurrentValue,
   type ReadResultCommitterOptions,
   type SourceGroupReadResult,
@@ -16,10 +16,13 @@ import type { ExternalSecretIndex } from './sourced-index.ts'
 import { belongsToEndedTask, type ExternalSecret, findExternalSecret } from './sourced-secrets.ts'
 
 /** Values that were read from a source at the same instant. */
-export interface FetchedGroup {
+export interface FetchedValueGroup {
   /** The values, in the order of the requested paths. */
   readonly values: readonly SourceValue[]
-  /** Whether the secrets that were read along with these values (`beside`) are still unchanged in `state`. */
+  /**
+   * Whether the secrets in the option `beside` of `take` are still unchanged in `state`. Those secrets were read
+   * together with `values`.
+   */
   readonly fits: (state: ClusterState) => boolean
 }
 
@@ -28,8 +31,9 @@ export interface StoredValueReader {
   /** Reads all source paths that secrets use, each path once, and commits the changed values. Never rejects. */
   readonly follow: (client: ReadingSourceClient) => Promise<void>
   /**
-   * Reads paths of one group at the same instant, together with the paths of the secrets in `beside`. If a secret in
-   * `beside` is out of date, that secret's group is updated first. So a task never gets a mix of old and new values.
+   * Reads paths of one group at the same instant. `beside` lists existing secrets whose source paths are included in
+   * the same read. If one of those secrets is out of date, its group is updated first. So a task never gets a mix of
+   * old and new values.
    *
    * @param mayReuse - Whether a read from the last second may be reused.
    */
@@ -37,7 +41,7 @@ export interface StoredValueReader {
     client: ReadingSourceClient,
     froms: readonly string[],
     options: { readonly beside: readonly ExternalSecret[]; readonly mayReuse: boolean },
-  ) => Promise<FetchedGroup>
+  ) => Promise<FetchedValueGroup>
 }
 
 export interface StoredValueReaderOptions extends ReadResultCommitterOptions, Pick<ManagerComponents, 'sleep'> {
@@ -53,7 +57,7 @@ const READ_CACHE_MS = 1_000
  * The maximum number of reads of a group in one polling round. A group is read again if a concurrent change has made
  * the result outdated.
  */
-const MAX_READS_PER_ROUND = 3
+const MAX_GROUP_READS_PER_POLL = 3
 
 const hasFailedRead = (readings: SourceReadResults): boolean =>
   [...readings.values()].some((result) => result instanceof Error)
@@ -71,7 +75,7 @@ function copyValuesFromReadResults(readings: SourceReadResults, froms: readonly 
 export function createStoredValueReader(options: StoredValueReaderOptions, signal: AbortSignal): StoredValueReader {
   const { store, now, sleep, index, clientOf } = options
   const clock: Clock = { now, sleep }
-  const commitReadings = createReadResultCommitter(options)
+  const commitReadings = createSourceReadResultCommitter(options)
   /** The groups that are still being read or committed. */
   const underWay = new Set<string>()
   const recent = new Map<string, { readonly readings: Promise<SourceReadResults>; readonly at: number }>()
@@ -119,7 +123,8 @@ export function createStoredValueReader(options: StoredValueReaderOptions, signa
         underWay.delete(name)
         if (!overtaken.has(group)) batch.delete(name)
       }
-      if (batch.size > 0 && read < MAX_READS_PER_ROUND) await followGroups(client, (name) => batch.has(name), read + 1)
+      if (batch.size > 0 && read < MAX_GROUP_READS_PER_POLL)
+        await followGroups(client, (name) => batch.has(name), read + 1)
     }
     await Promise.all(
       groups.map(async ([name, secrets]) => {
@@ -153,8 +158,11 @@ export function createStoredValueReader(options: StoredValueReaderOptions, signa
     return readings
   }
 
-  /** Records now which secrets match the values that were read, because those values are wiped later. */
-  const fitOf = (readings: SourceReadResults, beside: readonly ExternalSecret[]): FetchedGroup['fits'] => {
+  /**
+   * Returns a function that checks whether the secrets in `beside` still have the values in `readings`. The values are
+   * compared now, because they are wiped later.
+   */
+  const fitOf = (readings: SourceReadResults, beside: readonly ExternalSecret[]): FetchedValueGroup['fits'] => {
     const versions = beside.flatMap(({ id, from }) => {
       const value = readings.get(from)
       if (value === undefined || value instanceof Error) return []

@@ -6,18 +6,18 @@ import { sourceFailedError } from '../../../sources/source-failed.ts'
 import type { ManagerComponents } from '../../ports/parts.ts'
 import type { ClusterCommand, ClusterState } from '../../state/cluster-state.ts'
 import type { SourceClient, SourceValue } from './source-client.ts'
-import type { ReceivingTask, SourceRestrictions } from './source-limits.ts'
+import type { SourceRestrictions, TaskReceivingSecret } from './source-limits.ts'
 import type { ExternalSecretIndex } from './sourced-index.ts'
 import type { ExternalSecretReference } from './sourced-reference.ts'
 import { buildSourceLabels, type ExternalSecret, toExternalSecret } from './sourced-secrets.ts'
-import type { FetchedGroup, StoredValueReader } from './stored-values.ts'
+import type { FetchedValueGroup, StoredValueReader } from './stored-values.ts'
 
 type SecretLabels = Readonly<Record<string, string>>
 
 /** The data for a secret whose value comes from a source. */
 export interface FetchedValue {
   readonly from: string
-  /** The value. `settle` wipes it. */
+  /** The secret value. {@link FetchedValues.settle} wipes it. */
   readonly value: Uint8Array
   readonly labels: SecretLabels
 }
@@ -64,7 +64,7 @@ export interface ValueFetcher {
   ) => Promise<void>
 }
 
-interface NewTask extends Pick<ReceivingTask, 'service'> {
+interface NewTask extends Pick<TaskReceivingSecret, 'service'> {
   readonly id: string
   /** Chooses the node for the task among those that `checkNode` accepts, and returns the node's id. */
   readonly place: (state: ClusterState, checkNode?: FetchedTaskSecrets['checkNode']) => string
@@ -78,15 +78,15 @@ export interface ValueFetcherOptions extends Pick<ManagerComponents, 'now' | 'st
 }
 
 /**
- * A new secret is read together with this many of the newest secrets of its group. Reading all secrets of the group
- * would be too slow.
+ * When the source path of a new secret is read, the paths of the newest secrets in the same group are also read. This
+ * is the limit on those secrets. Reading the paths of all secrets in the group would be too slow.
  */
 const MAX_SECRETS_READ_TOGETHER = 8
 /**
  * The maximum number of attempts to read a task's values. The values are read again if another secret of the task has
  * changed meanwhile.
  */
-const MAX_ATTEMPTS = 8
+const MAX_TASK_VALUE_READ_ATTEMPTS = 8
 
 export function createValueFetcher({ store, now, clientOf, index, limits, stored }: ValueFetcherOptions): ValueFetcher {
   const clientFor = (from: string): SourceClient => {
@@ -120,9 +120,9 @@ export function createValueFetcher({ store, now, clientOf, index, limits, stored
   const takeValues = async (
     froms: readonly string[],
     facts: Pick<ExternalSecret, 'labels' | 'taskId'> & Parameters<StoredValueReader['take']>[2],
-  ): Promise<FetchedValues & Pick<FetchedGroup, 'fits'>> => {
+  ): Promise<FetchedValues & Pick<FetchedValueGroup, 'fits'>> => {
     const { labels, taskId, mayReuse } = facts
-    const checks: FetchedGroup['fits'][] = []
+    const checks: FetchedValueGroup['fits'][] = []
     const wanted = froms.map((from, at) => ({ from, at, client: clientFor(from), group: groupOf(from) ?? at }))
     const taken: (FetchedValue & Pick<SourceValue, 'lease'> & { readonly at: number })[] = []
     const takeGroup = async ({ from, client, group }: (typeof wanted)[number]): Promise<void> => {
@@ -196,7 +196,8 @@ export function createValueFetcher({ store, now, clientOf, index, limits, stored
       const creations: FetchedTaskSecrets['creations'] = (state, nodeId) => {
         if (!fits(state)) throw unfit
         return secrets.map(({ id, name, value, labels, from }) => {
-          // The new secret inherits the zone and service restrictions, because another task could refer to it by name.
+          // The new secret gets the zone and service restrictions of its source path, because another task could refer
+          // to the new secret by name.
           const reach = limits.reachFor(state, from, { nodeId, service })
           return { part: 'secrets', command: { type: 'create', id, name, value, labels, ...reach, now: now() } }
         })
@@ -209,7 +210,7 @@ export function createValueFetcher({ store, now, clientOf, index, limits, stored
         await settle(commit({ creations, checkNode, secretOf }))
         return
       } catch (error) {
-        if (error !== unfit || attempt === MAX_ATTEMPTS) throw error
+        if (error !== unfit || attempt === MAX_TASK_VALUE_READ_ATTEMPTS) throw error
       }
     }
   }

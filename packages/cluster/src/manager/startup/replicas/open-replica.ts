@@ -3,20 +3,20 @@ import { ClusterError, errorCodeOf } from '../../../errors.ts'
 import { noClusterError } from '../../../storage/postgres/database.ts'
 import { prepareLogAfterRollback } from '../../log/etcd/accept-rollback.ts'
 import {
-  claimDatabase,
   hasClusterClaim,
   type OpenedReplicaLog,
   openClaimedReplicaLog,
   readClusterClaim,
   rewordErrorForPostgres,
+  storeClusterIfDatabaseHasNone,
   switchToUnlockKey,
 } from '../../log/replicas/claim.ts'
 import { advanceAnchor, toAnchorRequirements } from '../../log/replicas/replica-anchor.ts'
 import { createReplicaComponents, type ReplicaDependencies } from '../../log/replicas/replica-engine.ts'
 import { deriveReplicaKey, type ReplicaKey } from '../../log/replicas/replica-key.ts'
-import { readStopMark, removeStopMark, rolledBackError } from '../../log/replicas/stop-mark.ts'
+import { databaseRolledBackError, readRollbackMarker, removeRollbackMarker } from '../../log/replicas/stop-mark.ts'
 import { decideCluster, emptyCluster, evolveCluster } from '../../state/cluster-decider.ts'
-import { openNewClusterAuthority, readCurrentTimeIfPlausible } from '../first-start.ts'
+import { openNewClusterAuthority, requirePlausibleCurrentTime } from '../first-start.ts'
 import { hasClusterState } from '../found.ts'
 import { createNewCluster } from '../genesis.ts'
 import type { ManagerSettings } from '../manager-settings.ts'
@@ -33,7 +33,7 @@ async function createClusterInDatabase(
   key: ReplicaKey,
   { ownCa, signal }: NewClusterSettings,
 ): Promise<void> {
-  const now = readCurrentTimeIfPlausible()
+  const now = requirePlausibleCurrentTime()
   const authority = await openNewClusterAuthority({ ownCa, signal, externalCa: null, rootSigner: null }, now)
   const { orders, ...cluster } = await createNewCluster(now, {
     signal,
@@ -41,15 +41,16 @@ async function createClusterInDatabase(
     ...(authority === null ? {} : { authority }),
   })
   const state = decideCluster(emptyCluster, orders).reduce(evolveCluster, emptyCluster)
-  await claimDatabase(client, { ...cluster, state, index: 1n }, key, signal)
+  await storeClusterIfDatabaseHasNone(client, { ...cluster, state, index: 1n }, key, signal)
 }
 
 /** The error codes which show that the log does not continue from the position in the rollback anchor. */
 const ROLLBACK_ERROR_CODES = ['LOG_ROLLED_BACK', 'LOG_UNCONFIRMED', 'ROSTER_NOT_AUTHENTIC']
 
 /**
- * Opens the log with the first unlock key. Throws if a stop mark or the rollback anchor shows a rollback that the
- * operator has not accepted.
+ * Opens the log with the first unlock key. Throws if the database was rolled back and the operator has not accepted the
+ * rollback. A rollback is detected by the rollback anchor, or by a stop mark (a row that a running replica writes when
+ * it notices a rollback).
  */
 async function openReplicaLog(
   client: EtcdClient,
@@ -62,23 +63,25 @@ async function openReplicaLog(
   // The anchor is read before the database, so a database that was not rolled back is never older than the anchor.
   const head = (await anchor?.read({ signal })) ?? null
   let claim = await readClusterClaim(client, signal)
-  const mark = readStopMark(claim)
-  // `number` is what the operator must pass to accept a rollback. With a rollback anchor, the number is the anchor's
-  // next epoch, which works only once. The stop mark's number is not used then, because the database could present an
-  // old mark again.
+  const mark = readRollbackMarker(claim)
+  // `number` is the value that the operator must pass as `acceptRollback`. With a rollback anchor, the value is the
+  // anchor's next epoch, which is valid only once. The number in the stop mark (the database's own record of a
+  // rollback) is then not used, because the database could present an old mark again.
   const number = head === null ? mark : head.epoch + 1
   const isAccepted = number !== null && number === acceptRollback
-  if (mark !== null && !isAccepted) throw rolledBackError(number)
+  if (mark !== null && !isAccepted) throw databaseRolledBackError(number)
   if (!hasClusterClaim(claim)) {
     if (wanted !== null || head !== null || isVisitor) throw noClusterError()
-    if (mark !== null) await removeStopMark(client, signal)
+    if (mark !== null) await removeRollbackMarker(client, signal)
     await createClusterInDatabase(client, first, founding)
     claim = await readClusterClaim(client, signal)
-    if (!hasClusterClaim(claim)) throw rolledBackError(readStopMark(claim))
+    if (!hasClusterClaim(claim)) throw databaseRolledBackError(readRollbackMarker(claim))
   }
   const anchored = head === null || isAccepted ? null : toAnchorRequirements(head)
   const claimed = await openClaimedReplicaLog(client, claim, keys, { anchored, signal }).catch((error: unknown) => {
-    throw anchored !== null && ROLLBACK_ERROR_CODES.includes(errorCodeOf(error) ?? '') ? rolledBackError(number) : error
+    throw anchored !== null && ROLLBACK_ERROR_CODES.includes(errorCodeOf(error) ?? '')
+      ? databaseRolledBackError(number)
+      : error
   })
   const epoch = (head?.epoch ?? 1) + (head !== null && isAccepted ? 1 : 0)
   const remember = async (until: AbortSignal): Promise<void> => {
@@ -91,7 +94,7 @@ async function openReplicaLog(
         'the database holds another cluster than clusterId or the anchor names; check its address',
       )
     if (isAccepted) await prepareLogAfterRollback(claimed.log, { signal })
-    if (mark !== null) await removeStopMark(client, signal)
+    if (mark !== null) await removeRollbackMarker(client, signal)
     if (claimed.key !== first) await switchToUnlockKey(claimed, first, signal)
     await remember(signal)
   } catch (error) {

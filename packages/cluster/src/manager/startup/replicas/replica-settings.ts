@@ -8,8 +8,8 @@ import { isReplicaLog, type ReplicaLog } from './replica-log.ts'
 export interface ReplicaSettings {
   readonly log: ReplicaLog
   /**
-   * The unlock keys. The replica uses the first key. The others are used only to open a log that does not know the
-   * first key yet.
+   * The unlock keys. The replica uses the first key. The other keys are used only to open a log that cannot be opened
+   * with the first key yet.
    */
   readonly unlockKeys: readonly [string, ...string[]]
   /**

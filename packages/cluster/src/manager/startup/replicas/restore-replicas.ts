@@ -3,15 +3,20 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import type { EtcdClient } from '@leastwise/raftlog-etcd'
 import { ClusterError } from '../../../errors.ts'
-import { wrapperFromUnlockKey } from '../../../storage/lock-wrapper.ts'
+import { createWrapperFromUnlockKeyInput } from '../../../storage/lock-wrapper.ts'
 import { syncDirectory } from '../../../system/own-file.ts'
-import { type ClusterToStore, claimDatabase, hasClusterClaim, readClusterClaim } from '../../log/replicas/claim.ts'
+import {
+  type ClusterToMoveIntoDatabase,
+  hasClusterClaim,
+  readClusterClaim,
+  storeClusterIfDatabaseHasNone,
+} from '../../log/replicas/claim.ts'
 import { deriveReplicaKey } from '../../log/replicas/replica-key.ts'
 import { replicasUnsupportedError } from '../../log/replicas/replica-keys.ts'
-import { removeStopMark } from '../../log/replicas/stop-mark.ts'
+import { removeRollbackMarker } from '../../log/replicas/stop-mark.ts'
 import { requireFoundedAuthority } from '../../state/founded-cluster.ts'
-import { hasClusterState, statePaths } from '../found.ts'
-import { isLocked, openManager } from '../unlocking.ts'
+import { hasClusterState, managerStatePathsOf } from '../found.ts'
+import { isManagerKeyFileLocked, openManager } from '../unlocking.ts'
 import type { ReplicaLog } from './replica-log.ts'
 
 /** The database into which a manager is restored, and the unlock key of its replicas. */
@@ -24,7 +29,7 @@ export interface RestoreDestination {
 const clusterExistsError = (): ClusterError =>
   new ClusterError('CLUSTER_EXISTS', 'there is a cluster in this database already; use an empty database')
 
-async function refuseDatabaseWithCluster(client: EtcdClient, signal: AbortSignal): Promise<void> {
+async function checkDatabaseHasNoCluster(client: EtcdClient, signal: AbortSignal): Promise<void> {
   if (hasClusterClaim(await readClusterClaim(client, signal))) throw clusterExistsError()
 }
 
@@ -32,8 +37,10 @@ async function refuseDatabaseWithCluster(client: EtcdClient, signal: AbortSignal
 async function readStoppedManager(
   directory: string,
   { log, unlockKey, signal }: RestoreDestination,
-): Promise<ClusterToStore> {
-  const wrapper = (await isLocked(directory)) ? wrapperFromUnlockKey(Buffer.from(unlockKey)) : null
+): Promise<ClusterToMoveIntoDatabase> {
+  const wrapper = (await isManagerKeyFileLocked(directory))
+    ? createWrapperFromUnlockKeyInput(Buffer.from(unlockKey))
+    : null
   const options = { wrapper, shared: null, anchoring: null, now: Date.now, signal }
   const { engine, keys, clusterId, nodeId } = await openManager(directory, options)
   try {
@@ -49,16 +56,20 @@ async function readStoppedManager(
   }
 }
 
-/** @returns false if the database has a cluster. */
+/**
+ * Stores a restored cluster in the database.
+ *
+ * @returns false if the database already has a cluster.
+ */
 async function storeClusterInDatabase(
   client: EtcdClient,
-  cluster: ClusterToStore,
+  cluster: ClusterToMoveIntoDatabase,
   { unlockKey, signal }: RestoreDestination,
 ): Promise<boolean> {
-  // Replicas have written a stop mark if the database was emptied while they ran. The restore replaces the lost data,
-  // so the mark is removed.
-  if (!hasClusterClaim(await readClusterClaim(client, signal))) await removeStopMark(client, signal)
-  return await claimDatabase(client, cluster, deriveReplicaKey(unlockKey), signal)
+  // If the database was emptied while replicas were running, they have recorded that rollback in a stop mark. The
+  // restore replaces the lost data, so the mark is removed.
+  if (!hasClusterClaim(await readClusterClaim(client, signal))) await removeRollbackMarker(client, signal)
+  return await storeClusterIfDatabaseHasNone(client, cluster, deriveReplicaKey(unlockKey), signal)
 }
 
 /**
@@ -69,9 +80,9 @@ async function storeClusterInDatabase(
 export async function restoreIntoDatabase(
   unpack: (directory: string) => Promise<unknown>,
   destination: RestoreDestination,
-): Promise<ClusterToStore> {
+): Promise<ClusterToMoveIntoDatabase> {
   await using client = destination.log.connect()
-  await refuseDatabaseWithCluster(client, destination.signal)
+  await checkDatabaseHasNoCluster(client, destination.signal)
   const directory = mkdtempSync(join(tmpdir(), 'leastwise-'))
   try {
     await unpack(directory)
@@ -87,12 +98,15 @@ export async function restoreIntoDatabase(
  * Moves a stopped manager into an empty database. The manager's log is renamed first, so that no manager of any release
  * can start in the directory while the replicas run. An interrupted move can be repeated.
  */
-export async function moveIntoDatabase(directory: string, destination: RestoreDestination): Promise<ClusterToStore> {
+export async function moveIntoDatabase(
+  directory: string,
+  destination: RestoreDestination,
+): Promise<ClusterToMoveIntoDatabase> {
   if (!hasClusterState(directory))
     throw new ClusterError('USAGE', 'the directory holds no manager; name the one that should move, or give a backup')
   await using client = destination.log.connect()
-  await refuseDatabaseWithCluster(client, destination.signal)
-  const { state, log, movedLog } = statePaths(directory)
+  await checkDatabaseHasNoCluster(client, destination.signal)
+  const { state, log, movedLog } = managerStatePathsOf(directory)
   const rename = (from: string, to: string): void => {
     renameSync(from, to)
     syncDirectory(state)

@@ -19,7 +19,10 @@ export interface Absence {
 export interface Absences {
   /** The absences by node id. Only temporary members have an entry, so the limit on nodes also limits this map. */
   readonly nodes: ImmutableMap<Absence>
-  /** A time that is known to be in the past. Null until the first token for temporary nodes is created. */
+  /**
+   * A time that is known to have passed, even if a manager's clock is ahead. It is used to let evictions expire. Null
+   * until the first token for temporary nodes is created.
+   */
   readonly past: number | null
 }
 
@@ -42,7 +45,7 @@ export const TEMPORARY_NODES_GENERATION = 3
  * Returns the event generation that a token or a join requires. An older manager would ignore `removeAfterMs`, and
  * would never remove the node.
  */
-export const generationOfJoin = ({ removeAfterMs }: { readonly removeAfterMs?: number }): number =>
+export const requiredEventGenerationOfJoin = ({ removeAfterMs }: { readonly removeAfterMs?: number }): number =>
   removeAfterMs === undefined ? 1 : TEMPORARY_NODES_GENERATION
 
 export const absenceOf = ({ nodes }: Absences, nodeId: string): Absence | null => lookUpEntry(nodes, nodeId)

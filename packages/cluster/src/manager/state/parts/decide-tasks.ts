@@ -7,7 +7,7 @@ import {
   findTask,
   findTaskByKey,
   hasTaskEnded,
-  isStoppingWithWorker,
+  isStoppingForWorkerShutdown,
   type TaskEvent,
   type TaskList,
   type TaskRecord,
@@ -35,8 +35,8 @@ export type TaskCommand =
       Pick<TaskRecord, 'id' | 'key' | 'nodeId' | 'secrets' | 'service' | 'slot'>)
   | ({ readonly type: 'report'; readonly nodeId: string; readonly now: number } & TaskReport)
   /**
-   * `now` is needed for an active task with an identity, because the task's JWTs and certificates stay valid for a
-   * while.
+   * Removes a task. Pass `now` for an active task with an identity. The time is recorded because the task's JWTs and
+   * certificates stay valid for a while.
    */
   | { readonly type: 'remove'; readonly id: string; readonly now?: number }
   /**
@@ -66,7 +66,7 @@ const MAX_TASK_HISTORY = 100_000
 const MAX_TASKS_PRUNED_PER_LOG_ENTRY = 100
 
 /** Returns the ended tasks that will exceed the task history limit after `more` additional tasks have ended. */
-function taskIdsOverHistoryLimit({ ended, history }: TaskList, more: number): readonly string[] {
+function findTaskIdsOverHistoryLimit({ ended, history }: TaskList, more: number): readonly string[] {
   const ids: string[] = []
   const surplus = Math.min(ended.places.size + more - history, MAX_TASKS_PRUNED_PER_LOG_ENTRY)
   if (surplus <= 0) return ids
@@ -142,7 +142,8 @@ function decideTaskReport(
   if (task?.nodeId !== nodeId || hasTaskEnded(task)) return []
   // An active task never returns to an earlier state. This rule limits how many reports a node can add to the log. As
   // an exception, a node can report once that its worker is stopping.
-  const isFirstStopReport = state === task.state && message === WORKER_STOPPING_MESSAGE && !isStoppingWithWorker(task)
+  const isFirstStopReport =
+    state === task.state && message === WORKER_STOPPING_MESSAGE && !isStoppingForWorkerShutdown(task)
   if (
     ACTIVE_TASK_STATES.includes(state) &&
     ACTIVE_TASK_STATES.indexOf(state) <= ACTIVE_TASK_STATES.indexOf(task.state) &&
@@ -150,7 +151,7 @@ function decideTaskReport(
   )
     return []
   const reported = { type: 'task-reported', id, state, exitCode, message: truncateTaskMessage(message), at } as const
-  const ids = ACTIVE_TASK_STATES.includes(state) ? [] : taskIdsOverHistoryLimit(tasks, 1)
+  const ids = ACTIVE_TASK_STATES.includes(state) ? [] : findTaskIdsOverHistoryLimit(tasks, 1)
   return ids.length === 0 ? [reported] : [reported, { type: 'ended-forgotten', ids }]
 }
 
@@ -178,7 +179,7 @@ export function decideTaskCommand(tasks: TaskList, command: TaskCommand): readon
       return tasksOnNode(tasks, nodeId).size === 0 ? [] : [{ type: 'node-forgotten', nodeId, orphanedAt }]
     }
     case 'trim-history': {
-      const ids = taskIdsOverHistoryLimit(tasks, 0)
+      const ids = findTaskIdsOverHistoryLimit(tasks, 0)
       return ids.length === 0 ? [] : [{ type: 'ended-forgotten', ids }]
     }
     case 'set-history':

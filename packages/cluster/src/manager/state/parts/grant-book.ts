@@ -23,7 +23,7 @@ export interface NodeReaderRecord {
   readonly zone?: string
   /** Identifies the node's process that asked for the secret. A restarted node has another id, and asks again. */
   readonly readerId: string
-  /** The newest valid version when the node asked. */
+  /** The secret's newest valid version at the time when the node asked for the secret. */
   readonly first: number
   /** How many times the node has started to read the secret while `first` was the secret's newest version. */
   readonly starts: number
@@ -48,7 +48,10 @@ export interface GrantsState {
 /** An event about grants. Each command is stored unchanged as an event, unless the command changes nothing. */
 export type GrantEvent =
   | ({ readonly type: 'secret-granted' } & SecretGrant)
-  /** Without `to`, all grants of the secret end. `newest` is the newest version at that time. */
+  /**
+   * Revokes the grant to `to`, or all grants of the secret if `to` is absent. `newest` is the secret's newest version
+   * at the time of the revocation.
+   */
   | { readonly type: 'secret-revoked'; readonly secretId: string; readonly to?: Grantee; readonly newest: number }
   | { readonly type: 'reader-noted'; readonly reader: NodeReaderRecord }
   /** The secret was removed. */
@@ -140,7 +143,7 @@ function findEntriesRemovedByEvent(
  * Stops sending the secret to the nodes that have no grant left. A single event covers all nodes of a zone, regardless
  * of their number.
  */
-function applyRevocation(
+function applyGrantRevocation(
   book: GrantsState,
   { secretId, to, newest }: GrantEvent & { type: 'secret-revoked' },
 ): GrantsState {
@@ -176,7 +179,7 @@ export const grantsStatePart: StatePart<GrantsState, GrantEvent, GrantEvent> = {
     if (event.type === 'reader-noted') return setNodeReader(book, event.reader, event.reader)
     const [grants, readers] = findEntriesRemovedByEvent(book, event)
     const withoutGrants = grants.reduce((rest, grant) => setGrant(rest, grant, null), book)
-    if (event.type === 'secret-revoked') return applyRevocation(withoutGrants, event)
+    if (event.type === 'secret-revoked') return applyGrantRevocation(withoutGrants, event)
     return readers.reduce((rest, reader) => setNodeReader(rest, reader, null), withoutGrants)
   },
 
@@ -190,8 +193,8 @@ export const grantsStatePart: StatePart<GrantsState, GrantEvent, GrantEvent> = {
   kinds: {
     'secret-granted': { effect: 'gives', generation: 3 },
     'reader-noted': { effect: 'gives', generation: 3 },
-    // These events have generation (format version) 1, so that an older manager that joins later cannot block them. The
-    // events occur only after a grant, which already requires generation 3.
+    // The next three events require only generation (format version) 1, so that an older manager that joins later
+    // cannot block them. They occur only after a grant, which already requires generation 3.
     'secret-revoked': { effect: 'takes', generation: 1 },
     'readers-forgotten': { effect: 'gives', generation: 1 },
     'grantee-forgotten': { effect: 'takes', generation: 1 },

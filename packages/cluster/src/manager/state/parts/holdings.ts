@@ -23,7 +23,7 @@ export interface Refusal {
  * how many reports a node can add to the log.
  */
 export interface HeldSecretState {
-  /** The highest version reported so far. An earlier version cannot be added any more. */
+  /** The highest version of the secret that was reported so far. A lower version cannot be added to `held` any more. */
   readonly last: number
   /** The newest version that was refused. */
   readonly refused: number
@@ -46,7 +46,7 @@ export interface TaskSecretVersions {
 const MAX_HELD_VERSIONS = 3
 
 /** At most two refusals are kept: for the current version, and for the next version of a rotation. */
-const MAX_REFUSALS = 2
+const MAX_STORED_REFUSALS_PER_SECRET = 2
 
 export const EMPTY_SECRET_STATE: HeldSecretState = { last: 0, refused: 0, held: [] }
 
@@ -67,7 +67,7 @@ const reportClearsRefusal = (state: SecretReportState, version: number, refusal:
   state === 'taken' ? version >= refusal.version : state === 'held' && version === refusal.version
 
 /** Whether a report has new information. */
-export function isNewReport(
+export function doesReportAddInformation(
   { last, refused, held, refusals = [] }: HeldSecretState,
   state: SecretReportState,
   version: number,
@@ -79,14 +79,18 @@ export function isNewReport(
   return heldVersion !== undefined && state !== 'held' && (state === 'wiped' || heldVersion.takenAt === undefined)
 }
 
-/** Applies a report for which {@link isNewReport} is true, and returns the new record. */
+/** Applies a report for which {@link doesReportAddInformation} is true, and returns the new record. */
 export function applySecretReport(
   { refusals = [], ...rest }: HeldSecretState,
   state: SecretReportState,
   { version, at, reason = '' }: Pick<Receipt, 'at' | 'reason' | 'version'>,
 ): HeldSecretState {
   if (state === 'refused')
-    return { ...rest, refused: version, refusals: [...refusals, { version, reason, at }].slice(-MAX_REFUSALS) }
+    return {
+      ...rest,
+      refused: version,
+      refusals: [...refusals, { version, reason, at }].slice(-MAX_STORED_REFUSALS_PER_SECRET),
+    }
   const left = refusals.filter((one) => !reportClearsRefusal(state, version, one))
   const holding = left.length === 0 ? rest : { ...rest, refusals: left }
   const others = holding.held.filter((one) => one.version !== version)

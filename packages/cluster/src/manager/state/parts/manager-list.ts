@@ -23,8 +23,8 @@ export type ManagerListCommand =
       readonly nodeId: string
       readonly address: string
       /**
-       * If true, the entry is written even if the list already has the same entry. Another manager may have read the
-       * entry from a snapshot of release 0.1, in which `reads` is missing.
+       * If true, the manager's entry is written to the log even if it is unchanged. Another manager may have loaded the
+       * entry from a snapshot of release 0.1, in which the field `reads` is missing.
        */
       readonly again?: boolean
     }
@@ -35,8 +35,8 @@ export type ManagerListEvent =
   | { readonly type: 'manager-withdrawn'; readonly nodeId: string }
 
 /**
- * The maximum number of managers. With more managers, a majority decision would be slower, but not safer. A session
- * message to a node can list the same number of managers.
+ * The maximum number of managers. With more managers, a majority decision would be slower, but not safer. The list of
+ * managers in a session message to a node has the same limit.
  */
 // Limit (Members): managers | $ | `TOO_MANY_MANAGERS`
 export const MAX_MANAGERS = 64

@@ -4,7 +4,10 @@ import type { StatePart } from '../state-part.ts'
 
 /** The interval between two key rotations. Docker's managers use the same interval. */
 const KEY_ROTATION_INTERVAL_MS = 12 * 60 * 60 * 1000
-/** The interval between key rotations after an eviction. Connected nodes receive the next key in much less time. */
+/**
+ * The interval between key rotations while an evicted node knows one of the keys. Connected nodes need much less time
+ * to receive the next key.
+ */
 const KEY_ROTATION_AFTER_EVICTION_MS = 60_000
 
 /**
@@ -17,8 +20,8 @@ const HALF_KEY_BYTES = NETWORK_KEY_BYTES / 2
 /** The key ring has three keys: the former key, the current key and the next key. */
 const KEY_RING_SIZE = 3
 
-interface KeyMetadata {
-  /** The keys are numbered in sequence, from 1. */
+interface NetworkKeyMetadata {
+  /** The key's sequence number. The first key has the number 1. */
   readonly number: number
   /** The position of the eviction list when the key was created. A node that was evicted later knows the key. */
   readonly evictions: number
@@ -26,7 +29,7 @@ interface KeyMetadata {
 
 /** The shared keys with which nodes encrypt their traffic, the oldest first. */
 export interface NetworkKeyRing {
-  readonly keys: readonly (KeyMetadata & { readonly value: Secret })[]
+  readonly keys: readonly (NetworkKeyMetadata & { readonly value: Secret })[]
   readonly changedAt: number
 }
 
@@ -41,7 +44,7 @@ export interface NetworkKeysCommand {
 /** An event that holds the whole key ring. The log stores it encrypted. */
 export interface NetworkKeysEvent {
   readonly type: 'network-keys-changed'
-  readonly keys: readonly (KeyMetadata & { readonly value: Uint8Array })[]
+  readonly keys: readonly (NetworkKeyMetadata & { readonly value: Uint8Array })[]
   readonly at: number
 }
 
@@ -53,7 +56,7 @@ export function isKeyRotationDue(
   { evictions, now }: Pick<NetworkKeysCommand, 'evictions' | 'now'>,
 ): boolean {
   if (ring === null) return true
-  // A clock that was set back must not keep the keys in use for years.
+  // The absolute value is used, so that the keys are not kept for years if the clock was set back.
   const age = Math.abs(now - ring.changedAt)
   const isKnownToEvictedNode = ring.keys.some((key) => key.evictions < evictions)
   return age >= (isKnownToEvictedNode ? KEY_ROTATION_AFTER_EVICTION_MS : KEY_ROTATION_INTERVAL_MS)

@@ -12,10 +12,10 @@ import type { StatePart } from '../state-part.ts'
 import { type EndedTasks, endedTaskIds, noEndedTasks, withEndedTask, withoutEndedTask } from './ended-tasks.ts'
 import {
   applySecretReport,
+  doesReportAddInformation,
   hasAnyRefusal,
   heldSecretStateOf,
   holdsAnyVersion,
-  isNewReport,
   type TaskSecretVersions,
 } from './holdings.ts'
 import type { TaskEvent } from './task-records.ts'
@@ -75,7 +75,7 @@ export type ReceiptCommand = GrantReceiptCommand | NodeReaderReceiptCommand | No
 
 export type ReceiptEvent =
   | { readonly type: 'receipt-noted'; readonly receipt: Omit<Receipt, 'number'> }
-  /** This event and the next occur only in snapshots. */
+  /** The events `receipts-kept` and `holdings-kept` occur only in snapshots. */
   | {
       readonly type: 'receipts-kept'
       readonly first: number
@@ -91,8 +91,8 @@ export const RECEIPTS_GENERATION = 2
 // Limit (Secrets and tasks): receipts of secrets | $ | the oldest is forgotten
 export const MAX_RECEIPTS = 50_000
 /** The maximum number of removed tasks that are tracked until all their secrets are wiped. */
-const MAX_REMOVED_TASKS = 10_000
-const MAX_REASON_CHARS = 200
+const MAX_TRACKED_REMOVED_TASKS = 10_000
+const MAX_RECEIPT_REASON_CHARS = 200
 /** The number of receipts in one event of a snapshot. */
 const RECEIPTS_PER_EVENT = 1000
 
@@ -117,12 +117,12 @@ function withReceipt(book: ReceiptsState, receipt: Receipt): ReceiptsState {
 
 const isRemovedTask = ({ gone }: ReceiptsState, taskId: string): boolean => lookUpEntry(gone.places, taskId) !== null
 
-function withoutTask(book: ReceiptsState, taskId: string): ReceiptsState {
+function withoutTaskSecretVersions(book: ReceiptsState, taskId: string): ReceiptsState {
   const [tasks, refusing] = [withoutEntry(book.tasks, taskId), withoutEntry(book.refusing, taskId)]
   return { ...book, tasks, refusing, gone: withoutEndedTask(book.gone, taskId) }
 }
 
-const withTask = (book: ReceiptsState, task: TaskSecretVersions): ReceiptsState => ({
+const withTaskSecretVersions = (book: ReceiptsState, task: TaskSecretVersions): ReceiptsState => ({
   ...book,
   tasks: withEntry(book.tasks, task.taskId, task),
   refusing: hasAnyRefusal(task)
@@ -140,8 +140,8 @@ function updateHeldVersions(book: ReceiptsState, receipt: Omit<Receipt, 'number'
   ]
   const holding = applySecretReport(heldSecretStateOf(holdings, key), state, receipt)
   const task = { ...holdings, secrets: { ...holdings.secrets, [key]: holding } }
-  if (isRemovedTask(book, taskId) && !holdsAnyVersion(task)) return withoutTask(book, taskId)
-  return withTask(book, task)
+  if (isRemovedTask(book, taskId) && !holdsAnyVersion(task)) return withoutTaskSecretVersions(book, taskId)
+  return withTaskSecretVersions(book, task)
 }
 
 /**
@@ -151,10 +151,10 @@ function updateHeldVersions(book: ReceiptsState, receipt: Omit<Receipt, 'number'
 function applyTaskRemovalToReceipts(book: ReceiptsState, taskId: string): ReceiptsState {
   const holdings = lookUpEntry(book.tasks, taskId)
   if (holdings === null) return book
-  if (!holdsAnyVersion(holdings)) return withoutTask(book, taskId)
+  if (!holdsAnyVersion(holdings)) return withoutTaskSecretVersions(book, taskId)
   const gone = withEndedTask(book.gone, taskId)
-  const [oldest] = gone.places.size > MAX_REMOVED_TASKS ? endedTaskIds(gone) : []
-  return oldest === undefined ? { ...book, gone } : withoutTask({ ...book, gone }, oldest)
+  const [oldest] = gone.places.size > MAX_TRACKED_REMOVED_TASKS ? endedTaskIds(gone) : []
+  return oldest === undefined ? { ...book, gone } : withoutTaskSecretVersions({ ...book, gone }, oldest)
 }
 
 /** Updates the receipts state when tasks are removed from the task list, or when their node is removed. */
@@ -170,7 +170,7 @@ export function applyTaskEventToReceipts(
       return event.ids.reduce(applyTaskRemovalToReceipts, book)
     case 'node-forgotten': {
       const left = [...endedTaskIds(book.gone)].filter((id) => lookUpEntry(book.tasks, id)?.nodeId === event.nodeId)
-      return [...taskIdsOfNode(), ...left].reduce(withoutTask, book)
+      return [...taskIdsOfNode(), ...left].reduce(withoutTaskSecretVersions, book)
     }
     case 'history-set':
     case 'task-created':
@@ -203,8 +203,8 @@ export const receiptsStatePart: StatePart<ReceiptsState, ReceiptCommand, Receipt
     const holding = heldSecretStateOf(holdings?.nodeId === nodeId ? holdings : null, heldSecretKey(secretId, pinned))
     // For a removed task, only one kind of report is recorded: that a version which the task holds was wiped.
     if (command.isRemoved && !(state === 'wiped' && holding.held.some((one) => one.version === version))) return []
-    if (!isNewReport(holding, state, version)) return []
-    const why = reason === '' ? {} : { reason: reason.slice(0, MAX_REASON_CHARS) }
+    if (!doesReportAddInformation(holding, state, version)) return []
+    const why = reason === '' ? {} : { reason: reason.slice(0, MAX_RECEIPT_REASON_CHARS) }
     return [{ type: 'receipt-noted', receipt: { at, state, ...what, ...who, nodeAt, ...why } }]
   },
 
@@ -219,7 +219,7 @@ export const receiptsStatePart: StatePart<ReceiptsState, ReceiptCommand, Receipt
       }
       case 'holdings-kept': {
         const gone = event.isGone ? withEndedTask(book.gone, event.holdings.taskId) : book.gone
-        return { ...withTask(book, event.holdings), gone }
+        return { ...withTaskSecretVersions(book, event.holdings), gone }
       }
     }
   },

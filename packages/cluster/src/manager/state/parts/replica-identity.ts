@@ -6,7 +6,10 @@ export interface ReplicaIdentity {
   readonly certificateChain: string
 }
 
-/** Null removes the identity, when the cluster moves back into a directory. */
+/**
+ * Sets the identity that the replicas share. A null `identity` removes it, when the cluster moves from the database
+ * back into a directory.
+ */
 export interface ReplicaIdentityEvent {
   readonly type: 'replica-identity-set'
   readonly identity: ReplicaIdentity | null

@@ -54,7 +54,8 @@ function storedSizeDelta(secrets: SecretCatalogueState, event: SecretCatalogueEv
     case 'secret-removed':
       return -sizeOfVersions(versions, secret)
     case 'value-updated': {
-      // A full list of versions does not grow, because the oldest version that no longer has a value is dropped.
+      // If the list of versions is full, the new version adds no overhead. The oldest version that no longer has a
+      // value is dropped from the list.
       const row = versions.length < MAX_VERSIONS ? VERSION_OVERHEAD_BYTES : 0
       return row + (event.value === undefined ? sizeOf(event.from) : base64SizeOf(event.value.length))
     }
@@ -72,7 +73,7 @@ export const secretsStatePart: StatePart<SecretCatalogueState, SecretCatalogueCo
   ...secretCatalogue,
   history: catalogueHistory,
   kinds: {
-    // Release 0.1 ignores these fields, and would give the secret to any task.
+    // Release 0.1 ignores `services` and `zones`, and would give the secret to any task.
     'secret-created': {
       effect: 'gives',
       generation: ({ services, zones }) => (services === undefined && zones === undefined ? 1 : 2),

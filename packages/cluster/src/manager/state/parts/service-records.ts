@@ -6,7 +6,10 @@ import type { TaskDefinition } from './decide-tasks.ts'
 
 /** What the copies of a service run, and where. If any field changes, all copies are replaced. */
 export interface ServiceTaskTemplate extends TaskDefinition {
-  /** `from` is `SOURCE:PATH` if each task gets a separate value from that source path. */
+  /**
+   * The references to secrets. In a reference, `from` is `SOURCE:PATH` if each task gets a separate value from that
+   * source path.
+   */
   readonly references: readonly (Reference & { readonly from: string | null })[]
   readonly zone?: string
   readonly nodeId?: string
@@ -60,7 +63,10 @@ export interface ServiceCopyRecord extends Omit<ServiceCopy, 'startedAt' | 'stat
 
 /** A service without its copies. */
 export interface ServiceWithoutCopies extends ServiceDefinition {
-  /** The former revisions that copies were still running at the last change of the service or of its update state. */
+  /**
+   * The earlier revisions that copies of the service were still running when this list was last updated. The list is
+   * updated only when the service or its update state changes.
+   */
   readonly former: readonly ServiceRevision[]
   /** The highest revision number that the service has used. */
   readonly lastRevision: number

@@ -33,7 +33,7 @@ const DEFAULT_TASK_HISTORY_LIMIT = 10_000
 
 /** Release 0.1 ignores these fields of a task, and would start the task with incomplete settings. */
 const FIELDS_OF_GENERATION_2 = ['env', 'secretSignal', 'service', 'spec', 'templates'] as const
-/** Release 0.2 ignores these fields. */
+/** The task fields that require generation (format version) 3, because release 0.2 ignores them. */
 const FIELDS_OF_GENERATION_3 = ['handler', 'identity', 'image', 'key', 'slot', 'timeoutMs'] as const
 
 function generationOfTask(task: TaskRecord): number {
@@ -51,7 +51,7 @@ const TASK_OVERHEAD_BYTES = 4096
  * The fields that change after a task is created. `TASK_OVERHEAD_BYTES` reserves space for these fields, so a full
  * cluster still accepts every task report.
  */
-const CLEARED_REPORT_FIELDS = {
+const MUTABLE_TASK_FIELDS_AS_UNDEFINED = {
   state: undefined,
   exitCode: undefined,
   message: undefined,
@@ -61,11 +61,12 @@ const CLEARED_REPORT_FIELDS = {
 } satisfies Partial<Record<keyof TaskRecord, undefined>>
 
 /**
- * Returns the size of a task in a snapshot. The size covers all fields except those that the node reports, including
- * fields that later releases add. Secrets and service count twice, because the task's grant also stores them.
+ * Returns the size of a task in a snapshot. The fields that the node reports are covered by `TASK_OVERHEAD_BYTES`. All
+ * other fields are measured, including fields that later releases add. `secrets` and `service` count twice, because the
+ * task's grant also stores them.
  */
 const sizeOfTask = (task: TaskRecord): number =>
-  TASK_OVERHEAD_BYTES + jsonByteLength([{ ...task, ...CLEARED_REPORT_FIELDS }, task.secrets, task.service])
+  TASK_OVERHEAD_BYTES + jsonByteLength([{ ...task, ...MUTABLE_TASK_FIELDS_AS_UNDEFINED }, task.secrets, task.service])
 
 const sizeOfTasks = (tasks: Iterable<TaskRecord | null>): number => {
   let size = 0

@@ -82,7 +82,7 @@ export type TaskReport = Pick<TaskRecord, 'exitCode' | 'id' | 'message' | 'state
 export type TaskEvent =
   | { readonly type: 'task-created'; readonly task: TaskRecord }
   | ({ readonly type: 'task-reported'; readonly at?: number } & TaskReport)
-  /** `at` is present if the task has an identity. */
+  /** A task was removed. `at` is the time of the removal, and is present if the task has an identity. */
   | { readonly type: 'task-removed'; readonly id: string; readonly at?: number }
   | { readonly type: 'task-unwanted'; readonly id: string }
   /**
@@ -93,7 +93,7 @@ export type TaskEvent =
   | { readonly type: 'node-forgotten'; readonly nodeId: string; readonly orphanedAt?: number }
   | { readonly type: 'ended-forgotten'; readonly ids: readonly string[] }
   | { readonly type: 'history-set'; readonly limit: number }
-  /** Occurs only in snapshots. */
+  /** Stores the period in which the identity of a removed task was used. This event occurs only in snapshots. */
   | { readonly type: 'past-identity-kept'; readonly use: IdentityUsePeriod }
 
 /** All tasks, by id and by node. A change costs the same with a hundred thousand tasks as with ten. */
@@ -211,5 +211,5 @@ export const hasTaskStarted = ({ state }: TaskRecord): boolean =>
   ACTIVE_TASK_STATES.indexOf(state) >= ACTIVE_TASK_STATES.indexOf('starting') || !ACTIVE_TASK_STATES.includes(state)
 
 /** Whether the task is in its grace period because its worker is stopping. */
-export const isStoppingWithWorker = (task: Pick<TaskRecord, 'message' | 'state'>): boolean =>
+export const isStoppingForWorkerShutdown = (task: Pick<TaskRecord, 'message' | 'state'>): boolean =>
   ACTIVE_TASK_STATES.includes(task.state) && task.message === WORKER_STOPPING_MESSAGE

@@ -42,7 +42,7 @@ async function createTaskKeySet(trustDomain: TrustDomain, now: number): Promise<
   }
 }
 
-const keysWithdrawnError = (): ClusterError =>
+const taskKeysWithdrawnError = (): ClusterError =>
   new ClusterError(
     'TASK_KEYS_WITHDRAWN',
     'no new keys for tasks are stored while a removed manager can still read the log; try again in a moment',
@@ -58,11 +58,11 @@ async function commitTaskKeys(
 ): Promise<TaskKeyRing> {
   const { taskKeys } = await store.commit((state) => {
     const command = decide(state)
-    if (command !== null && !engine.isPrivate(state.membership)) throw keysWithdrawnError()
+    if (command !== null && !engine.isPrivate(state.membership)) throw taskKeysWithdrawnError()
     return command === null ? [] : [{ part: 'taskKeys', command }]
   })
   const ring = taskKeys.ring ?? store.state().taskKeys.ring
-  if (ring === null) throw keysWithdrawnError()
+  if (ring === null) throw taskKeysWithdrawnError()
   return ring
 }
 
@@ -72,7 +72,7 @@ async function replaceTaskKeys(
 ): Promise<TaskKeyRing> {
   const { store, engine, now } = parts
   const domain = requireTrustDomain(store.state())
-  if (!engine.isPrivate(store.state().membership)) throw keysWithdrawnError()
+  if (!engine.isPrivate(store.state().membership)) throw taskKeysWithdrawnError()
   const [current, next] = await Promise.all([createTaskKeySet(domain, now()), createTaskKeySet(domain, now())])
   return await commitTaskKeys(parts, (state) =>
     isWanted(state) ? { type: 'replace', current, next, now: now() } : null,
@@ -134,7 +134,7 @@ export async function rotateTaskKeyRing(
 ): Promise<TaskKeyRing> {
   const { store, now } = parts
   if (all) return await replaceTaskKeys(parts, () => true)
-  // If there are no keys, they are only created. New keys were never published, so they need no rotation.
+  // If no keys exist, new keys are created and not rotated. They were never published, so they need no rotation.
   if (store.state().taskKeys.ring === null) return await ensureTaskKeys(parts)
   const next = await createTaskKeySet(requireTrustDomain(store.state()), now())
   return await commitTaskKeys(parts, (state) => {

@@ -11,8 +11,8 @@ import { findTask, hasTaskEnded, type TaskRecord } from '../../state/parts/task-
 import { requireJwtIssuer, resolveTaskIdentityNames } from './task-names.ts'
 
 // Limit (Secrets and tasks): requests of a worker for one identity file, at one manager | $ at once, then one in 10 seconds | `IDENTITY_TOO_OFTEN`
-const MAX_REQUEST_BURST = 10
-const REQUEST_INTERVAL_MS = 10_000
+const MAX_IDENTITY_REQUEST_BURST = 10
+const IDENTITY_REQUEST_INTERVAL_MS = 10_000
 
 /**
  * The error codes that are sent to the worker, because the worker can react to them. All other errors are sent as
@@ -33,7 +33,7 @@ function signJwt(keys: TaskKeySet, claims: object): string {
       createPrivateKey({ key: Buffer.from(buffer, byteOffset, length), format: 'der', type: 'pkcs8' }),
     )
   jwtKeyCache.set(keys, key)
-  // JWT-SVID allows no other headers.
+  // The SPIFFE JWT-SVID standard allows only the header fields `alg`, `kid` and `typ`.
   const signed = `${encodeJsonAsBase64Url({ alg: 'RS256', kid: keys.id, typ: 'JWT' })}.${encodeJsonAsBase64Url(claims)}`
   return `${signed}.${sign('sha256', Buffer.from(signed), key).toString('base64url')}`
 }
@@ -54,17 +54,19 @@ async function openTaskCertificateAuthority(keys: TaskKeySet): Promise<Authority
  * the limit.
  */
 function createIdentityRequestLimit(now: () => number): (task: TaskRecord, file: IdentityFile) => boolean {
-  // The key is the task's `secrets` array, which stays the same object for the task's lifetime. So the entry is
-  // garbage-collected with the task.
+  // For each task and identity file, the time at which the rate limit allows a full burst again. The map's key is the
+  // task's `secrets` array, which stays the same object for the task's lifetime. So the entry is garbage-collected with
+  // the task.
   const paidUntil = new WeakMap<TaskRecord['secrets'], Map<string, number>>()
   return ({ id, secrets }, { name }) => {
     const ofTask = paidUntil.get(secrets) ?? new Map<string, number>()
     paidUntil.set(secrets, ofTask)
-    const [key, at, burstMs] = [`${id}/${name}`, now(), MAX_REQUEST_BURST * REQUEST_INTERVAL_MS]
-    // The upper bound matters if the clock was set back.
+    const [key, at, burstMs] = [`${id}/${name}`, now(), MAX_IDENTITY_REQUEST_BURST * IDENTITY_REQUEST_INTERVAL_MS]
+    // The stored time is capped at `at + burstMs`. Otherwise a clock that was set back would block requests for a long
+    // time.
     const from = Math.min(Math.max(ofTask.get(key) ?? at, at), at + burstMs)
-    const isAllowed = from + REQUEST_INTERVAL_MS <= at + burstMs
-    ofTask.set(key, isAllowed ? from + REQUEST_INTERVAL_MS : from)
+    const isAllowed = from + IDENTITY_REQUEST_INTERVAL_MS <= at + burstMs
+    ofTask.set(key, isAllowed ? from + IDENTITY_REQUEST_INTERVAL_MS : from)
     return isAllowed
   }
 }
@@ -96,7 +98,8 @@ export function createIdentityIssuer({
     // The log is read first, because another manager may have evicted the node, removed the task, or replaced the keys.
     await store.upToDate()
     const grant = findGrant(nodeId, request)
-    // The answer does not show whether another node has such a task.
+    // The refusal is the same for an unknown task and for a task of another node. So it does not reveal the tasks of
+    // other nodes.
     if (grant === null) return { refusal: 'IDENTITY_NOT_GRANTED' }
     const { state, task, file, names } = grant
     const keys = state.taskKeys.ring?.current

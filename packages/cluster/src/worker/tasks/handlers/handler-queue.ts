@@ -12,7 +12,7 @@ const HANDLER_MISSING_EVENT_DELAY_MS = 1000
  * after a restart of the worker.
  */
 export interface HandlerQueue {
-  /** Queues a task that must wait for the handler. Returns false for a task that can start now. */
+  /** Queues a task if its handler is not registered yet. Returns false if the task can start now. */
   readonly keep: (turn: Waiting) => boolean
   readonly delete: (taskId: string) => void
   readonly clear: () => void

@@ -14,7 +14,7 @@ export interface HandlerRegistry {
   /** Validates the arguments of `node.run`, and registers the function. */
   readonly add: (...given: readonly unknown[]) => void
   readonly byName: ReadonlyMap<string, TaskHandler>
-  /** Each listener is called after a function was added. */
+  /** The listeners that are called after each registration of a task function. */
   readonly listeners: Set<() => void>
 }
 

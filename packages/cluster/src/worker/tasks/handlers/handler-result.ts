@@ -12,11 +12,11 @@ export interface HandlerResult extends Omit<ProgramOrHandlerExit, 'isInterrupted
 type UnknownFields = Readonly<Record<string, unknown>>
 
 /** The functions that have already returned an invalid result. Each function causes only one warning. */
-const warnedHandlers = new WeakSet<TaskHandler>()
+const handlersWarnedOfInvalidResult = new WeakSet<TaskHandler>()
 
 function warnOnceOfDroppedResult(handler: TaskHandler): void {
-  if (warnedHandlers.has(handler)) return
-  warnedHandlers.add(handler)
+  if (handlersWarnedOfInvalidResult.has(handler)) return
+  handlersWarnedOfInvalidResult.add(handler)
   process.emitWarning(
     'A function of node.run should return { exitCode, message } or nothing. Other values are dropped.',
   )
@@ -33,25 +33,25 @@ const isSignal = (value: unknown): value is NodeJS.Signals =>
  */
 const readProgramExitCode = ({ code, status }: UnknownFields): unknown => (code === undefined ? status : code)
 
-/** Whether a value describes the exit of a program, with both its code and its signal. */
-const hasCodeAndSignal = (fields: UnknownFields): boolean =>
+/** Whether an object has both an exit code field and a signal field, as the result of a program has. */
+const hasExitCodeAndSignalFields = (fields: UnknownFields): boolean =>
   readProgramExitCode(fields) !== undefined && (fields['signal'] === null || isSignal(fields['signal']))
 
-/** Nested lists are searched to this depth. */
+/** The depth to which nested lists in a function's result are searched for program results. */
 const MAX_LIST_DEPTH = 3
 
 /**
- * Returns the first failed program in a result of `Promise.all` or `Promise.allSettled`. If all succeeded, returns the
- * first program.
+ * Returns the result of the first failed program in a list from `Promise.all` or `Promise.allSettled`. If all programs
+ * succeeded, returns the result of the first program.
  */
-function selectRepresentativeExit(list: readonly unknown[]): UnknownFields | undefined {
+function findFirstFailureElseFirstExit(list: readonly unknown[]): UnknownFields | undefined {
   const items = list
     .flat(MAX_LIST_DEPTH)
     .map((item) => Object(item) as UnknownFields)
     .map((item) => (item['status'] === 'fulfilled' ? (Object(item['value']) as UnknownFields) : item))
   const ends = items.filter((item) => {
     const code = readProgramExitCode(item)
-    return hasCodeAndSignal(item) && (Number.isInteger(code) || (code === null && isSignal(item['signal'])))
+    return hasExitCodeAndSignalFields(item) && (Number.isInteger(code) || (code === null && isSignal(item['signal'])))
   })
   return ends.find((end) => readProgramExitCode(end) !== 0) ?? (ends.length === items.length ? ends[0] : undefined)
 }
@@ -71,12 +71,12 @@ export function parseHandlerResult(
   programCodes: ReadonlySet<unknown>,
 ): HandlerResult {
   if (isError(given)) throw given
-  const deciding = Array.isArray(given) ? selectRepresentativeExit(given) : undefined
+  const deciding = Array.isArray(given) ? findFirstFailureElseFirstExit(given) : undefined
   if (deciding !== undefined) return parseHandlerResult(handler, deciding, programCodes)
   const isRecord = typeof given === 'object' && !Array.isArray(given) && !ArrayBuffer.isView(given)
   const fields = (isRecord ? (given ?? {}) : {}) as UnknownFields
   const { exitCode, message, code, signal } = fields
-  const isProgramEnd = programCodes.has(code) || hasCodeAndSignal(fields)
+  const isProgramEnd = programCodes.has(code) || hasExitCodeAndSignalFields(fields)
   const isKnown = isRecord
     ? isProgramEnd || Object.keys(fields).every((name) => name === 'exitCode' || name === 'message')
     : typeof given !== 'string' && typeof given !== 'object'

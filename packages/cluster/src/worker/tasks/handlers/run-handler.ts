@@ -16,7 +16,7 @@ export interface HandlerRunOptions
     Pick<ProgramOptions, 'planProgram' | 'printer'> {
   /** The task's secrets. They stay valid after the handler has returned. */
   readonly secrets: Pick<TaskSecrets, 'has' | 'valueOf' | 'versions'>
-  /** Is notified whenever the handler reads or watches a secret, or starts a program. */
+  /** The tracker that is notified whenever the handler reads a secret, watches a secret, or starts a program. */
   readonly tracked: Pick<TrackedTask, 'read' | 'started' | 'watch'>
 }
 
@@ -68,7 +68,7 @@ export function runHandler(
 ): {
   readonly running: Pick<RunningTask, 'pid' | 'signal'>
   readonly exited: Promise<ProgramOrHandlerExit>
-  /** Call it when the task's secrets have changed. */
+  /** Notifies the handler's secret watchers. Call this function when the task's secrets have changed. */
   readonly renewed: () => void
 } {
   const stop = createSharedAbortController()
@@ -76,8 +76,8 @@ export function runHandler(
   const { copyOf, wipe } = createSecretCopies(secrets)
   const watchers = new Set<() => void>()
   /**
-   * Whether the function could have noticed the stop signal. If the function could not, its work counts as complete
-   * when it returns.
+   * Whether the task's function could have noticed the stop signal. If this is false, the function's work counts as
+   * complete when the function returns.
    */
   let mayKnowOfStop = false
   const isStopping = (): boolean => stop.signal.aborted
@@ -91,7 +91,7 @@ export function runHandler(
     try {
       yield last
       while (!over.signal.aborted && !stop.signal.aborted) {
-        // The `.next` or `.previous` file of a rotation disappears when the rotation ends.
+        // The watch ends if its file no longer exists. A `.next` or `.previous` file is removed when the rotation ends.
         if (!secrets.has(name)) return
         const value = copyOf(name)
         if (value === last) {

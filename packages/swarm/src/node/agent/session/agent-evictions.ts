@@ -57,7 +57,7 @@ export async function followEvictions(options: FollowEvictionsOptions): Promise<
       }
       const code = errorCodeForEvent(error)
       if (code === 'NODE_EVICTED') throw error
-      backoffMs = nextSessionBackoff(clock.now() - startedAt >= STABLE_STREAM_MS ? 0 : backoffMs)
+      backoffMs = nextSessionBackoff(clock.now() - startedAt >= MIN_STREAM_MS_FOR_BACKOFF_RESET ? 0 : backoffMs)
       const retryInMs = backoffMs * randomFraction(random)
       emit({ type: 'evictions-refused', code, retryInMs })
       await clock.sleep(retryInMs, { signal })
@@ -65,12 +65,12 @@ export async function followEvictions(options: FollowEvictionsOptions): Promise<
   }
 }
 
-/** After a stream that lasted this long, the backoff is reset. In milliseconds. */
-const STABLE_STREAM_MS = 60_000
+/** If an eviction stream has lasted at least this many milliseconds, the retry backoff is reset. */
+const MIN_STREAM_MS_FOR_BACKOFF_RESET = 60_000
 
 /**
- * The longest sleep, in milliseconds. The limit ensures that the node notices when the machine was suspended or the
- * clock was corrected.
+ * The longest pause between two checks of the eviction list's expiry, in milliseconds. The limit lets the node notice
+ * an expiry after the machine was suspended or the clock was corrected.
  */
 const LONGEST_SLEEP_MS = 60_000
 

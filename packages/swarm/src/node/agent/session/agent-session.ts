@@ -67,7 +67,8 @@ async function sendHeartbeats({
       if (!wasStalled()) throw error
       return null
     })
-    // Try again: the manager keeps a session for several heartbeat periods.
+    // The heartbeat failed while this process was stalled, so it is sent again. The manager keeps a session for several
+    // heartbeat periods.
     if (answer === null) continue
     readings?.end(answer.timeMs)
     const ms = Math.min(MAX_HEARTBEAT_MS, Math.max(MIN_HEARTBEAT_MS, wireDurationToMs(answer.period, 'manager')))
@@ -146,8 +147,8 @@ async function reportUnreadableAssignments(
 async function readAssignmentStream(running: RunningSession, lastFailure: string): Promise<void> {
   const { streams, calls, sessionId, worker, emit, signal } = running
   using stream = linkSignals(signal)
-  // Confirms the session with an empty status report. Every manager checks the session of a report, even of an empty
-  // one.
+  // Asks the manager whether the session is still alive, by sending an empty task status report. Every manager checks
+  // the session id of a report, even if the report is empty.
   const confirm = async (options: { readonly signal: AbortSignal }): Promise<void> => {
     using both = linkSignals(stream.signal, options.signal)
     both.signal.throwIfAborted()
@@ -179,7 +180,10 @@ async function readAssignmentStream(running: RunningSession, lastFailure: string
   throw new SwarmError('MANAGER_UNREACHABLE', 'manager ended the assignment stream')
 }
 
-/** These codes mean that the session has ended. Other codes mean that an assignment set could not be applied. */
+/**
+ * The error codes which mean that the session has ended. Any other code means that an assignment set could not be
+ * applied.
+ */
 const SESSION_ENDED_CODES: ReadonlySet<string> = new Set([
   'MANAGER_REFUSED',
   'MANAGER_UNREACHABLE',
@@ -212,12 +216,12 @@ async function reportTaskStatuses(running: RunningSession): Promise<void> {
   const { worker, signal } = running
   for await (const batch of iterateUntilAborted(worker.taskStatuses({ signal }), signal))
     await sendStatuses(running, batch)
-  // The session continues when the application has no more statuses to report.
+  // The application has no more statuses to report. Wait for the abort, because returning would end the session.
   using abortion = listenForAbort(signal)
   await abortion.aborted
 }
 
-async function followEvictionsIfUsed({ evictions, ...running }: RunningSession): Promise<void> {
+async function followEvictionsIfConfigured({ evictions, ...running }: RunningSession): Promise<void> {
   if (evictions !== null) await followEvictions({ ...running, evictions })
   else await listenForAbort(running.signal).aborted
 }
@@ -295,7 +299,7 @@ export async function runSession(options: AgentSessionOptions): Promise<void> {
       followAssignments,
       reportTaskStatuses,
       publishOutput,
-      followEvictionsIfUsed,
+      followEvictionsIfConfigured,
       sendSecretReports,
     ]
     await raceJobs(options.signal, [

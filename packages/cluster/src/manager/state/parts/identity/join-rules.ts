@@ -34,8 +34,8 @@ export interface JoinRuleNode {
 }
 
 /**
- * A pod or a `jti` whose JWT was accepted. The record is kept after the node and the rule are removed, so that no JWT
- * is used twice.
+ * The record that a join rule has accepted a JWT of a Kubernetes pod, or a JWT with a given `jti` (JWT id). The record
+ * is kept after the node and the rule are removed, so that no JWT is used twice.
  */
 export interface JoinInstance {
   /** A hash of the issuer together with the pod's uid or the `jti`. */
@@ -68,7 +68,10 @@ export type JoinRuleEvent =
   | { readonly type: 'join-instance-recorded'; readonly instance: JoinInstance }
   | { readonly type: 'join-instances-forgotten'; readonly issuedBefore: number }
 
-/** For `set`, `add-node` and `use-instance`, the caller must check the join rule in the same commit. */
+/**
+ * A command for the join rules. For `set`, `add-node` and `use-instance`, the caller must check the join rule in the
+ * same commit.
+ */
 export type JoinRuleCommand =
   | { readonly type: 'set'; readonly rule: JoinRule }
   | { readonly type: 'add-node'; readonly node: JoinRuleNode }

@@ -6,14 +6,14 @@ import {
   membershipEvents,
 } from '@leastwise/identity'
 import type { StatePart } from '../../state-part.ts'
-import { generationOfJoin } from '../absences.ts'
+import { requiredEventGenerationOfJoin } from '../absences.ts'
 
 /** The nodes, with their roles and certificates. */
 export const membershipStatePart: StatePart<Membership, MembershipCommand, MembershipEvent> = {
   ...membership,
   history: membershipEvents,
   kinds: {
-    'node-admitted': { effect: 'gives', generation: generationOfJoin },
+    'node-admitted': { effect: 'gives', generation: requiredEventGenerationOfJoin },
     'renewal-requested': { effect: 'gives', generation: 1 },
     'renewal-received': { effect: 'gives', generation: 1 },
     'certificate-recorded': { effect: 'gives', generation: 1 },

@@ -18,15 +18,15 @@ export interface IdentityUsePeriod {
 }
 
 /**
- * The identities of tasks that were removed from the task list, grouped by the hour in which the identities expire. In
- * a group, the tasks of one node and service share an entry. So many short tasks need little space, and an expired
- * group is dropped in one step.
+ * The identities of tasks that were removed from the task list, grouped by the hour in which the identities expire. An
+ * expired group is dropped in one step. In a group, the tasks of one node and service share an entry, so even a large
+ * number of short tasks needs little space.
  */
 export type PastIdentities = ReadonlyMap<number, ImmutableMap<IdentityUsePeriod>>
 
 const HOUR_MS = 3_600_000
 /** The space that is reserved for each entry in a snapshot. */
-const ENTRY_BYTES = 384
+const SNAPSHOT_BYTES_PER_PAST_IDENTITY = 384
 
 interface TaskWithIdentity extends Pick<IdentityUsePeriod, 'createdAt' | 'nodeId'> {
   readonly identity?: Parameters<typeof longestIdentityLifetimeMs>[0]
@@ -58,4 +58,4 @@ export const listPastIdentities = (past: PastIdentities): readonly IdentityUsePe
   [...past.values()].flatMap((group) => [...valuesOfMap(group)])
 
 export const sizeOfPastIdentities = (past: PastIdentities): number =>
-  [...past.values()].reduce((sum, { size }) => sum + size * ENTRY_BYTES, 0)
+  [...past.values()].reduce((sum, { size }) => sum + size * SNAPSHOT_BYTES_PER_PAST_IDENTITY, 0)

@@ -28,7 +28,7 @@ export interface TaskKeyRing<PrivateKey = Secret> {
 export interface TaskKeys {
   /** The `iss` of JWTs; null if the cluster issues no JWTs. */
   readonly issuer: string | null
-  /** Null before the keys are first needed, and after the keys were withdrawn. */
+  /** The keys that sign task identities. Null before the keys are first needed, and after the keys were withdrawn. */
   readonly ring: TaskKeyRing | null
   /** How many times the key ring has changed. */
   readonly sequence: number
