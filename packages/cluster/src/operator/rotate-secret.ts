@@ -119,6 +119,10 @@ function rotationStoppedError({ waitsFor, isBack }: SecretRotation): ClusterErro
   )
 }
 
+/** Whether a task blocks a step only because its node has not reported on the step's value yet. */
+const isUnreportedTask = ({ hasIt, inVariable, isNode, refused }: ReaderAwaitedByRotation): boolean =>
+  !hasIt && inVariable !== true && isNode !== true && refused === undefined
+
 interface WaitForAllTasksOptions
   extends Pick<RotateSecretOptions, 'clock' | 'signal'>,
     Omit<SecretRotationStage, 'former'> {
@@ -142,6 +146,11 @@ async function* waitUntilStepReachesAllTasks(
     over.abort()
   }
   let last: SecretRotation | null = null
+  /**
+   * The tasks that had not finished the step when the wait began. A later task gets the step's values with its
+   * assignment, so the step does not wait for its first report. Otherwise a stream of tasks would block the rotation.
+   */
+  let awaited: ReadonlySet<string> | null = null
   let timer = new AbortController()
   try {
     for await (const heard of calls.follow(AbortSignal.any([signal, over.signal]))) {
@@ -150,9 +159,11 @@ async function* waitUntilStepReachesAllTasks(
           'ROTATION_STOPPED',
           'another call has changed the secret meanwhile; look at its versions',
         )
+      awaited ??= new Set(heard.waitsFor.map(({ taskId }) => taskId))
+      const waitsFor = heard.waitsFor.filter((task) => awaited?.has(task.taskId) === true || !isUnreportedTask(task))
       // `isBack` is set here, because managers of release 0.2 do not report the direction of a rotation.
-      const now = { ...heard, isBack, waitsFor: heard.waitsFor.filter((task) => !(trusting && task.hasIt)) }
-      if (now.waitsFor.length === 0) return heard
+      const now = { ...heard, isBack, waitsFor: waitsFor.filter((task) => !(trusting && task.hasIt)) }
+      if (now.waitsFor.length === 0) return { ...heard, waitsFor }
       if (last === null || now.waitsFor.length < last.waitsFor.length) {
         timer.abort()
         timer = new AbortController()

@@ -104,6 +104,21 @@ describe('secret rotation', () => {
     expect(listVersionHolders(store.state(), 's1')[0]).toMatchObject({ valueVersion: 2, taken: both })
   })
 
+  it('ends although new tasks keep arriving, and still waits for each task that was there when a step began', async () => {
+    const { calls, rotate } = await scene()
+    const waitingFor = (...ids: string[]) => ids.map((taskId) => ({ taskId, nodeId: nodeId(1), hasIt: false }))
+    const read: number[] = []
+    const follow: SecretRotationCalls['follow'] = async function* (signal) {
+      for await (const rotation of calls.follow(signal))
+        for (const [at, ids] of [['a', 'b'], ['b', 'c'], ['c', 'd'], ['e']].entries()) {
+          read.push(at)
+          yield rotation && { ...rotation, waitsFor: waitingFor(...ids) }
+        }
+    }
+    expect(await rotate({ by: { ...calls, follow } })).toEqual({ value: 'new', unconfirmed: [] })
+    expect(read).toEqual([0, 1, 2, 0, 1, 2])
+  })
+
   it('if changing the credential at its source fails, the old and new values stay valid and the rotation can be continued or rolled back', async () => {
     const { rotate, states, has } = await scene()
     const failing = async () => await Promise.reject(new Error('no such role'))
