@@ -87,6 +87,10 @@ export interface TaskProgress {
 export interface TaskDetails extends ListedTask {
   /** The zone of the task's node. Absent if the node has no zone. */
   readonly zone?: string
+  /**
+   * When the manager heard of the start, in epoch milliseconds. A worker reports a start after 10 ms, so a shorter task
+   * has the same start and end time.
+   */
   readonly startedAt: number | null
   readonly endedAt: number | null
 }

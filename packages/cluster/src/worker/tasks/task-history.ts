@@ -40,7 +40,8 @@ export interface TaskHistory {
 export const UNKNOWN_TASK_END: TaskEnd = {
   state: 'failed',
   exitCode: null,
-  error: 'unknown end: its worker went away while the task ran; it is not run again, start a new one if it has to be',
+  error:
+    'unknown end: its worker went away while the task ran or was about to; it is not run again, start a new one if it has to be',
 }
 
 // Limit (Secrets and tasks): ended tasks that a worker remembers, and so never runs again | $ | the oldest is forgotten
