@@ -14,7 +14,7 @@ describe('manager addresses', () => {
   )
 
   it.each(['127.0.0.1:2377', '[::1]:2377', '[fe80::1%eth0]:2377', 'manager_1:1'])(
-    'does not change the usable address %s',
+    'the address %s, which a node can dial, is sent to the node unchanged',
     (address) => {
       expect(withDialableAddresses([peer(address)], '192.0.2.9:4242')).toEqual([peer(address)])
     },

@@ -55,7 +55,7 @@ describe('the memory of the manager command', { timeout: 30_000 }, () => {
   })
 })
 
-it('loads nothing about signed work with the code of a node', async () => {
+it('importing the code of a node does not import the code for signed work', async () => {
   const script = `
     import { Session } from 'node:inspector'
     for (const file of ['index', 'open-node']) await import(${JSON.stringify(pathToFileURL(PACKAGES))} + '/cluster/dist/' + file + '.js')

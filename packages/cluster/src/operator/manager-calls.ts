@@ -6,7 +6,7 @@ import { createJoinRuleMethods, type JoinRuleMethods } from '../contract/operati
 import { createKeyMethods, type KeyMethods } from '../contract/operations/keys.ts'
 import { createNodeMethods, type NodeMethods } from '../contract/operations/nodes.ts'
 import { createOidcMethods, type OidcMethods } from '../contract/operations/oidc.ts'
-import { createOperatorMethods, type OperatorMethods } from '../contract/operations/operators.ts'
+import { createOperatorIdentityMethods, type OperatorMethods } from '../contract/operations/operators.ts'
 import { createRootMethods, type RootMethods } from '../contract/operations/root.ts'
 import { createSecretMethods, type SecretMethods } from '../contract/operations/secrets.ts'
 import { applyService, createServiceMethods, type ServiceMethods } from '../contract/operations/services.ts'
@@ -61,7 +61,7 @@ export const createManagerMethods = <Where extends Place>(
   tokens: createTokenMethods(caller),
   joinRules: createJoinRuleMethods(caller),
   nodes: createNodeMethods(caller),
-  operators: createOperatorMethods(caller),
+  operators: createOperatorIdentityMethods(caller),
   ca: createCaMethods(caller),
   oidc: createOidcMethods(caller),
   root: createRootMethods(caller),

@@ -156,7 +156,7 @@ describe('task identities', () => {
   })
 
   it.each(['tasks.remove', 'services.remove', 'the history limit'])(
-    "after removal by %s, a task's identity stays in blastRadius and blocks a second key rotation until the identity expires",
+    'when %s removes a task, blastRadius lists its identity and its signing key is kept until the identity expires',
     async (how) => {
       const { bed, manager, node, running, create } = await cluster()
       const work = { spec: {}, identity: { jwt: identity.jwt } }

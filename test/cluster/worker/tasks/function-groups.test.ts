@@ -36,7 +36,7 @@ async function startWorker(options: Parameters<typeof startExecutor>[1] = {}, ha
 }
 
 describe('function tasks that arrive together', () => {
-  it('share one confirmation by the manager', async () => {
+  it('share one request that checks whether they are still assigned', async () => {
     const { apply, endOf, confirm } = await startWorker({ clock: { ...systemClock, now: () => 0 } })
     await apply(...idsUpTo(20).map(functionTask))
     await endOf('t19')

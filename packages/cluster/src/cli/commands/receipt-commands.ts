@@ -52,7 +52,7 @@ function formatReceiptReader({ taskId, nodeId, zone }: Receipt): string {
   return zone === undefined ? 'every task that has it' : `zone ${zone}`
 }
 
-function formatReceipt(receipt: Receipt, { instant }: OutputStyle): string {
+function formatSecretReceipt(receipt: Receipt, { instant }: OutputStyle): string {
   const { at, state, secret, version, pinned, reason } = receipt
   const which = `${secret} version ${version}${pinned === true ? ', pinned' : ''}`
   return `${instant(at)}  ${which}  ${RECEIPT_STATE_TEXTS[state]} ${formatReceiptReader(receipt)}${reason === undefined ? '' : `: ${reason}`}\n`
@@ -79,7 +79,7 @@ export const receiptsCommand: OperatorCommand = defineCommand<NoFields, Receipts
     },
   }),
   show: (line, style) => {
-    if ('number' in line) return formatReceipt(line, style)
+    if ('number' in line) return formatSecretReceipt(line, style)
     if (!('managerId' in line)) return ''
     const { first, last, managerId, signedAt, hash } = line
     return `unchanged: receipts ${first} to ${last}, signed by manager ${managerId} at ${style.instant(signedAt)}\n${hash}\n`

@@ -24,7 +24,7 @@ function readContinueOrBackFlag({ options }: ParsedArguments): 'back' | 'continu
  * Runs the operator's `--with` script. The script makes the secret's new value valid in the system that checks the
  * secret, such as a database.
  */
-async function runChangeScript(value: Uint8Array, script: string): Promise<void> {
+async function runScriptThatActivatesValue(value: Uint8Array, script: string): Promise<void> {
   const { runWithSecrets } = await import('../../api/run-with-secrets.ts')
   const { code, signal } = await runWithSecrets({ [NEXT_VALUE_FILE_NAME]: value }, ['/bin/sh', '-c', script])
   if (code === 0) return
@@ -73,7 +73,7 @@ async function* runSecretRotation(
     return {
       value,
       change: async () => {
-        await runChangeScript(value, script)
+        await runScriptThatActivatesValue(value, script)
       },
     }
   }

@@ -53,7 +53,7 @@ export interface OperatorMethods<Where extends Place = 'here'> {
   readonly remove: (operator: string) => Promise<void>
 }
 
-export const createOperatorMethods = <Where extends Place>({
+export const createOperatorIdentityMethods = <Where extends Place>({
   call,
   list,
 }: OperationCaller<Where>): OperatorMethods<Where> => ({

@@ -3,7 +3,11 @@
  * whole state, so erasures have a time budget. One erasure covers all values that were removed earlier.
  */
 export interface SecretEraser {
-  /** Erases now, even if the time budget is used up. @throws ClusterError `ERASING_DELAYED` */
+  /**
+   * Erases the removed values now, regardless of the time budget for erasures.
+   *
+   * @throws ClusterError `ERASING_DELAYED` if the erasure fails.
+   */
   readonly erase: () => Promise<void>
   /**
    * Erases now if a removed value is still in the log and the time budget allows it. Otherwise `run` erases the value

@@ -10,7 +10,7 @@ import {
   findGrantForNode,
   findNodeReader,
   indexEntriesOf,
-  isNodeReaderActive,
+  isNodeStillReadingSecret,
   type NodeReaderRecord,
 } from '../state/parts/grant-book.ts'
 import { applySecretReport, doesReportAddInformation, EMPTY_SECRET_STATE } from '../state/parts/holdings.ts'
@@ -32,7 +32,7 @@ export const newestSecretVersionOf = ({ secrets }: ClusterState, secretId: strin
 
 /** Whether a node still receives values of the secret, or has not yet reported wiping the received values. */
 const canNodeReaderStillHaveValues = (reader: NodeReaderRecord): boolean =>
-  isNodeReaderActive(reader) || reader.holding.held.length > 0
+  isNodeStillReadingSecret(reader) || reader.holding.held.length > 0
 
 /**
  * Returns the commands that record that a closed or restarted node no longer reads secrets. The node had the values
@@ -102,13 +102,13 @@ function decideSecretRequest(state: ClusterState, nodeId: string, { readerId, na
   const reading =
     records + names.length <= MAX_SECRETS_READ_WITHOUT_TASK
       ? 0
-      : listNodeReaderRecords(state, nodeId).filter(isNodeReaderActive).length
+      : listNodeReaderRecords(state, nodeId).filter(isNodeStillReadingSecret).length
   const refusals = names.map((name): string => {
     const secretId = findSecretIdByName(state, name)
     if (node === null || secretId === null || findGrantForNode(state.grants, secretId, node) === null)
       return 'SECRET_NOT_GRANTED'
     const before = findNodeReader(state.grants, secretId, nodeId)
-    if (started.has(secretId) || (before?.readerId === readerId && isNodeReaderActive(before))) return ''
+    if (started.has(secretId) || (before?.readerId === readerId && isNodeStillReadingSecret(before))) return ''
     const current = secretVersions(state.secrets, secretId).find((one) => one.state === 'current')
     if ((current?.expiresAt ?? Infinity) <= at) return 'SECRET_EXPIRED'
     if (reading + started.size >= MAX_SECRETS_READ_WITHOUT_TASK) return 'NODE_FULL'
@@ -179,7 +179,9 @@ export function buildNodeReaderReportCommands(
     const { holding } = reader
     const isHeld = holding.held.some((one) => one.version === version)
     const isPossible =
-      reached === 'wiped' ? isHeld : isNodeReaderActive(reader) && version <= newestSecretVersionOf(state, secretId)
+      reached === 'wiped'
+        ? isHeld
+        : isNodeStillReadingSecret(reader) && version <= newestSecretVersionOf(state, secretId)
     if (!isPossible || !doesReportAddInformation(holding, reached, version)) return []
     changed.set(secretId, { ...reader, holding: applySecretReport(holding, reached, { version, at }) })
     return buildNodeReceiptCommands(state, reader, { at, state: reached, version, nodeAt })

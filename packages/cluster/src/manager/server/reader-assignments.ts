@@ -2,7 +2,7 @@ import { type AssignedSecret, validValuesOf } from '@leastwise/secrets'
 import { valueIdForNodeReader } from '../../contract/grantee.ts'
 import { diffMaps, emptyImmutableMap, type ImmutableMap, lookUpEntry } from '../../storage/shared-map.ts'
 import type { ClusterState } from '../state/cluster-state.ts'
-import { indexEntriesOf, isNodeReaderActive, type NodeReaderRecord } from '../state/parts/grant-book.ts'
+import { indexEntriesOf, isNodeStillReadingSecret, type NodeReaderRecord } from '../state/parts/grant-book.ts'
 
 const NO_NODE_READERS = emptyImmutableMap<NodeReaderRecord>()
 
@@ -30,7 +30,7 @@ export class NodeReaderValueTracker {
     for (const secretId of new Set([...differing, ...changed.filter((id) => this.#sent.has(id))])) {
       const reader = lookUpEntry(readers, secretId)
       const values =
-        reader === null || !isNodeReaderActive(reader)
+        reader === null || !isNodeStillReadingSecret(reader)
           ? []
           : validValuesOf(secrets, secretId).map((one) => ({
               ...one,

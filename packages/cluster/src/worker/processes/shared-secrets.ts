@@ -13,7 +13,7 @@ import type { SecretAnswer, SecretRequest } from './messages.ts'
 /** Answers the secret requests of one of the node's processes. */
 export interface SecretServer {
   readonly take: (request: SecretRequest) => void
-  /** Ends all pending secret requests of the process that this server answers. */
+  /** Ends all pending secret requests that this server has received from its client process. */
   readonly close: () => void
 }
 

@@ -69,8 +69,8 @@ export function createSecretReporter(
       addReports(taskId, versions, 'held')
     },
     taken: (taskId, versions) => {
-      // A rotation's `.next` or `.previous` value is not reported as in use. A notification about such a value does not
-      // mean that the program uses the value. The rotation must wait until the program does use the value.
+      // During a rotation, a task also holds the other valid value, under an id that ends in `.next` or `.previous`.
+      // That value is never reported as in use, because the task still uses the current value.
       const fixed = inVariables.get(taskId)
       const isUsed = ([id, version]: readonly [string, number]): boolean =>
         stripRotationSuffix(id) === id && (fixed?.get(id) ?? version) === version

@@ -41,7 +41,7 @@ export function encryptRow(secret: Uint8Array, key: string, data: unknown): Uint
   return Buffer.concat([salt, tag, body])
 }
 
-/** Returns the data of a row, or null if the row was not encrypted with this secret for this key. */
+/** Returns the data of a row. Returns null if the row was encrypted with another secret, or for another row key. */
 export function decryptRow(secret: Uint8Array, key: string, value: Uint8Array): unknown {
   if (value.length < CIPHERTEXT_OFFSET) return null
   const [salt, tag] = [value.subarray(0, SALT_BYTES), value.subarray(SALT_BYTES, CIPHERTEXT_OFFSET)]

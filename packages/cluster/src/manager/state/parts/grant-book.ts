@@ -100,11 +100,11 @@ export const granteesOf = (book: GrantsState, secretId: string): readonly Grante
     .sort((a, b) => (a.order < b.order ? -1 : 1))
     .map(({ to }) => to)
 
-export const isNodeReaderActive = ({ last }: NodeReaderRecord): boolean => last === null
+export const isNodeStillReadingSecret = ({ last }: NodeReaderRecord): boolean => last === null
 
 /** The nodes that get each new value of a secret. */
 export const activeNodeReadersOf = (book: GrantsState, secretId: string): readonly NodeReaderRecord[] =>
-  [...valuesOfMap(indexEntriesOf(book.readers, secretId))].filter(isNodeReaderActive)
+  [...valuesOfMap(indexEntriesOf(book.readers, secretId))].filter(isNodeStillReadingSecret)
 
 const setGrant = (book: GrantsState, { secretId, to }: SecretGrant, grant: SecretGrant | null): GrantsState => ({
   ...book,
@@ -152,7 +152,7 @@ function applyGrantRevocation(
       ? activeNodeReadersOf(book, secretId)
       : [findNodeReader(book, secretId, to.nodeId) ?? []].flat()
   return readers
-    .filter((reader) => isNodeReaderActive(reader) && findGrantForNode(book, secretId, reader) === null)
+    .filter((reader) => isNodeStillReadingSecret(reader) && findGrantForNode(book, secretId, reader) === null)
     .reduce((rest, reader) => setNodeReader(rest, reader, { ...reader, last: newest }), book)
 }
 
