@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto'
 import { existsSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import type { ServiceDetails } from '@leastwise/cluster/operator'
+import type { NodeAnswer, ServiceDetails } from '@leastwise/cluster/operator'
 import type { Scene } from './scene.ts'
 import { createSecret } from './step-4-deliver.ts'
 import { LOOK_AND_STAY, type TaskReport } from './task-script.ts'
@@ -9,12 +9,19 @@ import { waitUntil } from './wait-until.ts'
 
 const NAME = 'shop'
 const SECRET = 'shop-key'
+const RETURN_TIMEOUT_MS = 30_000
 
 /**
  * Starts a service with one copy on each worker. The result checks, after a node was removed, that the work has moved.
  */
 export async function startService(scene: Scene): Promise<(removedId: string, removedAt: number) => Promise<void>> {
   const { stage, cluster, workers } = scene
+  // After the manager's restart, a worker may still be in its pause before the next connection.
+  const areAllReady = async (): Promise<true | null> => {
+    const nodes = await cluster.operator<readonly NodeAnswer[]>(['node', 'ls'])
+    return workers.every(({ nodeId }) => nodes.some(({ id, state }) => id === nodeId && state === 'ready')) || null
+  }
+  await waitUntil('the return of all workers', areAllReady, RETURN_TIMEOUT_MS)
   const digest = createHash('sha256')
     .update(await createSecret(scene, SECRET))
     .digest('hex')
