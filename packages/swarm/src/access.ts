@@ -190,7 +190,7 @@ export function createAccessInterceptor(rules: AccessRules & { readonly clock: P
 }
 
 /** A context that can read one header without `Headers`, whose first use makes Node load all of `fetch`. */
-export interface ContextWithRawHeaders extends HandlerContext {
+export interface ContextWithRawHeaders {
   readonly rawHeader: (name: string) => string | null
 }
 

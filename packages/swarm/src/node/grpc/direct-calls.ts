@@ -1,6 +1,6 @@
 import type { IncomingHttpHeaders, OutgoingHttpHeaders } from 'node:http2'
 import { create, type DescMessage, type DescMethod, type MessageInitShape, type MessageShape } from '@bufbuild/protobuf'
-import { Code, ConnectError, type ContextValues, type MethodImplSpec } from '@connectrpc/connect'
+import { Code, ConnectError, type ContextValues, type HandlerContext, type MethodImplSpec } from '@connectrpc/connect'
 import {
   createMethodSerializationLookup,
   encodeEnvelope,
@@ -90,7 +90,7 @@ function setErrorTrailer(metadata: ResponseMetadata, thrown: unknown): void {
 }
 
 /** The context that a handler receives. The signal and the headers are created on first use. */
-class FastPathContext implements ContextWithRawHeaders {
+class FastPathContext implements HandlerContext, ContextWithRawHeaders {
   readonly requestMethod = 'POST'
   readonly protocolName = 'grpc'
   readonly method: DescMethod
