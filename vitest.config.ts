@@ -28,13 +28,8 @@ export const fromSources = { resolve: { conditions }, ssr: { resolve: { conditio
 /** Node loads what is built by itself. That is quick, also anew for each file. */
 export const fromBuild = { server: { deps: { external: [/\/packages\/[a-z-]+\/dist\//] } } }
 
-const contains = (path: string, pattern: RegExp): boolean =>
-  pattern.test(readFileSync(join(import.meta.dirname, path), 'utf8'))
-
-/** Tests that start processes of the orchestrator, which takes most of their time. */
-const STARTS_PROCESSES = /\/cluster-processes\.ts'/
-/** Tests that need a process of their own: they mock modules, or expect a warning that a process gives only once. */
-const NEEDS_OWN_PROCESS = /vi\.mock\(|LEASTWISE_PERMISSIONS/
+/** Tests that start processes of the orchestrator take most of the time, which they wait. Those with mocked modules want these for themselves. */
+const isApart = (path: string): boolean => /\/cluster-processes\.ts'|vi\.mock\(/.test(readFileSync(path, 'utf8'))
 
 /** Long calculations, which say the same on every version of Node. They have no deadlines: CI runs them at a low priority. */
 const LONG = [
@@ -100,26 +95,21 @@ const SAME_ON_EACH_VERSION = [
 ]
 const leftOut = process.env.ONLY_PER_VERSION === undefined ? [] : SAME_ON_EACH_VERSION
 
-/** Quick tests in small files that take several seconds. */
-const SMALL_BUT_LONG = ['test/cluster/api/host-api.test.ts', 'test/raftlog/log-engines.test.ts']
-
 /** Begins with the longest, so that the last of them does not keep one processor busy while the others wait. */
 class LongestFirst extends BaseSequencer {
   override async sort(files: TestSpecification[]): Promise<TestSpecification[]> {
     const sorted = await super.sort(files)
     const of = (name: string): TestSpecification[] => sorted.filter(({ project }) => project.name === name)
     // A fresh clone has no durations, and Vitest then sorts by size. Many of these files are small.
-    const paths = [...SAME_ON_EACH_VERSION, ...SMALL_BUT_LONG]
-    const early = of('quick').filter(({ moduleId }) => paths.some((path) => moduleId.endsWith(path)))
-    return [...new Set([...of('long'), ...of('timed'), ...of('isolated'), ...of('slow'), ...early, ...of('quick')])]
+    const early = of('quick').filter(({ moduleId }) => SAME_ON_EACH_VERSION.some((path) => moduleId.endsWith(path)))
+    return [...new Set([...of('long'), ...of('timed'), ...of('slow'), ...early, ...of('quick')])]
   }
 }
 
 const all = readdirSync(join(import.meta.dirname, 'test'), { recursive: true, encoding: 'utf8' })
   .filter((name) => name.endsWith('.test.ts') && !name.startsWith('peers/'))
   .map((name) => `test/${name}`)
-const apart = all.filter((path) => contains(path, STARTS_PROCESSES) || contains(path, /vi\.mock\(/))
-const isolated = apart.filter((path) => contains(path, NEEDS_OWN_PROCESS))
+const slow = all.filter((path) => isApart(join(import.meta.dirname, path)))
 
 export default defineConfig({
   test: {
@@ -133,8 +123,7 @@ export default defineConfig({
     sequence: { sequencer: LongestFirst },
     projects: [
       // Their processes run what is built, and so they load the same.
-      { extends: true, test: { name: 'slow', include: apart, exclude: isolated, isolate: false, ...fromBuild } },
-      { extends: true, test: { name: 'isolated', include: isolated, ...fromBuild } },
+      { extends: true, test: { name: 'slow', include: slow, ...fromBuild } },
       // Loading the packages anew for each file would take longer than the tests.
       {
         extends: true,
@@ -143,7 +132,7 @@ export default defineConfig({
           name: 'quick',
           include: ['test/**/*.test.ts'],
           setupFiles: ['test/support/seeded-laws.ts'],
-          exclude: ['test/peers/**', '**/node_modules/**', '**/dist/**', ...apart, ...LONG, ...TIMED, ...leftOut],
+          exclude: ['test/peers/**', '**/node_modules/**', '**/dist/**', ...slow, ...LONG, ...TIMED, ...leftOut],
           isolate: false,
         },
       },
