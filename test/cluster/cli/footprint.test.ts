@@ -43,10 +43,10 @@ async function probeManager(...options: readonly string[]): Promise<{ young: num
 }
 
 describe('the memory of the manager command', { timeout: 30_000 }, () => {
-  it('has a young generation of at most 16 MB, and no implementation of fetch', async () => {
+  it('has a young generation of 12 to 24 MB, and no implementation of fetch', async () => {
     const { young, hasFetch } = await probeManager()
-    expect(young).toBeGreaterThan(12 * MB)
-    expect(young).toBeLessThanOrEqual(16 * MB)
+    expect(young).toBeGreaterThanOrEqual(12 * MB)
+    expect(young).toBeLessThanOrEqual(24 * MB)
     expect(hasFetch).toBe(false)
   })
 

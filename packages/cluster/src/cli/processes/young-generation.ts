@@ -1,7 +1,10 @@
 import { PerformanceObserver } from 'node:perf_hooks'
 
-/** The size of both halves of the young generation together, at which it stops growing. */
-const MAX_YOUNG_BYTES = 16 * 2 ** 20
+/**
+ * The young generation stops growing when both its halves together have this size. It grows by doubling, so it ends
+ * below twice this size, usually at 16 MB.
+ */
+const ENOUGH_YOUNG_BYTES = 12 * 2 ** 20
 
 const USER_SETTING_PATTERN = /semi[-_]space/
 
@@ -19,8 +22,7 @@ export function limitYoungGeneration(): void {
   let mayGrow = true
   new PerformanceObserver(() => {
     const young = getHeapSpaceStatistics().find(({ space_name }) => space_name === 'new_space')
-    // The size is a power of two, except for some bytes of each page.
-    const hasRoom = (young?.space_size ?? 0) < 0.75 * MAX_YOUNG_BYTES
+    const hasRoom = (young?.space_size ?? 0) < ENOUGH_YOUNG_BYTES
     if (hasRoom !== mayGrow) setFlagsFromString(`--semi-space-growth-factor=${hasRoom ? 2 : 1}`)
     mayGrow = hasRoom
   }).observe({ type: 'gc' })
