@@ -72,7 +72,8 @@ describe('a backup of a manager', () => {
     expect((await first.operate(['backup', file])).code).toBe(0)
     await first.call('node/rm', { node: goes.nodeId })
     const numberOf = (line: Readonly<Record<string, unknown>>): number => Number(line['sequence'])
-    const heard = await stays.process.wait('evictions', (line) => numberOf(line) > 0 && Number(line['evictions']) > 0)
+    // The list with one entry is from before the backup: autolock has revoked the manager's former certificate.
+    const heard = await stays.process.wait('evictions', (line) => numberOf(line) > 0 && Number(line['evictions']) > 1)
     await first.process.kill('SIGKILL')
 
     expect((await run(['restore', file, '--data', sandbox.path('second')], { input: unlockKey })).code).toBe(0)
