@@ -9,7 +9,10 @@ import { describe, expect, it, onTestFinished } from 'vitest'
 const PACKAGES = join(import.meta.dirname, '../../../packages')
 const MB = 2 ** 20
 
-/** Runs in the manager's process when it is ready: makes objects that survive, and prints what the process has then. */
+/**
+ * Runs in the manager's process when it is ready. It makes objects that survive, and prints the capacity of one half of
+ * the young generation. That is the median of the later turns, because V8 extends the half during a full collection.
+ */
 const PROBE = `
   import v8 from 'node:v8'
   const { write } = process.stdout
@@ -19,12 +22,14 @@ const PROBE = `
   }
   async function probe() {
     const kept = []
-    let young = 0
+    const capacities = []
     for (let turn = 0; turn < 400; turn += 1) {
       kept[turn % 100] = Array.from({ length: 10_000 }, (_, at) => ({ at }))
       await new Promise(setImmediate)
-      young = Math.max(young, v8.getHeapSpaceStatistics().find((space) => space.space_name === 'new_space').space_size)
+      const space = v8.getHeapSpaceStatistics().find((one) => one.space_name === 'new_space')
+      capacities.push(space.space_used_size + space.space_available_size)
     }
+    const young = capacities.slice(200).sort((a, b) => a - b)[100]
     const hasFetch = process.moduleLoadList.some((name) => name.includes('undici'))
     write.call(process.stdout, JSON.stringify({ young, hasFetch }), () => process.kill(process.pid))
   }`
@@ -43,15 +48,14 @@ async function probeManager(...options: readonly string[]): Promise<{ young: num
 }
 
 describe('the memory of the manager command', { timeout: 30_000 }, () => {
-  it('has a young generation of 12 to 24 MB, and no implementation of fetch', async () => {
+  it('has a young generation with halves of 8 MB, and no implementation of fetch', async () => {
     const { young, hasFetch } = await probeManager()
-    expect(young).toBeGreaterThanOrEqual(12 * MB)
-    expect(young).toBeLessThanOrEqual(24 * MB)
+    expect(Math.round(young / MB)).toBe(8)
     expect(hasFetch).toBe(false)
   })
 
   it('has the young generation that the user asks for', async () => {
-    expect((await probeManager('--max-semi-space-size=16')).young).toBeGreaterThan(24 * MB)
+    expect(Math.round((await probeManager('--max-semi-space-size=16')).young / MB)).toBe(16)
   })
 })
 

@@ -1,10 +1,10 @@
 import { PerformanceObserver } from 'node:perf_hooks'
 
 /**
- * The young generation stops growing when both its halves together have this size. It grows by doubling, so it ends
- * below twice this size, usually at 16 MB.
+ * The young generation stops growing when one of its two halves has this capacity. The capacity grows by doubling, so it
+ * ends at 8 MB. It can end higher after a long synchronous calculation, because the check runs in the event loop.
  */
-const ENOUGH_YOUNG_BYTES = 12 * 2 ** 20
+const ENOUGH_YOUNG_BYTES = 6 * 2 ** 20
 
 const USER_SETTING_PATTERN = /semi[-_]space/
 
@@ -22,7 +22,8 @@ export function limitYoungGeneration(): void {
   let mayGrow = true
   new PerformanceObserver(() => {
     const young = getHeapSpaceStatistics().find(({ space_name }) => space_name === 'new_space')
-    const hasRoom = (young?.space_size ?? 0) < ENOUGH_YOUNG_BYTES
+    // `space_size` is no measure of the capacity. It counts only the pages that V8 has committed at this moment.
+    const hasRoom = young === undefined || young.space_used_size + young.space_available_size < ENOUGH_YOUNG_BYTES
     if (hasRoom !== mayGrow) setFlagsFromString(`--semi-space-growth-factor=${hasRoom ? 2 : 1}`)
     mayGrow = hasRoom
   }).observe({ type: 'gc' })
