@@ -47,6 +47,7 @@ describe('the task list', () => {
     expect(listTasks(tasks)).toEqual([
       {
         id: 't1',
+        sequence: 1,
         nodeId: 'node-a',
         command: ['sleep', '1'],
         secrets: [secret('a'), secret('b')],

@@ -104,7 +104,7 @@ export function createTaskOperationHandlers(context: OperationContext): readonly
     defineHandler(listTasks, (input) =>
       answerListRequest(input, {
         items: valuesOfMap(store.state().tasks.byId),
-        keyOf: ({ createdAt, id }) => timeSortKey(createdAt, id),
+        keyOf: ({ createdAt, sequence = 0, id }) => timeSortKey(createdAt, timeSortKey(sequence, id)),
         answerOf: listed,
         filters: {
           id: ({ id }, value) => id.startsWith(value),

@@ -130,7 +130,10 @@ function decideTaskRun(tasks: TaskList, command: Extract<TaskCommand, { type: 'r
     given,
     given.secrets.map(({ target }) => target),
   )
-  return [{ type: 'task-created', task: { ...given, createdAt, state: 'assigned', exitCode: null, message: '' } }]
+  const sequence = tasks.lastSequence + 1
+  return [
+    { type: 'task-created', task: { ...given, createdAt, sequence, state: 'assigned', exitCode: null, message: '' } },
+  ]
 }
 
 function decideTaskReport(

@@ -43,7 +43,7 @@ function generationOfTask(task: TaskRecord): number {
 
 /**
  * The space that is reserved for each task in a snapshot. The space covers the fields that the node reports, with the
- * longest possible message, and the overhead of the task's events.
+ * longest possible message, the overhead of the task's events, and `lastSequence`.
  */
 const TASK_OVERHEAD_BYTES = 4096
 
@@ -135,6 +135,7 @@ export const tasksStatePart: StatePart<TaskList, TaskCommand, TaskEvent> = {
     living: emptyImmutableMap(),
     ended: noEndedTasks,
     history: DEFAULT_TASK_HISTORY_LIMIT,
+    lastSequence: 0,
     pastIdentities: new Map(),
   },
 
@@ -176,7 +177,7 @@ export const tasksStatePart: StatePart<TaskList, TaskCommand, TaskEvent> = {
           ? withoutTasks(tasks, valuesOfMap(tasksOnNode(tasks, event.nodeId)))
           : orphanTasksOfNode(tasks, event.nodeId, event.orphanedAt)
       case 'history-set':
-        return { ...tasks, history: event.limit }
+        return { ...tasks, history: event.limit, lastSequence: event.lastSequence ?? tasks.lastSequence }
       case 'past-identity-kept':
         return { ...tasks, pastIdentities: pastIdentitiesAfterEvent(tasks, event) }
     }
@@ -184,7 +185,9 @@ export const tasksStatePart: StatePart<TaskList, TaskCommand, TaskEvent> = {
 
   // Active tasks come first, then the ended tasks in the order in which they ended.
   *history(tasks) {
-    if (tasks.history !== DEFAULT_TASK_HISTORY_LIMIT) yield { type: 'history-set', limit: tasks.history }
+    const { history: limit, lastSequence } = tasks
+    if (lastSequence > 0) yield { type: 'history-set', limit, lastSequence }
+    else if (limit !== DEFAULT_TASK_HISTORY_LIMIT) yield { type: 'history-set', limit }
     for (const task of listTasks(tasks)) if (!hasTaskEnded(task)) yield { type: 'task-created', task }
     for (const id of endedTaskIds(tasks.ended)) {
       const task = findTask(tasks, id)

@@ -64,6 +64,11 @@ export interface TaskRecord {
   /** Environment variables by name. */
   readonly env?: Readonly<Record<string, Template>>
   readonly createdAt: number
+  /**
+   * The task's position in the order of creation, from 1. `createdAt` cannot give this order: tasks share a
+   * millisecond, and the clocks of managers differ. Tasks of releases before 0.3 have no sequence number.
+   */
+  readonly sequence?: number
   /** The state that the node last reported. */
   readonly state: TaskState
   readonly exitCode: number | null
@@ -92,7 +97,8 @@ export type TaskEvent =
    */
   | { readonly type: 'node-forgotten'; readonly nodeId: string; readonly orphanedAt?: number }
   | { readonly type: 'ended-forgotten'; readonly ids: readonly string[] }
-  | { readonly type: 'history-set'; readonly limit: number }
+  /** `lastSequence` occurs only in snapshots. Releases before 0.3 ignore that field. */
+  | { readonly type: 'history-set'; readonly limit: number; readonly lastSequence?: number }
   /** Stores the period in which the identity of a removed task was used. This event occurs only in snapshots. */
   | { readonly type: 'past-identity-kept'; readonly use: IdentityUsePeriod }
 
@@ -107,6 +113,8 @@ export interface TaskList {
   readonly ended: EndedTasks
   /** The number of ended tasks that are kept. */
   readonly history: number
+  /** The highest sequence number so far, even if its task was removed. It is 0 again when no task is left. */
+  readonly lastSequence: number
   readonly pastIdentities: PastIdentities
 }
 
@@ -133,9 +141,9 @@ export const listIdentityUses = (tasks: TaskList, now: number): readonly Identit
 export const countActiveTasksOnNode = (tasks: TaskList, nodeId: string): number =>
   lookUpEntry(tasks.living, nodeId) ?? 0
 
-/** Sorts tasks with the oldest first. */
+/** Sorts tasks in the order of their creation. A node starts its tasks in this order. */
 export const compareTasksByAge = (a: TaskRecord, b: TaskRecord): number =>
-  a.createdAt - b.createdAt || (a.id < b.id ? -1 : 1)
+  (a.sequence ?? 0) - (b.sequence ?? 0) || a.createdAt - b.createdAt || (a.id < b.id ? -1 : 1)
 
 export const listTasks = (tasks: TaskList): readonly TaskRecord[] =>
   [...valuesOfMap(tasks.byId)].sort(compareTasksByAge)
@@ -159,6 +167,7 @@ export function withTask(tasks: TaskList, task: TaskRecord): TaskList {
     byKey: key === undefined ? tasks.byKey : withEntry(tasks.byKey, key.name, id),
     living: updateActiveTaskCounts(tasks, nodeId, findTask(tasks, id), task),
     ended: hasTaskEnded(task) ? withEndedTask(tasks.ended, id) : tasks.ended,
+    lastSequence: Math.max(tasks.lastSequence, task.sequence ?? 0),
   }
 }
 
@@ -172,6 +181,7 @@ function withoutTask(tasks: TaskList, task: TaskRecord): TaskList {
     byKey: key === undefined ? tasks.byKey : withoutEntry(tasks.byKey, key.name),
     living: updateActiveTaskCounts(tasks, nodeId, task, null),
     ended: withoutEndedTask(tasks.ended, id),
+    lastSequence: tasks.byId.size === 1 ? 0 : tasks.lastSequence,
   }
 }
 
