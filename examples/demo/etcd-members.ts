@@ -1,6 +1,6 @@
 import { type ChildProcess, spawn, spawnSync } from 'node:child_process'
 import { once } from 'node:events'
-import { chmodSync, mkdirSync, writeFileSync } from 'node:fs'
+import { chmodSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { createServer } from 'node:net'
 import { join } from 'node:path'
 import {
@@ -20,7 +20,9 @@ import {
   systemVerifier,
 } from '@leastwise/identity/node'
 import { createRoot } from '@leastwise/identity/x509'
+import { etcdClient } from '@leastwise/raftlog-etcd/node'
 import { createId } from '@leastwise/tokens'
+import { waitUntil } from './wait-until.ts'
 
 /** Three members of etcd on loopback, with TLS and client certificates. */
 export interface EtcdMembers {
@@ -31,6 +33,7 @@ export interface EtcdMembers {
 }
 
 const MEMBERS = 3
+const START_TIMEOUT_MS = 30_000
 const LIFETIME_MS = 24 * 60 * 60 * 1000
 
 /** Whether this machine has the program. */
@@ -78,7 +81,20 @@ async function makeCertificates(directory: string): Promise<{ readonly memberNam
   return { memberName: await certify('member') }
 }
 
-/** Starts them with their data below `directory`, where the demo looks for secrets at its end; each with more options if they are given. */
+/** Waits until a member answers a read. It answers only after the members have elected a leader. */
+async function waitForMember(endpoint: string, place: string, serverName: string): Promise<void> {
+  const read = (name: string): string => readFileSync(join(place, name), 'utf8')
+  const tls = { trustBundle: read('ca.pem'), certificateChain: read('client.pem'), privateKey: read('client.key') }
+  await using client = etcdClient({ endpoints: [endpoint], tls: { ...tls, serverName } })
+  const { signal } = new AbortController()
+  const ask = async () => await client.range({ key: 'ready' }, { signal }).catch(() => null)
+  await waitUntil(`an answer of etcd at ${endpoint}`, ask, START_TIMEOUT_MS)
+}
+
+/**
+ * Starts the members, and resolves when each one answers. Their data is below `directory`, where the demo looks for
+ * secrets at its end.
+ */
 export async function startEtcd(
   directory: string,
   optionsOf: (member: number) => readonly string[] = () => [],
@@ -110,6 +126,18 @@ export async function startEtcd(
     const words = Object.entries(flags).map(([name, value]) => `--${name}=${value}`)
     return spawn('etcd', [...words, '--client-cert-auth', ...optionsOf(at)], { stdio: 'ignore' })
   })
+  const close = async (): Promise<void> => {
+    const running = children.filter(({ exitCode, signalCode }) => exitCode === null && signalCode === null)
+    const exits = running.map(async (child): Promise<unknown> => await once(child, 'exit'))
+    for (const child of running) child.kill('SIGKILL')
+    await Promise.all(exits)
+  }
+  try {
+    for (const client of clients) await waitForMember(client, place, memberName)
+  } catch (error) {
+    await close()
+    throw error
+  }
   return {
     managerArguments: [
       ...['--engine', 'etcd', '--etcd', clients.join(',')],
@@ -118,21 +146,6 @@ export async function startEtcd(
       ...['--etcd-name', memberName],
     ],
     pids: children.map(({ pid }) => pid ?? 0),
-    close: async () => {
-      await Promise.all(
-        children.map(async (child) => {
-          await new Promise<void>((resolve) => {
-            if (child.exitCode !== null || child.signalCode !== null) {
-              resolve()
-              return
-            }
-            child.once('exit', () => {
-              resolve()
-            })
-            child.kill('SIGKILL')
-          })
-        }),
-      )
-    },
+    close,
   }
 }
