@@ -9,6 +9,7 @@ import { connect } from 'node:tls'
 import { type Node, openManager, openNode, type Peer, type Refusal } from '@leastwise/cluster'
 import * as undici from 'undici'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+import { until } from '../../support/until.ts'
 import { openLines } from '../support/service-stacks.ts'
 
 // A node needs an in-memory file system.
@@ -239,7 +240,9 @@ describe.skipIf(!existsSync('/dev/shm'))('services between the nodes of a cluste
   })
 
   it("onRefused and the peer-refused event report the refused peer, the peer's address and the cause of the refusal", async () => {
-    const since = Date.now()
+    // An event of the previous test may have the current time.
+    const since = Date.now() + 1
+    await until('the next millisecond', () => Date.now() >= since)
     const refusals: Refusal[] = []
     const server = createServer(api.tls.serverOptions())
     servers.push(server)
