@@ -2,7 +2,7 @@ import { createTestbed } from '@leastwise/cluster/testing'
 import { memoryLog } from '@leastwise/raftlog'
 import { expect, it, onTestFinished } from 'vitest'
 import { followAssignmentSets } from '../../../../packages/cluster/src/manager/server/assignment-sets.ts'
-import { emptyCluster } from '../../../../packages/cluster/src/manager/state/cluster-decider.ts'
+import { emptyCluster, snapshotEventsOf } from '../../../../packages/cluster/src/manager/state/cluster-decider.ts'
 import { listTasks } from '../../../../packages/cluster/src/manager/state/parts/task-list.ts'
 import { openStore } from '../../../../packages/cluster/src/manager/state/store.ts'
 import { applyEntry, decodeClusterSnapshot } from '../../../../packages/cluster/src/manager/state/validate-events.ts'
@@ -41,4 +41,10 @@ it('the order of tasks can be read from a stored state log and from a stored sna
     expect(listTasks(tasks).map(({ id }) => id)).toEqual(['c', 'b', 'a'])
     expect(tasks.lastSequence).toBe(4)
   }
+})
+
+it('a snapshot stores the order of tasks in events that release 0.1 knows', () => {
+  const events = [...snapshotEventsOf(decodeClusterSnapshot(Buffer.from(stored.snapshot)))]
+  const types = events.flatMap((one) => (one.part === 'tasks' ? [one.event.type] : []))
+  expect(types).toEqual(['task-created', 'task-created', 'task-created'])
 })

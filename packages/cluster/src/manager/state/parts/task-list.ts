@@ -126,6 +126,15 @@ function orphanTasksOfNode(tasks: TaskList, nodeId: string, endedAt: number): Ta
   }, tasks)
 }
 
+/** Yields the active tasks, and then the ended tasks in the order in which they ended. */
+function* tasksInSnapshotOrder(tasks: TaskList): Generator<TaskRecord, void, void> {
+  for (const task of listTasks(tasks)) if (!hasTaskEnded(task)) yield task
+  for (const id of endedTaskIds(tasks.ended)) {
+    const task = findTask(tasks, id)
+    if (task !== null) yield task
+  }
+}
+
 /** The cluster's tasks, with the last report about each. */
 export const tasksStatePart: StatePart<TaskList, TaskCommand, TaskEvent> = {
   initial: {
@@ -144,7 +153,7 @@ export const tasksStatePart: StatePart<TaskList, TaskCommand, TaskEvent> = {
   evolve(tasks: TaskList, event: TaskEvent): TaskList {
     switch (event.type) {
       case 'task-created':
-        return withTask(tasks, event.task)
+        return withTask({ ...tasks, lastSequence: event.lastSequence ?? tasks.lastSequence }, event.task)
       case 'task-reported': {
         const task = findTask(tasks, event.id)
         if (task === null) return tasks
@@ -177,21 +186,18 @@ export const tasksStatePart: StatePart<TaskList, TaskCommand, TaskEvent> = {
           ? withoutTasks(tasks, valuesOfMap(tasksOnNode(tasks, event.nodeId)))
           : orphanTasksOfNode(tasks, event.nodeId, event.orphanedAt)
       case 'history-set':
-        return { ...tasks, history: event.limit, lastSequence: event.lastSequence ?? tasks.lastSequence }
+        return { ...tasks, history: event.limit }
       case 'past-identity-kept':
         return { ...tasks, pastIdentities: pastIdentitiesAfterEvent(tasks, event) }
     }
   },
 
-  // Active tasks come first, then the ended tasks in the order in which they ended.
   *history(tasks) {
-    const { history: limit, lastSequence } = tasks
-    if (lastSequence > 0) yield { type: 'history-set', limit, lastSequence }
-    else if (limit !== DEFAULT_TASK_HISTORY_LIMIT) yield { type: 'history-set', limit }
-    for (const task of listTasks(tasks)) if (!hasTaskEnded(task)) yield { type: 'task-created', task }
-    for (const id of endedTaskIds(tasks.ended)) {
-      const task = findTask(tasks, id)
-      if (task !== null) yield { type: 'task-created', task }
+    if (tasks.history !== DEFAULT_TASK_HISTORY_LIMIT) yield { type: 'history-set', limit: tasks.history }
+    let firstOnly = tasks.lastSequence === 0 ? {} : { lastSequence: tasks.lastSequence }
+    for (const task of tasksInSnapshotOrder(tasks)) {
+      yield { type: 'task-created', task, ...firstOnly }
+      firstOnly = {}
     }
     for (const use of listPastIdentities(tasks.pastIdentities)) yield { type: 'past-identity-kept', use }
   },

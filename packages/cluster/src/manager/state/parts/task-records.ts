@@ -85,7 +85,8 @@ export interface TaskRecord {
 export type TaskReport = Pick<TaskRecord, 'exitCode' | 'id' | 'message' | 'state'>
 
 export type TaskEvent =
-  | { readonly type: 'task-created'; readonly task: TaskRecord }
+  /** The first task of a snapshot carries `lastSequence`, because a new kind of event would stop an older manager. */
+  | { readonly type: 'task-created'; readonly task: TaskRecord; readonly lastSequence?: number }
   | ({ readonly type: 'task-reported'; readonly at?: number } & TaskReport)
   /** A task was removed. `at` is the time of the removal, and is present if the task has an identity. */
   | { readonly type: 'task-removed'; readonly id: string; readonly at?: number }
@@ -97,8 +98,7 @@ export type TaskEvent =
    */
   | { readonly type: 'node-forgotten'; readonly nodeId: string; readonly orphanedAt?: number }
   | { readonly type: 'ended-forgotten'; readonly ids: readonly string[] }
-  /** `lastSequence` occurs only in snapshots. Releases before 0.3 ignore that field. */
-  | { readonly type: 'history-set'; readonly limit: number; readonly lastSequence?: number }
+  | { readonly type: 'history-set'; readonly limit: number }
   /** Stores the period in which the identity of a removed task was used. This event occurs only in snapshots. */
   | { readonly type: 'past-identity-kept'; readonly use: IdentityUsePeriod }
 
