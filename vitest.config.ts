@@ -28,8 +28,8 @@ export const fromSources = { resolve: { conditions }, ssr: { resolve: { conditio
 /** Node loads what is built by itself. That is quick, also anew for each file. */
 export const fromBuild = { server: { deps: { external: [/\/packages\/[a-z-]+\/dist\//] } } }
 
-/** Tests that start processes of the orchestrator take most of the time, which they wait. Those with mocked modules want these for themselves. */
-const isApart = (path: string): boolean => /\/cluster-processes\.ts'|vi\.mock\(/.test(readFileSync(path, 'utf8'))
+/** Whether a test file needs its own modules: it starts processes of the orchestrator, or it mocks a module. */
+const needsIsolation = (path: string): boolean => /\/cluster-processes\.ts'|vi\.mock\(/.test(readFileSync(path, 'utf8'))
 
 /** Long calculations, which say the same on every version of Node. They have no deadlines: CI runs them at a low priority. */
 const LONG = [
@@ -109,7 +109,7 @@ class LongestFirst extends BaseSequencer {
 const all = readdirSync(join(import.meta.dirname, 'test'), { recursive: true, encoding: 'utf8' })
   .filter((name) => name.endsWith('.test.ts') && !name.startsWith('peers/'))
   .map((name) => `test/${name}`)
-const slow = all.filter((path) => isApart(join(import.meta.dirname, path)))
+const slow = all.filter((path) => needsIsolation(join(import.meta.dirname, path)))
 
 export default defineConfig({
   test: {

@@ -10,8 +10,8 @@ const PACKAGES = join(import.meta.dirname, '../../../packages')
 const MB = 2 ** 20
 
 /**
- * Runs in the manager's process when it is ready. It makes objects that survive, and prints the capacity of one half of
- * the young generation. That is the median of the later turns, because V8 extends the half during a full collection.
+ * Runs in the manager's process when it is ready. It makes objects that survive, and prints the capacity of a semi-space.
+ * The printed value is the median of the later turns, because V8 extends the semi-space during a full collection.
  */
 const PROBE = `
   import v8 from 'node:v8'
@@ -48,7 +48,7 @@ async function probeManager(...options: readonly string[]): Promise<{ young: num
 }
 
 describe('the memory of the manager command', { timeout: 30_000 }, () => {
-  it('has a young generation with halves of 8 MB, and no implementation of fetch', async () => {
+  it('has semi-spaces of 8 MB, and no implementation of fetch', async () => {
     const { young, hasFetch } = await probeManager()
     expect(Math.round(young / MB)).toBe(8)
     expect(hasFetch).toBe(false)

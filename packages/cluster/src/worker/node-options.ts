@@ -70,8 +70,8 @@ export interface NodeOptions {
   /**
    * The maximum number of tasks that the node runs at the same time. The default is no limit. At the limit, a manager
    * chooses another node. A task that specifies this node is queued on this node. Queued tasks start in the order of
-   * their creation, and `timeoutMs` begins only then. When a copy of a service is replaced, a queued task runs before
-   * the new copy.
+   * their creation. Time in the queue does not count toward `timeoutMs`. When a copy of a service is replaced, a queued
+   * task runs before the new copy.
    *
    * A function that ignores its abort signal cannot be killed. After its grace period, the function no longer counts
    * toward the limit, although it may still be running.

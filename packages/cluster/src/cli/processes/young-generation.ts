@@ -1,8 +1,8 @@
 import { PerformanceObserver } from 'node:perf_hooks'
 
 /**
- * The young generation stops growing when one of its two halves has this capacity. The capacity grows by doubling, so it
- * ends at 8 MB. It can end higher after a long synchronous calculation, because the check runs in the event loop.
+ * The young generation stops growing when a semi-space has this capacity. V8 doubles the capacity, so the final capacity
+ * is 8 MB. The check runs in the event loop, so a long synchronous calculation can cause a higher capacity.
  */
 const ENOUGH_YOUNG_BYTES = 6 * 2 ** 20
 
@@ -22,7 +22,7 @@ export function limitYoungGeneration(): void {
   let mayGrow = true
   new PerformanceObserver(() => {
     const young = getHeapSpaceStatistics().find(({ space_name }) => space_name === 'new_space')
-    // `space_size` is no measure of the capacity. It counts only the pages that V8 has committed at this moment.
+    // `space_size` is not the capacity. It counts only the pages that V8 has committed at this moment.
     const hasRoom = young === undefined || young.space_used_size + young.space_available_size < ENOUGH_YOUNG_BYTES
     if (hasRoom !== mayGrow) setFlagsFromString(`--semi-space-growth-factor=${hasRoom ? 2 : 1}`)
     mayGrow = hasRoom

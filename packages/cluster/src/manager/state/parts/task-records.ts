@@ -85,7 +85,10 @@ export interface TaskRecord {
 export type TaskReport = Pick<TaskRecord, 'exitCode' | 'id' | 'message' | 'state'>
 
 export type TaskEvent =
-  /** The first task of a snapshot carries `lastSequence`, because a new kind of event would stop an older manager. */
+  /**
+   * In a snapshot, the first of these events also stores `TaskList.lastSequence`. Older managers ignore an unknown field,
+   * but they fail on an unknown kind of event.
+   */
   | { readonly type: 'task-created'; readonly task: TaskRecord; readonly lastSequence?: number }
   | ({ readonly type: 'task-reported'; readonly at?: number } & TaskReport)
   /** A task was removed. `at` is the time of the removal, and is present if the task has an identity. */
