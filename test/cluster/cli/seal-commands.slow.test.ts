@@ -2,7 +2,6 @@ import { spawnSync } from 'node:child_process'
 import { randomBytes } from 'node:crypto'
 import { chmodSync, readFileSync, statSync, writeFileSync } from 'node:fs'
 import { join, resolve } from 'node:path'
-import { setTimeout as sleep } from 'node:timers/promises'
 import { openManager, openNode } from '@leastwise/cluster'
 import { openAgent } from '@leastwise/cluster/agent'
 import { describe, expect, it, onTestFinished } from 'vitest'
@@ -111,8 +110,6 @@ describe.skipIf(tmpfsMissing() !== null)('the commands for sealed secrets', () =
           [Buffer.from(plain), Buffer.from(value), reversed, identity].map((bytes) => memoryHolds(pid, bytes)),
         ).toEqual([true, false, false, false])
       }
-      // The search blocks this process for seconds. It must see that the manager has closed its idle connection.
-      await sleep(100)
       const inWords = async (...words: readonly string[]) => await succeed([...words, '--data', manager.data])
       expect(await inWords('secret', 'ls')).toMatch(/SEALED\n.* db .* yes\n.* plain .* no\n/)
       expect(await inWords('secret', 'explain', 'db')).not.toContain(manager.nodeId)

@@ -2,6 +2,8 @@ import { once } from 'node:events'
 import { appendFileSync, existsSync, mkdirSync } from 'node:fs'
 import { createServer } from 'node:http'
 import { join } from 'node:path'
+import { setImmediate } from 'node:timers/promises'
+import { promisify } from 'node:util'
 import { describe, expect, it, onTestFinished } from 'vitest'
 import {
   createUnlockKey,
@@ -244,6 +246,22 @@ it('a request to a manager that does not answer fails after timeoutMs', async ()
   onTestFinished(() => void silent.close())
   await once(silent, 'listening')
   await expect(connectManager({ directory, timeoutMs: 50 })).rejects.toThrowCode('ANSWER_LOST')
+})
+
+it('a local call succeeds although the manager has just closed all its connections, and leaves none open', async () => {
+  const directory = tempDir()
+  // The answer says whether the server leaves it to the client to close the connection.
+  const server = createServer((_, response) => response.end(`{"answer":${response.shouldKeepAlive}}`))
+  server.listen(join(directory, 'operator.sock'))
+  onTestFinished(() => void server.close())
+  server.keepAliveTimeout = 0
+  await once(server, 'listening')
+  for (let call = 0; call < 3; call += 1) {
+    server.closeAllConnections()
+    expect(await callManager(directory, { path: 'status' })).toBe(true)
+    await setImmediate()
+  }
+  await expect.poll(promisify(server.getConnections.bind(server))).toBe(0)
 })
 
 it('a list method that supports no filters throws if it is given a filter', async () => {

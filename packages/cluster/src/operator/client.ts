@@ -77,7 +77,8 @@ async function resolveManagerTransport(target: string | RemoteManager): Promise<
     return {
       send: request,
       // Without `servername`, Node derives one, and compiles a large regular expression for that.
-      where: { socketPath: socketAddress(operatorSocketPath(target)), servername: '' },
+      // No connection is reused: the manager may have closed it, and a call is not safe to repeat.
+      where: { socketPath: socketAddress(operatorSocketPath(target)), servername: '', agent: false },
       failure: (error) => translateLocalSocketError(error, target),
     }
   checkArgument('callManager', 'target', target, 'an object')
@@ -179,6 +180,8 @@ async function sendRequestOnce(
           ...USER_AGENT_HEADER,
           'content-type': raw ? 'application/octet-stream' : 'application/json',
           'content-length': body.length,
+          // The manager must not close first. It can refuse a call while the body is still being written.
+          ...(typeof target === 'string' ? { connection: 'keep-alive' } : {}),
         },
       },
       (response) => {
