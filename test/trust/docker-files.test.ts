@@ -49,6 +49,18 @@ describe("Docker's certs.d", () => {
     await expect(resolveImage(`${other}/app:1`)).rejects.toThrow(`/etc/docker/certs.d/${other}/ca.crt`)
   })
 
+  it('a request is sent again if the registry has closed the idle connection', async () => {
+    const used = new WeakSet()
+    const host = await serve(({ socket }, to) => {
+      if (used.has(socket)) socket.destroy()
+      else to.end(MANIFEST)
+      used.add(socket)
+    })
+    writeCertificates(host, { 'ca.crt': ca })
+    for (let call = 0; call < 3; call += 1)
+      expect(await resolveImage(`${host}/app:1`)).toMatchObject({ sha256: sha256Of(MANIFEST) })
+  })
+
   it('a registry gets the client certificate', async () => {
     const client = await serverCertificate(cluster)
     const host = await serve(

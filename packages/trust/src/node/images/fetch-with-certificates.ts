@@ -12,7 +12,17 @@ const STATUSES_WITHOUT_BODY: ReadonlySet<number> = new Set([204, 205, 304])
 const send = async (url: URL, options: RequestOptions, body: string | undefined): Promise<IncomingMessage> =>
   await new Promise((resolve, reject) => {
     const request = url.protocol === 'https:' ? httpsRequest : httpRequest
-    request(url, options, resolve).on('error', reject).end(body)
+    let isAnswered = false
+    const sent = request(url, options, (answer) => {
+      isAnswered = true
+      resolve(answer)
+    })
+    sent.on('error', (error: NodeJS.ErrnoException) => {
+      // The server has just closed this idle connection. Each request only reads, so it is safe to repeat.
+      if (sent.reusedSocket && !isAnswered && error.code === 'ECONNRESET') resolve(send(url, options, body))
+      else reject(error)
+    })
+    sent.end(body)
   })
 
 /** Trusts Docker's CAs for the server, and the CAs of Node. A redirect or a token service may need the latter. */
