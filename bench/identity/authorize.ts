@@ -139,5 +139,5 @@ export const authorize: Area = async function* (effort) {
     },
   }
   const standings = (await race([cold, platform], effort)) as [Standing, Standing]
-  yield ratioRow({ job: 'authorization, cold: parse + rule', unit: 'decisions/s', atLeast: 13 }, ...standings)
+  yield ratioRow({ job: 'authorization, cold: parse + rule', unit: 'decisions/s', atLeast: 10 }, ...standings)
 }

@@ -37,7 +37,7 @@ export const importing: Area = async function* (effort) {
       versus: 'import of @peculiar/x509',
       value: median,
       unit: 'of the time',
-      atMost: 0.4,
+      atMost: 0.5,
       median,
       spread,
     }

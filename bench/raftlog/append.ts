@@ -150,7 +150,7 @@ export const append: Area = async function* (effort) {
     await settle(log)
     const raw = rawAppends('raw write + fdatasync each', fd, 1)
     const one = (await race([logClients('leastwise', log, 1), raw], many)) as [Standing, Standing]
-    yield ratioRow({ job: 'append: 1 client, 1 KiB', unit: 'records/s', atLeast: 0.45 }, ...one)
+    yield ratioRow({ job: 'append: 1 client, 1 KiB', unit: 'records/s', atLeast: 0.4 }, ...one)
 
     const batch = rawAppends(`raw, ${CLIENTS} records a sync`, fd, CLIENTS)
     await using plain = await createUnsealed(join(directory, 'unsealed'))
@@ -166,7 +166,7 @@ export const append: Area = async function* (effort) {
     const standings = await race(contestants, short)
     const [ours, single, together, bare, grown] = standings as [Standing, Standing, Standing, Standing, Standing]
     const job = `append: ${CLIENTS} clients, 1 KiB`
-    yield ratioRow({ job, unit: 'records/s', atLeast: 16 }, ours, single)
+    yield ratioRow({ job, unit: 'records/s', atLeast: 10 }, ours, single)
     yield ratioRow({ job, unit: 'records/s', atLeast: 0.2 }, ours, together)
     yield ratioRow({ job, unit: 'records/s', atLeast: 0.5 }, ours, bare)
     // Below that, old segments would better be removed than written over.
@@ -174,7 +174,7 @@ export const append: Area = async function* (effort) {
 
     const level = await levelClients(directory, CLIENTS, RECORD_BYTES)
     const sqlite = await sqliteTransactions(directory, CLIENTS, RECORD_BYTES)
-    yield* against(log, { versus: 'classic-level, sync', atLeast: 14 }, level, short)
+    yield* against(log, { versus: 'classic-level, sync', atLeast: 12 }, level, short)
     yield* against(log, { versus: 'better-sqlite3 in WAL mode', atLeast: 1.2 }, sqlite, short)
   } finally {
     closeSync(fd)

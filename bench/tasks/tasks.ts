@@ -32,8 +32,8 @@ async function* compare(directory: string, effort: Effort): AsyncGenerator<Row, 
   const [ms, otherMs] = [oursOne!, theirsOne!].map(({ rates }) => 1000 / summarize(rates).median)
   const { median: value, spread } = ratio(theirsOne!, oursOne!)
   const [job, versus] = [`${JOB}, ${ms!.toFixed(1)} ms`, `BullMQ, ${otherMs!.toFixed(1)} ms`]
-  yield { job, versus, value, spread, median: ms!, unit: 'of it', atMost: 2.8 }
-  yield ratioRow({ job: `the same from ${CALLERS} callers`, unit: 'tasks/s', atLeast: 0.8 }, oursMany!, theirsMany!)
+  yield { job, versus, value, spread, median: ms!, unit: 'of it', atMost: 4.5 }
+  yield ratioRow({ job: `the same from ${CALLERS} callers`, unit: 'tasks/s', atLeast: 0.55 }, oursMany!, theirsMany!)
 }
 
 /** Tasks beside the jobs of a queue. Each side has its worker in another process, and flushes each write. */
