@@ -18,8 +18,10 @@ import type { NodeAnswer } from './nodes.ts'
  * - **The node is removed before the task has ended:** The task is `orphaned`: its end is unknown. `tasks.ended` and
  *   `task run --wait` fail with `NOT_FOUND`.
  * - **The manager that waits for the task cannot reach etcd:** The wait continues, even beyond `lostAfterMs`.
- * - **The worker or its machine dies while the task runs, or the worker's disk is restored:** The task is `failed`:
- *   `unknown end`. The task is not repeated: check what the task did, and run a new task.
+ * - **The worker or its machine dies while the task runs:** The task is `failed`: `unknown end`. The task is not
+ *   repeated: check what the task did, and run a new task.
+ * - **The worker's disk is restored, and the manager has stored the task's start:** The task has an unknown end, too.
+ * - **The worker's disk is restored, and the manager has not stored the task's start:** The task runs again.
  * - **The manager is restored from a backup from before the task ran:** The task is reported again, and not run.
  * - **The worker's disk is full:** The task is rejected.
  */
