@@ -21,7 +21,7 @@ const CALLERS = 32
 const ETCD = 'three managers on etcd'
 /** One caller measures latency. The goal is at most 0.75 of etcd's, and at least its throughput. */
 const GOALS = [
-  [1, 1.33],
+  [1, 1 / 0.75],
   [CALLERS, 1],
 ] as const
 

@@ -150,7 +150,7 @@ export const append: Area = async function* (effort) {
     await settle(log)
     const raw = rawAppends('raw write + fdatasync each', fd, 1)
     const one = (await race([logClients('leastwise', log, 1), raw], many)) as [Standing, Standing]
-    yield ratioRow({ job: 'append: 1 client, 1 KiB', unit: 'records/s', atLeast: 0.4 }, ...one)
+    yield ratioRow({ job: 'append: 1 client, 1 KiB', unit: 'records/s', atLeast: 0.45 }, ...one)
 
     const batch = rawAppends(`raw, ${CLIENTS} records a sync`, fd, CLIENTS)
     await using plain = await createUnsealed(join(directory, 'unsealed'))

@@ -22,7 +22,7 @@ interface Measure {
 }
 
 export const MEASURES = {
-  join: { job: 'manager: processor time for a join', unit: 'ms', atMost: 2 },
+  join: { job: 'manager: processor time for a join', unit: 'ms', atMost: 1.8 },
   wait: { job: 'time for a join, 16 at once', unit: 'ms' },
   beat: { job: 'manager: processor time for a heartbeat', unit: 'ms', atMost: 1 },
   memory: { job: 'manager: memory', unit: 'MB', atMost: 0.7 },

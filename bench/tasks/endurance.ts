@@ -13,10 +13,8 @@ const TASKS_PER_UPDATE = 20
 const CALLERS = 32
 /** Memory and disk are measured after each step. A quarter of the run has a whole number of steps. */
 const STEPS = 80
-/** The last quarter may exceed the third quarter by this factor. */
-const MEMORY_LEVEL = 1.1
-/** Files grow and shrink in cycles, and a measurement can meet a short peak. Steady growth gives 1.33. */
-const DISK_LEVEL = 1.3
+/** The last quarter may exceed the third quarter by this factor. Files grow and shrink in cycles. */
+const LEVEL = 1.1
 const MB = 1024 * 1024
 
 const bytesIn = (directory: string): number =>
@@ -63,14 +61,12 @@ export const endurance: Area = async function* (effort) {
   })
   for (const name of Object.keys(uses[0]!)) {
     // The highest value shows the cycle of a file. For memory it would only show whether a snapshot was under way.
-    const isDisk = name.endsWith('disk')
-    const pick = (all: number[]): number => (isDisk ? Math.max(...all) : summarize(all).median)
+    const pick = (all: number[]): number => (name.endsWith('disk') ? Math.max(...all) : summarize(all).median)
     const quarters = [0, 1, 2, 3].map((quarter) =>
       pick(uses.slice((quarter * STEPS) / 4, ((quarter + 1) * STEPS) / 4).map((use) => use[name]! / MB)),
     )
     const job = `${name} in each quarter of ${count} tasks: ${quarters.map((mb) => mb.toFixed(1)).join(', ')} MB`
     const value = quarters[3]! / quarters[2]!
-    const atMost = isDisk ? DISK_LEVEL : MEMORY_LEVEL
-    yield { job, versus: 'the third quarter', value, median: value, spread: 0, unit: 'of it', atMost }
+    yield { job, versus: 'the third quarter', value, median: value, spread: 0, unit: 'of it', atMost: LEVEL }
   }
 }
