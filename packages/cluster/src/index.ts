@@ -63,11 +63,9 @@ export type { AnyDecider, Deciders } from './storage/own-state/any-decider.ts'
 export { loadCredentials } from './system/credentials.ts'
 export { keepDebuggerShut } from './system/debugger.ts'
 export type { NodeTrust } from './trust/node-trust.ts'
-export type { ContainerOptions } from './worker/containers/container-options.ts'
 export type { NetworkKeys } from './worker/network-keys.ts'
 export type { NodeOptions } from './worker/node-options.ts'
 export type { RuleJoinOptions } from './worker/rule-join.ts'
-export { dangerouslyWriteSecretsToDisk } from './worker/secrets/disk-mount.ts'
 export type { SecretEnvOptions } from './worker/secrets/secret-variables.ts'
 export type { AgentSecrets, NodeSecrets } from './worker/secrets/secrets-api.ts'
 export type {
@@ -77,3 +75,5 @@ export type {
   TaskHandler,
   TaskResult,
 } from './worker/tasks/handlers/task-handler.ts'
+export type { ContainerOptions } from './worker/tasks/program-port.ts'
+export { dangerouslyWriteSecretsToDisk } from './worker/tasks/program-port.ts'

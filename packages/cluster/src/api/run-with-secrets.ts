@@ -10,12 +10,9 @@ import { systemRandom } from '@leastwise/tokens/node'
 import { DEFAULT_STOP_GRACE_MS, stopGracefully } from '../contract/stop-grace.ts'
 import { checkArgument, validateOptions } from '../system/options.ts'
 import { wipeFilesOfDeadWorkers } from '../worker/secrets/dead-worker-files.ts'
-import {
-  canVerifyTmpfs,
-  dangerouslyWriteSecretsToDisk,
-  openTaskDirectoriesOnDisk,
-} from '../worker/secrets/disk-mount.ts'
+import { canVerifyTmpfs, openTaskDirectoriesOnDisk } from '../worker/secrets/disk-mount.ts'
 import type { ProgramEnd } from '../worker/tasks/handlers/task-handler.ts'
+import { dangerouslyWriteSecretsToDisk } from '../worker/tasks/program-port.ts'
 
 /** Options of {@link runWithSecrets}. */
 export interface RunWithSecretsOptions {

@@ -3,9 +3,8 @@ import type { NodeEvent } from '../contract/events.ts'
 import { parseOrigins } from '../node-to-node/proofs/proof-url.ts'
 import { validateOptions } from '../system/options.ts'
 import { describeInvalidTrustOption, type NodeTrust } from '../trust/node-trust.ts'
-import type { ContainerOptions } from './containers/container-options.ts'
 import { type RuleJoinOptions, validateRuleJoinOptions } from './rule-join.ts'
-import type { dangerouslyWriteSecretsToDisk } from './secrets/disk-mount.ts'
+import type { ContainerOptions, dangerouslyWriteSecretsToDisk } from './tasks/program-port.ts'
 
 /**
  * Options of `openAgent`. `openNode` takes them, too.

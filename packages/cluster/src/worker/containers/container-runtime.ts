@@ -6,6 +6,7 @@ import type { AnnounceNodeEvent } from '../../contract/events.ts'
 import { ClusterError, toPublicError } from '../../errors.ts'
 import { createSharedAbortController } from '../../system/shared-abort.ts'
 import type { DeliveryMount } from '../secrets/delivery-place.ts'
+import { type ContainerOptions, type EngineReporter, type RegistryLogin } from '../tasks/program-port.ts'
 import {
   CONTAINER_OWNER_LABELS,
   containerCommandOf,
@@ -14,13 +15,13 @@ import {
   validateContainerTask,
 } from './container-config.ts'
 import { openContainerFileMounts } from './container-files.ts'
-import { type ContainerOptions, parseContainerOptions } from './container-options.ts'
+import { parseContainerOptions } from './container-options.ts'
 import { createVolumeReservations, grantVolumes } from './container-volumes.ts'
 import { createEngineApi } from './engine-api.ts'
-import { type EngineReporter, watchEngine } from './engine-watch.ts'
+import { watchEngine } from './engine-watch.ts'
 import { guardAgainstLeftovers } from './leftover-containers.ts'
 import { pullImage, withDefaultPortOf } from './pull-image.ts'
-import { checkRegistryLogins, findRegistryLogin, type RegistryLogin } from './registry-logins.ts'
+import { checkRegistryLogins, findRegistryLogin } from './registry-logins.ts'
 import { createContainerRemover, createOwnerLabels, listWorkerContainers } from './remove-containers.ts'
 import { type RunningContainer, runContainer } from './run-container.ts'
 import { createEndpointGrants } from './service-endpoints.ts'

@@ -1,17 +1,11 @@
-import { type Clock, createNotifier, type Notifier } from '@leastwise/base'
+import { type Clock, createNotifier } from '@leastwise/base'
 import type { Task } from '@leastwise/swarm'
 import { formatEngineReport } from '../../contract/engine-report.ts'
+import type { EngineReporter } from '../tasks/program-port.ts'
 import type { ContainerSettings } from './container-options.ts'
 import type { EngineApi } from './engine-api.ts'
 import { type HealthCheck, watchHealth } from './health-check.ts'
 import { findServicesWithTakenPorts } from './taken-ports.ts'
-
-/** The report that a worker sends to its manager about its container engine. */
-export interface EngineReporter {
-  /** Returns the report as the text of a label. */
-  readonly report: () => string
-  readonly changed: Pick<Notifier, 'listen'>
-}
 
 /** Watches the engine, the ports of services, and the health of their copies. */
 export interface EngineWatch extends EngineReporter {

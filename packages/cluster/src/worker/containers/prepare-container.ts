@@ -1,8 +1,8 @@
 import type { Task } from '@leastwise/swarm'
 import { isContainerTask } from '../../contract/container-task.ts'
 import { ClusterError } from '../../errors.ts'
+import type { ContainerOptions } from '../tasks/program-port.ts'
 import type { AdmittedTask } from '../trust/admission.ts'
-import type { ContainerOptions } from './container-options.ts'
 import type {
   ContainerEngineDependencies,
   ContainerRuntime,

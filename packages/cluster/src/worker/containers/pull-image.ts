@@ -1,6 +1,7 @@
 import { type Clock, createDeadline } from '@leastwise/base'
 import type { ImageReference } from '@leastwise/trust'
 import { ClusterError } from '../../errors.ts'
+import { type RegistryLogin } from '../tasks/program-port.ts'
 import {
   type EngineApi,
   engineErrorMessageOf,
@@ -13,7 +14,7 @@ import {
   shortenEngineMessage,
 } from './engine-api.ts'
 import { type HealthCheck, readHealthCheck } from './health-check.ts'
-import { type RegistryLogin, registryHostOf } from './registry-logins.ts'
+import { registryHostOf } from './registry-logins.ts'
 
 /** An image that the engine has. */
 export interface PulledImage {

@@ -1,13 +1,11 @@
 import { parseImage } from '@leastwise/trust'
-import type { Credentials } from '@leastwise/trust/node'
 import { ClusterError } from '../../errors.ts'
 import { readSecretFile } from '../../system/read-file.ts'
 import { decodeText } from '../../system/typed-text.ts'
 import { warnOnce } from '../../system/warn-once.ts'
+import type { RegistryLogin } from '../tasks/program-port.ts'
 import { askCredentialHelper } from './credential-helper.ts'
 import { getNestedField, parseJsonOrNull } from './engine-api.ts'
-
-export type RegistryLogin = Omit<Credentials, 'host' | 'tokenHost'>
 
 /** What a `config.json` of Docker says about one registry. */
 interface RegistryEntry {

@@ -4,9 +4,9 @@ import { connectEngineIfConfigured } from '../containers/prepare-container.ts'
 import { listJwtDirectoriesToHide } from '../jwt-file.ts'
 import type { NodeSettings } from '../node-settings.ts'
 import type { SecretDeliveryLocation } from '../secrets/delivery-place.ts'
-import { dangerouslyWriteSecretsToDisk } from '../secrets/disk-mount.ts'
 import { openDeliveryLocation, openSecretsTmpfs } from '../secrets/mount.ts'
 import type { NodePrograms } from '../tasks/program-port.ts'
+import { dangerouslyWriteSecretsToDisk } from '../tasks/program-port.ts'
 import { createProgramRuntime } from './program-runtime.ts'
 
 /**

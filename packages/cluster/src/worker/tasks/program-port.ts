@@ -1,8 +1,8 @@
+import type { Notifier } from '@leastwise/base'
 import type { Template } from '@leastwise/secrets'
 import type { IsolationLevel, RunningTask, TaskExit } from '@leastwise/secrets/node'
 import type { Task } from '@leastwise/swarm'
-import type { EngineReporter } from '../containers/engine-watch.ts'
-import type { RegistryLogin } from '../containers/registry-logins.ts'
+import type { Credentials } from '@leastwise/trust/node'
 import type { TaskOutputForwarder } from '../output/task-output.ts'
 import type { DeliveryMount } from '../secrets/delivery-place.ts'
 import type { TaskSecrets } from '../secrets/task-secrets.ts'
@@ -10,8 +10,79 @@ import type { AdmittedTask } from '../trust/admission.ts'
 import type { HandledTask } from './handlers/task-handler.ts'
 import type { TrackedTask } from './track-task.ts'
 
-// The only way from a node to the code that starts programs and containers. `worker/programs/` implements these types.
-// An agent gets no implementation, so it never loads that code.
+// The only way from a node to the code that starts programs and containers. The package `runner` implements these
+// types. An agent gets no implementation, so it never loads that code.
+
+/**
+ * **Danger**: writes the secrets of tasks to an ordinary disk if the system has no in-memory file system. Use it only
+ * for development, for example on a Mac. A person with access to the disk can read the secrets, even after they were
+ * removed. On Linux, secrets stay in memory with or without this option.
+ *
+ * Tasks then run as the node's user and are not isolated. They inherit the files that were open when the node started.
+ * A node that runs as root on such a system accepts tasks only with this option.
+ */
+export const dangerouslyWriteSecretsToDisk: unique symbol = Symbol('dangerouslyWriteSecretsToDisk')
+
+/**
+ * Options for running tasks that have an `image`. The manager cannot change any of these options.
+ *
+ * - **The command of a task** replaces the command of the image. The image's entry point is kept, as with `docker run`.
+ * - **Rights:** a container has the engine's default capabilities without `NET_RAW` and `MKNOD`, and cannot gain
+ *   privileges. It writes no core dumps. The health check of the image runs only for the copies of services.
+ * - **Secret files** without `uid`, `gid` and `mode` can be read by every user of the container. If any of these is
+ *   set, the file has the given mode, and belongs to the given user or else to the user of the worker. A template's
+ *   file is no more readable than its secrets.
+ * - **The engine's init** is the first process, unless the image has its own init or the task has a `secretSignal`. A
+ *   stop sends the stop signal of the image, which is SIGTERM by default.
+ * - **A `secretSignal`** goes to the first process of the container. If the worker can see that process, the worker
+ *   reports the task as held back (`task-held-back`) until the process has a handler for the signal.
+ * - **Without content trust** a tag is pulled for each single task, and for each update of a service. If that fails,
+ *   the engine's image of that tag runs.
+ * - **A pull** fails after two minutes without progress. Other tasks start meanwhile.
+ * - **While the engine is unreachable,** new tasks are rejected and output is lost. A task fails if its container ended
+ *   during the outage, or if the outage lasts one minute. It also fails if the engine stops its container.
+ * - **A worker in a container** needs `--secrets DIR` with a tmpfs that has the same path on the engine's machine.
+ *
+ * @example
+ * ```ts no-run test/peers/manual-operations.test.ts runs it with a Docker engine
+ * import { openNode } from 'leastwise'
+ *
+ * const containers = { socket: '/run/docker.sock', ports: ['mysql=127.0.0.1:3306:3306'] }
+ * const node = await openNode({ directory: 'node', managers: ['10.0.0.1:4242'], containers })
+ * await node.close()
+ * ```
+ */
+export interface ContainerOptions {
+  /** The path of the Docker Engine's socket. */
+  readonly socket: string
+  /**
+   * The network of all containers: `host`, `none`, or the name of a network. The default is that of the engine.
+   * On a network that a user has created, the copies of a service have its name.
+   */
+  readonly network?: string
+  /**
+   * The ports that the copies of a service publish, each as `SERVICE=[IP:]HOST_PORT:CONTAINER_PORT[/udp]`. Without
+   * an IP address the port is open on all addresses. Only one container of a machine can have a port.
+   */
+  readonly ports?: readonly string[]
+  /**
+   * The volumes that the copies of a service get, each as `SERVICE=[VOLUME_NAME:]PATH`. `PATH` is a directory in the
+   * container. The default name is `leastwise-SERVICE`. The engine creates a volume at its first use, and the worker
+   * never removes it.
+   */
+  readonly volumes?: readonly string[]
+  /** The services whose copies count as running without the `HEALTHCHECK` of their image. */
+  readonly noHealthCheck?: readonly string[]
+  /**
+   * The path of a file with logins for private registries, as `docker login` writes it. It is read for each task. Each
+   * login is used for its own registry only. The worker runs the credential helpers that the file names.
+   */
+  readonly registryAuth?: string
+  /**
+   * `false` starts all containers without the engine's init, for an image whose own init the worker does not recognize.
+   */
+  readonly init?: boolean
+}
 
 /** A node's ability to start programs and containers. It exists while the node holds its directory. */
 export interface NodePrograms {
@@ -35,6 +106,15 @@ export interface ProgramRuntime {
   readonly prepare: (task: Task, options: PrepareTaskOptions) => Promise<TaskPrograms>
   /** Call this function after the tasks were killed and their files were wiped. */
   readonly close: () => void
+}
+
+export type RegistryLogin = Omit<Credentials, 'host' | 'tokenHost'>
+
+/** The report that a worker sends to its manager about its container engine. */
+export interface EngineReporter {
+  /** Returns the report as the text of a label. */
+  readonly report: () => string
+  readonly changed: Pick<Notifier, 'listen'>
 }
 
 export interface PrepareTaskOptions {
