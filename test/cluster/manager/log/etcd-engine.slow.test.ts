@@ -6,10 +6,8 @@ import { createMemberKey, type EtcdClient, EtcdLogError, openMemberKey } from '@
 import { describe, expect, it } from 'vitest'
 import { createManagerKeys } from '../../../../packages/cluster/src/manager/keys/manager-keys.ts'
 import { createEtcdEngine } from '../../../../packages/cluster/src/manager/log/etcd/etcd-engine.ts'
-import {
-  decodeLogMembership,
-  MEMBERSHIP_ENTRY_NAME,
-} from '../../../../packages/cluster/src/manager/log/etcd/own-membership.ts'
+import { decodeLogMembership } from '../../../../packages/cluster/src/manager/log/etcd/own-membership.ts'
+import { MEMBERSHIP_ENTRY_NAME } from '../../../../packages/cluster/src/manager/log/shared/member.ts'
 import { removeLogMembers } from '../../../../packages/cluster/src/manager/log/shared/remove-members.ts'
 import { createWriteTurns } from '../../../../packages/cluster/src/manager/log/shared/write-turns.ts'
 import { createNewCluster } from '../../../../packages/cluster/src/manager/startup/new-cluster.ts'

@@ -7,11 +7,8 @@ import { listSecrets } from '@leastwise/secrets'
 import { expect, it } from 'vitest'
 import { createManagerKeys, type ManagerKeys } from '../../../../packages/cluster/src/manager/keys/manager-keys.ts'
 import { openLogAsMember } from '../../../../packages/cluster/src/manager/log/etcd/open-member.ts'
-import {
-  encodeLogMembership,
-  MEMBERSHIP_ENTRY_NAME,
-} from '../../../../packages/cluster/src/manager/log/etcd/own-membership.ts'
-import { CLUSTER_LOG_ID } from '../../../../packages/cluster/src/manager/log/shared/member.ts'
+import { encodeLogMembership } from '../../../../packages/cluster/src/manager/log/etcd/own-membership.ts'
+import { CLUSTER_LOG_ID, MEMBERSHIP_ENTRY_NAME } from '../../../../packages/cluster/src/manager/log/shared/member.ts'
 import { logMemberIdOf } from '../../../../packages/cluster/src/manager/log/shared/member-id.ts'
 import type { LogEngine } from '../../../../packages/cluster/src/manager/ports/engine.ts'
 import { createNewCluster } from '../../../../packages/cluster/src/manager/startup/new-cluster.ts'

@@ -1,5 +1,6 @@
 import type { Hold } from '@leastwise/secrets'
 import type { Task } from '@leastwise/swarm'
+import { timeLimitOf } from '../../contract/tasks/time-limit.ts'
 import { translateFileSystemError } from '../../system/data-directory.ts'
 import type { TaskIdentityRenewer } from '../identities/identity-renewer.ts'
 import type { OutputStore } from '../output/output-store.ts'
@@ -18,7 +19,6 @@ import type { ProgramRuntime } from './program-port.ts'
 import type { TaskStatusStore } from './status-store.ts'
 import type { TaskHistory } from './task-history.ts'
 import type { PostTaskStatus } from './task-reports.ts'
-import { timeLimitOf } from './time-limit.ts'
 
 export interface TaskRunOptions extends Omit<LaunchOptions, 'reporter'> {
   readonly history: TaskHistory

@@ -1,14 +1,14 @@
 import { setTimeout as pause } from 'node:timers/promises'
-import { createDeadline, whenAborted } from '@leastwise/base'
+import { type Clock, createDeadline, whenAborted } from '@leastwise/base'
 import { MAX_STOP_GRACE_MS, stopGracefully } from '../../contract/stop-grace.ts'
 import { WORKER_STOPPING_MESSAGE } from '../../contract/task-message.ts'
+import { timeLimitOf } from '../../contract/tasks/time-limit.ts'
 import { createFileRemover } from '../secrets/remove-files.ts'
 import { createDeletedFileWatcher } from '../secrets/restore-files.ts'
 import type { LaunchedTask } from './launch-task.ts'
 import { type StopReason, toTaskEnd, toTimedOutTaskEnd } from './task-end.ts'
 import { createTaskLauncher, type TaskRunnerDependencies, type TaskRunOptions, type Waiting } from './task-launcher.ts'
 import { createTaskStatusReporter, type PostTaskStatus } from './task-reports.ts'
-import { timeLimitOf, timesOutBeforeExit } from './time-limit.ts'
 
 /** Tracks each task of a worker from its start until its outcome is reported. */
 export interface TaskRunner {
@@ -68,6 +68,19 @@ async function waitUnlessAborted(stopped: Promise<void>, signal: AbortSignal): P
   await Promise.race([stopped, whenAborted(signal)]).finally(() => {
     clearInterval(alive)
   })
+}
+
+/** Resolves with true if the time limit is reached before the task has exited, and otherwise with false. */
+async function timesOutBeforeExit(exited: Promise<unknown>, ms: number, clock: Pick<Clock, 'sleep'>): Promise<boolean> {
+  const over = new AbortController()
+  const cancel = (): void => {
+    over.abort()
+  }
+  exited.then(cancel, cancel)
+  return await clock.sleep(ms, { signal: over.signal }).then(
+    () => true,
+    () => false,
+  )
 }
 
 export function createTaskRunner(options: TaskRunOptions, parts: TaskRunnerDependencies): TaskRunner {

@@ -5,9 +5,9 @@ import { isContainerTask } from '../../contract/container-task.ts'
 import * as labels from '../../contract/labels.ts'
 import { parseSignal } from '../../contract/secret-signal.ts'
 import { parseAssignedIdentity } from '../../contract/tasks/task-identity.ts'
+import { timeLimitOf } from '../../contract/tasks/time-limit.ts'
 import { ClusterError } from '../../errors.ts'
 import { sealedFilesOf } from '../secrets/sealed-files.ts'
-import { timeLimitOf } from '../tasks/time-limit.ts'
 
 /**
  * The fields of a task that are compared with the task's signature. Templates and variables are in the parsed form that

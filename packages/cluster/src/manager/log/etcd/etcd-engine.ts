@@ -12,11 +12,12 @@ import type { LogEngine } from '../../ports/engine.ts'
 import { replaceEntriesWithSnapshot } from '../shared/drop-entries.ts'
 import { runJobsWithRestart, runLeaderJobs } from '../shared/leading.ts'
 import type { SharedLogAccess } from '../shared/member.ts'
+import { MEMBERSHIP_ENTRY_NAME } from '../shared/member.ts'
 import { isLogMemberIdOfNode, logMemberIdOf } from '../shared/member-id.ts'
 import { removeLogMembers } from '../shared/remove-members.ts'
 import { openSharedStore } from '../shared/shared-store.ts'
 import { ETCD_LEADER_JOBS, isReadableOnlyByManagers } from './leader-jobs.ts'
-import { encodeLogMembership, type LocalLogMembership, MEMBERSHIP_ENTRY_NAME } from './own-membership.ts'
+import { encodeLogMembership, type LocalLogMembership } from './own-membership.ts'
 import { publishPresence, receivePresence } from './shared-presence.ts'
 
 /** The pause before a failed removal of old log members is tried again. */

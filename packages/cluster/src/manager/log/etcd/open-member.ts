@@ -11,12 +11,12 @@ import { errorCodeOf } from '../../../errors.ts'
 import { encodePlainData } from '../../../storage/plain-data.ts'
 import type { LogEngine, SharedLogMember } from '../../ports/engine.ts'
 import { prepareLogAfterRollback } from '../shared/accept-rollback.ts'
-import { CLUSTER_LOG_ID } from '../shared/member.ts'
+import { CLUSTER_LOG_ID, MEMBERSHIP_ENTRY_NAME } from '../shared/member.ts'
 import { logMemberIdOf } from '../shared/member-id.ts'
 import { createWriteTurns } from '../shared/write-turns.ts'
 import { requestAdmission } from './admission.ts'
 import { createEtcdEngine } from './etcd-engine.ts'
-import { decodeKeyPin, decodeLogMembership, encodeLogMembership, MEMBERSHIP_ENTRY_NAME } from './own-membership.ts'
+import { decodeKeyPin, decodeLogMembership, encodeLogMembership } from './own-membership.ts'
 
 /** How long to wait for admission. Another manager must be running and must notice the request. */
 export const ADMISSION_WAIT_MS = 30_000

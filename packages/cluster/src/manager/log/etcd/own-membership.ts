@@ -29,9 +29,6 @@ export interface LocalLogMembership {
   readonly epoch?: number
 }
 
-/** The name of the key file entry that holds this manager's `LocalLogMembership`. */
-export const MEMBERSHIP_ENTRY_NAME = 'etcd-member'
-
 /**
  * Encodes the membership with its secret key encrypted. The key file authenticates its extra entries, but does not
  * encrypt them.

@@ -5,6 +5,9 @@ import type { WriteTurns } from './write-turns.ts'
 /** The name of the cluster's log in the store. */
 export const CLUSTER_LOG_ID = 'cluster'
 
+/** The name of the key file entry that holds a manager's membership in the log in etcd. */
+export const MEMBERSHIP_ENTRY_NAME = 'etcd-member'
+
 /** This manager as a member of the shared log, in etcd or PostgreSQL. */
 export interface SharedLogAccess {
   readonly nodeId: string
