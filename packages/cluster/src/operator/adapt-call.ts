@@ -1,23 +1,8 @@
 import { type AnyOperation, listOperationFields } from '../contract/operation.ts'
-import * as ca from '../contract/operations/ca.ts'
-import * as health from '../contract/operations/health.ts'
-import * as keys from '../contract/operations/keys.ts'
-import * as nodes from '../contract/operations/nodes.ts'
-import * as operators from '../contract/operations/operators.ts'
-import * as root from '../contract/operations/root.ts'
-import * as secretRotation from '../contract/operations/secret-rotation.ts'
-import * as secrets from '../contract/operations/secrets.ts'
-import * as settings from '../contract/operations/settings.ts'
-import * as tasks from '../contract/operations/tasks.ts'
-import * as tokens from '../contract/operations/tokens.ts'
+import { OPERATIONS_OF_RELEASE_0_2 } from '../contract/operations/release-0-2.ts'
 import { hasFieldsInQuery, isSafeToEcho, type OperatorCall } from '../contract/wire-form.ts'
 import { hasExpectedType } from '../system/options.ts'
 import { warnOnce } from '../system/warn-once.ts'
-
-/** The operations for which a manager of release 0.2 ignored unknown fields. */
-const OPERATIONS = [ca, health, keys, nodes, operators, root, secretRotation, secrets, settings, tasks, tokens]
-  .flatMap((noun) => Object.values<unknown>(noun))
-  .filter((value): value is AnyOperation => typeof value === 'object' && value !== null && 'path' in value)
 
 /** Shorter names, such as `id`, are a part of many unrelated names. */
 const MIN_COMPARED_NAME_LENGTH = 3
@@ -49,7 +34,7 @@ function mayBeMeantAsLimit(operation: AnyOperation, unknown: string, given: Read
  * @returns null if the call needs no change, if it lacks a required field, or if an unknown field may be meant as a limit.
  */
 export function adaptCall({ path, query = {}, body = {} }: OperatorCall): OperatorCall | null {
-  const operation = OPERATIONS.find((one) => one.path === path)
+  const operation = OPERATIONS_OF_RELEASE_0_2.find((one) => one.path === path)
   if (operation === undefined) return null
   if (body instanceof Uint8Array && !hasFieldsInQuery(operation)) return null
   const inBody = hasExpectedType(body, 'an object') ? body : {}
