@@ -4,9 +4,9 @@ import { join } from 'node:path'
 import ts from 'typescript'
 import { root, table, writePage } from './page.mjs'
 
-const SOURCE = 'packages/cluster/src/contract/events.ts'
-const JOBS = 'packages/cluster/src/events/job.ts'
-const AGENT = 'packages/swarm/src/agent/events.ts'
+const SOURCE = 'packages/contract/src/events/events.ts'
+const JOBS = 'packages/contract/src/events/job.ts'
+const AGENT = 'packages/swarm/src/client/events.ts'
 
 const INTRO = `<!-- npm run generate makes this page from ${SOURCE}. -->
 

@@ -7,11 +7,11 @@ const kindsIn = (source: string, tag: string): readonly string[] =>
   [...source.matchAll(new RegExp(`^ +(?:\\| \\{ )?readonly ${tag}: '([a-z-]+)'`, 'gm'))].map(([, kind]) => kind!)
 
 const sections = read('docs/reference/events.md').split(/^## /m)
-const [shared = '', ofManagers = '', ofNodes = ''] = read('packages/cluster/src/contract/events.ts').split(
+const [shared = '', ofManagers = '', ofNodes = ''] = read('packages/contract/src/events/events.ts').split(
   /^export type (?:Manager|Node)Announcement/m,
 )
 // A node passes on each event of its session, except the list of managers.
-const ofSessions = kindsIn(read('packages/swarm/src/agent/events.ts'), 'type').filter((kind) => kind !== 'managers')
+const ofSessions = kindsIn(read('packages/swarm/src/client/events.ts'), 'type').filter((kind) => kind !== 'managers')
 
 describe('the reference of events', () => {
   it.each([

@@ -20,7 +20,7 @@ import {
   systemVerifier as verifier,
 } from '@leastwise/identity/node'
 import { beforeAll, describe, expect, it } from 'vitest'
-import { signingAuthorityContract } from '../contract/signing-authority.ts'
+import { signingAuthorityContract } from '../ports/signing-authority.ts'
 import { testCluster } from '../support/test-authority.ts'
 import {
   answerOf,

@@ -3,7 +3,7 @@ import { mkdirSync, readdirSync, renameSync, symlinkSync, writeFileSync } from '
 import { join } from 'node:path'
 import { systemFiles } from '@leastwise/identity/node'
 import { expect, it } from 'vitest'
-import { filesContract } from '../contract/files.ts'
+import { filesContract } from '../ports/files.ts'
 import { tempDir } from '../support/temp-dir.ts'
 import { memoryDisk } from './memory-disk.ts'
 

@@ -30,7 +30,7 @@ import {
 } from '@leastwise/identity/node'
 import { createRoot } from '@leastwise/identity/x509'
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest'
-import { signingAuthorityContract } from '../contract/signing-authority.ts'
+import { signingAuthorityContract } from '../ports/signing-authority.ts'
 import { type TestCluster, testCluster, testClusterId, testNodeId } from '../support/test-authority.ts'
 import { type MadeCa, makeCa, makeServerCertificate, START_MS } from './support/cfssl.ts'
 import { freePort } from './support/free-port.ts'

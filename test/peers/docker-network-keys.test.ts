@@ -3,7 +3,7 @@ import {
   type NetworkKeyRing,
   networkKeysStatePart,
   toWireKeys,
-} from '../../packages/cluster/src/manager/state/parts/network-ring.ts'
+} from '../../packages/manager/src/state/parts/network-ring.ts'
 import { startDockerd } from './support/dockerd.ts'
 import { swarmJoin } from './support/engine-swarm.ts'
 import { describePeer, needs } from './support/needs.ts'

@@ -1,7 +1,7 @@
 import { X509Certificate } from 'node:crypto'
 import { expect, it } from 'vitest'
 import { startEtcd } from '../../examples/demo/etcd-members.ts'
-import type { CaAnswer } from '../../packages/cluster/src/contract/answers/ca.ts'
+import type { CaAnswer } from '../../packages/contract/src/answers/ca.ts'
 import { type Manager, Sandbox } from '../cluster/support/cluster-processes.ts'
 import { describePeer, needs } from './support/needs.ts'
 

@@ -1,4 +1,4 @@
-import { logEngineContract } from '../contract/log-engine.ts'
+import { logEngineContract } from '../ports/log-engine.ts'
 import { testCluster } from './etcd-support.ts'
 
 logEngineContract('etcd in memory', () => {

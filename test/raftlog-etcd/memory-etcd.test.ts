@@ -1,6 +1,6 @@
 import { memoryEtcd } from '@leastwise/raftlog-etcd'
 import { describe, expect, it } from 'vitest'
-import { etcdClientContract } from '../contract/etcd-client.ts'
+import { etcdClientContract } from '../ports/etcd-client.ts'
 import { manualClock } from '../support/manual-clock.ts'
 
 etcdClientContract('in memory', () => ({ client: memoryEtcd({ clock: manualClock() }).connect(), prefix: '/test/' }))

@@ -1,7 +1,7 @@
 import { join } from 'node:path'
 import { headStore, memoryAnchor, quorumAnchor } from '@leastwise/raftlog'
 import { fileAnchor } from '@leastwise/raftlog/node'
-import { anchorContract } from '../contract/anchor.ts'
+import { anchorContract } from '../ports/anchor.ts'
 import { tempDir } from '../support/temp-dir.ts'
 import { counted, fakeCounter, fakeFile, fakePeer } from './anchor-support.ts'
 

@@ -13,7 +13,7 @@ import {
 } from '@leastwise/raftlog'
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
-import { headAt } from '../contract/anchor.ts'
+import { headAt } from '../ports/anchor.ts'
 import { crashDisk } from './crash-disk.ts'
 import { createOn, openOn, utf8 } from './log-support.ts'
 

@@ -16,7 +16,7 @@ import {
 } from '@leastwise/raftlog'
 import { createLog, fileAnchor, fileKeyStore, headFile, openLog } from '@leastwise/raftlog/node'
 import { describe, expect, it } from 'vitest'
-import { headAt } from '../contract/anchor.ts'
+import { headAt } from '../ports/anchor.ts'
 import { manualClock } from '../support/manual-clock.ts'
 import { seededRandom } from '../support/seeded-random.ts'
 import { tempDir } from '../support/temp-dir.ts'

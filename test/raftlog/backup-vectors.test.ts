@@ -9,7 +9,7 @@ import {
   verifyBackup,
 } from '@leastwise/raftlog'
 import { describe, expect, it } from 'vitest'
-import { headAt } from '../contract/anchor.ts'
+import { headAt } from '../ports/anchor.ts'
 import { backupOf, inPieces, restoreOn, suite } from './backup-support.ts'
 import { crashDisk } from './crash-disk.ts'
 import { openOn, readAll, text, utf8 } from './log-support.ts'

@@ -7,7 +7,7 @@ import {
   unlockKeyWrapper,
 } from '@leastwise/raftlog'
 import { allowWeakScryptCost, kmsWrapper, passphraseWrapper } from '@leastwise/raftlog/node'
-import { keyWrapperContract } from '../contract/key-wrapper.ts'
+import { keyWrapperContract } from '../ports/key-wrapper.ts'
 import { seededRandom } from '../support/seeded-random.ts'
 import { startPlugIn } from './keepers-plug-in.ts'
 

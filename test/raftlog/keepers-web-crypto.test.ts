@@ -3,7 +3,7 @@ import { inspect } from 'node:util'
 import { anyOf, type KeyWrapper, unlockKeyWrapper, wrapperIdsOf } from '@leastwise/raftlog'
 import { type SubtleWrapping, type WebCryptoWrapperOptions, webCryptoWrapper } from '@leastwise/raftlog/node'
 import { describe, expect, it } from 'vitest'
-import { keyWrapperContract } from '../contract/key-wrapper.ts'
+import { keyWrapperContract } from '../ports/key-wrapper.ts'
 import { seededRandom } from '../support/seeded-random.ts'
 
 type Subtle = SubtleWrapping<webcrypto.CryptoKey>

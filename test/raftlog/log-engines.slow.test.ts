@@ -1,7 +1,7 @@
 import { join } from 'node:path'
 import { clearWrapper, memoryLog } from '@leastwise/raftlog'
 import { createLog, fileKeyStore, openLog } from '@leastwise/raftlog/node'
-import { logEngineContract } from '../contract/log-engine.ts'
+import { logEngineContract } from '../ports/log-engine.ts'
 import { tempDir } from '../support/temp-dir.ts'
 import { crashDisk } from './crash-disk.ts'
 import { createOn, openOn } from './log-support.ts'

@@ -12,7 +12,7 @@ import {
   withdrawExcept,
 } from '@leastwise/secrets'
 import { describe, expect, it } from 'vitest'
-import { fullMountContract, secretMountContract } from '../contract/secret-mount.ts'
+import { fullMountContract, secretMountContract } from '../ports/secret-mount.ts'
 import { bytesOf, textOf } from './catalogue-driver.ts'
 
 const { signal } = new AbortController()

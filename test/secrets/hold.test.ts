@@ -9,7 +9,7 @@ import {
   Secret,
 } from '@leastwise/secrets'
 import { describe, expect, it } from 'vitest'
-import { secretReaderContract } from '../contract/secret-reader.ts'
+import { secretReaderContract } from '../ports/secret-reader.ts'
 import { bytesOf, textOf } from './catalogue-driver.ts'
 
 const { signal } = new AbortController()

@@ -1,7 +1,7 @@
 import { restrict, Secret, type SecretReader, SecretsError } from '@leastwise/secrets'
 import { cachedReader } from '@leastwise/secrets/node'
 import { describe, expect, it } from 'vitest'
-import { secretReaderContract } from '../contract/secret-reader.ts'
+import { secretReaderContract } from '../ports/secret-reader.ts'
 import { manualClock } from '../support/manual-clock.ts'
 import { bytesOf, textOf } from './catalogue-driver.ts'
 

@@ -33,7 +33,7 @@ import {
 } from '@leastwise/secrets'
 import { chooseTmpfs, openTmpfsMount, swapActive, type TmpfsMount, tmpfsCandidates } from '@leastwise/secrets/node'
 import { describe, expect, it, onTestFinished } from 'vitest'
-import { fullMountContract, secretMountContract } from '../contract/secret-mount.ts'
+import { fullMountContract, secretMountContract } from '../ports/secret-mount.ts'
 import { tempDir } from '../support/temp-dir.ts'
 import { bytesOf } from './catalogue-driver.ts'
 import { freshRoot, isRoot, lookAt, tmpfsMissing } from './tmpfs-root.ts'

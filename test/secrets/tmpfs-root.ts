@@ -2,7 +2,7 @@ import { randomUUID } from 'node:crypto'
 import { chmodSync, lstatSync, readdirSync, readFileSync, rmSync, statfsSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import { onTestFinished } from 'vitest'
-import type { SeenFile } from '../contract/secret-mount.ts'
+import type { SeenFile } from '../ports/secret-mount.ts'
 
 const TMPFS = 0x01021994
 

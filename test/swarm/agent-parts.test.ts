@@ -6,10 +6,10 @@ import {
   computeMaxStatusPollPauseMs,
   nextSessionBackoff,
   randomFraction,
-} from '../../packages/swarm/src/agent/backoff.ts'
-import { createEventQueue } from '../../packages/swarm/src/agent/event-queue.ts'
-import { createManagerPool } from '../../packages/swarm/src/agent/manager-pool.ts'
-import { type PreparedSession, runSessionsWithHandover } from '../../packages/swarm/src/agent/session-handover.ts'
+} from '../../packages/swarm/src/client/backoff.ts'
+import { createEventQueue } from '../../packages/swarm/src/client/event-queue.ts'
+import { createManagerPool } from '../../packages/swarm/src/client/manager-pool.ts'
+import { type PreparedSession, runSessionsWithHandover } from '../../packages/swarm/src/client/session-handover.ts'
 import { seededRandom } from '../support/seeded-random.ts'
 
 describe('backoff', () => {

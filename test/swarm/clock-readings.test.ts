@@ -1,6 +1,6 @@
 import type { ClockSkew } from '@leastwise/identity'
 import { describe, expect, it } from 'vitest'
-import { createManagerClockSampler } from '../../packages/swarm/src/agent/clock-readings.ts'
+import { createManagerClockSampler } from '../../packages/swarm/src/client/clock-readings.ts'
 
 const PAUSE_MS = 5000
 

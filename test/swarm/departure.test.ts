@@ -1,10 +1,10 @@
 import { systemClock, systemRandom } from '@leastwise/identity/node'
 import type { NodeCredentials } from '@leastwise/swarm'
 import { describe, expect, it } from 'vitest'
-import { createManagerPool } from '../../packages/swarm/src/agent/manager-pool.ts'
-import { provideDepartureFunctions } from '../../packages/swarm/src/node/agent/agent-departure.ts'
-import { createAgentIdentity } from '../../packages/swarm/src/node/agent/agent-identity.ts'
-import type { RunAgentOptions } from '../../packages/swarm/src/node/agent/run-agent-options.ts'
+import { createManagerPool } from '../../packages/swarm/src/client/manager-pool.ts'
+import { provideDepartureFunctions } from '../../packages/swarm/src/node/client/agent-departure.ts'
+import { createAgentIdentity } from '../../packages/swarm/src/node/client/agent-identity.ts'
+import type { RunAgentOptions } from '../../packages/swarm/src/node/client/run-agent-options.ts'
 import { startManager } from '../support/swarm-server.ts'
 
 /** Lets a node leave whose session is with the first of the managers. */

@@ -2,7 +2,7 @@ import { systemRandom } from '@leastwise/identity/node'
 import { createSessionRegistry, MAX_REGISTRATIONS, REGISTRATION_WINDOW_MS } from '@leastwise/swarm'
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
-import { createRegistrationRateLimit } from '../../packages/swarm/src/agent/registration-pace.ts'
+import { createRegistrationRateLimit } from '../../packages/swarm/src/client/registration-pace.ts'
 
 const START = Date.UTC(2026, 10, 22)
 

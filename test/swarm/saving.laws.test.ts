@@ -1,7 +1,7 @@
 import fc from 'fast-check'
 import { expect, it } from 'vitest'
-import { randomFraction } from '../../packages/swarm/src/agent/backoff.ts'
-import { createRetryingSaver, MAX_PAUSE_MS } from '../../packages/swarm/src/node/agent/retrying-saver.ts'
+import { randomFraction } from '../../packages/swarm/src/client/backoff.ts'
+import { createRetryingSaver, MAX_PAUSE_MS } from '../../packages/swarm/src/node/client/retrying-saver.ts'
 import { manualClock } from '../support/manual-clock.ts'
 import { seededRandom } from '../support/seeded-random.ts'
 

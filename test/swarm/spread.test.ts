@@ -9,7 +9,7 @@ import {
   REGISTRATION_WINDOW_MS,
 } from '@leastwise/swarm'
 import { describe, expect, it } from 'vitest'
-import { createHeartbeatPauseChooser } from '../../packages/swarm/src/agent/heartbeat-pause.ts'
+import { createHeartbeatPauseChooser } from '../../packages/swarm/src/client/heartbeat-pause.ts'
 import { hurriedClock } from '../support/hurried-clock.ts'
 import { seededRandom } from '../support/seeded-random.ts'
 import { probeAgent } from '../support/swarm-probe.ts'

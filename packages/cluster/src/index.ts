@@ -1,79 +1,113 @@
-export type { Versioned } from '@leastwise/base/node'
-export { dangerouslyExposeManagerToTheInternet } from '@leastwise/identity/node'
-export type { DeciderJournal, Journal, JournalOptions } from '@leastwise/raftlog/node'
-export type { TunnelOptions } from '@leastwise/swarm/node'
-export type { OidcHandler } from './api/oidc-handler.ts'
-export type { Manager } from './api/open-manager.ts'
-export type { Node } from './api/open-node.ts'
-export { openJournal, openManager, openNode, restoreManager, verifyReceipts } from './api/opening.ts'
-export { type RunWithSecretsOptions, runWithSecrets } from './api/run-with-secrets.ts'
-export { createUnlockKey } from './api/unlock-key.ts'
-export type { ManagerStatus } from './contract/answers/health.ts'
-export type { JoinRefusalReason } from './contract/answers/join-rules.ts'
-export type { SecretDetails, VersionHolders } from './contract/answers/secrets.ts'
-export type { TaskLine } from './contract/answers/tasks.ts'
-export type { Abortable, Place, Reading } from './contract/caller.ts'
-export type { Condition } from './contract/condition.ts'
-export type { ManagerEvent, NodeEvent } from './contract/events.ts'
-export type { Grantee } from './contract/grantee.ts'
-export type { IssueFrom } from './contract/issue-from.ts'
-export type { NewTask, PinnedSecret, SecretFile } from './contract/new-task.ts'
-export type { NodeLabels } from './contract/node-labels.ts'
-export type { CaMethods } from './contract/operations/ca.ts'
-export type { HealthMethods } from './contract/operations/health.ts'
-export type { JoinRuleMethods, NewJoinRule } from './contract/operations/join-rules.ts'
-export type { KeyMethods } from './contract/operations/keys.ts'
-export type { LabelChange, NodeFilter, NodeMethods } from './contract/operations/nodes.ts'
-export type { OidcMethods } from './contract/operations/oidc.ts'
-export type { NewOperator, OperatorMethods } from './contract/operations/operators.ts'
-export type { RootMethods, RootRotation } from './contract/operations/root.ts'
-export type { SecretMethods } from './contract/operations/secret-methods.ts'
 export type {
+  AgentSecrets,
+  ContainerOptions,
+  HandledTask,
+  NetworkKeys,
+  NodeOptions,
+  NodeSecrets,
+  ProgramEnd,
+  ProgramOutput,
+  RuleJoinOptions,
+  SecretEnvOptions,
+  TaskHandler,
+  TaskResult,
+} from '@leastwise/agent'
+export { dangerouslyWriteSecretsToDisk } from '@leastwise/agent'
+export type { Versioned } from '@leastwise/base/node'
+export type {
+  Abortable,
+  CaMethods,
+  Condition,
+  Grantee,
+  HealthMethods,
   ImportedSecrets,
+  IssueFrom,
+  JoinRefusalReason,
+  JoinRuleMethods,
+  KeyMethods,
+  LabelChange,
+  ManagerEvent,
+  ManagerStatus,
+  NewJoinRule,
+  NewOperator,
   NewSecret,
+  NewService,
+  NewTask,
+  NewToken,
+  NodeEvent,
+  NodeFilter,
+  NodeLabels,
+  NodeMethods,
+  OidcMethods,
+  OperatorMethods,
+  PinnedSecret,
+  Place,
+  Reading,
+  Receipt,
+  ReceiptsCheck,
+  RootMethods,
+  RootRotation,
+  RotateSecret,
+  RotationEnd,
+  SecretDetails,
+  SecretFile,
   SecretFilter,
   SecretImport,
+  SecretMethods,
   SecretUpdate,
-} from './contract/operations/secrets.ts'
-export type { NewService, ServiceFilter, ServiceMethods } from './contract/operations/services.ts'
-export type { SettingsMethods, SettingsUpdate } from './contract/operations/settings.ts'
-export type { TaskFilter, TaskMethods } from './contract/operations/tasks.ts'
-export type { NewToken, TokenMethods, TokenRotation } from './contract/operations/tokens.ts'
-export type { Receipt, ReceiptsCheck } from './contract/receipt.ts'
-export type { RotateSecret, RotationEnd } from './contract/rotation-stage.ts'
-export type { TaskIdentity } from './contract/tasks/task-identity.ts'
-export { CLUSTER_ERROR_CODES, ClusterError, type ClusterErrorCode } from './errors.ts'
-export type { ManagerHttp } from './manager/server/manager-http.ts'
-export type { ManagerOptions } from './manager/startup/manager-options.ts'
-export type { Restored, RestoreOptions } from './manager/startup/restore.ts'
-export type { NodeHttp, PeerOfOptions, RequestPeer, RequestVerifier } from './node-to-node/proofs/proof-types.ts'
-export type { Peer } from './node-to-node/service-connections.ts'
-export type { Admission, Callee, DispatcherOptions, Refusal, ServiceTls } from './node-to-node/service-types.ts'
-export type { ManagerCalls, ManagerMethods, SecretCalls } from './operator/manager-calls.ts'
-export { planService } from './services/plan-service.ts'
+  ServiceFilter,
+  ServiceMethods,
+  SettingsMethods,
+  SettingsUpdate,
+  TaskFilter,
+  TaskIdentity,
+  TaskLine,
+  TaskMethods,
+  TokenMethods,
+  TokenRotation,
+  VersionHolders,
+} from '@leastwise/contract'
+export {
+  CLUSTER_ERROR_CODES,
+  ClusterError,
+  type ClusterErrorCode,
+  keepDebuggerShut,
+  loadCredentials,
+} from '@leastwise/contract'
+export { dangerouslyExposeManagerToTheInternet } from '@leastwise/identity/node'
 export type {
   ActualService,
+  AnyDecider,
+  Deciders,
   DesiredService,
+  ManagerHttp,
+  ManagerOptions,
+  OidcHandler,
   ServiceCopy,
   ServiceNode,
   ServicePlan,
   ServiceStep,
-} from './services/plan-types.ts'
-export type { AnyDecider, Deciders } from './storage/own-state/any-decider.ts'
-export { loadCredentials } from './system/credentials.ts'
-export { keepDebuggerShut } from './system/debugger.ts'
-export type { NodeTrust } from './trust/node-trust.ts'
-export type { NetworkKeys } from './worker/network-keys.ts'
-export type { NodeOptions } from './worker/node-options.ts'
-export type { RuleJoinOptions } from './worker/rule-join.ts'
-export type { SecretEnvOptions } from './worker/secrets/secret-variables.ts'
-export type { AgentSecrets, NodeSecrets } from './worker/secrets/secrets-api.ts'
+} from '@leastwise/manager'
+export { planService } from '@leastwise/manager'
+export type { Manager } from '@leastwise/manager/open-manager'
+export type { Restored, RestoreOptions } from '@leastwise/manager/restore'
+export type { ManagerCalls, ManagerMethods, SecretCalls } from '@leastwise/operator'
 export type {
-  HandledTask,
-  ProgramEnd,
-  ProgramOutput,
-  TaskHandler,
-  TaskResult,
-} from './worker/tasks/handlers/task-handler.ts'
-export type { ContainerOptions } from './worker/tasks/program-port.ts'
-export { dangerouslyWriteSecretsToDisk } from './worker/tasks/program-port.ts'
+  Admission,
+  Callee,
+  DispatcherOptions,
+  NodeHttp,
+  Peer,
+  PeerOfOptions,
+  Refusal,
+  RequestPeer,
+  RequestVerifier,
+  ServiceTls,
+} from '@leastwise/peer'
+export type { NodeTrust } from '@leastwise/peer/node-trust'
+export type { DeciderJournal, Journal, JournalOptions } from '@leastwise/raftlog/node'
+export type { Node } from '@leastwise/runner/open-node'
+export { type RunWithSecretsOptions, runWithSecrets } from '@leastwise/runner/run-with-secrets'
+export type { TunnelOptions } from '@leastwise/swarm/node'
+export { openJournal, openManager, openNode, restoreManager, verifyReceipts } from './opening.ts'
+export { createUnlockKey } from './unlock-key.ts'

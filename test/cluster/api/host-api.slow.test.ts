@@ -6,9 +6,9 @@ import { type Journal, type JournalOptions, openJournal, openManager, openNode }
 import { createTestbed } from '@leastwise/cluster/testing'
 import { type EtcdClient, memoryEtcd } from '@leastwise/raftlog-etcd'
 import { onTestFinished } from 'vitest'
-import { createEtcdSharedLog } from '../../../packages/cluster/src/manager/startup/etcd-log.ts'
-import { hostApiContract, severalManagersContract } from '../../contract/host-api.ts'
-import { ownStateContract } from '../../contract/own-state.ts'
+import { createEtcdSharedLog } from '../../../packages/manager/src/stores/etcd/etcd-log.ts'
+import { hostApiContract, severalManagersContract } from '../../ports/host-api.ts'
+import { ownStateContract } from '../../ports/own-state.ts'
 
 /** The watches of all clients after the first manager's can be delayed. */
 function inMemoryEtcd() {

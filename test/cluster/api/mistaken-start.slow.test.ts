@@ -6,7 +6,7 @@ import { type Manager, type Node, openManager, openNode } from '@leastwise/clust
 import { callManager } from '@leastwise/cluster/operator'
 import { createRoot } from '@leastwise/identity/x509'
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
-import { readJoinToken } from '../../../packages/cluster/src/cli/flags/token-flags.ts'
+import { readJoinToken } from '../../../packages/cli/src/flags/token-flags.ts'
 import { until } from '../../support/until.ts'
 
 let directory: string

@@ -7,9 +7,9 @@ import { StateHistory } from '../../../packages/base/src/node/state/history.ts'
 import { AppState } from '../../../packages/base/src/node/state/own-state.ts'
 import { parseVersionedDeciders } from '../../../packages/base/src/node/state/rules.ts'
 import { decodeState, encodeState, MAX_NESTING_DEPTH } from '../../../packages/base/src/node/state/state-text.ts'
-import { historyOfAppState } from '../../../packages/cluster/src/manager/state/parts/host-state.ts'
-import { decodeClusterSnapshot as inClusterSnapshot } from '../../../packages/cluster/src/manager/state/validate-events.ts'
-import { decodePlainData, encodePlainData } from '../../../packages/cluster/src/storage/plain-data.ts'
+import { decodePlainData, encodePlainData } from '../../../packages/manager/src/state/log/plain-data.ts'
+import { historyOfAppState } from '../../../packages/manager/src/state/parts/host-state.ts'
+import { decodeClusterSnapshot as inClusterSnapshot } from '../../../packages/manager/src/state/validate-events.ts'
 import {
   applyEntry,
   decodeSnapshot,

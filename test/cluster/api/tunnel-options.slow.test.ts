@@ -7,7 +7,7 @@ import { type NodeEvent, type NodeOptions, openManager, openNode } from '@leastw
 import { connectManager, createIdentityFile } from '@leastwise/cluster/operator'
 import { systemRandom } from '@leastwise/identity/node'
 import { beforeEach, describe, expect, it, onTestFinished } from 'vitest'
-import { joinWithRetries } from '../../../packages/cluster/src/joining/join-with-retries.ts'
+import { joinWithRetries } from '../../../packages/peer/src/joining/join-with-retries.ts'
 import { serverIdentity } from '../../identity/server-identity.ts'
 import { listenForTest, setProxyVariables, startForwardProxy } from '../../support/forward-proxy.ts'
 import { hurriedClock } from '../../support/hurried-clock.ts'

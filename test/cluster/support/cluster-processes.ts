@@ -13,7 +13,7 @@ import {
 import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
 import { setTimeout as pause } from 'node:timers/promises'
-import type { CommandName } from '../../../packages/cluster/src/cli/profile.ts'
+import type { CommandName } from '../../../packages/cli/src/profile.ts'
 import { callManager, type OperatorCall } from '../../../packages/cluster/src/operator/index.ts'
 import { type Outcome, operate, withOptions } from './operator-command.ts'
 

@@ -1,7 +1,7 @@
 import { createId, createJoinToken, hashTokenSecret } from '@leastwise/tokens'
 import { systemDigest, systemRandom } from '@leastwise/tokens/node'
-import type { ClusterCommand, ClusterState } from '../../../packages/cluster/src/manager/state/cluster-state.ts'
-import type { ClusterStore } from '../../../packages/cluster/src/manager/state/store.ts'
+import type { ClusterCommand, ClusterState } from '../../../packages/manager/src/state/cluster-state.ts'
+import type { ClusterStore } from '../../../packages/manager/src/state/store.ts'
 
 const HOUR_MS = 3_600_000
 const NOW = Date.UTC(2026, 10, 21, 12)

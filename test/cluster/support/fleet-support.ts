@@ -1,16 +1,13 @@
 import { setImmediate } from 'node:timers/promises'
 import { nodeOf, parseNodeId } from '@leastwise/identity'
 import { memoryLog } from '@leastwise/raftlog'
-import { createJob } from '../../../packages/cluster/src/events/job.ts'
-import { removeExpiredEntries } from '../../../packages/cluster/src/manager/nodes/eviction/remove-expired.ts'
-import { forgetPresenceOfRemovedNodes } from '../../../packages/cluster/src/manager/nodes/forget-presence.ts'
-import {
-  CHECK_INTERVAL_MS,
-  removeAbsentNodes,
-} from '../../../packages/cluster/src/manager/nodes/temporary/remove-absent.ts'
-import type { ClusterCommand } from '../../../packages/cluster/src/manager/state/cluster-state.ts'
-import { createPresenceTracker } from '../../../packages/cluster/src/manager/state/presence-tracker.ts'
-import { openStore } from '../../../packages/cluster/src/manager/state/store.ts'
+import { createJob } from '../../../packages/contract/src/events/job.ts'
+import { removeExpiredEntries } from '../../../packages/manager/src/nodes/eviction/remove-expired.ts'
+import { forgetPresenceOfRemovedNodes } from '../../../packages/manager/src/nodes/forget-presence.ts'
+import { CHECK_INTERVAL_MS, removeAbsentNodes } from '../../../packages/manager/src/nodes/temporary/remove-absent.ts'
+import type { ClusterCommand } from '../../../packages/manager/src/state/cluster-state.ts'
+import { createPresenceTracker } from '../../../packages/manager/src/state/presence-tracker.ts'
+import { openStore } from '../../../packages/manager/src/state/store.ts'
 
 const DAY_MS = 86_400_000
 

@@ -16,8 +16,8 @@ import {
   openSigner,
   type TlsIdentity,
 } from '@leastwise/identity/node'
-import { decodeIssuer, ISSUER_ENTRY_NAME } from '../../../packages/cluster/src/manager/ca/issuing/issuer-key.ts'
-import { decryptKeyFileEntries } from '../../../packages/cluster/src/manager/keys/manager-keys.ts'
+import { decodeIssuer, ISSUER_ENTRY_NAME } from '../../../packages/manager/src/ca/issuing/issuer-key.ts'
+import { decryptKeyFileEntries } from '../../../packages/manager/src/keys/manager-keys.ts'
 import { authorityKeyId, basicConstraints, type Forgery, forge, keyUsage, subjectKeyId } from '../../identity/forge.ts'
 import { leafNamed, subjectOf } from '../../identity/intermediate-support.ts'
 import { rawCall, rawHttp2 } from '../../support/swarm-raw.ts'

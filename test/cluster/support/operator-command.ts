@@ -1,6 +1,6 @@
 import { Readable, Writable } from 'node:stream'
-import { runCommandLine } from '../../../packages/cluster/src/cli/command-line.ts'
-import type { CommandName } from '../../../packages/cluster/src/cli/profile.ts'
+import { runCommandLine } from '../../../packages/cli/src/command-line.ts'
+import type { CommandName } from '../../../packages/cli/src/profile.ts'
 
 export interface Outcome {
   readonly code: number | null

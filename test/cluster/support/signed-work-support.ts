@@ -4,9 +4,9 @@ import { clearWrapper } from '@leastwise/identity/node'
 import type { ContainerSpec, SecretFile, Task } from '@leastwise/swarm'
 import { createTrust } from '@leastwise/trust'
 import { createPublisher, directorySource, type PublisherOptions, systemTrust } from '@leastwise/trust/node'
-import { toPublicError } from '../../../packages/cluster/src/errors.ts'
-import { createSignedTaskAdmission } from '../../../packages/cluster/src/worker/trust/admission.ts'
-import type { RegistryLoginLookup } from '../../../packages/cluster/src/worker/trust/judge-work.ts'
+import { createSignedTaskAdmission } from '../../../packages/agent/src/trust/admission.ts'
+import type { RegistryLoginLookup } from '../../../packages/agent/src/trust/judge-work.ts'
+import { toPublicError } from '../../../packages/contract/src/errors.ts'
 import { tempDir } from '../../support/temp-dir.ts'
 
 /** Creates a publisher, and the admission of a worker that trusts it. `time.laterMs` moves the worker's clock. */

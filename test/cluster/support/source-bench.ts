@@ -5,8 +5,8 @@ import { onTestFinished } from 'vitest'
 import {
   createExternalSources,
   type ExternalSources,
-} from '../../../packages/cluster/src/manager/secrets/sources/external-sources.ts'
-import { type ClusterStore, openStore } from '../../../packages/cluster/src/manager/state/store.ts'
+} from '../../../packages/manager/src/secrets/sources/external-sources.ts'
+import { type ClusterStore, openStore } from '../../../packages/manager/src/state/store.ts'
 import { manualClock } from '../../support/manual-clock.ts'
 
 export const ROUND_MS = 30_000

@@ -1,26 +1,48 @@
-export type { BundleAnswer, CaAnswer, CrlAnswer, IssuerAnswer, RootAnswer } from '../contract/answers/ca.ts'
-export type { OverviewAnswer, StatusAnswer, Warning } from '../contract/answers/health.ts'
-export type { JoinRuleAnswer } from '../contract/answers/join-rules.ts'
-export type { AutolockAnswer, BackupAnswer, UnpinningAnswer } from '../contract/answers/keys.ts'
 export type {
   ApprovedAnswer,
+  AutolockAnswer,
+  BackupAnswer,
+  BundleAnswer,
+  CaAnswer,
+  ClusterSettingsAnswer,
+  CrlAnswer,
   EvictionsAnswer,
+  IssuerAnswer,
+  JoinRuleAnswer,
+  ListedTask,
+  NewTokenAnswer,
   NodeAnswer,
   NodeDetails,
+  OidcDocuments,
+  OperatorAnswer,
+  OperatorCall,
+  OperatorIdentityAnswer,
+  OverviewAnswer,
+  RadiusStep,
   RoleAnswer,
+  RootAnswer,
+  SecretAnswer,
+  SecretExplained,
+  SecretReader,
+  ServiceAnswer,
+  ServiceDetails,
+  StatusAnswer,
+  TaskAnswer,
+  TaskCaAnswer,
+  TaskDetails,
+  TaskKeysAnswer,
+  TokenAnswer,
+  UnpinningAnswer,
   WaitingNodeAnswer,
-} from '../contract/answers/nodes.ts'
-export type { OidcDocuments, TaskCaAnswer, TaskKeysAnswer } from '../contract/answers/oidc.ts'
-export type { OperatorAnswer, OperatorIdentityAnswer } from '../contract/answers/operators.ts'
-export type { RadiusStep, SecretAnswer, SecretExplained, SecretReader } from '../contract/answers/secrets.ts'
-export type { ServiceAnswer, ServiceDetails } from '../contract/answers/services.ts'
-export type { ClusterSettingsAnswer } from '../contract/answers/settings.ts'
-export type { ListedTask, TaskAnswer, TaskDetails } from '../contract/answers/tasks.ts'
-export type { NewTokenAnswer, TokenAnswer } from '../contract/answers/tokens.ts'
-export type { OperatorCall } from '../contract/wire-form.ts'
-export { type Address, formatAddress, parseAddress } from '../system/address.ts'
-export { formatDuration } from '../system/duration.ts'
-export { callManager, type ListCall, listFromManager, RefusedError } from './client.ts'
-export { connectManager, createIdentityFile } from './connect.ts'
-export type { ConnectOptions, ManagerClient } from './manager-client.ts'
-export type { RemoteManager } from './remote-manager.ts'
+  Warning,
+} from '@leastwise/contract'
+export { type Address, formatAddress, formatDuration, parseAddress } from '@leastwise/contract'
+export type { ConnectOptions, ManagerClient, RemoteManager } from '@leastwise/operator'
+export {
+  callManager,
+  connectManager,
+  createIdentityFile,
+  type ListCall,
+  listFromManager,
+  RefusedError,
+} from '@leastwise/operator'

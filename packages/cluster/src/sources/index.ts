@@ -1,4 +1,8 @@
-export { type AgeSourceOptions, ageSource } from './age-source.ts'
-export { directorySource } from './directory-source.ts'
-export type { Lease, LeasingSource, ReadingSource, SecretSource, SourceOffers } from './secret-source.ts'
-export { type VaultSourceOptions, vaultSource } from './vault-source.ts'
+export type { Lease, LeasingSource, ReadingSource, SecretSource, SourceOffers } from '@leastwise/manager'
+export {
+  type AgeSourceOptions,
+  ageSource,
+  directorySource,
+  type VaultSourceOptions,
+  vaultSource,
+} from '@leastwise/manager'

@@ -1,15 +1,20 @@
 import { clearWrapper, type Files, openKeyFile } from '@leastwise/identity/node'
+import type { LastSeenFile, LogEngine } from '@leastwise/manager'
+import {
+  createFileEngine,
+  createManagerKeys,
+  createNewCluster,
+  createWrapperFromUnlockKeyInput,
+  decryptKeyFileEntries,
+  listNodeIdsAwaitingSigning,
+  type ManagerKeys,
+  type NewClusterOptions,
+  openStore,
+  readClusterAndNodeId,
+  recordRestore,
+  type UnlockedManager,
+} from '@leastwise/manager'
 import { type KeyWrapper, memoryLog, type SealedLog } from '@leastwise/raftlog'
-import { listNodeIdsAwaitingSigning } from '../manager/ca/issuing/awaiting-signing.ts'
-import { createManagerKeys, decryptKeyFileEntries, type ManagerKeys } from '../manager/keys/manager-keys.ts'
-import { createFileEngine } from '../manager/log/file-engine.ts'
-import { recordRestore } from '../manager/log/record-restore.ts'
-import type { LastSeenFile } from '../manager/nodes/last-seen-file.ts'
-import type { LogEngine } from '../manager/ports/engine.ts'
-import { createNewCluster, type NewClusterOptions } from '../manager/startup/new-cluster.ts'
-import { readClusterAndNodeId, type UnlockedManager } from '../manager/startup/open-manager.ts'
-import { openStore } from '../manager/state/store.ts'
-import { createWrapperFromUnlockKeyInput } from '../storage/lock-wrapper.ts'
 
 /** The state of a manager that has no data directory. */
 export interface InMemoryManagerStorage {

@@ -1,8 +1,7 @@
+import { type Address, ClusterError, parseAddress } from '@leastwise/contract'
+import type { OpenNodeListener } from '@leastwise/manager'
 import { SwarmError } from '@leastwise/swarm'
 import { createLocalSwarmServer, type LinkOptions, type LocalSwarmServer } from '@leastwise/swarm/node'
-import { ClusterError } from '../errors.ts'
-import type { OpenNodeListener } from '../manager/server/node-listener.ts'
-import { type Address, parseAddress } from '../system/address.ts'
 
 /** The connections of one node to its managers. */
 export interface NodeConnections extends Required<LinkOptions> {

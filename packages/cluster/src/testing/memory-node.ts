@@ -1,18 +1,28 @@
 import { existsSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import type {
+  NodeSettings,
+  NodeStorage,
+  OpenTrustPolicy,
+  RuleJoinRecord,
+  SecretDeliveryLocation,
+} from '@leastwise/agent'
+import {
+  formatManagerAddresses,
+  type IdentityStore,
+  joinAgain,
+  loadIdentityOrJoin,
+  type TaskEnd,
+  type TaskHistory,
+  UNKNOWN_TASK_END,
+} from '@leastwise/agent'
 import { type EvictionView, holdEvictions, parseClusterId } from '@leastwise/identity'
 import { systemDigest, systemVerifier } from '@leastwise/identity/node'
+import type { SignedPolicy } from '@leastwise/peer/node-trust'
+import { NO_ISOLATION_CAPABILITIES, openNodePrograms, openTaskDirectoriesOnDisk } from '@leastwise/runner'
 import type { NodeCredentials } from '@leastwise/swarm'
 import type { PendingKey } from '@leastwise/swarm/node'
-import type { SignedPolicy } from '../trust/node-trust.ts'
-import type { RuleJoinRecord } from '../worker/identity-match.ts'
-import { formatManagerAddresses, type IdentityStore, joinAgain, loadIdentityOrJoin } from '../worker/node-identity.ts'
-import type { NodeSettings, NodeStorage, OpenTrustPolicy } from '../worker/node-settings.ts'
-import { openNodePrograms } from '../worker/programs/node-programs.ts'
-import type { SecretDeliveryLocation } from '../worker/secrets/delivery-place.ts'
-import { NO_ISOLATION_CAPABILITIES, openTaskDirectoriesOnDisk } from '../worker/secrets/disk-mount.ts'
-import { type TaskEnd, type TaskHistory, UNKNOWN_TASK_END } from '../worker/tasks/task-history.ts'
 import type { TestClock } from './test-clock.ts'
 
 /**

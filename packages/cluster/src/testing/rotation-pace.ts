@@ -1,7 +1,6 @@
 import { setTimeout as pause } from 'node:timers/promises'
-import { sleepBetweenRotationSteps } from '../manager/ca/root/rotation-driver.ts'
-import { requireFoundedAuthority } from '../manager/state/founded-cluster.ts'
-import type { ClusterStore } from '../manager/state/store.ts'
+import type { ClusterStore } from '@leastwise/manager'
+import { requireFoundedAuthority, sleepBetweenRotationSteps } from '@leastwise/manager'
 
 /**
  * How long `advance` waits for a root rotation that makes no progress, as a number of 1 ms pauses. The wait is limited

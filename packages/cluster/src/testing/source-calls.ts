@@ -1,6 +1,5 @@
 import { setTimeout as pause } from 'node:timers/promises'
-import type { SourcesByName } from '../manager/secrets/sources/external-sources.ts'
-import type { SecretSource } from '../sources/secret-source.ts'
+import type { SecretSource, SourcesByName } from '@leastwise/manager'
 
 /**
  * Tracks the calls that the managers of a testbed make to their secret sources. A source answers in real time, so the

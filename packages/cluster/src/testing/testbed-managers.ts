@@ -1,20 +1,22 @@
 import { resolve } from 'node:path'
 import type { Clock } from '@leastwise/base'
 import { retryUntilDirectoryFree } from '@leastwise/base/node'
-import { type Manager, toPublicManager, translateWrongKeyError } from '../api/open-manager.ts'
-import type { openManager } from '../api/opening.ts'
-import { validateDeciders } from '../api/state-calls.ts'
-import type { ManagerAnnouncement } from '../contract/events.ts'
-import { asError, errorCodeOf } from '../errors.ts'
-import { createEventStream } from '../events/event-stream.ts'
-import type { ExternalRootKeyAccess, LocalRootSigner } from '../manager/ports/root-signer.ts'
-import { createMetadataPort } from '../manager/server/public-metadata.ts'
-import { openNewClusterAuthority, withFirstKeyWrapper } from '../manager/startup/first-start.ts'
-import { type ManagerOptions, validateManagerOptions } from '../manager/startup/manager-options.ts'
-import { type ManagerSettings, resolveManagerOptions } from '../manager/startup/manager-settings.ts'
-import { serveCluster } from '../manager/startup/serve.ts'
-import type { ServingManager } from '../manager/startup/serving.ts'
-import type { Deciders } from '../storage/own-state/any-decider.ts'
+import type { ManagerAnnouncement } from '@leastwise/contract'
+import { asError, createEventStream, errorCodeOf } from '@leastwise/contract'
+import type { Deciders, ExternalRootKeyAccess, LocalRootSigner, ServingManager } from '@leastwise/manager'
+import {
+  createMetadataPort,
+  type ManagerOptions,
+  type ManagerSettings,
+  openNewClusterAuthority,
+  resolveManagerOptions,
+  serveCluster,
+  validateDeciders,
+  validateManagerOptions,
+  withFirstKeyWrapper,
+} from '@leastwise/manager'
+import { type Manager, toPublicManager, translateWrongKeyError } from '@leastwise/manager/open-manager'
+import type { openManager } from '../opening.ts'
 import { createClusterInMemory, type InMemoryManagerStorage } from './memory-manager.ts'
 import type { createMemoryNetwork } from './memory-network.ts'
 import { createRootRotationPacer } from './rotation-pace.ts'

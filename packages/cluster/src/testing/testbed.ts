@@ -1,14 +1,18 @@
 import { resolve } from 'node:path'
 import { setTimeout as pause } from 'node:timers/promises'
+import {
+  type Agent,
+  type AgentOptions,
+  type NodeOptions,
+  type OpenCall,
+  openAgentWithDependencies,
+  validateNodeOptions,
+} from '@leastwise/agent'
 import { joinSignals } from '@leastwise/base'
 import { retryUntilDirectoryFree } from '@leastwise/base/node'
-import { type Agent, openAgentWithDependencies } from '../api/open-agent.ts'
-import type { Node } from '../api/open-node.ts'
-import type { openManager, openNode } from '../api/opening.ts'
-import { ClusterError } from '../errors.ts'
-import { checkArgument, validateOptions } from '../system/options.ts'
-import { createSharedAbortController } from '../system/shared-abort.ts'
-import { type AgentOptions, type NodeOptions, type OpenCall, validateNodeOptions } from '../worker/node-options.ts'
+import { ClusterError, checkArgument, createSharedAbortController, validateOptions } from '@leastwise/contract'
+import type { Node } from '@leastwise/runner/open-node'
+import type { openManager, openNode } from '../opening.ts'
 import type { InMemoryManagerStorage } from './memory-manager.ts'
 import { createMemoryNetwork, type NodeConnections } from './memory-network.ts'
 import {

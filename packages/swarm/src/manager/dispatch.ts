@@ -1,7 +1,7 @@
 import { Code, ConnectError, type HandlerContext, type ServiceImpl } from '@connectrpc/connect'
 import { classifyAddress } from '@leastwise/identity'
 import { localAddressContextKey, requestHeaderOf, requireCaller } from '../access.ts'
-import { isManagerUrl } from '../agent/address.ts'
+import { isManagerUrl } from '../client/address.ts'
 import type {
   AssignmentsMessage,
   Dispatcher,

@@ -19,7 +19,7 @@ import {
 } from '@connectrpc/connect/protocol'
 import { createTransport, validateTrailer } from '@connectrpc/connect/protocol-grpc'
 import type { ClientSession } from '@leastwise/base/node/connect'
-import { beginClientCall, type ResponseHeadersAndTrailers } from '../agent/client-call.ts'
+import { beginClientCall, type ResponseHeadersAndTrailers } from '../client/client-call.ts'
 import { toFetchHeaders } from './fast-path-context.ts'
 
 const GRPC_PREFIX_BYTES = 5

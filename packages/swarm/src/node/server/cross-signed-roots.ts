@@ -1,8 +1,8 @@
 import { joinSignals } from '@leastwise/base'
 import { type ClusterId, parseCertificateChain, parseTrustBundle, selfIssuedBridges } from '@leastwise/identity'
 import { learnBridges, systemVerifier } from '@leastwise/identity/node'
-import { isManagerUrl, parseManagerAddress } from '../../agent/address.ts'
-import type { NodeCredentials } from '../../agent/events.ts'
+import { isManagerUrl, parseManagerAddress } from '../../client/address.ts'
+import type { NodeCredentials } from '../../client/events.ts'
 import type { Clock } from '../../ports.ts'
 import { errorCodeOf } from '../../wire/status.ts'
 

@@ -10,7 +10,7 @@ import { createTransport } from '@connectrpc/connect/protocol-connect'
 import { joinSignals } from '@leastwise/base'
 import { type PeerIdentity, parseCertificateChain } from '@leastwise/identity'
 import { callerKey, localAddressContextKey } from '../../access.ts'
-import { createServiceClients, type LinkTrust, type ManagerLink } from '../agent/manager-link.ts'
+import { createServiceClients, type LinkTrust, type ManagerLink } from '../client/manager-link.ts'
 import type { SwarmServer } from './server.ts'
 import type { ServedSession, SwarmServerOptions } from './server-options.ts'
 

@@ -1,7 +1,7 @@
 import type { LogBroker } from '../../manager/log-broker.ts'
 import { requireField } from '../../wire/fields.ts'
 import { decodeOutput, encodeOutputRange } from '../../wire/task-output.ts'
-import { type ManagerLink, runStreamingCall } from '../agent/manager-link.ts'
+import { type ManagerLink, runStreamingCall } from '../client/manager-link.ts'
 
 /**
  * Lets one manager read a task's output from another manager, to which the task's node is connected. The connection

@@ -1,7 +1,7 @@
 import type { Duplex } from 'node:stream'
 import { USER_AGENT_HEADER } from '@leastwise/base'
 import { patientConnect } from '@leastwise/identity/node'
-import { checkManagerUrl } from '../../agent/address.ts'
+import { checkManagerUrl } from '../../client/address.ts'
 import { TunnelError } from '../../errors.ts'
 import { forwardProxyFor } from './proxy-agent.ts'
 import { subprotocolOf, Tunnel, WEBSOCKET_OPTIONS } from './tunnel.ts'

@@ -1,0 +1,213 @@
+import type { NodeAnnouncement } from '@leastwise/contract'
+import {
+  asError,
+  ClusterError,
+  createEventStream,
+  createSharedAbortController,
+  type EventStream,
+  validateOptions,
+} from '@leastwise/contract'
+import type { HeldEvictions } from '@leastwise/identity'
+import type { NodeHttp, ServiceTls } from '@leastwise/peer'
+import { SwarmError } from '@leastwise/swarm'
+import type { AgentSecrets } from '../secrets/secrets-api.ts'
+import { type NodeOptions, type OpenCall, validateNodeOptions } from '../settings/node-options.ts'
+import { type JoinedNode, type NodeSettings, resolveNodeOptions } from '../settings/node-settings.ts'
+import { evictedError, runNode } from '../startup/run-node.ts'
+import { createHandlerRegistry } from '../tasks/handlers/handler-registry.ts'
+import type { AgentTaskHandler } from '../tasks/handlers/task-handler.ts'
+import { createNetworkKeyStore, type NetworkKeys } from './network-keys.ts'
+
+/**
+ * A cluster node that runs in this process, and starts no program and no container. The agent keeps a session with a
+ * manager, renews its certificate, and runs only the functions that you register.
+ */
+export interface Agent extends AsyncDisposable {
+  /** The id changes if a node of a join rule loses its identity and joins again. The event `joined` tells of that. */
+  readonly id: string
+  readonly clusterId: string
+  /** Mutual TLS for services between the nodes of the cluster. */
+  readonly tls: ServiceTls
+  /**
+   * Signs this node's HTTP requests, and verifies the requests of other nodes. This also works through a proxy that
+   * terminates TLS.
+   */
+  readonly http: NodeHttp
+  /** The secrets that are granted to this node or its zone. */
+  readonly secrets: AgentSecrets
+  /**
+   * Registers a function that runs tasks. A function with a name runs the tasks that have this name as their `handler`.
+   * A function without a name runs the tasks that have only a `spec`. Each name can be registered once, at any time. If
+   * a task arrives before its function is registered, the task waits.
+   *
+   * A name has 1 to 64 letters, digits and `_ . : / -`, with a letter or digit first.
+   *
+   * @example
+   * ```ts
+   * agent.run<{ customer: string }>('bill', ({ spec }) => ({ message: `billed ${spec.customer}` }))
+   * const job = { handler: 'bill', spec: { customer: 'ada' }, key: 'bill-ada-2027-01', timeoutMs: 60_000 }
+   * const { id } = await manager.tasks.create(job)
+   * assert.equal((await manager.tasks.ended(id)).message, 'billed ada')
+   * assert.equal((await manager.tasks.create(job)).id, id) // the key keeps it from running twice
+   * ```
+   */
+  readonly run: {
+    <Spec = unknown>(handler: AgentTaskHandler<Spec>): void
+    <Spec = unknown>(name: string, handler: AgentTaskHandler<Spec>): void
+  }
+  /**
+   * Yields the keys that all nodes share: first the current keys, and then the new keys after each change, until the
+   * node is closed. The managers need the option `networkKeys`.
+   */
+  readonly networkKeys: (options?: { readonly signal?: AbortSignal }) => AsyncGenerator<NetworkKeys, void, void>
+  /** Yields events for operators: first the recent events, and then each new event until the node is closed. */
+  readonly events: EventStream<NodeAnnouncement>['read']
+  /**
+   * Resolves with `closed` when the program has closed the node. Resolves with `evicted` when the node was removed or
+   * has left the cluster. Rejects if an error stopped the node. After `evicted` the directory has no identity, so the
+   * next start joins as a new node.
+   */
+  readonly closed: Promise<'closed' | 'evicted'>
+  /** Closes the node. Each task is stopped within its grace period, and then its secrets are wiped. */
+  readonly close: () => Promise<void>
+  /**
+   * Closes the node, removes the node from the cluster, and deletes the node's identity from the directory. Running
+   * tasks first get their grace periods to stop. A second call returns the result of the first call. The call also
+   * resolves if the node was already removed.
+   *
+   * If the call rejects, the node is closed and keeps its identity. Then open the node again and repeat the call, or
+   * evict the node.
+   *
+   * @throws `MANAGER_UNREACHABLE`; `MANAGER_REFUSED` from a manager before release 0.3; `NODE_CLOSED` after `close`;
+   * `USAGE` with the option `multiProcess`, and the node then stays open.
+   *
+   * @example
+   * ```ts
+   * await agent.leave()
+   * assert.deepEqual(manager.nodes.list({ role: 'worker' }), [])
+   * ```
+   */
+  readonly leave: () => Promise<void>
+}
+
+/**
+ * How long a new node waits for its first list of evicted nodes. Without that list, the node's services refuse every
+ * peer.
+ */
+const FIRST_EVICTION_LIST_TIMEOUT_MS = 10_000
+
+/** Resolves when the node has a list of evictions, from a manager or from its disk. */
+async function waitForFirstEvictionList(evictions: HeldEvictions): Promise<void> {
+  if (evictions.view.validUntil > 0) return
+  await new Promise<void>((resolve) => {
+    // The timer must not keep the process alive if the node is closed during the wait.
+    const timer = setTimeout(resolve, FIRST_EVICTION_LIST_TIMEOUT_MS).unref()
+    const leave = evictions.follow({
+      recheck: () => {
+        clearTimeout(timer)
+        leave()
+        resolve()
+      },
+    })
+  })
+}
+
+/** The connections, clock and storage of a node, and its ability to start programs. */
+export type NodePorts = Pick<NodeSettings, 'clock' | 'kill' | 'openHome' | 'openLink' | 'openPrograms'>
+
+/** Opens an agent. With the port `openPrograms`, the result is a full node. */
+export async function openAgentWithDependencies(
+  call: OpenCall,
+  options: NodeOptions,
+  ports: NodePorts,
+): Promise<Agent> {
+  const { signal, onEvent, multiProcess = false } = validateNodeOptions(call, options)
+  const run = multiProcess ? (await import('../processes/run-shared-node.ts')).runMultiProcessNode : runNode
+  const stop = createSharedAbortController()
+  const handlers = createHandlerRegistry()
+  const close = (): void => {
+    stop.abort(
+      signal?.aborted === true ? signal.reason : new ClusterError('NODE_CLOSED', 'the node was closed; open it again'),
+    )
+  }
+  signal?.throwIfAborted()
+  signal?.addEventListener('abort', close)
+  let joined = (_node: JoinedNode): void => undefined
+  const joining = new Promise<JoinedNode>((given) => {
+    joined = given
+  })
+  const events = createEventStream<NodeAnnouncement>('node', onEvent, ports.clock?.now)
+  const networkKeys = createNetworkKeyStore()
+  let leaves = false
+  const ended = run({
+    ...resolveNodeOptions(options, call),
+    handlers,
+    announce: events.announce,
+    joined,
+    onNetworkKeys: networkKeys.take,
+    leaves: () => leaves,
+    signal: stop.signal,
+    ...ports,
+  })
+  const closed = ended
+    .then(
+      (end) => (end === 'evicted' ? 'evicted' : 'closed'),
+      (error: unknown) => {
+        // If the node is leaving, `leave` reports the error. `closed` then resolves, so that the error is not reported
+        // twice.
+        if (!leaves) throw error
+        return 'closed' as const
+      },
+    )
+    .finally(() => {
+      signal?.removeEventListener('abort', close)
+      events.close()
+    })
+  const tooEarly = closed.then((end) => {
+    if (end === 'evicted') throw evictedError(options)
+    const reason = asError(stop.signal.reason)
+    throw reason.name === 'TimeoutError'
+      ? new SwarmError('MANAGER_UNREACHABLE', 'the node has not joined in time; see that a manager runs there', {
+          cause: reason,
+        })
+      : reason
+  })
+  // Prevents an unhandled rejection if the caller never awaits `closed`.
+  tooEarly.catch(() => undefined)
+  const { credentials, nodeId, evictions, http, secrets, tls } = await Promise.race([joining, tooEarly])
+  await Promise.race([waitForFirstEvictionList(evictions), tooEarly])
+  const { clusterId } = credentials
+  const end = async (): Promise<void> => {
+    close()
+    await closed.catch(() => undefined)
+  }
+  return {
+    get id() {
+      return nodeId()
+    },
+    clusterId,
+    tls,
+    http,
+    secrets,
+    run: handlers.add,
+    networkKeys: (given = {}) => {
+      const { signal: until } = validateOptions('node.networkKeys', given, { signal: 'an AbortSignal?' })
+      return networkKeys.read(stop.signal, until)
+    },
+    events: events.read,
+    closed,
+    close: end,
+    leave: async () => {
+      if (multiProcess)
+        throw new ClusterError(
+          'USAGE',
+          'a node with the option multiProcess cannot leave, since other processes may use it; close them all, and open it without the option to leave',
+        )
+      leaves ||= !stop.signal.aborted
+      await end()
+      if ((await ended) === 'evicted') return
+      throw new ClusterError('NODE_CLOSED', 'the node was closed and is still a member; open it again to leave')
+    },
+    [Symbol.asyncDispose]: end,
+  }
+}

@@ -1,0 +1,39 @@
+import { rmSync } from 'node:fs'
+import { join } from 'node:path'
+import { type HeldEvictions, holdEvictions, IdentityError, parseClusterId } from '@leastwise/identity'
+import { openEvictionFile, systemDigest, systemVerifier } from '@leastwise/identity/node'
+import type { NodeCredentials } from '@leastwise/swarm'
+import type { NodeSettings } from '../settings/node-settings.ts'
+
+const evictionsFilePath = (dataDirectory: string): string => join(dataDirectory, 'evictions')
+
+/** Opens the list of evicted nodes that this node has received. The list is stored next to the node's key file. */
+export async function openEvictions(
+  dataDirectory: string,
+  credentials: NodeCredentials,
+  { announce, observer }: Pick<NodeSettings, 'announce' | 'observer'>,
+): Promise<HeldEvictions> {
+  const clusterId = parseClusterId(credentials.clusterId)
+  const file = await openEvictionFile(evictionsFilePath(dataDirectory), { clusterId })
+  const kept = await file.load().catch((error: unknown) => {
+    // A damaged file must not stop the node. Until the next list arrives, the node refuses every peer, as a new node
+    // does.
+    if (!(error instanceof IdentityError) || error.code !== 'EVICTION_FILE_MALFORMED') throw error
+    announce({ event: 'evictions-lost', code: error.code })
+    return null
+  })
+  return holdEvictions({
+    clusterId,
+    verifier: systemVerifier,
+    digest: systemDigest,
+    save: async (view) => {
+      observer?.onEvictions(view)
+      await file.save(view)
+    },
+    ...(kept === null ? {} : { view: kept }),
+  })
+}
+
+export function deleteEvictionsFile(dataDirectory: string): void {
+  rmSync(evictionsFilePath(dataDirectory), { force: true })
+}

@@ -1,0 +1,65 @@
+import { readFileSync, rmSync } from 'node:fs'
+import { join } from 'node:path'
+import { replaceAtomically } from '@leastwise/base/node'
+import { loadCredentials, loadRecoveryKey, saveCredentials, saveRecoveryKey } from '@leastwise/contract'
+import { type KeyFile, openKeyFile } from '@leastwise/identity/node'
+import type { RuleJoinRecord } from '../joining/identity-match.ts'
+import type { IdentityStore } from '../joining/node-identity.ts'
+import { deleteTaskHistory } from '../tasks/task-history.ts'
+import { deleteEvictionsFile } from './evictions.ts'
+
+/**
+ * Opens a key file in the node's data directory. The directory may be writable for its group, as some volumes are. The
+ * directory was already checked when it was prepared.
+ */
+export const openNodeKeyFile = async (path: string): Promise<KeyFile> =>
+  await openKeyFile(path, { allowGroupWrite: true })
+
+/**
+ * Writes JSON into a new file, which then replaces the path. The path is not opened for writing, because it may be a
+ * symbolic link that another user of the volume has created.
+ */
+export async function replaceJsonFile(path: string, value: unknown): Promise<void> {
+  const temporary = `${path}.tmp`
+  rmSync(temporary, { force: true })
+  await replaceAtomically(path, temporary, [Buffer.from(JSON.stringify(value))])
+}
+
+const RECORD_FILE = 'rule-join.json'
+
+/** Reads the record of the last join by a rule. A damaged file counts as missing: the node then needs a new JWT. */
+export function readRuleJoinRecord(directory: string): RuleJoinRecord | null {
+  try {
+    const record = JSON.parse(readFileSync(join(directory, RECORD_FILE), 'utf8')) as RuleJoinRecord
+    const fields: readonly unknown[] = [record.nodeId, record.rule, record.owner, record.secret]
+    return fields.every((field) => typeof field === 'string') ? record : null
+  } catch {
+    return null
+  }
+}
+
+/** Opens the files of a node's identity in its data directory. */
+export async function openIdentityFiles(directory: string): Promise<IdentityStore> {
+  const file = await openNodeKeyFile(join(directory, 'node.key'))
+  const joiningPath = join(directory, 'joining.key')
+  return {
+    load: async () => await loadCredentials(file),
+    save: async (credentials) => {
+      await saveCredentials(file, credentials)
+    },
+    loadJoiningKey: async () => await loadRecoveryKey(await openNodeKeyFile(joiningPath)),
+    saveJoiningKey: async (key) => {
+      if (key === null) rmSync(joiningPath, { force: true })
+      else await saveRecoveryKey(await openNodeKeyFile(joiningPath), key)
+    },
+    loadRecord: () => readRuleJoinRecord(directory),
+    saveRecord: async (record) => {
+      await replaceJsonFile(join(directory, RECORD_FILE), record)
+    },
+    deleteState: async () => {
+      await deleteTaskHistory(directory)
+      deleteEvictionsFile(directory)
+      rmSync(join(directory, 'recovery.key'), { force: true })
+    },
+  }
+}

@@ -1,0 +1,41 @@
+export { type Agent, type NodePorts, openAgentWithDependencies } from './api/agent.ts'
+export type { NetworkKeys } from './api/network-keys.ts'
+export { openAgent } from './api/open-agent.ts'
+export type { RuleJoinRecord } from './joining/identity-match.ts'
+export { formatManagerAddresses, type IdentityStore, joinAgain, loadIdentityOrJoin } from './joining/node-identity.ts'
+export type { DeliveryMount, SecretDeliveryLocation } from './secrets/delivery-place.ts'
+export type { SecretEnvOptions } from './secrets/secret-variables.ts'
+export type { AgentSecrets, NodeSecrets } from './secrets/secrets-api.ts'
+export { buildEnvironment, rewriteSecretPaths } from './secrets/task-environment.ts'
+export { checkJwtFileIsPrivate, listJwtDirectoriesToHide } from './settings/jwt-file.ts'
+export { type AgentOptions, type NodeOptions, type OpenCall, validateNodeOptions } from './settings/node-options.ts'
+export {
+  type NodeSettings,
+  type NodeStorage,
+  type OpenTrustPolicy,
+  resolveNodeOptions,
+} from './settings/node-settings.ts'
+export type { RuleJoinOptions } from './settings/rule-join.ts'
+export { evictedError, runNode } from './startup/run-node.ts'
+export type {
+  AgentTask,
+  AgentTaskHandler,
+  HandledTask,
+  ProgramEnd,
+  ProgramOutput,
+  TaskHandler,
+  TaskResult,
+} from './tasks/handlers/task-handler.ts'
+export {
+  type ContainerOptions,
+  dangerouslyWriteSecretsToDisk,
+  type EngineReporter,
+  type NodePrograms,
+  type ProgramRunner,
+  type ProgramRunnerOptions,
+  type ProgramRuntime,
+  type RegistryLogin,
+  type StartTaskProcess,
+} from './tasks/program-port.ts'
+export { type TaskEnd, type TaskHistory, UNKNOWN_TASK_END } from './tasks/task-history.ts'
+export type { AdmittedTask } from './trust/admission.ts'

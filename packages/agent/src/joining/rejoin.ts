@@ -1,0 +1,95 @@
+import { createBackoff } from '@leastwise/base'
+import { systemClock } from '@leastwise/base/node'
+import { errorCodeOf } from '@leastwise/contract'
+import { readIdentityStanding, restrictLinksToSignedManagers, type StandingAnswer } from '@leastwise/peer'
+import type { NodeCredentials } from '@leastwise/swarm'
+import type { NodeSettings, NodeStorage } from '../settings/node-settings.ts'
+import { fitsRule } from './identity-match.ts'
+
+/** Gets a running node of a join rule a new identity after it has lost the former one. */
+export interface Rejoiner {
+  /**
+   * Waits for a manager that compares the identity with the rule. Returns false if the identity has to be replaced.
+   * Returns true if the signal aborts, so that the node stops in the usual way.
+   *
+   * @throws ClusterError `JOIN_RULE_MISMATCH` for a permanent identity that does not fit.
+   */
+  readonly awaitComparison: (held: NodeCredentials) => Promise<boolean>
+  /** Whether a manager confirms that it does not know the node's certificate, as after a restore. Never rejects. */
+  readonly isLost: (held: NodeCredentials) => Promise<boolean>
+  /**
+   * Joins again, and waits for a manager without a time limit. Returns null if the node may not come back.
+   *
+   * @throws the reason of the signal.
+   */
+  readonly rejoin: (held: NodeCredentials) => Promise<NodeCredentials | null>
+}
+
+/** After these errors the node tries again without a limit. A manager, a proxy or the issuer is down. */
+const PASSING_ERROR_CODES: ReadonlySet<string> = new Set([
+  'JOIN_DELAYED',
+  'MANAGER_REFUSED',
+  'MANAGER_UNREACHABLE',
+  'UPGRADE_MISSING',
+  'UPGRADE_REFUSED',
+])
+const FINAL_ERROR_CODES: ReadonlySet<string> = new Set(['JOIN_JWT_REJECTED', 'JOIN_RULE_MISMATCH'])
+/** The limit for all other errors, such as a failure of the function `join.jwt`. */
+const MAX_OTHER_FAILURES = 6
+const COMPARISON_PAUSES = { firstMs: 100, maxMs: 8000 }
+const REJOIN_PAUSES = { firstMs: 2000, maxMs: 15_000 }
+
+export function createRejoiner(
+  rule: string,
+  { announce, clock = systemClock, findManagers, openLink }: NodeSettings,
+  home: NodeStorage,
+  signal: AbortSignal,
+): Rejoiner {
+  const addresses = (): readonly string[] => [...new Set([...home.managers, ...(findManagers?.() ?? [])])]
+  const ask = async (held: NodeCredentials): Promise<StandingAnswer> =>
+    await readIdentityStanding(held, rule, {
+      addresses: addresses(),
+      clock,
+      signal,
+      ...restrictLinksToSignedManagers(home.policy, openLink),
+    })
+  const askUntilAnswered = async (held: NodeCredentials): Promise<Pick<StandingAnswer, 'standing'>> => {
+    for (const pauses = createBackoff(COMPARISON_PAUSES); ; )
+      try {
+        return await ask(held)
+      } catch (error) {
+        signal.throwIfAborted()
+        const code = errorCodeOf(error) ?? 'INTERNAL'
+        // The session handles an untrusted manager, because the node may have missed a root rotation.
+        if (code === 'MANAGER_UNTRUSTED') return { standing: '' }
+        const retryInMs = pauses.next()
+        announce({ event: 'disconnected', code, address: home.managers.join(), retryInMs })
+        await clock.sleep(retryInMs, { signal })
+      }
+  }
+  return {
+    awaitComparison: async (held) => {
+      const answer = await askUntilAnswered(held).catch(() => null)
+      return answer === null || fitsRule({ announce }, held, rule, answer)
+    },
+    isLost: async (held) => (await ask(held).catch(() => null))?.standing === 'lost',
+    rejoin: async (held) => {
+      const pauses = createBackoff(REJOIN_PAUSES)
+      for (let failures = 0; ; ) {
+        try {
+          const { standing, ...target } = await ask(held)
+          // A node whose certificate has expired is still a member. A node that an operator has removed stays out.
+          return standing === 'removed' || standing === '' ? null : await home.joinAgain({ ...target, signal })
+        } catch (error) {
+          signal.throwIfAborted()
+          const code = errorCodeOf(error) ?? 'INTERNAL'
+          if (!PASSING_ERROR_CODES.has(code)) failures += 1
+          if (FINAL_ERROR_CODES.has(code) || failures >= MAX_OTHER_FAILURES) return null
+          const retryInMs = pauses.next()
+          announce({ event: 'join-failed', code, address: home.managers.join(), retryInMs })
+          await clock.sleep(retryInMs, { signal })
+        }
+      }
+    },
+  }
+}

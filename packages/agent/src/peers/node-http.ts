@@ -1,0 +1,104 @@
+import type { AnnounceNodeEvent } from '@leastwise/contract'
+import {
+  type Certificate,
+  type HeldEvictions,
+  IdentityError,
+  listedIssuers,
+  notEvicted,
+  verifyPeerSync,
+} from '@leastwise/identity'
+import { systemVerifier } from '@leastwise/identity/node'
+import type { CurrentTrustProvider, NodeHttp } from '@leastwise/peer'
+import {
+  createRequestVerifier,
+  createSignedManagerCheck,
+  createSigningHttpClient,
+  type InternalRequestVerifier,
+} from '@leastwise/peer'
+import type { SignedPolicy } from '@leastwise/peer/node-trust'
+import type { NodeCredentials } from '@leastwise/swarm'
+import type { ManagerSyncedClock } from './manager-time.ts'
+
+export interface NodeHttpOptions {
+  readonly evictions: HeldEvictions
+  /** The option `acceptStaleEvictions`. */
+  readonly acceptStaleEvictions: boolean | undefined
+  readonly announce: AnnounceNodeEvent
+  /** Decides which managers are accepted; null accepts every manager that the CA has certified. */
+  readonly policy: SignedPolicy | null
+  /** The URL origins at which other nodes reach this node. */
+  readonly origins: readonly string[]
+  readonly credentials: () => NodeCredentials
+  readonly roots: CurrentTrustProvider<readonly Certificate[]>
+  readonly time: ManagerSyncedClock
+}
+
+/**
+ * Returns a check that refuses evicted peers. It refuses all peers while the node's list is outdated, unless the option
+ * accepts such a list. A node that has no list at all always refuses.
+ */
+export function createEvictionCheck(
+  { evictions, acceptStaleEvictions }: Pick<NodeHttpOptions, 'acceptStaleEvictions' | 'evictions'>,
+  now: () => number,
+): ReturnType<typeof notEvicted> {
+  const listed = { readView: () => evictions.view, now }
+  const strict = notEvicted({ ...listed, whenStale: 'refuse' })
+  const lenient = notEvicted({ ...listed, whenStale: 'pass' })
+  return (peer) => (acceptStaleEvictions === true && evictions.view.validUntil > 0 ? lenient : strict)(peer)
+}
+
+/**
+ * Creates the signer and the verifier of a node's request proofs. Like the node's TLS, the verifier uses the eviction
+ * list that the managers have sent.
+ */
+export function createNodeHttp(
+  options: NodeHttpOptions,
+): Pick<InternalRequestVerifier, 'end' | 'recheck'> & { readonly http: NodeHttp } {
+  const { credentials, roots, time, origins, evictions, policy, announce } = options
+  const isRevokedIssuer = listedIssuers({ readView: () => evictions.view, now: time.now })
+  const checkNotEvicted = createEvictionCheck(options, time.now)
+  const checkSigned = policy === null ? null : createSignedManagerCheck(policy)
+  const { peerOf, recheck, end } = createRequestVerifier({
+    origins,
+    roots,
+    announce,
+    clock: time,
+    startedAt: time.startedAt,
+    isTimeKnown: time.isMeasured,
+    identify: (chain, trusted) =>
+      verifyPeerSync(chain, {
+        roots: trusted,
+        clusterId: evictions.clusterId,
+        now: time.now(),
+        verifier: systemVerifier,
+      }),
+    judge: ({ peer, chain: [leaf, ...issuers] }) => {
+      checkNotEvicted(peer)
+      if (issuers.some(isRevokedIssuer))
+        throw new IdentityError(
+          'PEER_ISSUER_REVOKED',
+          "the issuer of the peer's certificate was withdrawn; it must renew",
+        )
+      checkSigned?.(peer, leaf)
+    },
+  })
+  let ended: Error | null = null
+  const client = createSigningHttpClient({
+    identity: () => {
+      if (ended !== null) throw ended
+      return credentials()
+    },
+    now: async () => {
+      await time.settled()
+      return time.now()
+    },
+  })
+  return {
+    http: { ...client, peerOf },
+    recheck,
+    end: (reason) => {
+      ended = reason
+      end(reason)
+    },
+  }
+}

@@ -1,0 +1,108 @@
+import { parseCertificateChain, parseTrustBundle } from '@leastwise/identity'
+import { createPeerGate, peerOf, type TlsIdentity } from '@leastwise/identity/node'
+import type { NodeHttp } from '@leastwise/peer'
+import {
+  type CreateConnectionVerifier,
+  createConnectionTrustCheck,
+  createServiceTls,
+  createSignedManagerCheck,
+  type InternalServiceTls,
+} from '@leastwise/peer'
+import type { NodeCredentials } from '@leastwise/swarm'
+import { createEvictionCheck, createNodeHttp, type NodeHttpOptions } from './node-http.ts'
+
+/**
+ * The TLS configuration and the request proofs of a node. Both use only data that managers have already sent, and never
+ * send a request to a manager.
+ */
+export interface NodeTls extends Pick<InternalServiceTls, 'end' | 'tls'> {
+  readonly http: NodeHttp
+  /** Switches to new credentials. Call this function when the node has a new certificate or a new trust bundle. */
+  readonly adopt: (credentials: NodeCredentials) => void
+  /**
+   * Called for each session message from a manager. `drain` says whether connections that were verified with a former
+   * root certificate may finish their requests.
+   */
+  readonly onFormerRoots: (drain: boolean) => void
+  readonly close: () => void
+}
+
+const toTlsIdentity = ({ privateKey, certificateChain, trustBundle }: NodeCredentials): TlsIdentity => ({
+  privateKey,
+  certificateChain,
+  trustBundle: new TextDecoder().decode(trustBundle),
+})
+
+function parseTrustedCertificates({ trustBundle, certificateChain }: NodeCredentials) {
+  const issuers = parseCertificateChain(certificateChain).slice(1)
+  return { roots: parseTrustBundle(trustBundle).roots, knownIssuers: () => issuers }
+}
+
+export type NodeTlsOptions = Omit<NodeHttpOptions, 'credentials' | 'roots'>
+
+/**
+ * Creates the TLS configuration of a node. If the managers have sent no eviction list for a day, every peer with a
+ * certificate is refused, unless the option `acceptStaleEvictions` is set.
+ */
+export function createNodeTls(first: NodeCredentials, options: NodeTlsOptions): NodeTls {
+  const { evictions, announce, policy } = options
+  let credentials = first
+  let trust = parseTrustedCertificates(credentials)
+  let formerRootsDrain = false
+  const checkNotEvicted = createEvictionCheck(options, Date.now)
+  const checkSigned = policy === null ? null : createSignedManagerCheck(policy)
+  const gate = createPeerGate({
+    roots: () => trust.roots,
+    evictions,
+    now: Date.now,
+    // `checkNotEvicted` decides about an outdated list.
+    whenStale: 'pass',
+    authorize: (peer, leaf) => {
+      checkNotEvicted(peer)
+      checkSigned?.(peer, leaf)
+    },
+  })
+  const changing = { present: () => trust, formerRootsDrain: () => formerRootsDrain }
+  const door: CreateConnectionVerifier = () => {
+    const verified = createConnectionTrustCheck(changing)
+    return {
+      // `identify` does not check evictions; `judge` does. The peer is then already identified, so the refusal can
+      // report which evicted peer connected.
+      identify: (socket) =>
+        verified((by) => peerOf(socket, { ...by, clusterId: evictions.clusterId, now: Date.now() })).result,
+      judge: (socket) => verified((by) => gate.peerOf(socket, by)).verdict,
+    }
+  }
+  const services = createServiceTls(toTlsIdentity(credentials), { door, announce })
+  const roots = { ...changing, present: () => trust.roots }
+  const proofs = createNodeHttp({ ...options, roots, credentials: () => credentials })
+  const recheck = (): void => {
+    services.recheck()
+    proofs.recheck()
+  }
+  policy?.follow(recheck)
+  const leave = evictions.follow({ recheck })
+  return {
+    tls: services.tls,
+    http: proofs.http,
+    end: (reason) => {
+      services.end(reason)
+      proofs.end(reason)
+    },
+    adopt: (next) => {
+      credentials = next
+      trust = parseTrustedCertificates(next)
+      services.update(toTlsIdentity(next))
+      recheck()
+    },
+    onFormerRoots: (drain) => {
+      const hasEnded = formerRootsDrain && !drain
+      formerRootsDrain = drain
+      if (hasEnded) recheck()
+    },
+    close: () => {
+      leave()
+      gate[Symbol.dispose]()
+    },
+  }
+}

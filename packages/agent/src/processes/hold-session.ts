@@ -1,0 +1,152 @@
+import type { Socket } from 'node:net'
+import type { NodeAnnouncement } from '@leastwise/contract'
+import { type EvictionView, encodeEvictionView } from '@leastwise/identity'
+import { systemDigest } from '@leastwise/identity/node'
+import { openNodeDirectory } from '../directory/node-directory.ts'
+import type { JoinedNode, NodeSettings } from '../settings/node-settings.ts'
+import { evictedError, runNode } from '../startup/run-node.ts'
+import { openChannel } from './channel.ts'
+import {
+  type FollowerMessage,
+  type NodeStateUpdate,
+  type Protocol,
+  protocolOf,
+  type SessionHolderMessage,
+} from './messages.ts'
+import type { NodeMirror } from './node-mirror.ts'
+import { createSecretServer, type SecretServer } from './shared-secrets.ts'
+
+/**
+ * The events that every process of the node emits. All other events are about the manager session and the tasks, and
+ * only the process that holds the session emits them.
+ */
+const EVENTS_FOR_ALL_PROCESSES: ReadonlySet<NodeAnnouncement['event']> = new Set(['evicted', 'renewed', 'trust-bundle'])
+
+/** Sends the state of the node to the `NodeMirror` of this process, and to each of the node's other processes. */
+function createNodeStatePublisher(mirror: NodeMirror, protocol: Protocol, rule: string | null) {
+  /**
+   * The latest update of each type. The first entry is the identity, because a `NodeMirror` needs the identity before
+   * any other update.
+   */
+  const latest = new Map<NodeStateUpdate['type'], NodeStateUpdate>()
+  const receivers = new Set([mirror.take])
+  const sockets = new Set<Socket>()
+  let setSecrets = (_secrets: JoinedNode['secrets']): void => undefined
+  const secrets = new Promise<JoinedNode['secrets']>((resolve) => {
+    setSecrets = resolve
+  })
+  const publish = (message: SessionHolderMessage): void => {
+    for (const send of receivers) send(message)
+  }
+  const accept = (socket: Socket): void => {
+    let server: Promise<SecretServer> | null = null
+    const send = openChannel<{ sent: SessionHolderMessage; received: FollowerMessage }>(socket, (message) => {
+      if (message.type !== 'hello')
+        void server?.then(({ take }) => {
+          take(message)
+        })
+      else if (message.protocol === protocol) {
+        server ??= secrets.then((source) => createSecretServer(source, send))
+        for (const each of [{ ...message, rule }, ...latest.values()]) send(each)
+        receivers.add(send)
+      } else socket.destroy()
+    })
+    sockets.add(socket.unref())
+    socket.on('close', () => {
+      sockets.delete(socket)
+      receivers.delete(send)
+      void server?.then(({ close }) => {
+        close()
+      })
+    })
+  }
+  return {
+    accept,
+    publish,
+    setSecrets,
+    update: (update: NodeStateUpdate): void => {
+      latest.set(update.type, update)
+      publish(update)
+    },
+    close: (): void => {
+      // `destroySoon` still sends the last messages to each process that is reading its socket. A process that is not
+      // reading connects later to the next process that holds the session.
+      for (const socket of sockets) socket.destroySoon()
+    },
+  }
+}
+
+/**
+ * Runs the node in this process, and serves the other processes, until the node ends.
+ *
+ * @throws ClusterError `ALREADY_RUNNING` if another process has locked the node's directory first.
+ */
+export async function runAsSessionHolder(settings: NodeSettings, mirror: NodeMirror): Promise<'evicted' | 'stopped'> {
+  const { accept, publish, update, setSecrets, close } = createNodeStatePublisher(
+    mirror,
+    protocolOf(settings),
+    settings.join?.rule ?? null,
+  )
+  const knownId = mirror.nodeId()
+  const own: { server?: SecretServer; onEvictions?: (view: EvictionView) => void } = {}
+  const joined = ({ credentials, evictions, secrets }: JoinedNode): void => {
+    own.onEvictions = (view) => {
+      update({ type: 'evictions', view: encodeEvictionView(view, evictions.clusterId, systemDigest) })
+    }
+    own.server = createSecretServer(secrets, (answer) => {
+      mirror.take(answer.value === undefined ? answer : { ...answer, value: Uint8Array.from(answer.value) })
+    })
+    setSecrets(secrets)
+    mirror.connect(own.server.take)
+    settings.announce({ event: 'process-role', role: 'holder' })
+    update({ type: 'identity', credentials })
+    own.onEvictions(evictions.view)
+  }
+  try {
+    return await runNode({
+      ...settings,
+      waitForDirectoryMs: 0,
+      // If a node was already open and its stored identity no longer exists, the node was removed from the cluster. The
+      // node must not join again as a new node.
+      token: {
+        ...settings.token,
+        obtain: (signal) => {
+          if (knownId !== null) throw evictedError(settings)
+          return settings.token.obtain(signal)
+        },
+      },
+      openHome: async (...given) => {
+        const home = await openNodeDirectory(...given)
+        if (knownId === null || knownId === home.credentials.nodeId) return home
+        await home.leave('stopped')
+        throw evictedError(settings)
+      },
+      joined,
+      announce: (event) => {
+        if (EVENTS_FOR_ALL_PROCESSES.has(event.event)) publish({ type: 'event', event })
+        else settings.announce(event)
+      },
+      onNetworkKeys: (keys) => {
+        update({ type: 'network-keys', keys })
+      },
+      observer: {
+        onConnection: accept,
+        onEvictions: (view) => own.onEvictions?.(view),
+        onCredentials: (credentials) => {
+          // The mirror of this process has not got the update yet, so it still has the earlier id.
+          update({ type: 'identity', credentials, formerId: mirror.nodeId() ?? '' })
+        },
+        onFormerRoots: (drain) => {
+          update({ type: 'former-roots', drain })
+        },
+        onClockSkew: (skew) => {
+          update({ type: 'clock', skew })
+        },
+      },
+    })
+  } finally {
+    mirror.connect(null)
+    own.server?.close()
+    close()
+  }
+}

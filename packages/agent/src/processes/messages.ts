@@ -1,0 +1,66 @@
+import type { NodeAnnouncement } from '@leastwise/contract'
+import type { ClockSkew } from '@leastwise/identity'
+import type { NetworkKey, NodeCredentials } from '@leastwise/swarm'
+import type { NodeSettings } from '../settings/node-settings.ts'
+
+/**
+ * The version of the protocol between a node's processes. Processes with different versions cannot share a node. Adding
+ * a kind of message does not need a new version.
+ */
+const PROTOCOL_VERSION = 1
+
+export type Protocol = number | string
+
+/**
+ * Agents have a protocol name of their own, so that an agent never shares a node with a process of `openNode`. That
+ * process would run the manager's commands under the agent's identity.
+ */
+export const protocolOf = ({ openPrograms }: Pick<NodeSettings, 'openPrograms'>): Protocol =>
+  openPrograms === undefined ? `agent ${PROTOCOL_VERSION}` : PROTOCOL_VERSION
+
+/** A change of the node's state. A process that has just connected gets the latest update of each type. */
+export type NodeStateUpdate =
+  /** `formerId` is the id that the node had before it joined again by its rule. */
+  | { readonly type: 'identity'; readonly credentials: NodeCredentials; readonly formerId?: string }
+  /** `view` is encoded in the same format as the file `evictions`. */
+  | { readonly type: 'evictions'; readonly view: Uint8Array }
+  | { readonly type: 'former-roots'; readonly drain: boolean }
+  | { readonly type: 'clock'; readonly skew: ClockSkew | null }
+  | { readonly type: 'network-keys'; readonly keys: readonly NetworkKey[] }
+
+/**
+ * The answer to a request for a secret. If both `value` and `error` are absent, the process that holds the session is
+ * closing.
+ */
+export interface SecretAnswer {
+  readonly type: 'secret'
+  readonly id: number
+  readonly value?: Uint8Array
+  readonly error?: { readonly name: string; readonly code: string; readonly message: string }
+}
+
+interface HelloMessage {
+  readonly type: 'hello'
+  readonly protocol: Protocol
+  /** The option `join.rule` of the process that holds the session, or null. Release 0.3 does not send this field. */
+  readonly rule?: string | null
+}
+
+/** A message from the process that holds the node's session to another process of the node. */
+export type SessionHolderMessage =
+  | HelloMessage
+  | SecretAnswer
+  | NodeStateUpdate
+  | { readonly type: 'event'; readonly event: NodeAnnouncement }
+
+/**
+ * A request for a secret. `get` asks for one value. `next` begins a watch, or asks for the next value of a watch. `env`
+ * asks for the result of `secrets.env`, as JSON. `cancel` ends any of these requests.
+ */
+export type SecretRequest =
+  | { readonly type: 'get' | 'next'; readonly id: number; readonly name: string }
+  | { readonly type: 'env'; readonly id: number; readonly prefix: string }
+  | { readonly type: 'cancel'; readonly id: number }
+
+/** A message from another process of the node to the process that holds the session. */
+export type FollowerMessage = HelloMessage | SecretRequest

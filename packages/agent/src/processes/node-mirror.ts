@@ -1,0 +1,107 @@
+import { systemClock } from '@leastwise/base/node'
+import { createSharedAbortController } from '@leastwise/contract'
+import {
+  decodeEvictionView,
+  type EvictionView,
+  type HeldEvictions,
+  holdEvictions,
+  parseClusterId,
+} from '@leastwise/identity'
+import { systemDigest, systemVerifier } from '@leastwise/identity/node'
+import { parseOrigins } from '@leastwise/peer'
+import type { NodeCredentials } from '@leastwise/swarm'
+import { createManagerSyncedClock } from '../peers/manager-time.ts'
+import { createNodeTls, type NodeTls } from '../peers/node-tls.ts'
+import type { NodeSettings } from '../settings/node-settings.ts'
+import type { SessionHolderMessage } from './messages.ts'
+import { createSecretClient, type SecretClient } from './shared-secrets.ts'
+
+/**
+ * One process's copy of the node's state. The holder (the process with the manager session) updates each copy through
+ * messages, including the copy in its own process. The copy is kept when another process becomes the holder, so the
+ * program's servers and HTTP agents keep working.
+ */
+export interface NodeMirror extends Pick<SecretClient, 'connect'> {
+  readonly take: (message: SessionHolderMessage) => void
+  /** Returns the node's id, or null until this process has received the node's identity. */
+  readonly nodeId: () => string | null
+  /**
+   * Aborts when the node was removed from the cluster, or when the node's directory holds the identity of another node.
+   */
+  readonly evicted: AbortSignal
+  readonly close: (reason: Error) => void
+}
+
+/** Keeps a copy of the eviction list. The process that holds the session has already verified the list. */
+function createEvictionsMirror(credentials: NodeCredentials): {
+  held: HeldEvictions
+  take: (bytes: Uint8Array) => void
+} {
+  const clusterId = parseClusterId(credentials.clusterId)
+  const empty = holdEvictions({ clusterId, verifier: systemVerifier, digest: systemDigest })
+  let view: EvictionView = empty.view
+  return {
+    held: {
+      ...empty,
+      get view() {
+        return view
+      },
+    },
+    take: (bytes) => {
+      const next = decodeEvictionView(bytes, clusterId, systemDigest)
+      // An older eviction list is ignored. A process that takes over the session loads the list from the disk, and the
+      // previous process may have been killed before it saved the newest list.
+      if (next.sequence < view.sequence || (next.sequence === view.sequence && next.validUntil <= view.validUntil))
+        return
+      view = next
+      empty.recheck()
+    },
+  }
+}
+
+export function createNodeMirror(settings: NodeSettings): NodeMirror {
+  const { acceptStaleEvictions, announce, clock = systemClock } = settings
+  const origins = parseOrigins('openNode', settings.origin)
+  const closed = createSharedAbortController()
+  const evicted = new AbortController()
+  const client = createSecretClient(closed.signal, clock)
+  const time = createManagerSyncedClock(clock, closed.signal, acceptStaleEvictions)
+  let node: { id: string; readonly own: NodeTls; readonly takeEvictions: (bytes: Uint8Array) => void } | null = null
+
+  const takeIdentity = (credentials: NodeCredentials, formerId?: string): void => {
+    if (node === null) {
+      const { held: evictions, take } = createEvictionsMirror(credentials)
+      const own = createNodeTls(credentials, { evictions, acceptStaleEvictions, announce, policy: null, origins, time })
+      node = { id: credentials.nodeId, own, takeEvictions: take }
+      const nodeId = (): string => node?.id ?? ''
+      settings.joined?.({ credentials, nodeId, evictions, secrets: client.secrets, tls: own.tls, http: own.http })
+    } else if (node.id === credentials.nodeId || node.id === formerId) {
+      node.id = credentials.nodeId
+      node.own.adopt(credentials)
+    } else evicted.abort()
+  }
+  return {
+    nodeId: () => node?.id ?? null,
+    evicted: evicted.signal,
+    connect: client.connect,
+    take: (message) => {
+      if (closed.signal.aborted || evicted.signal.aborted) return
+      if (message.type === 'identity') takeIdentity(message.credentials, message.formerId)
+      else if (message.type === 'evictions') node?.takeEvictions(message.view)
+      else if (message.type === 'former-roots') node?.own.onFormerRoots(message.drain)
+      else if (message.type === 'clock') time.measure(message.skew)
+      else if (message.type === 'network-keys') settings.onNetworkKeys?.(message.keys)
+      else if (message.type === 'secret') client.take(message)
+      else if (message.type === 'event') {
+        announce(message.event)
+        if (message.event.event === 'evicted') evicted.abort()
+      }
+    },
+    close: (reason) => {
+      if (closed.signal.aborted) return
+      closed.abort(reason)
+      node?.own.end(reason)
+      node?.own.close()
+    },
+  }
+}

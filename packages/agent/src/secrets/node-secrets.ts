@@ -1,0 +1,252 @@
+import { awaitUnlessAborted, type Clock, createDeadline, createNotifier, joinSignals } from '@leastwise/base'
+import type { Abortable, AnnounceNodeEvent } from '@leastwise/contract'
+import {
+  checkArgument,
+  createSharedAbortController,
+  errorCodeOf,
+  NODE_READER_ID_PREFIX,
+  NODE_READER_LABEL,
+  validateOptions,
+} from '@leastwise/contract'
+import { parseSecretName, type Secret } from '@leastwise/secrets'
+import { type AskForSecrets, createSecretReportQueue, type Worker } from '@leastwise/swarm'
+import { createId } from '@leastwise/tokens'
+import { systemRandom } from '@leastwise/tokens/node'
+import { createGrantedNames, KNOWN_ANSWER_TIMEOUT_MS } from './granted-names.ts'
+import {
+  createGrantedSecretStore,
+  type GrantedSecret,
+  type GrantedSecretStore,
+  type GrantedValue,
+  type OpenSealedGrants,
+} from './granted-values.ts'
+import { createSecretReporter } from './secret-reports.ts'
+import {
+  createBatchingSecretRequester,
+  FIRST_READ_TIMEOUT_MS,
+  managerUnreachableError,
+  notGrantedError,
+  RETRY_PAUSE_MS,
+  type SecretRequestOutcome,
+} from './secret-requests.ts'
+import { createEnvReader } from './secret-variables.ts'
+import type { AgentSecrets } from './secrets-api.ts'
+import { stripRotationSuffix } from './task-contents.ts'
+
+/** The component of a node that fetches secrets for the node's own program. */
+export interface NodeSecretReader {
+  readonly secrets: AgentSecrets
+  /** The labels to add to the node's description. */
+  readonly labels: Readonly<Record<string, string>>
+  /**
+   * Wraps the task executor's `Worker`. The wrapper passes on all assignments, except the secret values that the node's
+   * own program reads.
+   */
+  readonly wrap: (worker: Worker) => Worker
+  /** Wipes the secret values after the node has lost its identity. Reads then wait for the next session. */
+  readonly forget: () => void
+  /**
+   * Wipes the secret values at once, and then tells the manager that the node no longer reads them. Later reads of a
+   * secret throw `reason`. Never rejects.
+   */
+  readonly close: (reason: Error) => Promise<void>
+}
+
+/** How long a closing node tries to tell its manager that the node no longer uses the secrets that it has read. */
+const FINAL_REPORT_TIMEOUT_MS = 2_000
+
+/**
+ * Copies a secret into a new buffer. The buffer does not come from Node's buffer pool, whose memory is shared with
+ * other buffers.
+ */
+const copyToBuffer = (value: Secret): Buffer => value.expose((bytes) => Buffer.from(Uint8Array.from(bytes).buffer))
+
+/** Validates the arguments of a call, and returns the name in lower case. */
+function validateNameArgument(method: string, name: string, options: Abortable): string {
+  checkArgument(method, 'name', name, 'a string')
+  validateOptions(method, options, { signal: 'an AbortSignal?' })
+  parseSecretName(stripRotationSuffix(name))
+  return name.toLowerCase()
+}
+
+interface NodeSecretReaderOptions {
+  readonly clock: Clock
+  readonly announce: AnnounceNodeEvent
+  /** Undefined on a node without a reader key. */
+  readonly openSealed?: OpenSealedGrants | undefined
+}
+
+/** How often the manager is asked whether `NAME.next` or `NAME.previous` is a secret of its own. */
+const OTHER_VALUE_RECHECK_MS = 10_000
+
+/** Requests a secret in the node's last session. Undefined before the first session. */
+type RequestSecret = ((name: string) => Promise<SecretRequestOutcome>) | undefined
+
+/**
+ * Returns the check for `NAME.next` or `NAME.previous` of a secret in memory. The check throws if no rotation is under
+ * way. A secret of its own can have such a name too. So the manager is asked briefly the first time, and later in the
+ * background.
+ */
+function createOtherValueCheck(values: Pick<GrantedSecretStore, 'find'>, clock: Clock) {
+  /** For each absent `NAME.next` and `NAME.previous`, the time at which the manager was last asked for that name. */
+  const absentOtherValues = new Map<string, number>()
+  return async (name: string, request: RequestSecret, signal: AbortSignal): Promise<void> => {
+    if (request === undefined) return
+    const askedAt = absentOtherValues.get(name)
+    if (askedAt !== undefined && Math.abs(clock.now() - askedAt) < OTHER_VALUE_RECHECK_MS) throw notGrantedError()
+    const asked = request(name)
+    if (askedAt === undefined) {
+      using patience = createDeadline(signal, KNOWN_ANSWER_TIMEOUT_MS, clock)
+      const outcome = await awaitUnlessAborted(asked, patience.signal).catch(() => null)
+      signal.throwIfAborted()
+      const isSecret = outcome !== null && !outcome.failure && errorCodeOf(outcome.refusal) !== 'SECRET_NOT_GRANTED'
+      if (isSecret || values.find(name) !== null) return
+    }
+    absentOtherValues.set(name, clock.now())
+    throw notGrantedError()
+  }
+}
+
+export function createNodeSecretReader({ clock, announce, openSealed }: NodeSecretReaderOptions): NodeSecretReader {
+  const readerId = NODE_READER_ID_PREFIX + createId(systemRandom)
+  const closed = createSharedAbortController()
+  let reports: Worker['secretReports']
+  const reporter = createSecretReporter(clock.now, {
+    ...createSecretReportQueue(),
+    add: (added) => reports?.add(added),
+  })
+  const values = createGrantedSecretStore({ readerId, reporter, announce })
+  const granted = createGrantedNames({ clock, hasValue: (name) => values.find(name) !== null, closed: closed.signal })
+  /** Notifies at each new session and each assignment set. */
+  const received = createNotifier()
+  const sealed = openSealed?.({
+    hasVersion: values.hasVersion,
+    deliver: (changes) => {
+      values.apply({ kind: 'incremental', appliesTo: '', resultsIn: '', changes })
+      received.notify()
+    },
+    announce,
+    clock,
+    signal: closed.signal,
+  })
+  let link: { readonly ask: AskForSecrets; readonly request: (name: string) => Promise<SecretRequestOutcome> } | null =
+    null
+  let hasAsked = false
+  let lastFailure: Error | undefined
+
+  /** Requests a secret from the manager once. Then waits a short time for the value to arrive, or for a new session. */
+  const request = async (name: string, signal: AbortSignal): Promise<void> => {
+    signal.throwIfAborted()
+    const used = link
+    hasAsked ||= used !== null
+    // A request never rejects. After an abort, the outcome is empty.
+    const outcome = used && (await awaitUnlessAborted(used.request(name), signal).catch(() => null))
+    const { refusal = null, failure } = outcome ?? {}
+    if (errorCodeOf(refusal) === 'SECRET_NOT_GRANTED') granted.noteRefused(name)
+    if (refusal !== null) throw refusal
+    lastFailure = failure
+    const isOver = (): boolean => link !== used || values.find(name) !== null
+    if (isOver()) return
+    const refused = sealed?.refusalOf(name)
+    if (refused?.isFinal === true) throw refused.error
+    using retry = createDeadline(signal, RETRY_PAUSE_MS, clock)
+    await received.wait(retry.signal, isOver)
+  }
+
+  const refuseAbsentOtherValue = createOtherValueCheck(values, clock)
+
+  /** Requests a value until it is in memory. */
+  const load = async (name: string, signal: AbortSignal): Promise<GrantedValue> => {
+    using patience = createDeadline(signal, FIRST_READ_TIMEOUT_MS, clock)
+    for (;;) {
+      const found = values.find(name)
+      if (found !== null) return found
+      signal.throwIfAborted()
+      if (patience.signal.aborted) throw sealed?.refusalOf(name)?.error ?? managerUnreachableError(lastFailure)
+      await request(name, patience.signal)
+    }
+  }
+
+  const get: AgentSecrets['get'] = async (given, options = {}) => {
+    const name = validateNameArgument('node.secrets.get', given, options)
+    options.signal?.throwIfAborted()
+    let found = values.find(name)
+    if (found === null) {
+      using joined = joinSignals(closed.signal, options.signal)
+      const { signal } = joined
+      if (values.find(stripRotationSuffix(name)) !== null) await refuseAbsentOtherValue(name, link?.request, signal)
+      else if (await granted.isAbsent(name, signal)) throw notGrantedError()
+      found = await load(name, signal)
+    }
+    found.secret.uptake.read(found.id)
+    return copyToBuffer(found.value)
+  }
+
+  async function* watch(name: string, options: Abortable): AsyncGenerator<Buffer, void, void> {
+    using joined = joinSignals(closed.signal, options.signal)
+    const { signal } = joined
+    let last: GrantedValue | null = null
+    let reading: ReturnType<GrantedSecret['uptake']['watch']> | null = null
+    try {
+      while (!signal.aborted) {
+        const found = values.find(name)
+        // A missing value is requested again. The grant may still exist although the manager has lost its record that
+        // this node reads the secret.
+        if (found === null) await request(name, signal)
+        else if (found.value === last?.value) {
+          reading?.took()
+          await found.secret.changed.wait(signal)
+        } else {
+          if (found.secret !== last?.secret) reading = found.secret.uptake.watch(found.id)
+          last = found
+          yield copyToBuffer(found.value)
+        }
+      }
+    } finally {
+      reading?.end()
+    }
+  }
+
+  return {
+    secrets: {
+      get,
+      env: createEnvReader({ granted, values, load, received, clock, closed: closed.signal }),
+      watch: (name, options = {}) => watch(validateNameArgument('node.secrets.watch', name, options), options),
+    },
+    labels: { [NODE_READER_LABEL]: readerId },
+    wrap: (worker) => {
+      reports = worker.secretReports
+      return {
+        ...worker,
+        onSession: (ask, askForIdentity, listGranted) => {
+          worker.onSession?.(ask, askForIdentity)
+          granted.connect(listGranted ?? null)
+          link = { ask, request: createBatchingSecretRequester(ask, { readerId, signal: closed.signal }) }
+          received.notify()
+        },
+        applyAssignments: async (set, options) => {
+          const rest = values.apply(sealed === undefined ? set : await sealed.open(set))
+          received.notify()
+          await worker.applyAssignments(rest, options)
+        },
+      }
+    },
+    forget: () => {
+      link = null
+      granted.connect(null)
+      sealed?.forget()
+      values.apply({ kind: 'complete', appliesTo: '', resultsIn: '', changes: [] })
+    },
+    close: async (reason) => {
+      if (closed.signal.aborted) return
+      closed.abort(reason)
+      values.close()
+      // The node tells the manager that it no longer reads any secret. Otherwise secret rotations would wait for this
+      // node until the node restarts or is removed.
+      if (hasAsked)
+        await link
+          ?.ask({ readerId, names: [] }, { signal: AbortSignal.timeout(FINAL_REPORT_TIMEOUT_MS) })
+          .catch(() => null)
+    },
+  }
+}

@@ -1,0 +1,185 @@
+import type { Socket } from 'node:net'
+import { resolve } from 'node:path'
+import type { Writable } from 'node:stream'
+import type { Clock } from '@leastwise/base'
+import type { AnnounceNodeEvent } from '@leastwise/contract'
+import { type Address, formatAddress, parseAddress, parseTunnelOptions } from '@leastwise/contract'
+import type { ClockSkew, EvictionView, HeldEvictions } from '@leastwise/identity'
+import type { ManagerMetadataSourceOptions, MetadataVerifiedMarker, NodeHttp, ServiceTls } from '@leastwise/peer'
+import type { NodeTrust, SignedPolicy } from '@leastwise/peer/node-trust'
+import type { AgentOptions, NodeCredentials } from '@leastwise/swarm'
+import {
+  type LinkOptions,
+  openManagerLink,
+  type PendingKey,
+  type RunAgentOptions,
+  type TunnelOptions,
+} from '@leastwise/swarm/node'
+import type { TrustMemory } from '@leastwise/trust'
+import type { AgentSecrets } from '../secrets/secrets-api.ts'
+import type { HandlerRegistry } from '../tasks/handlers/handler-registry.ts'
+import type { NodePrograms } from '../tasks/program-port.ts'
+import type { TaskHistory } from '../tasks/task-history.ts'
+import { type JoinTokenSource, toJoinTokenSource } from './join-token.ts'
+import type { NodeOptions, OpenCall } from './node-options.ts'
+
+/** A node that has joined its cluster. */
+export interface JoinedNode {
+  readonly credentials: NodeCredentials
+  /** Returns the current id. It changes when a node of a join rule joins again. */
+  readonly nodeId: () => string
+  readonly evictions: HeldEvictions
+  readonly tls: ServiceTls
+  readonly http: NodeHttp
+  readonly secrets: AgentSecrets
+}
+
+/** Receives each change of the node's state that must be sent to the node's other processes. */
+export interface NodeObserver {
+  /** Called when another process connects to the socket in the node's directory. */
+  readonly onConnection: (caller: Socket) => void
+  readonly onCredentials: (credentials: NodeCredentials) => void
+  readonly onEvictions: (view: EvictionView) => void
+  readonly onFormerRoots: (drain: boolean) => void
+  readonly onClockSkew: (skew: ClockSkew | null) => void
+}
+
+/** The resolved settings with which a node joins and runs. Options that need no conversion are passed on unchanged. */
+export interface NodeSettings extends LinkOptions, Omit<NodeOptions, 'managers' | 'onEvent' | 'token' | 'trust'> {
+  /** The addresses of managers; one is enough. */
+  readonly managers: readonly [Address, ...Address[]]
+  /** Returns more addresses of managers. It is called before each new attempt to connect. */
+  readonly findManagers?: () => readonly string[]
+  readonly token: JoinTokenSource
+  /** A directory in memory for secrets; null lets the node choose one. */
+  readonly secrets: string | null
+  /**
+   * Gives the node the ability to start programs and containers. Without it, the node is an agent. The function is
+   * called after the node has locked its directory, and before the node joins.
+   */
+  readonly openPrograms?: (settings: NodeSettings, dataDirectory: string) => Promise<NodePrograms>
+  /** The address on which to serve other nodes; null for none. */
+  readonly serveAt: Address | null
+  /** Directories that tasks may access when the node does not run as root. */
+  readonly share: readonly string[]
+  /** The functions for tasks that have a handler or a spec instead of a command. */
+  readonly handlers?: HandlerRegistry
+  /**
+   * Receives the node's directory, and returns the operators who must have signed each task. By default, tasks need no
+   * signature.
+   */
+  readonly trust?: (home: string) => NodeTrust
+  /** Receives the output of the tasks' commands. By default the output is not echoed. */
+  readonly echo?: Writable
+  readonly announce: AnnounceNodeEvent
+  /** Called once, when the node has its identity. */
+  readonly joined?: (node: JoinedNode) => void
+  /** Called if the stored identity is used although no manager could compare it with `join`. */
+  readonly onIdentityUnchecked?: () => void
+  readonly observer?: NodeObserver
+  readonly onNetworkKeys?: AgentOptions['onNetworkKeys']
+  readonly signal: AbortSignal
+  /** Called after `signal` has aborted. If it returns true, the node leaves the cluster after its tasks have ended. */
+  readonly leaves?: () => boolean
+  /**
+   * When this signal aborts, the grace periods of the tasks end immediately. This signal aborts at the same time as
+   * `signal`, or later.
+   */
+  readonly kill?: AbortSignal
+  /** The function that opens the node's stored state. The default is {@link openNodeDirectory}. */
+  readonly openHome?: (settings: NodeSettings, beginTrust: OpenTrustPolicy) => Promise<NodeStorage>
+  /** The node's clock. The default is the system clock. */
+  readonly clock?: Clock
+}
+
+/**
+ * Opens the signed policy. It is called with the node's directory before the node joins or contacts any manager. If the
+ * metadata comes from the managers, this function makes the node join first.
+ */
+export type OpenTrustPolicy = (
+  home: string,
+  mark: MetadataVerifiedMarker,
+  managers: ManagerMetadataSourceOptions,
+  /** Keeps the verified metadata of a node that has a reader key, but no directory. */
+  memory?: TrustMemory,
+) => Promise<SignedPolicy | null>
+
+/** The manager at which a running node joins again, and the current digest of its cluster. */
+export interface RejoinTarget {
+  readonly address: string
+  readonly cluster: string
+  readonly signal: AbortSignal
+}
+
+/** A node's stored state. */
+export interface NodeStorage
+  extends Pick<AgentOptions, 'managers' | 'saveCredentials' | 'saveManagers'>,
+    Required<Pick<RunAgentOptions, 'saveRecoveryKey'>> {
+  /** The node's directory. Tasks cannot see it. */
+  readonly path: string
+  readonly credentials: NodeCredentials
+  readonly evictions: HeldEvictions
+  readonly history: TaskHistory
+  /** The policy that the node's operators have signed; null for a node that trusts its managers fully. */
+  readonly policy: SignedPolicy | null
+  /** The result of `openPrograms`; undefined for an agent. `leave` closes it. */
+  readonly programs: NodePrograms | undefined
+  /** The key of a pending request for the node's next certificate; null if no request is pending. */
+  readonly recoveryKey: PendingKey | null
+  /** Joins by the node's rule again, and saves the new identity. */
+  readonly joinAgain: (target: RejoinTarget) => Promise<NodeCredentials>
+  /** Called once, after everything else has ended. An evicted node deletes its stored state. */
+  readonly leave: (end: 'evicted' | 'stopped') => Promise<void>
+}
+
+const originOf = (address: string): string | undefined => URL.parse(address)?.origin
+
+/**
+ * Makes a node's connections use the option `tunnel`. The headers go only to the origins that the program has named.
+ * A node also learns addresses from its managers, and a malicious manager could name any server to collect the headers.
+ *
+ * @param named - The addresses that the option `managers` has given so far.
+ */
+function createTunnelLinks(call: string, given: TunnelOptions | undefined, named: ReadonlySet<string>): LinkOptions {
+  if (given === undefined) return {}
+  const tunnel = parseTunnelOptions(call, given)
+  return {
+    openLink: (address, trust) => {
+      const isNamed = [...named].some((url) => originOf(url) === originOf(address))
+      return openManagerLink(address, trust, isNamed ? tunnel : { ...tunnel, headers: {} })
+    },
+  }
+}
+
+/** Parses a node's options and fills in the defaults. The command, the API and the testbed all use it. */
+export function resolveNodeOptions(
+  options: NodeOptions,
+  call: OpenCall = 'openNode',
+): Omit<NodeSettings, 'announce' | 'signal'> {
+  const { directory, managers, name, share = [], trust, join, ...given } = options
+  const namedUrls = new Set<string>()
+  const addresses = (): readonly [Address, ...Address[]] => {
+    const given: unknown = typeof managers === 'function' ? managers() : managers
+    const [first, ...others] = Array.isArray(given) ? given.map(String).map(parseAddress) : []
+    if (first === undefined)
+      throw new TypeError(`${call}: managers has to be an array of addresses, such as ['HOST:PORT']`)
+    for (const { url } of [first, ...others]) if (url !== undefined) namedUrls.add(url)
+    return [first, ...others]
+  }
+  return {
+    ...given,
+    directory,
+    managers: addresses(),
+    ...createTunnelLinks(call, options.tunnel, namedUrls),
+    ...(typeof managers === 'function' ? { findManagers: () => addresses().map(formatAddress) } : {}),
+    ...(join === undefined
+      ? {}
+      : { join: join.jwtFile === undefined ? { ...join } : { ...join, jwtFile: resolve(join.jwtFile) } }),
+    token: toJoinTokenSource(options),
+    ...(name === undefined ? {} : { name }),
+    secrets: null,
+    serveAt: null,
+    share: share.map((path) => resolve(path)),
+    ...(trust === undefined ? {} : { trust: () => trust }),
+  }
+}

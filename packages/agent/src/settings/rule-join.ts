@@ -1,0 +1,111 @@
+import type { Clock } from '@leastwise/base'
+import { ClusterError, validateOptions } from '@leastwise/contract'
+import {
+  JOIN_RULE_NAME_PATTERN,
+  joinAudienceOf,
+  MAX_JOIN_JWT_BYTES,
+  quoteClaim,
+  readUnverifiedClaims,
+} from '@leastwise/peer'
+import type { JoinOptions } from '@leastwise/swarm/node'
+import { readJwtFile } from './jwt-file.ts'
+
+/**
+ * How a worker joins by a rule. Give `jwt` or `jwtFile`: each join and each renewal needs a valid JWT.
+ *
+ * The node is temporary. Its certificate lasts an hour, and it is removed after 10 minutes of absence. With `jwt`, it
+ * leaves the cluster at `close`. With `jwtFile` or `multiProcess`, it keeps its identity at `close`, so a restart needs
+ * no new JWT. A stored identity of another rule, subject or pod is not used: the node joins instead.
+ *
+ * If the node loses its identity through an outage or a restore, it stops its tasks and joins again with a new `id`. It
+ * ends as `evicted` if the manager refuses that join, or if an operator has removed the node.
+ *
+ * The worker itself refuses a JWT with `JOIN_JWT_UNUSABLE` if it is missing, malformed, too large or for another
+ * audience. No manager receives that JWT, so there is no event `join-refused`.
+ */
+export interface RuleJoinOptions {
+  /**
+   * The cluster's digest, from `joinRules.list()`. The node uses this digest to verify the manager before the node
+   * obtains a JWT.
+   */
+  readonly cluster: string
+  /** The name of the rule. */
+  readonly rule: string
+  /** Returns a JWT for the audience, within 30 seconds. */
+  readonly jwt?: (audience: string) => Promise<string> | string
+  /**
+   * The path of a file with the JWT. The file is read each time a JWT is needed. The file needs its own directory,
+   * because that directory is hidden from task programs. At the isolation level `uid`, no task program starts while
+   * other users can read the file. At the level `directory`, task programs can read the file, just as they can read the
+   * node's key.
+   */
+  readonly jwtFile?: string
+}
+
+const JWT_TIMEOUT_MS = 30_000
+
+export function validateRuleJoinOptions(call: string, join: RuleJoinOptions): void {
+  const { jwt, jwtFile } = validateOptions(`${call}: join`, join, {
+    cluster: 'a string',
+    rule: 'a string',
+    jwt: 'a function?',
+    jwtFile: 'the path of a file?',
+  })
+  if ((jwt === undefined) === (jwtFile === undefined)) throw new TypeError(`${call}: join needs either jwt or jwtFile`)
+}
+
+const unusableJwtError = (message: string, options?: ErrorOptions): ClusterError =>
+  new ClusterError('JOIN_JWT_UNUSABLE', message, options)
+
+async function obtainJwt({ jwt, jwtFile = '' }: RuleJoinOptions, audience: string): Promise<unknown> {
+  if (jwt === undefined) return await readJwtFile(jwtFile)
+  try {
+    return await jwt(audience)
+  } catch (cause) {
+    throw unusableJwtError('the function join.jwt has failed; see the cause of this error', { cause })
+  }
+}
+
+/**
+ * Validates a JWT before it is sent to a manager. A JWT for another audience is refused, because the manager could use
+ * that JWT to authenticate to that audience.
+ */
+function validateJwt(given: unknown, audience: string): string {
+  const jwt = typeof given === 'string' ? given.trim() : ''
+  if (jwt.length > MAX_JOIN_JWT_BYTES)
+    throw unusableJwtError(`the JWT has more than ${MAX_JOIN_JWT_BYTES} bytes; ask the issuer for fewer claims`)
+  const claims = readUnverifiedClaims(jwt)
+  if (claims === null) throw unusableJwtError('the worker was given something other than a signed JWT; give it one')
+  if (![claims['aud']].flat().includes(audience))
+    throw unusableJwtError(
+      `the JWT is for another audience, ${quoteClaim(claims['aud'])}; ask the issuer for the audience ${audience}`,
+    )
+  return jwt
+}
+
+/** Returns the rule and the source of JWTs, in the form that joins and renewals take. */
+export function createRuleJoin(join: RuleJoinOptions, clock: Clock): NonNullable<JoinOptions['byRule']> {
+  if (!JOIN_RULE_NAME_PATTERN.test(join.rule))
+    throw new ClusterError('USAGE', 'this is not the name of a join rule; copy it from join-rule ls')
+  return {
+    rule: join.rule,
+    jwt: async (clusterId, { signal }) => {
+      const audience = joinAudienceOf(clusterId)
+      const done = new AbortController()
+      const abort = (): void => {
+        done.abort(signal.reason)
+      }
+      signal.throwIfAborted()
+      signal.addEventListener('abort', abort)
+      const late = clock.sleep(JWT_TIMEOUT_MS, { signal: done.signal }).then(() => {
+        throw unusableJwtError('no JWT has come within 30 seconds; see whether its issuer answers')
+      })
+      try {
+        return validateJwt(await Promise.race([obtainJwt(join, audience), late]), audience)
+      } finally {
+        signal.removeEventListener('abort', abort)
+        done.abort()
+      }
+    },
+  }
+}

@@ -1,0 +1,82 @@
+import { joinSignals, onAbort, whenAborted } from '@leastwise/base'
+import { systemClock } from '@leastwise/base/node'
+import { systemRandom } from '@leastwise/identity/node'
+import { restrictLinksToSignedManagers } from '@leastwise/peer'
+import type { AgentEvent, NodeCredentials } from '@leastwise/swarm'
+import { type RunAgentOptions, runAgent } from '@leastwise/swarm/node'
+import type { NodeSettings, NodeStorage } from '../settings/node-settings.ts'
+import type { TaskExecutor } from '../tasks/assignment-executor.ts'
+import { createDepartureAnnouncer } from './departure.ts'
+
+/** The parts of a node that the sessions of one identity use. */
+export interface SessionParts
+  extends Pick<
+    RunAgentOptions,
+    'description' | 'onFormerRoots' | 'onManagerTime' | 'recoveryKey' | 'renewalJwt' | 'worker'
+  > {
+  readonly home: NodeStorage
+  readonly credentials: NodeCredentials
+  readonly executor: Pick<TaskExecutor, 'stop' | 'told' | 'wipe'>
+  /** Called for each event of the agent. Resolves with true if the event shows that the identity is lost. */
+  readonly onEvent: (event: AgentEvent) => Promise<boolean>
+  /** Called when the node begins to stop. The last session stays open until the promise has settled. */
+  readonly onStop: (tasksEnded: Promise<void>) => Promise<void>
+  /** Called after the tasks have ended. If it returns true, the node leaves the cluster. */
+  readonly leaves: () => boolean
+  /** Stops the node. */
+  readonly signal: AbortSignal
+}
+
+/** How the sessions of an identity have ended. */
+export interface SessionsEnd {
+  /** True if the node was removed, its certificate has expired for good, or the managers do not know it. */
+  readonly isLost: boolean
+  /** Resolves to true if the node has left the cluster. Rejects if the attempt to leave has failed. */
+  readonly hasLeft: () => Promise<boolean>
+}
+
+/** Keeps a session with a manager for one identity, until the signal aborts or the identity is lost. */
+export async function runSessions(settings: NodeSettings, parts: SessionParts): Promise<SessionsEnd> {
+  const { clock = systemClock, findManagers, kill, onNetworkKeys, openLink } = settings
+  const { home, executor, onEvent, onStop, leaves, signal, ...agentOptions } = parts
+  const departure = createDepartureAnnouncer(parts.credentials, clock.now)
+  let isLost = false
+  // The session stays open after the tasks have ended. So the manager learns how they ended, and the node learns of
+  // an eviction.
+  const session = new AbortController()
+  using killed = joinSignals(kill)
+  using _stopping = onAbort(signal, () => {
+    const tasksEnded = Promise.race([executor.stop(), whenAborted(killed.signal)])
+    void Promise.all([tasksEnded.then(executor.wipe).then(executor.told), onStop(tasksEnded)])
+      .catch(() => undefined)
+      .then(async () => {
+        if (!isLost) await departure.announce(leaves())
+        session.abort(signal.reason)
+      })
+  })
+  try {
+    const agent = runAgent({
+      ...agentOptions,
+      managers: home.managers,
+      ...(findManagers === undefined ? {} : { findManagers }),
+      evictions: home.evictions,
+      saveRecoveryKey: home.saveRecoveryKey,
+      saveCredentials: home.saveCredentials,
+      saveManagers: home.saveManagers,
+      ...(onNetworkKeys === undefined ? {} : { onNetworkKeys }),
+      onDeparture: departure.onDeparture,
+      ...restrictLinksToSignedManagers(home.policy, openLink),
+      clock,
+      random: systemRandom,
+      signal: session.signal,
+    })
+    for await (const event of agent) {
+      isLost = departure.showsRemoval(event)
+      isLost = (await onEvent(event)) || isLost
+      if (isLost) break
+    }
+  } catch (error) {
+    if (!signal.aborted) throw error
+  }
+  return { isLost, hasLeft: departure.hasLeft }
+}

@@ -1,0 +1,183 @@
+import type { AutolockAnswer, CaAnswer } from '@leastwise/contract'
+import {
+  ClusterError,
+  formatDuration,
+  listIssuers,
+  readBundle,
+  readCa,
+  readStatus,
+  rotateAutolock,
+  signCrl,
+  startAutolock,
+  stopAutolock,
+  unlockManager,
+} from '@leastwise/contract'
+import type { OperatorCommand, OutputStyle } from '../flags/command.ts'
+import { readUnlockKey } from '../flags/unlock-key.ts'
+import { describeHealthCondition } from '../output/condition-in-words.ts'
+import type { CommandProfile } from '../profile.ts'
+import { buildRequest, defineCommand } from './define-command.ts'
+import { formatPinnedKeyReplacedNotice } from './node-commands.ts'
+import { formatWarning } from './overview-command.ts'
+
+const ROOT_KEY_LOCATION_TEXTS = {
+  elsewhere: 'with another manager',
+  'external-ca': 'with an external ca',
+  file: 'in a file of this manager',
+  hsm: 'in an hsm',
+  log: 'held by the managers',
+} as const
+
+function describeRootKeyLocation({ externalCa, rootKey }: CaAnswer): string {
+  if (externalCa === null) return ROOT_KEY_LOCATION_TEXTS[rootKey]
+  const { addresses, putOff } = externalCa
+  const waiting = putOff.requests === 0 ? '' : `; ${putOff.requests} request(s) wait: ${putOff.code ?? 'not tried yet'}`
+  return `outside, with ${addresses.join(', ')}${waiting}`
+}
+
+/** These error codes mean that the manager left its keys unchanged, or never got the request. */
+const KEYS_UNCHANGED_ERROR_CODES: ReadonlySet<string> = new Set([
+  'ALREADY_LOCKED',
+  'DATA_DIRECTORY_FOREIGN',
+  'LOCKED',
+  'MANAGER_NOT_RUNNING',
+  'NOT_LOCKED',
+  'REPLICA_LACKS_KEY',
+  'STARTING',
+  'UNLOCK_KEY_MALFORMED',
+  'UNLOCK_KEY_UNSUPPORTED_VERSION',
+  'USAGE',
+])
+
+/** The module loads lazily, since most commands do not need it. */
+const createUnlockKeyText = async (): Promise<string> => (await import('@leastwise/tokens/node')).generateUnlockKey()
+
+function formatAutolockNotice(answer: AutolockAnswer, profile: CommandProfile): string | null {
+  const lines = [
+    formatPinnedKeyReplacedNotice(answer, profile) ?? [],
+    (answer.warnings ?? []).map((warning) => formatWarning(warning, 0)),
+  ].flat()
+  return lines.length === 0 ? null : lines.join('\n')
+}
+
+function formatAutolock({ autolock, unlockKey, oldKeyStays }: AutolockAnswer, { command }: OutputStyle): string {
+  if (!autolock) return 'autolock is off'
+  const done =
+    unlockKey === undefined
+      ? 'The first key in LEASTWISE_UNLOCK_KEY is now the only one that opens the database. Roll it out alone.\nOlder dumps and backups still open with the old key.'
+      : `${unlockKey}\n\nAfter a restart the manager stays locked until it gets this key (${command} unlock).\nIt is not stored anywhere: keep it safe. This is the only time that it is shown.`
+  if (oldKeyStays === undefined) return done
+  const remedy =
+    unlockKey === undefined ? 'Run the command again.' : 'The manager tries again, and reports it in its events.'
+  return `${done}\n\nThe former keys could not be replaced completely yet (${oldKeyStays}). ${remedy}`
+}
+
+/** The `status` command of `leastwise-orchestrator`. */
+export const statusCommand: OperatorCommand = defineCommand(readStatus, {
+  name: 'status',
+  summary: 'say whether the manager is ready, locked, or read-only after a write that failed',
+  // A locked manager reports only the field `state`.
+  show: ({ state, clusterId, nodeId, address, conditions = [] }, style) => {
+    if (clusterId === '') return state
+    // Scripts read the first words of this line, so the health conditions are added at the end of the line.
+    const head = `${state}  cluster ${clusterId}  node ${nodeId}  at ${address}${conditions.length === 0 ? '' : '  degraded'}`
+    return [head, ...conditions.map((condition) => `! ${describeHealthCondition(condition, style)}`)].join('\n')
+  },
+})
+
+export const clusterCommands: readonly OperatorCommand[] = [
+  defineCommand(readCa, {
+    name: 'ca info',
+    summary: 'show the root certificate, and how certificates are issued',
+    pem: ['certificate'],
+    show: (ca, { instant }) =>
+      [
+        `cluster       ${ca.clusterId}`,
+        `root          ${ca.subject}`,
+        `fingerprint   ${ca.fingerprint}`,
+        `token digest  ${ca.trustDigest}`,
+        `valid         ${instant(ca.notBefore)} to ${instant(ca.notAfter)}`,
+        `certificates  ${formatDuration(ca.nodeCertificateLifetimeMs)}`,
+        `autolock      ${ca.autolock ? 'on' : 'off'}`,
+        `key           ${describeRootKeyLocation(ca)}`,
+        `workers       signed for with ${ca.issueFrom === 'root' ? 'the root' : 'an intermediate of this manager'}`,
+        '',
+        ca.certificate.trimEnd(),
+      ].join('\n'),
+  }),
+  defineCommand(listIssuers, {
+    name: 'ca issuers',
+    summary: 'list the managers that issue from an intermediate of their own',
+    show: (issuers, { instant, list }) =>
+      list(
+        ['MANAGER', 'INTERMEDIATE', 'ENDS', 'WAITS SINCE'],
+        issuers.map(({ manager, serial, notAfter, askedAt }) => [
+          manager,
+          serial ?? '-',
+          notAfter === null ? '-' : instant(notAfter),
+          askedAt === null ? '-' : instant(askedAt),
+        ]),
+        'No manager issues from an intermediate of its own.',
+      ),
+  }),
+  defineCommand(readBundle, {
+    name: 'ca bundle',
+    summary: "print the cluster's trust bundle in the format of SPIFFE",
+    pem: ['bundle'],
+    show: ({ bundle }) => bundle.trimEnd(),
+  }),
+  defineCommand(signCrl, {
+    name: 'cluster crl',
+    summary: 'print refused certificates as a CRL, for other software',
+    pem: ['pem'],
+    show: ({ pem }) => pem.trimEnd(),
+  }),
+  // This command must come before `autolock`, because the first command whose name matches is run.
+  defineCommand(startAutolock, {
+    name: 'autolock new-key',
+    usage: 'autolock new-key',
+    summary: 'print a new unlock key for manager --unlock-key-file; needs no manager',
+    isLocal: true,
+    ask: () => ({
+      async *parts() {
+        yield { unlockKey: await createUnlockKeyText() }
+      },
+    }),
+    show: ({ unlockKey = '' }) => unlockKey,
+  }),
+  defineCommand(startAutolock, {
+    name: 'autolock',
+    usage: 'autolock on|rotate|off',
+    summary: "encrypt the manager's keys with an unlock key that it does not keep; on and rotate show the key only now",
+    positionals: 1,
+    ask: async (_input, { given }) => {
+      const mode = given.positionals[0]
+      if (mode !== 'on' && mode !== 'off' && mode !== 'rotate')
+        throw new ClusterError('USAGE', 'autolock takes on, rotate or off')
+      if (mode === 'off') return buildRequest(stopAutolock, {})
+      if (mode === 'rotate' && given.options['postgres'] === true) {
+        const { rotateReplicaKey } = await import('../rotate-replica-key.ts')
+        return { parts: (target) => rotateReplicaKey(given, target) }
+      }
+      // This command creates the unlock key. If the manager created the key, the key could be lost: the manager could
+      // crash after storing the key and before answering.
+      return buildRequest(mode === 'on' ? startAutolock : rotateAutolock, { unlockKey: await createUnlockKeyText() })
+    },
+    notice: formatAutolockNotice,
+    showUnsure: ({ body }, code) => {
+      const made =
+        body instanceof Uint8Array ? null : ((body as { readonly unlockKey?: string } | undefined)?.unlockKey ?? null)
+      return made === null || (code !== null && KEYS_UNCHANGED_ERROR_CODES.has(code))
+        ? null
+        : `${made}\n\nThe manager may have taken this unlock key before that: keep it until ca info and a restart show whether it did.`
+    },
+    show: formatAutolock,
+  }),
+  defineCommand(unlockManager, {
+    name: 'unlock',
+    usage: 'unlock < UNLOCK-KEY',
+    summary: 'give a locked manager its unlock key, on standard input',
+    ask: async (_input, { readInput }) => buildRequest(unlockManager, { unlockKey: await readUnlockKey(readInput) }),
+    show: (status) => `unlocked, ${status.state}`,
+  }),
+]

@@ -1,0 +1,112 @@
+import type { NodeLossAnswer, RoleAnswer, UnpinningAnswer } from '@leastwise/contract'
+import {
+  demoteNode,
+  drainNode,
+  evictNode,
+  formatLabels,
+  inspectNode,
+  labelNode,
+  listNodes,
+  pinManagerKey,
+  promoteNode,
+  readEvictions,
+  renewNode,
+  undrainNode,
+} from '@leastwise/contract'
+import type { OperatorCommand } from '../flags/command.ts'
+import { formatNodeDetails, formatNodes } from '../output/node-table.ts'
+import { formatRemainingSteps } from '../output/remaining-steps.ts'
+import type { CommandProfile } from '../profile.ts'
+import { defineCommand } from './define-command.ts'
+
+const formatRoleChange = ({ id, role, cutSessions }: RoleAnswer): string =>
+  `${id}  ${role}  ${cutSessions} connection(s) cut`
+
+const formatRetirementNotice = ({ steps }: NodeLossAnswer, { command: called }: CommandProfile): string | null =>
+  steps === undefined ? null : `the manager knew keys that are now replaced:\n${formatRemainingSteps(steps, called)}`
+
+/** Tells the operator what to do after a manager's pinned key (a key that renewals keep) was replaced. */
+export const formatPinnedKeyReplacedNotice = (
+  { unpinned }: UnpinningAnswer,
+  { command: called }: CommandProfile,
+): string | null =>
+  unpinned === undefined
+    ? null
+    : `this manager has another key now; sign what ${called} node pin prints, or workers that ask their operators do not believe it`
+
+export const nodeCommands: readonly OperatorCommand[] = [
+  defineCommand(promoteNode, {
+    name: 'node promote',
+    summary: 'make a node a manager; it gets a new certificate, and the old ones are refused',
+    show: formatRoleChange,
+    notice: (_answer, { givesHints }) =>
+      givesHints
+        ? 'its tasks go on, and it gets no new ones. It becomes no manager by itself: start one with leastwise manager'
+        : null,
+  }),
+  defineCommand(demoteNode, {
+    name: 'node demote',
+    summary: 'make a manager a worker; it loses access to the log at once',
+    show: formatRoleChange,
+    notice: formatRetirementNotice,
+  }),
+  defineCommand(readEvictions, {
+    name: 'node evictions',
+    summary: 'list removed nodes and refused certificates, and until when they are remembered',
+    show: ({ nodes, certificates }, { instant, list }) =>
+      list(
+        ['NODE OR SERIAL', 'REASON', 'SINCE', 'REMEMBERED UNTIL'],
+        [
+          ...nodes.map(({ id, reason, at, until }) => [id, reason, instant(at), instant(until)]),
+          ...certificates.map(({ serial, reason, at, until }) => [serial, reason, instant(at), instant(until)]),
+        ],
+        'No node and no certificate is refused.',
+      ),
+  }),
+  defineCommand(listNodes, {
+    name: 'node ls',
+    summary: 'list the members of the cluster',
+    show: formatNodes,
+  }),
+  defineCommand(inspectNode, {
+    name: 'node inspect',
+    summary: 'show everything about a node: its state, how many tasks it has, and what it can run',
+    show: formatNodeDetails,
+  }),
+  defineCommand(labelNode, {
+    name: 'node label',
+    summary: 'set or remove labels of a node',
+    show: ({ id, labels }) => `${id}  ${formatLabels(labels) || '-'}`,
+  }),
+  defineCommand(drainNode, {
+    name: 'node drain',
+    summary: 'give a worker no new tasks; its tasks run to their end, and copies of services move',
+    show: ({ id }) => id,
+    notice: ({ id, activeTasks }, { command: called, givesHints }) =>
+      givesHints && activeTasks > 0
+        ? `${activeTasks} task(s) of the node have not ended yet; to see them: ${called} task ls --filter node=${id}`
+        : null,
+  }),
+  defineCommand(undrainNode, {
+    name: 'node undrain',
+    summary: 'end a drain: the worker gets new tasks again',
+    show: ({ id }) => id,
+  }),
+  defineCommand(pinManagerKey, {
+    name: 'node pin',
+    summary: "keep this manager's key when it renews its certificate, and print the fingerprint for trust managers",
+    show: ({ key }) => key,
+  }),
+  defineCommand(renewNode, {
+    name: 'node renew',
+    summary: 'ask a node to renew its certificate now, with a new key',
+    notice: formatPinnedKeyReplacedNotice,
+    show: (asked) => asked.id,
+  }),
+  defineCommand(evictNode, {
+    name: 'node rm',
+    summary: 'remove a node: its connections are cut, and its certificate is refused from now on',
+    show: (removed) => `${removed.id}  ${removed.cutSessions} connection(s) cut`,
+    notice: formatRetirementNotice,
+  }),
+]

@@ -1,0 +1,120 @@
+import type { ManagerStatus, OverviewAnswer, RootAnswer, StatusAnswer, Warning } from '@leastwise/contract'
+import { formatDuration, NODE_STATES, readStatus } from '@leastwise/contract'
+import type { OperatorCommand, OutputStyle } from '../flags/command.ts'
+import { describeHealthCondition, describeUnreachableLog } from '../output/condition-in-words.ts'
+import { describeRootRotation } from '../output/root-in-words.ts'
+import { formatHostName, formatTable } from '../output/table.ts'
+import { buildRequest, defineCommand } from './define-command.ts'
+
+const MANAGER_STATE_TEXTS: Readonly<Record<StatusAnswer['state'], string>> = {
+  locked: 'The manager is locked. Give it its unlock key: leastwise unlock < FILE-WITH-THE-KEY',
+  'read-only': 'The manager takes no changes, because a write has failed. Make room on its disk and start it again.',
+  ready: '',
+  starting: 'The manager is starting.',
+}
+
+const formatCountWithNoun = (count: number, one: string): string => (count === 1 ? `1 ${one}` : `${count} ${one}s`)
+
+export function formatWarning({ kind, count, some, at }: Warning, now: number): string {
+  const names = `${some.join(', ')}${count > some.length ? ', ...' : ''}`
+  const ends = at === undefined ? '' : at <= now ? 'has ended' : `ends in ${formatDuration(at - now)}`
+  switch (kind) {
+    case 'log-unreachable':
+      return describeUnreachableLog(some[0] ?? '-')
+    case 'signing-delayed':
+      return `${formatCountWithNoun(count, 'node')} ${count === 1 ? 'waits' : 'wait'} for a certificate, which cannot be signed now${some[0] === undefined ? '' : ` (${some[0]})`}`
+    case 'nodes-duplicated':
+      return `Two machines use the identity of one node: ${names}. Switch one of them off, then: leastwise node approve NODE`
+    case 'root-ending':
+      return `The root certificate ${ends}. Bring in a new one: leastwise root rotate`
+    case 'root-exposed':
+      return `The root key was on a disk before autolock was on. A copy of that disk can let any machine in. ${some.includes('intermediate') ? 'An imported intermediate cannot be rotated: found a new cluster with --unlock-key-file' : 'Rotate the root: leastwise root rotate'}`
+    case 'task-keys-exposed':
+      return 'The keys for tasks were on a disk before autolock was on. A copy of that disk can log in as any task. Replace them: leastwise oidc rotate --all'
+    case 'certificates-ending':
+      return `${formatCountWithNoun(count, 'node')} did not renew in time, and the first certificate ${ends}: ${names}`
+    case 'join-rules-open':
+      return `${formatCountWithNoun(count, 'join rule')} also ${count === 1 ? 'admits' : 'admit'} GitHub jobs that a stranger can start, such as by pull_request_target: ${names}. To refuse those jobs, repeat: leastwise join-rule create`
+    case 'nodes-waiting':
+      return `${formatCountWithNoun(count, 'node')} came back too late and wait for you: ${names}. See: leastwise node waiting`
+    case 'secrets-rotating':
+      return `Two values are valid of ${formatCountWithNoun(count, 'secret')} that ${count === 1 ? 'is' : 'are'} being rotated: ${names}. If that has stopped: leastwise secret rotate NAME --with COMMAND --continue, or leastwise secret rotate NAME --back`
+    case 'secrets-unused':
+      return `${formatCountWithNoun(count, 'secret')} without a task that uses ${count === 1 ? 'it' : 'them'}: ${names}`
+  }
+}
+
+function formatRootRotationProgress(root: RootAnswer, style: OutputStyle): string {
+  const [phase, progress] = describeRootRotation(root, style)
+  return `${phase} ${progress}${root.blockers.some(({ fatal }) => fatal) ? ' It waits.' : ''} See: leastwise root status`
+}
+
+function formatWorkerCounts(workers: OverviewAnswer['workers']): string {
+  const zones = [...new Set(workers.map(({ zone }) => zone))]
+  const states = NODE_STATES.filter((state) => workers.some((group) => group.state === state))
+  const count = (zone: string | null, state: string): string =>
+    String(workers.find((group) => group.zone === zone && group.state === state)?.count ?? '-')
+  return formatTable(
+    ['WORKERS', ...states.map((state) => state.toUpperCase())],
+    zones.map((zone) => [
+      zone === null ? (zones.length === 1 ? 'all' : 'no zone') : `zone ${zone}`,
+      ...states.map((state) => count(zone, state)),
+    ]),
+  )
+}
+
+const formatTaskCounts = (tasks: NonNullable<OverviewAnswer['tasks']>): string =>
+  formatTable(
+    ['TASKS', ...tasks.map(({ state }) => state.toUpperCase())],
+    [['all', ...tasks.map(({ count }) => String(count))]],
+  )
+
+function formatOverview({ state, clusterId, cluster, conditions = [] }: ManagerStatus, style: OutputStyle): string {
+  const { emphasis, instant } = style
+  const withHeading = (text: string): string => text.replace(/^.*/, (heading) => emphasis('heading', heading))
+  // Managers of every release report an unreachable log as a warning. Newer ones add a condition that names the cause.
+  const isAboutLog = ({ kind }: { readonly kind: string }): boolean => kind === 'log-unreachable'
+  const others = (cluster?.warnings ?? []).filter((warning) => !isAboutLog(warning) || !conditions.some(isAboutLog))
+  const isDegraded = state === 'ready' && (conditions.length > 0 || others.some(isAboutLog))
+  const warnings = [
+    MANAGER_STATE_TEXTS[state],
+    ...conditions.map((condition) => describeHealthCondition(condition, style)),
+    // A root rotation is not shown after all nodes have completed it, because the operator has nothing left to do.
+    ...(cluster?.rotation && cluster.rotation.phase !== 'finishing'
+      ? [formatRootRotationProgress(cluster.rotation, style)]
+      : []),
+    ...others.map((warning) => formatWarning(warning, cluster?.at ?? 0)),
+  ].filter((text) => text !== '')
+  const parts = [warnings.map((text) => `${emphasis('warning', '!')} ${text}`).join('\n')]
+  if (clusterId !== '') parts.push(`Cluster ${clusterId} is ${isDegraded ? 'degraded' : state}.`)
+  if (cluster !== undefined) {
+    const managers = cluster.managers.map((node) => [
+      node.thisManager ? `${node.id} *` : node.id,
+      node.state,
+      node.address ?? '-',
+      formatHostName(node.host),
+      instant(node.notAfter),
+      node.version ?? '-',
+    ])
+    parts.push(
+      withHeading(formatTable(['MANAGERS', 'STATE', 'ADDRESS', 'HOST', 'CERTIFICATE UNTIL', 'VERSION'], managers)),
+    )
+    parts.push(
+      cluster.workers.length === 0
+        ? 'There is no worker yet. Let one join: leastwise token create worker'
+        : withHeading(formatWorkerCounts(cluster.workers)),
+    )
+    const { tasks } = cluster
+    if (tasks !== undefined && tasks.length > 0) parts.push(withHeading(formatTaskCounts(tasks)))
+    else if (tasks !== undefined && cluster.workers.length > 0) parts.push('There are no tasks.')
+  }
+  return parts.filter((part) => part !== '').join('\n\n')
+}
+
+/** The `status` command of `leastwise`. */
+export const overviewCommand: OperatorCommand = defineCommand(readStatus, {
+  name: 'status',
+  summary: 'show the cluster: what needs you first, then managers, workers and tasks',
+  ask: () => buildRequest(readStatus, { cluster: true }),
+  show: formatOverview,
+})

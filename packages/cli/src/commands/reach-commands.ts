@@ -1,0 +1,37 @@
+import type { SecretReader } from '@leastwise/contract'
+import { explainSecret, findBlastRadius } from '@leastwise/contract'
+import type { OperatorCommand } from '../flags/command.ts'
+import { defineCommand } from './define-command.ts'
+
+const formatSecretReader = (reader: SecretReader): string => {
+  if (reader.kind === 'workers')
+    return `${reader.count} worker(s) of ${reader.zone === undefined ? 'no zone' : `zone ${reader.zone}`}`
+  return reader.kind === 'task' ? `task ${reader.id} on ${reader.nodeId}` : `${reader.kind} ${reader.id}`
+}
+
+export const reachCommands: readonly OperatorCommand[] = [
+  defineCommand(explainSecret, {
+    name: 'secret explain',
+    summary: 'show who can read a secret, and why',
+    show: ({ readers }, { list }) =>
+      list(
+        ['WHO', 'WHY'],
+        readers.map((reader) => [formatSecretReader(reader), reader.why]),
+        'Nobody can read it.',
+      ),
+  }),
+  defineCommand(findBlastRadius, {
+    name: 'node blast-radius',
+    summary: 'show what to change if this node was stolen; with --change, remove it and close the ways in at once',
+    show: ({ steps }, { command: called, list }) =>
+      list(
+        ['WHAT', 'WHY', 'TO CHANGE IT'],
+        steps.map(({ kind, id, why, command: words, done }) => [
+          `${kind} ${id}`,
+          why,
+          words.length === 0 ? 'not needed' : done === true ? 'done' : [called, ...words].join(' '),
+        ]),
+        'Nothing of this node is of any use to a thief.',
+      ),
+  }),
+]

@@ -1,0 +1,62 @@
+import type { RootAnswer } from '@leastwise/contract'
+import { abortRootRotation, formatDuration, readRootStatus, rotateRoot } from '@leastwise/contract'
+import type { OperatorCommand, OutputStyle } from '../flags/command.ts'
+import { describeRootRotation } from '../output/root-in-words.ts'
+import { formatTable } from '../output/table.ts'
+import { buildRequest, defineCommand } from './define-command.ts'
+
+/** Formats the root status as the first release did, because scripts read that format. */
+const formatRootStatusForScripts = (root: RootAnswer): readonly string[] => [
+  `phase      ${root.phase}`,
+  `nodes      ${root.converged} of ${root.affected} have come over, ${root.remaining} have not`,
+  `pace       ${root.pacePerSecond.toFixed(1)} a second`,
+  `ends in    ${root.etaMs === null ? 'unknown: it waits for nodes that are not there' : formatDuration(root.etaMs)}`,
+  `abort      ${root.abort}`,
+  ...root.blockers.map(({ code, fatal, nodes }) => `${fatal ? 'blocked by' : 'beware of '} ${code} ${nodes.join(' ')}`),
+]
+
+const formatRootStatus = (root: RootAnswer, style: OutputStyle): string =>
+  [
+    ...(style.isForScripts ? formatRootStatusForScripts(root) : describeRootRotation(root, style)),
+    ...(root.stragglers.length === 0
+      ? []
+      : [
+          '',
+          formatTable(
+            ['BEHIND', 'REASON', 'ASKED'],
+            root.stragglers.map(({ nodeId, reason, asks }) => [nodeId, reason, String(asks)]),
+          ),
+        ]),
+  ].join('\n')
+
+export const rootCommands: readonly OperatorCommand[] = [
+  defineCommand(rotateRoot, {
+    name: 'root rotate',
+    usage: 'root rotate [--exposed] [--evict-after 7d] [--token-overlap 1d] [--ca-cert FILE [--ca-key FILE]]',
+    summary: 'replace the root; nodes renew by themselves, and those that do not are waited for, or removed',
+    ask: async (input, { given }) => {
+      const { readSuppliedCaFlags } = await import('../flags/own-ca-flags.ts')
+      const { certificates, privateKey = null } = readSuppliedCaFlags(given) ?? {}
+      return buildRequest(rotateRoot, {
+        ...input,
+        ...(certificates === undefined ? {} : { certificates }),
+        ...(privateKey === null ? {} : { privateKey }),
+      })
+    },
+    show: formatRootStatus,
+    notice: ({ joinRules }, { command }) =>
+      joinRules === undefined
+        ? null
+        : `The new root changes the digest with which workers join by ${joinRules.join(', ')}. When the root is replaced, give them the new --cluster from ${command} join-rule ls; the old one works as long as the old join tokens.`,
+  }),
+  defineCommand(readRootStatus, {
+    name: 'root status',
+    summary: 'show how far the root rotation is, how long it takes, and what holds it up',
+    show: formatRootStatus,
+  }),
+  defineCommand(abortRootRotation, {
+    name: 'root abort',
+    summary: 'return to the old root; nodes that have renewed do it again',
+    show: formatRootStatus,
+  }),
+]

@@ -1,0 +1,81 @@
+import type { NewTokenAnswer, TokenAnswer } from '@leastwise/contract'
+import { createToken, formatDuration, formatLabels, listTokens, revokeToken, rotateToken } from '@leastwise/contract'
+import type { OperatorCommand, OutputStyle } from '../flags/command.ts'
+import { defineCommand } from './define-command.ts'
+
+function formatNewToken(made: NewTokenAnswer, style: OutputStyle): string {
+  if (style.isForScripts) return formatNewTokenForScripts(made, style)
+  const { token, id, role, managers = [], expiresAt, maxUses, zone, removeAfterMs } = made
+  const nodes = maxUses === 1 ? `one ${role}` : `${maxUses ?? 'any number of'} ${role}s`
+  const until = expiresAt === null ? 'it is revoked' : style.instant(expiresAt)
+  const [manager = 'HOST:PORT'] = managers
+  return [
+    token,
+    `It lets ${nodes} join${zone === undefined ? '' : ` zone ${zone}`} until ${until}. Save it now: it is not shown again.`,
+    ...(removeAfterMs === undefined ? [] : [`Such a node is removed after ${formatDuration(removeAfterMs)} away.`]),
+    ...(made.labels === undefined ? [] : [`Such a node gets the labels ${formatLabels(made.labels)}`]),
+    `On the new machine, with the token in a file:\n  leastwise ${role} --data ${role} --join ${manager} --token-file FILE${
+      role === 'worker'
+        ? '\nOr, in your own program, give the token to openAgent.'
+        : ' --listen HOST:PORT --engine etcd ...\nSeveral managers need etcd; leastwise help manager has the options.'
+    }`,
+    `To end it before: leastwise token revoke ${id}`,
+  ].join('\n\n')
+}
+
+const formatNewTokenForScripts = (made: NewTokenAnswer, { instant }: OutputStyle): string =>
+  `${made.token}\n\nid ${made.id}, role ${made.role}${made.zone === undefined ? '' : `, zone ${made.zone}`}, valid until ${made.expiresAt === null ? 'revoked or rotated' : instant(made.expiresAt)}, uses ${made.maxUses ?? 'unlimited'}\nThis is the only time that the token is shown.`
+
+const hasTokenForTemporaryNodes = (tokens: readonly TokenAnswer[]): boolean =>
+  tokens.some((one) => one.removeAfterMs !== undefined)
+
+export const tokenCommands: readonly OperatorCommand[] = [
+  defineCommand(createToken, {
+    name: 'token create',
+    summary: 'make a join token; it is shown only now',
+    show: formatNewToken,
+  }),
+  defineCommand(listTokens, {
+    name: 'token ls',
+    summary: 'list join tokens by id; the tokens themselves are not kept',
+    // New columns come last, because scripts read the existing columns by position.
+    show: (tokens, { instant, list }) =>
+      list(
+        [
+          'ID',
+          'ROLE',
+          'STATE',
+          'USES',
+          'CREATED',
+          'EXPIRES',
+          'ZONE',
+          ...(hasTokenForTemporaryNodes(tokens) ? ['REMOVE AFTER'] : []),
+          ...(tokens.some(({ labels }) => labels) ? ['LABELS'] : []),
+        ],
+        tokens.map((token) => [
+          token.id,
+          token.role,
+          token.state,
+          `${token.uses}/${token.maxUses ?? '∞'}`,
+          instant(token.createdAt),
+          instant(token.expiresAt),
+          token.zone ?? '-',
+          ...(hasTokenForTemporaryNodes(tokens)
+            ? [token.removeAfterMs === undefined ? '-' : formatDuration(token.removeAfterMs)]
+            : []),
+          ...(tokens.some(({ labels }) => labels) ? [formatLabels(token.labels) || '-'] : []),
+        ]),
+        'There are no join tokens. To make one: leastwise token create worker',
+      ),
+  }),
+  defineCommand(rotateToken, {
+    name: 'token rotate',
+    summary: 'make a new token for a role; the older ones end now, or after the overlap',
+    show: formatNewToken,
+  }),
+  defineCommand(revokeToken, {
+    name: 'token revoke',
+    summary: 'make a join token invalid now',
+    show: (revoked) => revoked.id,
+  }),
+]

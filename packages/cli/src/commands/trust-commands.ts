@@ -1,0 +1,224 @@
+import { resolve } from 'node:path'
+import type { Writable } from 'node:stream'
+import type { ParseArgsConfig } from 'node:util'
+import {
+  asError,
+  ClusterError,
+  decodeText,
+  escapeAnswerStrings,
+  printAndFlush,
+  toTerminalSafeJson,
+  translateFileSystemError,
+} from '@leastwise/contract'
+import { readLimitedFile } from '@leastwise/contract/read-file'
+import type { Policy } from '@leastwise/trust'
+import {
+  createPublisher,
+  type DraftFacts,
+  openPublisher,
+  type Publisher,
+  type PublisherStatus,
+} from '@leastwise/trust/node'
+import { describeUsageProblem, type OutputStyle, type ParsedArguments, readStringOption } from '../flags/command.ts'
+import { readPublisherOptions } from '../flags/publisher-flags.ts'
+import {
+  listGivenFlagsOutsideSignature,
+  readWorkToSign,
+  SEALED_WORK_OPTIONS,
+  TASK_RUN_OPTIONS,
+} from '../flags/sign-flags.ts'
+import { trustCommandHelp } from '../help/trust-help.ts'
+import { lockOperatorDirectory } from '../operator-lock.ts'
+import { createOutputStyle } from '../output/style.ts'
+import { formatTable } from '../output/table.ts'
+import { formatSignedWork } from '../output/work-table.ts'
+import type { CommandProfile } from '../profile.ts'
+import { formatZones, restrictRedirectedOutput, ZONE_COMMANDS, type ZoneResult } from './zone-commands.ts'
+
+/** A draft that needs the signatures of other operators; null when everything is published. */
+type Waiting = DraftFacts | null
+
+interface TrustCommand {
+  readonly options?: NonNullable<ParseArgsConfig['options']>
+  /** The minimum and maximum number of arguments after the directory. */
+  readonly words: readonly [least: number, most: number]
+  readonly takesRest?: boolean
+  /** Returns those flags of the command line that have no effect on the published metadata. */
+  readonly listUnsigned?: (given: ParsedArguments) => readonly string[]
+  readonly act: (publisher: Publisher, words: readonly string[], given: ParsedArguments) => Promise<Waiting>
+}
+
+const roleOption = { role: { type: 'string' } } as const
+
+/** Returns the names of all fields in a JSON string, including those of nested objects. */
+const listJsonFieldNames = (text: string): readonly string[] =>
+  [...text.matchAll(/("(?:[^"\\]|\\.)*")(\s*:)?/g)].flatMap(([, name = '', colon]) =>
+    colon === undefined ? [] : [JSON.parse(name) as string],
+  )
+
+function readPolicyFile(path: string): Policy {
+  const bytes = readLimitedFile(path, 'the file of the policy')
+  const text = decodeText(bytes)
+  let policy: Partial<Policy> | null
+  try {
+    policy = JSON.parse(text) as Partial<Policy> | null
+  } catch (error) {
+    const place = / at position \d+/.exec(asError(error).message)?.[0] ?? ''
+    throw new ClusterError('USAGE', `the file of the policy is not JSON${place}; correct it`)
+  }
+  // A field that occurs twice is refused, because the JSON parser would keep only the last value.
+  const kept = [...listJsonFieldNames(JSON.stringify(policy))]
+  for (const name of listJsonFieldNames(text)) {
+    const at = kept.indexOf(name)
+    if (at < 0) throw new ClusterError('USAGE', `the file of the policy has ${JSON.stringify(name)} twice; remove one`)
+    kept.splice(at, 1)
+  }
+  if (typeof policy !== 'object' || !Array.isArray(policy?.rules))
+    throw new ClusterError(
+      'USAGE',
+      'the file of the policy has no list "rules", such as {"rules":[{"signers":["targets"]}]}',
+    )
+  return policy as Policy
+}
+
+const TRUST_COMMANDS: Readonly<Record<string, TrustCommand>> = {
+  sign: {
+    options: { ...roleOption, ...TASK_RUN_OPTIONS, 'registry-auth': { type: 'string' }, ...SEALED_WORK_OPTIONS },
+    words: [1, 1],
+    takesRest: true,
+    listUnsigned: listGivenFlagsOutsideSignature,
+    act: async (publisher, [name = ''], given) =>
+      await publisher.sign({ [name]: await readWorkToSign(given) }, readStringOption(given, 'role')),
+  },
+  revoke: {
+    options: roleOption,
+    words: [1, 1],
+    act: async (publisher, [name = ''], given) =>
+      await publisher.sign({ [name]: null }, readStringOption(given, 'role')),
+  },
+  renew: {
+    options: { fresh: { type: 'string' } },
+    words: [0, Infinity],
+    act: async (publisher, roles) => await publisher.renew(roles),
+  },
+  delegate: {
+    words: [2, Infinity],
+    act: async (publisher, [role = '', ...names]) => await publisher.delegate(role, names),
+  },
+  policy: { words: [1, 1], act: async (publisher, [file = '']) => await publisher.setPolicy(readPolicyFile(file)) },
+  managers: {
+    words: [1, Infinity],
+    act: async (publisher, managers) => await publisher.setPolicy({ ...(await publisher.policy()), managers }),
+  },
+  rotate: { words: [1, 1], act: async (publisher, [role = '']) => await publisher.rotate(role) },
+}
+
+const formatMissingSignatures = ({ id, roles }: DraftFacts): string =>
+  `draft ${id} waits for signatures: ${roles.map(({ role, missing }) => `${role} ${missing}`).join(', ')}`
+
+const formatWarning = (warning: string): string => `warning: ${warning}`
+
+const formatPublisherStatus = (
+  { root, roles, draft, zones, warnings = [] }: PublisherStatus,
+  { instant }: OutputStyle,
+): string =>
+  [
+    formatTable(
+      ['ROLE', 'VERSION', 'EXPIRES', 'KEYS', 'NEEDED'],
+      roles.map(({ role, version, expires, keys, threshold }) => [
+        role,
+        String(version),
+        instant(expires),
+        String(keys),
+        String(threshold),
+      ]),
+    ),
+    ...(zones === undefined ? [] : ['', formatZones(zones)]),
+    `\nSHA-256 of root.json, for --trust-root: ${root}`,
+    ...(draft === null ? [] : ['', formatMissingSignatures(draft)]),
+    ...warnings.map(formatWarning),
+  ].join('\n')
+
+/**
+ * Runs a `trust` command.
+ *
+ * @param read - Parses the arguments after the command's name.
+ */
+export async function runTrustCommand(
+  name: string,
+  read: (options: NonNullable<ParseArgsConfig['options']>) => ParsedArguments,
+  profile: CommandProfile,
+  { stdout, stderr }: { readonly stdout: Writable; readonly stderr: Writable },
+): Promise<number> {
+  const help = trustCommandHelp.find((each) => each.name === `trust ${name}`)
+  if (help === undefined) throw new ClusterError('USAGE', `no such command; see ${profile.command} help trust`)
+  const command = Object.hasOwn(TRUST_COMMANDS, name) ? TRUST_COMMANDS[name] : undefined
+  const zoneCommand = Object.hasOwn(ZONE_COMMANDS, name) ? ZONE_COMMANDS[name] : undefined
+  const { options = {}, words: [least, most] = [0, 0] } = command ?? zoneCommand ?? {}
+  const takesRest = command?.takesRest === true
+  const given = read({ ...options, 'passphrase-file': { type: 'string' }, json: { type: 'boolean' } })
+  const [place, ...words] = given.positionals
+  if (place === undefined || words.length < least || words.length > most || (given.rest.length > 0 && !takesRest)) {
+    const lacksDashes = takesRest && words.length > most && given.rest.length === 0
+    throw new ClusterError(
+      'USAGE',
+      `${lacksDashes ? 'put the command after --; ' : describeUsageProblem(given, [], least + 1)}usage: ${profile.command} ${help.usage}`,
+    )
+  }
+  const directory = resolve(place)
+  const isJson = given.options['json'] === true
+  try {
+    const warnings: string[] = []
+    const settings = {
+      ...(await readPublisherOptions(directory, given)),
+      onWarning: (each: string) => void warnings.push(each),
+    }
+    if (name === 'status') {
+      const status = await (await openPublisher(settings)).status()
+      await printAndFlush(
+        isJson
+          ? toTerminalSafeJson(status)
+          : formatPublisherStatus(escapeAnswerStrings(status), createOutputStyle(profile, stdout)),
+        stdout,
+      )
+      return 0
+    }
+    if (name === 'ls') {
+      const all = await (await openPublisher(settings)).list()
+      await printAndFlush(
+        isJson ? toTerminalSafeJson(all) : formatSignedWork(all, createOutputStyle(profile, stdout)),
+        stdout,
+      )
+      return 0
+    }
+    const leave = await lockOperatorDirectory(directory)
+    let waiting: Waiting = null
+    let result: ZoneResult = {}
+    try {
+      if (zoneCommand !== undefined) {
+        const publisher = await openPublisher(settings)
+        result = await zoneCommand.act(publisher, words, given)
+        waiting = (await publisher.status()).draft
+      } else if (command === undefined) await createPublisher(settings)
+      else waiting = await command.act(await openPublisher(settings), words, given)
+    } finally {
+      leave()
+    }
+    const unsigned = command?.listUnsigned?.(given) ?? []
+    if (unsigned.length > 0 && !isJson)
+      await printAndFlush(`not signed, since managers decide that: ${unsigned.join(', ')}`, stdout)
+    const notes = { ...(unsigned.length > 0 ? { unsigned } : {}), ...(warnings.length > 0 ? { warnings } : {}) }
+    const outcome =
+      waiting === null ? `published in ${escapeAnswerStrings(`${place}/public`)}` : formatMissingSignatures(waiting)
+    const { readerKey, next } = result
+    const nextStep = next === undefined ? [] : [`new tasks wait for the new files; run: ${profile.command} ${next}`]
+    const lines = [outcome, ...nextStep, ...escapeAnswerStrings(warnings).map(formatWarning)].join('\n')
+    if (readerKey !== undefined) restrictRedirectedOutput(stdout)
+    if (isJson) await printAndFlush(toTerminalSafeJson({ draft: waiting, ...result, ...notes }), stdout)
+    else await printAndFlush(readerKey?.trimEnd() ?? lines, stdout)
+    if (readerKey !== undefined && !isJson) await printAndFlush(lines, stderr)
+    return 0
+  } catch (error) {
+    throw translateFileSystemError(error, directory)
+  }
+}

@@ -1,0 +1,15 @@
+import { ClusterError, decodeText, extractCredential } from '@leastwise/contract'
+import { readSecretFile } from '@leastwise/contract/read-file'
+import { type ParsedArguments, readStringOption } from './command.ts'
+
+/** Builds the manager's option `unlockKey` from the flag `--unlock-key-file`. */
+export function readUnlockKeyFileFlag(given: ParsedArguments): { readonly unlockKey?: string } {
+  const path = readStringOption(given, 'unlock-key-file')
+  if (path === undefined) return {}
+  if (given.options['postgres'] === true)
+    throw new ClusterError('USAGE', 'replicas read LEASTWISE_UNLOCK_KEY_FILE; leave --unlock-key-file out')
+  const content = readSecretFile(path, 'the file that --unlock-key-file names', given.warnOfOpenFile)
+  const unlockKey = extractCredential('unlock key', decodeText(content))
+  content.fill(0)
+  return { unlockKey }
+}

@@ -1,0 +1,39 @@
+import type { Condition } from '@leastwise/contract'
+import type { OutputStyle } from '../flags/command.ts'
+
+export const describeUnreachableLog = (why: string): string =>
+  `The log cannot be reached (${why}): tasks go on, and nothing can be changed. Check the database of the log, and the network.`
+
+/** Describes a health condition in one line: what is affected, the effect, and the remedy. */
+export function describeHealthCondition(condition: Condition, { instant }: Pick<OutputStyle, 'instant'>): string {
+  const { kind, secret = '-', version = '-', taskId = '-', nodeId = '-', zone, code, reason } = condition
+  const why = [code, reason].filter((part) => part !== undefined && part !== '').join(': ') || '-'
+  const since = instant(condition.since)
+  switch (kind) {
+    case 'log-unreachable':
+      return describeUnreachableLog(why)
+    case 'log-unwritable':
+      return `The log takes no writes since ${since} (${why}). Tasks go on, but nothing can be changed, and no node can join.`
+    case 'zone-not-ready':
+      return `No worker${zone === undefined ? '' : ` of zone ${zone}`} can take tasks since ${since}. See: leastwise node ls`
+    case 'engine-unreachable':
+      return `The container engine of node ${nodeId} does not answer since ${since}. Tasks with an image go to other nodes. Start the engine.`
+    case 'renewal-refused':
+      return `Nodes of the join rule ${condition.rule ?? '-'}, such as ${nodeId}, cannot renew their certificates since ${since} (${why}). They stop within an hour.`
+    case 'secret-stale':
+      return `The secret ${secret} has not followed its source since ${since} (${why}). Tasks keep its last value.`
+    case 'secret-expired':
+      return `The value of the secret ${secret} expired at ${since}. Running tasks still have it. Give it a new value.`
+    case 'task-held-back':
+      return `Task ${taskId} on node ${nodeId} is held back from version ${version} of the secret ${secret} (${why}). It keeps the value that it has.`
+    case 'node-held-back':
+      return `Node ${nodeId} holds a newer value of the secret ${secret} than version ${version}, because the log was restored. It keeps that value until you run: leastwise secret update ${secret}`
+    case 'service-failing':
+      return `The service ${condition.service ?? '-'} does not run as it should since ${since}: ${why}. See: leastwise service ls`
+    case 'trust-stale':
+      return `Node ${nodeId} cannot refresh the signed metadata since ${since} (${why}). It misses new and revoked work. Check its --trust-source, and: leastwise trust status`
+    default:
+      // A manager of a later release may report kinds of health conditions that this release does not know.
+      return `${String(kind)} since ${since} (${why})`
+  }
+}

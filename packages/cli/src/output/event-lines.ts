@@ -1,0 +1,81 @@
+import type { Announcement } from '@leastwise/contract'
+import { escapeToOneLine, formatDuration, toTerminalSafeJson as inJson } from '@leastwise/contract'
+import type { CommandProfile } from '../profile.ts'
+
+const formatEventField = (value: unknown): string => {
+  if (typeof value === 'number') return String(Math.round(value * 1000) / 1000)
+  return typeof value === 'string' ? value : JSON.stringify(value)
+}
+
+/** Formats a timestamp or a duration for people; the field's name tells which it is. Other fields are unchanged. */
+function formatFieldIfTimeOrDuration(name: string, value: unknown): readonly [string, unknown] {
+  if (typeof value !== 'number') return [name, value]
+  if (/(^when|At|After|Before|Until)$/.test(name))
+    return [name, new Date(Math.round(value / 1000) * 1000).toISOString().replace('.000Z', 'Z')]
+  return name.endsWith('Ms') ? [name.slice(0, -2), formatDuration(value)] : [name, value]
+}
+
+/**
+ * Whether the command prints this event. `leastwise-orchestrator` omits a manager's `node-removed` and `task-ended`
+ * events, because existing scripts parse the output and do not expect these events.
+ */
+export const shouldPrintEvent = (announcement: Announcement, profile: CommandProfile): boolean =>
+  !profile.isForScripts ||
+  // Only a manager's `task-ended` event has a `nodeId`. A worker's `task-ended` event is still printed, as in the first
+  // release.
+  !(announcement.event === 'node-removed' || (announcement.event === 'task-ended' && 'nodeId' in announcement))
+
+/** Formats an event as one human-readable line. `leastwise-orchestrator` prints numbers without formatting. */
+export function formatEventLine(
+  { at, event, ...facts }: Announcement & { readonly at: number },
+  { isForScripts }: CommandProfile,
+): string {
+  const rest = Object.entries(facts)
+    .map(([name, value]) => (isForScripts ? ([name, value] as const) : formatFieldIfTimeOrDuration(name, value)))
+    .map(([name, value]) => `${name}=${formatEventField(value)}`)
+  return escapeToOneLine(`${new Date(at).toISOString()} ${event.padEnd(20)} ${rest.join(' ')}`)
+}
+
+/**
+ * Lines that are printed within this time share one write. When a thousand nodes join at once, one write per line would
+ * take longer than admitting the nodes.
+ */
+const LINE_BATCH_WINDOW_MS = 20
+
+/** Writes the first line at once. Lines that follow shortly afterwards are combined into one write. */
+function createLineWriter(write: (text: string) => void): { add: (line: string) => void; flush: () => void } {
+  let waiting: string | null = null
+  const flush = (): void => {
+    const text = waiting ?? ''
+    waiting = null
+    if (text !== '') write(text)
+  }
+  process.once('exit', flush)
+  const add = (line: string): void => {
+    if (waiting !== null) {
+      waiting += line
+      return
+    }
+    write(line)
+    waiting = ''
+    setTimeout(flush, LINE_BATCH_WINDOW_MS).unref()
+  }
+  return { add, flush }
+}
+
+/**
+ * Prints the events of a process, one per line: for people, or as JSON objects. Disposal writes the waiting lines, so
+ * that the error of a process is its last line.
+ */
+export function createEventPrinter(
+  json: boolean,
+  profile: CommandProfile,
+): Disposable & ((announcement: Announcement) => void) {
+  const { add, flush } = createLineWriter((text) => process.stdout.write(text))
+  const print = (announcement: Announcement): void => {
+    if (!shouldPrintEvent(announcement, profile)) return
+    const event = { at: Date.now(), ...announcement }
+    add(`${json ? inJson(event) : formatEventLine(event, profile)}\n`)
+  }
+  return Object.assign(print, { [Symbol.dispose]: flush })
+}

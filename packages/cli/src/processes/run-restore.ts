@@ -1,0 +1,77 @@
+import { ClusterError, printAndFlush, toTerminalSafeJson } from '@leastwise/contract'
+import { etcdLog } from '@leastwise/manager'
+import { parseDigest, type Restored, restoreManager } from '@leastwise/manager/restore'
+import { describeUsageProblem, type ParsedArguments, readStringOption } from '../flags/command.ts'
+import { readEtcdFlags } from '../flags/etcd-flags.ts'
+import { toParserOptions } from '../flags/flag-table.ts'
+import { readPostgresFlags } from '../flags/postgres-flags.ts'
+import { restoreFlags } from '../flags/process-flags.ts'
+import { readStandardInput } from '../flags/standard-input.ts'
+import { readUnlockKey } from '../flags/unlock-key.ts'
+import { formatRestoredManagerHint } from '../help/next-steps.ts'
+import { formatRemainingSteps } from '../output/remaining-steps.ts'
+import type { CommandProfile } from '../profile.ts'
+
+export const restoreOptions = toParserOptions(restoreFlags)
+
+const DESTROY_DIRECTORY_HINT =
+  'Destroy the data directory once the replicas run: it still holds the root key and all secrets, readable unless autolock was on.'
+
+const formatRestoredManager = ({ clusterId, nodeId, entries }: Restored): string =>
+  `cluster ${clusterId}  node ${nodeId}  up to entry ${entries}`
+
+const formatLostChanges = ({ steps }: Restored, command: string): string =>
+  `All changes since the backup are lost. Check them when the manager runs:\n${formatRemainingSteps(steps, command)}`
+
+/** Fills an empty database from a backup, or from the directory of a stopped manager. */
+async function restoreIntoPostgres(given: ParsedArguments, command: string): Promise<Restored> {
+  const [file, ...more] = given.positionals
+  const [directory, digest] = [readStringOption(given, 'data'), readStringOption(given, 'digest')]
+  if (more.length > 0 || (directory === undefined ? file === undefined : (file ?? digest) !== undefined))
+    throw new ClusterError('USAGE', `usage: ${command} restore --postgres (FILE [--digest HEX] | --data DIR)`)
+  const { log, unlockKey } = readPostgresFlags(given)
+  return await restoreManager({
+    log,
+    unlockKey: unlockKey[0] ?? '',
+    ...(file === undefined ? {} : { file }),
+    ...(directory === undefined ? {} : { directory }),
+    ...(digest === undefined ? {} : { digest }),
+  })
+}
+
+/** Restores a manager from a backup. The unlock key is read from standard input. */
+export async function runRestore(given: ParsedArguments, { command, givesHints }: CommandProfile): Promise<number> {
+  const etcd = readEtcdFlags(given, command)
+  if (given.options['postgres'] === true) {
+    const restored = await restoreIntoPostgres(given, command)
+    const warning =
+      readStringOption(given, 'data') === undefined ? formatLostChanges(restored, command) : DESTROY_DIRECTORY_HINT
+    await printAndFlush(
+      given.options['json'] === true ? toTerminalSafeJson(restored) : `${formatRestoredManager(restored)}\n${warning}`,
+    )
+    return 0
+  }
+  const [file, ...more] = given.positionals
+  const data = readStringOption(given, 'data')
+  if (file === undefined || more.length > 0 || data === undefined)
+    throw new ClusterError(
+      'USAGE',
+      `${describeUsageProblem(given, ['data'], 1)}usage: ${command} restore FILE --data DIR [--digest HEX] [--engine etcd ...] < UNLOCK-KEY`,
+    )
+  const digest = readStringOption(given, 'digest')
+  // Refuses a malformed digest before the command asks for the unlock key.
+  if (digest !== undefined) parseDigest(digest)
+  const unlockKey = await readUnlockKey(readStandardInput)
+  const restored = await restoreManager({
+    file,
+    directory: data,
+    unlockKey,
+    ...(digest === undefined ? {} : { digest }),
+    ...(etcd === null ? {} : { log: etcdLog(etcd) }),
+  })
+  const next = givesHints ? `\n${formatRestoredManagerHint(data)}\n${formatLostChanges(restored, command)}` : ''
+  await printAndFlush(
+    given.options['json'] === true ? toTerminalSafeJson(restored) : `${formatRestoredManager(restored)}${next}`,
+  )
+  return 0
+}

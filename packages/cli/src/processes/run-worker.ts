@@ -1,0 +1,72 @@
+import { evictedError, resolveNodeOptions, runNode } from '@leastwise/agent'
+import type { NodeAnnouncement } from '@leastwise/contract'
+import { ClusterError, createEventStream, parseHostAndPort } from '@leastwise/contract'
+import { openNodePrograms } from '@leastwise/runner'
+import { describeUsageProblem, type ParsedArguments, readStringOption } from '../flags/command.ts'
+import { readContainerFlags } from '../flags/container-flags.ts'
+import { readOptionsFromFlags, toParserOptions } from '../flags/flag-table.ts'
+import { workerFlags } from '../flags/process-flags.ts'
+import { readReaderKeyFlag } from '../flags/reader-key-flag.ts'
+import { readSharedDirectories } from '../flags/shared-directories.ts'
+import { readJoinRuleFlags, readJoinToken } from '../flags/token-flags.ts'
+import { readTrustFlags } from '../flags/trust-flags.ts'
+import { readTunnelFlags } from '../flags/tunnel-flags.ts'
+import { createEventPrinter } from '../output/event-lines.ts'
+import type { CommandProfile } from '../profile.ts'
+
+export const workerOptions = toParserOptions(workerFlags)
+
+/** Runs a worker until it is told to stop or is evicted. */
+export async function runWorker(given: ParsedArguments, profile: CommandProfile): Promise<number> {
+  const data = readStringOption(given, 'data')
+  const address = readStringOption(given, 'join')
+  if (data === undefined || address === undefined || given.positionals.length > 0) {
+    throw new ClusterError(
+      'USAGE',
+      `${describeUsageProblem(given, ['data', 'join'])}usage: ${profile.command} worker --data DIR --join HOST:PORT [--token TOKEN | --token-file FILE] [--secrets DIR] [--serve HOST:PORT] [--share DIR]... [--containers SOCKET] [--trust-root FILE [--trust-source PLACE] [--trust-zone ZONE]]`,
+    )
+  }
+  const serveText = readStringOption(given, 'serve')
+  const serveAt = serveText === undefined ? null : parseHostAndPort(serveText)
+  const share = readSharedDirectories(given)
+  using print = createEventPrinter(given.options['json'] === true, profile)
+  const { announce } = createEventStream<NodeAnnouncement>('node', print)
+  const stop = new AbortController()
+  const reader = await readReaderKeyFlag(given, share)
+  const trust = readTrustFlags(given, stop.signal, { hasManagers: true, keyRoot: reader?.root })
+  const halt = (): void => {
+    stop.abort(new ClusterError('INTERNAL', 'stopping'))
+  }
+  // The handlers stay installed after the first signal, because a supervisor may signal both the process group and each
+  // process. A second signal must not end the worker before it has wiped the delivered secrets.
+  process.on('SIGTERM', halt)
+  process.on('SIGINT', halt)
+  const leaves = (): boolean => given.options['leave-on-stop'] === true && stop.signal.aborted
+  const byRule = readJoinRuleFlags(given)
+  const end = await runNode({
+    ...resolveNodeOptions({
+      ...readOptionsFromFlags(workerFlags, given),
+      ...byRule,
+      directory: data,
+      managers: [address],
+      tunnel: readTunnelFlags(given),
+      share,
+    }),
+    ...readContainerFlags(given),
+    ...(byRule.join === undefined
+      ? { token: { obtain: () => readJoinToken(given), peek: () => readJoinToken(given, 'optional') } }
+      : {}),
+    secrets: readStringOption(given, 'secrets') ?? null,
+    openPrograms: openNodePrograms,
+    serveAt,
+    ...(trust === null ? {} : { trust }),
+    ...(reader === null ? {} : { readerKey: reader.readerKey }),
+    echo: process.stderr,
+    announce,
+    leaves,
+    signal: stop.signal,
+  })
+  if (end === 'evicted' && !leaves()) throw evictedError(byRule)
+  print({ event: 'stopped' })
+  return 0
+}

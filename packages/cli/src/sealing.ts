@@ -1,0 +1,168 @@
+import { resolve } from 'node:path'
+import type { SecretAnswer } from '@leastwise/contract'
+import {
+  ClusterError,
+  createSecret,
+  errorCodeOf,
+  inspectSecret,
+  readSecretVersions,
+  retireSecretVersion,
+  translateFileSystemError,
+  updateSecret,
+} from '@leastwise/contract'
+import type { RemoteManager } from '@leastwise/operator'
+import { createRemoteCaller } from '@leastwise/operator/remote-caller'
+import { createSecretRotationCalls, type SecretRotationCalls } from '@leastwise/operator/rotate-secret'
+import { TrustError } from '@leastwise/trust'
+import { openPublisher, type Publisher, type Sealer } from '@leastwise/trust/node'
+import { type ParsedArguments, readStringOption } from './flags/command.ts'
+import { readPublisherOptions } from './flags/publisher-flags.ts'
+import { lockOperatorDirectory } from './operator-lock.ts'
+
+/** A sealed secret at the manager, with the warnings of its publication. */
+export type SentSecret = SecretAnswer & { readonly warnings?: readonly string[] }
+
+/**
+ * The commands for sealed secrets. Each signs and publishes a change, and only then sends it to the manager. The
+ * manager's answers never decide which value is signed.
+ */
+export interface Sealing {
+  readonly seal: (name: string, readInput: (maxBytes: number) => Promise<Uint8Array>) => Promise<SentSecret>
+  /** Sends the signed value of one secret, or of each secret of the zone. */
+  readonly sendAgain: (name: string | undefined) => AsyncGenerator<SentSecret, void, void>
+  readonly rollBack: (name: string) => Promise<SentSecret>
+  readonly rotationCalls: (name: string) => Promise<SecretRotationCalls>
+}
+
+/** More than the largest value. The publisher refuses a value that is too large, and names the limit. */
+const MAX_VALUE_STDIN_BYTES = 512_000
+
+/** Opens the publisher that `--trust` names. Its calls take the directory's lock, and collect its warnings. */
+async function openLockedPublisher(place: string, given: ParsedArguments) {
+  const directory = resolve(place)
+  const warnings = new Set<string>()
+  const onWarning = (warning: string): void => void warnings.add(warning)
+  const publisher = await openPublisher({ ...(await readPublisherOptions(directory, given)), onWarning })
+  const use = async <Result>(work: (sealer: Publisher & Sealer) => Promise<Result>): Promise<Result> => {
+    const leave = await lockOperatorDirectory(directory)
+    try {
+      return await work(publisher)
+    } catch (error) {
+      throw translateFileSystemError(error, directory)
+    } finally {
+      leave()
+    }
+  }
+  /** Like `use`, for a change that must be published before the manager gets it. */
+  const publish: typeof use = async (work) =>
+    await use(async (sealer) => {
+      const result = await work(sealer)
+      if ((await sealer.status()).draft === null) return result
+      throw new TrustError(
+        'DRAFT_WAITING',
+        'the change waits for signatures; when it has them, run secret seal --again',
+      )
+    })
+  return { use, publish, warnings }
+}
+
+/** @throws ClusterError `USAGE` if `--trust` or `--zone` is missing. */
+export async function openSealing(given: ParsedArguments, manager: string | RemoteManager): Promise<Sealing> {
+  const [place = '', zone = ''] = [readStringOption(given, 'trust'), readStringOption(given, 'zone')]
+  if (place === '' || zone === '') throw new ClusterError('USAGE', 'a sealed secret needs --trust DIR and --zone ZONE')
+  const replace = given.options['replace'] === true
+  const { use, publish, warnings } = await openLockedPublisher(place, given)
+  const caller = createRemoteCaller(manager, new AbortController().signal)
+  const { call } = caller
+
+  /** Returns the manager's sealed secret of this name and zone, or null if it has to be created. */
+  const find = async (name: string): Promise<SecretAnswer | null> => {
+    const found = await call(inspectSecret, { secret: name }).catch((error: unknown) => {
+      if (errorCodeOf(error) === 'NOT_FOUND') return null
+      throw error
+    })
+    if (found === null || (found.sealed === true && (found.zones?.includes(zone) ?? true))) return found
+    if (replace) return null
+    const kind = found.sealed === true ? 'sealed for another zone' : 'not sealed'
+    throw new ClusterError(
+      'USAGE',
+      `the manager has a secret ${name} that is ${kind}; choose another name, or run secret seal with --replace`,
+    )
+  }
+  const requireSecret = async (name: string): Promise<SecretAnswer> => {
+    const found = await find(name)
+    if (found !== null) return found
+    throw new ClusterError('NOT_FOUND', 'the manager has no secret with this name; look at the list of secrets')
+  }
+  /** Ends a rotation at the manager, which takes no other value during a rotation. */
+  const retireOtherValue = async (secret: string): Promise<void> => {
+    for (const { state, valueVersion: version } of await call(readSecretVersions, { secret }))
+      if (state === 'next' || state === 'previous') await call(retireSecretVersion, { secret, version, isSealed: true })
+  }
+  const send = async (name: string, found: SecretAnswer | null, value: Uint8Array): Promise<SentSecret> => {
+    if (found !== null) await retireOtherValue(found.id)
+    const secret =
+      found === null
+        ? await call(createSecret, { name, value, zone, replace, isSealed: true })
+        : await call(updateSecret, { secret: found.id, value, isSealed: true })
+    return warnings.size === 0 ? secret : { ...secret, warnings: [...warnings] }
+  }
+
+  return {
+    seal: async (name, readInput) => {
+      // The manager is asked first, so that nothing is published for a secret that it would refuse.
+      const found = await find(name)
+      const value = await readInput(MAX_VALUE_STDIN_BYTES)
+      const file = await publish(async (sealer) => await sealer.seal({ zone, name, value })).finally(() =>
+        value.fill(0),
+      )
+      return await send(name, found, file)
+    },
+    sendAgain: async function* (wanted) {
+      const files = [...(await use(async (sealer) => await sealer.sealedFiles({ zone })))]
+      const chosen = files.filter(([name]) => name === (wanted?.toLowerCase() ?? name))
+      if (chosen.length === 0)
+        throw new ClusterError('NOT_FOUND', 'the zone has no such sealed secret; trust status lists its secrets')
+      // A secret whose name is taken at the manager must not keep the other values from their tasks.
+      const conflicts: unknown[] = []
+      for (const [name, file] of chosen) {
+        const found = await find(name).catch((error: unknown) => {
+          if (errorCodeOf(error) !== 'USAGE') throw error
+          conflicts.push(error)
+        })
+        if (found !== undefined) yield await send(name, found, file)
+      }
+      if (conflicts.length > 0) throw conflicts[0]
+    },
+    rollBack: async (name) => {
+      const found = await requireSecret(name)
+      return await send(name, found, await publish(async (sealer) => await sealer.rollBack({ zone, name })))
+    },
+    rotationCalls: async (name) => {
+      const calls = createSecretRotationCalls((await requireSecret(name)).id, caller, { isSealed: true })
+      return {
+        ...calls,
+        offer: async (value, replaced) =>
+          await calls.offer(
+            await publish(async (sealer) => await sealer.seal({ zone, name, value, next: true })),
+            replaced,
+          ),
+        backTo: async (version) => {
+          const { zones = [] } = await use(async (sealer) => await sealer.status())
+          if (!zones.some((each) => each.zone === zone && each.rotating.includes(name.toLowerCase())))
+            throw new ClusterError(
+              'ROTATION_STOPPED',
+              'the end of the rotation is signed already; continue the rotation',
+            )
+          return await calls.backTo(version)
+        },
+        withdraw: async (version, keep) => {
+          await publish(async (sealer) => {
+            await sealer.endRotation({ zone, name, keep })
+          })
+          await calls.withdraw(version, keep)
+        },
+      }
+    },
+  }
+}

@@ -1,0 +1,24 @@
+import { keepDebuggerShut } from '@leastwise/contract'
+import type { CommandProfile } from './profile.ts'
+
+/** The commands that run until they are stopped. */
+const LONG_RUNNING_COMMANDS: readonly string[] = ['manager', 'worker']
+/** How long a stopped manager or worker waits until its last output has been read. */
+const OUTPUT_FLUSH_TIMEOUT_MS = 2000
+
+/** Runs the command line of this process. */
+export async function start(command: CommandProfile['command']): Promise<void> {
+  keepDebuggerShut()
+  // A write error must not end the process. Code that awaits a write gets the error, and a manager or worker continues
+  // even if its output is not read.
+  for (const stream of [process.stdout, process.stderr]) stream.on('error', () => undefined)
+  // The command's code is imported only after the Node.js inspector is closed. The import is slow, and the inspector
+  // must not stay open for that long.
+  const { runCommandLine } = await import('./command-line.ts')
+  const [, , ...args] = process.argv
+  process.exitCode = await runCommandLine(command, args)
+  if (LONG_RUNNING_COMMANDS.includes(args[0] ?? ''))
+    setTimeout(() => {
+      process.exit()
+    }, OUTPUT_FLUSH_TIMEOUT_MS).unref()
+}

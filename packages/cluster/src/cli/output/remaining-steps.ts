@@ -1,5 +1,0 @@
-import type { RadiusStep } from '../../contract/answers/secrets.ts'
-
-/** Formats the steps that are left for the operator: the reason for each step, and its command below. */
-export const formatRemainingSteps = (steps: readonly RadiusStep[], called: string): string =>
-  steps.map(({ why, command }) => `- ${why}:\n    ${[called, ...command].join(' ')}`).join('\n')

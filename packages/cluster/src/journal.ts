@@ -1,0 +1,58 @@
+import { isBytes } from '@leastwise/base'
+import { CLUSTER_ERROR_CODES, ClusterError, extractCredential } from '@leastwise/contract'
+import { RaftLogError } from '@leastwise/raftlog'
+import { type DeciderJournal, type JournalOptions, openJournal as openInRaftlog } from '@leastwise/raftlog/node'
+import { parseUnlockKey } from '@leastwise/tokens'
+
+// The journal is a part of raftlog, which throws `RaftLogError`. Programs that import `openJournal` from `leastwise`
+// may test for `ClusterError` and `TokenError`, so this file converts the errors.
+
+/** @param kept - A code that the log itself gives in this call, and that stays a `RaftLogError`. */
+function toClusterError(error: unknown, kept?: string): unknown {
+  if (!(error instanceof RaftLogError) || error.code === kept) return error
+  const code = CLUSTER_ERROR_CODES.find((one) => one === error.code)
+  return code === undefined
+    ? error
+    : new ClusterError(code, error.message, 'cause' in error ? { cause: error.cause } : {})
+}
+
+function rethrow(error: unknown): never {
+  throw toClusterError(error)
+}
+
+/** Throws the `TokenError` for a malformed key. A key of another type is left to the journal, which refuses it. */
+function checkUnlockKey(options: unknown): void {
+  const { unlockKey } = Object(options) as { readonly unlockKey?: unknown }
+  if (typeof unlockKey === 'string' || isBytes(unlockKey))
+    parseUnlockKey(extractCredential('unlock key', unlockKey))[Symbol.dispose]()
+}
+
+/** See `openJournal` in `opening.ts`. */
+export async function openJournal<State, Event, Command>(
+  options: JournalOptions<State, Event, Command>,
+): Promise<DeciderJournal<State, Command, Event>> {
+  checkUnlockKey(options)
+  const journal = await openInRaftlog(options).catch((error: unknown) => {
+    throw toClusterError(error, 'DISK_FULL')
+  })
+  return {
+    get state() {
+      try {
+        return journal.state
+      } catch (error) {
+        throw toClusterError(error)
+      }
+    },
+    append: async (event) => {
+      await journal.append(event).catch(rethrow)
+    },
+    commit: async (command) => await journal.commit(command).catch(rethrow),
+    lock: async (next) => {
+      checkUnlockKey(next)
+      await journal.lock(next)
+    },
+    unlock: journal.unlock,
+    close: journal.close,
+    [Symbol.asyncDispose]: journal.close,
+  }
+}

@@ -1,0 +1,147 @@
+import type { NodeOptions } from '@leastwise/agent'
+import type { ReceiptsCheck } from '@leastwise/contract'
+import { checkArgument, openWithRuntimeChecks, refuseUndefinedOptions, validateOptions } from '@leastwise/contract'
+import type { AnyDecider, Deciders, ManagerOptions } from '@leastwise/manager'
+import type { Manager } from '@leastwise/manager/open-manager'
+import type { Restored, RestoreOptions } from '@leastwise/manager/restore'
+import type { DeciderJournal, JournalOptions } from '@leastwise/raftlog/node'
+import type { Node } from '@leastwise/runner/open-node'
+
+// Each function in this file imports its implementation on demand. So a program spends no start time or memory on the
+// functions that it does not call.
+
+/**
+ * Opens the manager in a directory. The first call creates a new cluster. While the manager is open, you can send
+ * commands to it with `leastwise --data DIRECTORY`.
+ *
+ * @throws RaftLogError `KEYS_LOCKED` if the manager is locked and no unlock key is given, `KEYS_WRONG` if the key is
+ * wrong.
+ * @throws ClusterError `ALREADY_RUNNING` if the manager is open already, `NOT_LOCKED` if a key is given for an
+ * existing manager that is not locked, `ADDRESS_REFUSED` and the like.
+ * @throws TypeError for an option that does not exist.
+ *
+ * @example
+ * ```ts
+ * import { openManager } from 'leastwise'
+ *
+ * const manager = await openManager({ directory: 'manager', listen: '127.0.0.1:0' })
+ * assert.equal(manager.nodes.list().length, 1)
+ * await manager.close()
+ * ```
+ */
+export async function openManager<const States extends Deciders = Readonly<Record<string, AnyDecider>>>(
+  options: ManagerOptions<States>,
+): Promise<Manager<States>> {
+  const managers = await import('@leastwise/manager/open-manager')
+  return await openWithRuntimeChecks('openManager', options, async () => await managers.openManager(options))
+}
+
+/**
+ * Opens a node that **runs the commands of its managers on this machine**. If you need only an identity, secrets or your
+ * own functions, use `openAgent` from `leastwise/agent`.
+ *
+ * The call opens the node in a directory, and joins the cluster the first time. Before it joins, the node verifies that the
+ * manager belongs to the token's cluster.
+ *
+ * @throws ClusterError `TOKEN_NEEDED` if the token is missing the first time, `ALREADY_RUNNING` if the node is open
+ * already.
+ * @throws SwarmError `MANAGER_UNREACHABLE`, `MANAGER_UNTRUSTED`, `JOIN_TOKEN_REJECTED` and the like when joining fails.
+ * @throws TypeError for an option that does not exist.
+ *
+ * @example
+ * ```ts
+ * import { openNode } from 'leastwise'
+ *
+ * const { token } = await manager.tokens.create({ role: 'worker' })
+ * const node = await openNode({ directory: 'node', managers: [manager.address], token })
+ * assert.equal(node.clusterId, manager.clusterId)
+ * await node.close()
+ * ```
+ */
+export async function openNode(options: NodeOptions): Promise<Node> {
+  const nodes = await import('@leastwise/runner/open-node')
+  return await openWithRuntimeChecks('openNode', options, async () => await nodes.openNodeWithDependencies(options, {}))
+}
+
+/**
+ * Opens the journal in a directory, and creates it the first time.
+ *
+ * @throws RaftLogError `KEYS_LOCKED` if the journal is locked and no key is given, `KEYS_WRONG` if the key is wrong,
+ * `LOG_BUSY` if it is open already, `LOG_MISSING` if it has lost its log or its keys.
+ * @throws ClusterError `STATE_TOO_NEW` if a higher `version` has written the journal, `STATE_UNREADABLE` if `evolve`
+ * fails on a stored event, `NOT_LOCKED` if a key is given for a journal that is not locked, `DATA_DIRECTORY_OPEN` and
+ * the like if the directory is not safe.
+ * @throws TypeError for an option that does not exist, and for a state that is not plain data.
+ *
+ * @example
+ * ```ts
+ * import { createUnlockKey, openJournal } from 'leastwise'
+ *
+ * const options = {
+ *   directory: 'journal',
+ *   initial: 0,
+ *   evolve: (sum: number, event: { amount: number }) => sum + event.amount,
+ * }
+ * const journal = await openJournal(options)
+ * await journal.append({ amount: 5 }) // durable once this resolves
+ * assert.equal(journal.state, 5)
+ *
+ * const unlockKey = createUnlockKey() // keep it before you lock: nothing opens the journal without it
+ * await journal.lock({ unlockKey })
+ * await journal.close()
+ * await assert.rejects(openJournal(options), { code: 'KEYS_LOCKED' })
+ * await (await openJournal({ ...options, unlockKey })).close()
+ * ```
+ */
+export async function openJournal<State, Event, Command = never>(
+  options: JournalOptions<State, Event, Command>,
+): Promise<DeciderJournal<State, Command, Event>> {
+  const journals = await import('./journal.ts')
+  return await openWithRuntimeChecks('openJournal', options, async () => await journals.openJournal(options))
+}
+
+/**
+ * Verifies a whole backup, and then restores a manager from the backup. Afterwards, open the manager with the same
+ * unlock key. With `log: postgresLog(…)`, the call fills an empty database. The source is then a backup or the
+ * directory of a stopped manager.
+ *
+ * @throws ClusterError `ALREADY_FOUNDED` if the directory holds a manager, `CLUSTER_EXISTS` if etcd or the database
+ * holds a cluster.
+ * @throws RaftLogError if the backup is damaged, or does not match the unlock key or the digest.
+ *
+ * @example
+ * ```ts
+ * import { createUnlockKey, restoreManager } from 'leastwise'
+ *
+ * const unlockKey = createUnlockKey()
+ * await manager.autolock.on({ unlockKey })
+ * const { file, digest } = await manager.backup('manager.backup')
+ * const { nodeId } = await restoreManager({ file, digest, unlockKey, directory: 'restored' })
+ * assert.equal(nodeId, manager.id)
+ * ```
+ */
+export async function restoreManager(options: RestoreOptions): Promise<Restored> {
+  const restoring = await import('@leastwise/manager/restore')
+  return await openWithRuntimeChecks('restoreManager', options, async () => await restoring.restoreManager(options))
+}
+
+/**
+ * Verifies the receipts that `secrets.signedReceipts` returned. The check needs no manager.
+ *
+ * @param options - `trustBundle` is the cluster's root certificate in PEM. `after` is the `hash` that an earlier call
+ * of this function returned. The hash chain of the receipts must contain that hash.
+ * @throws ClusterError `RECEIPTS_ALTERED`
+ */
+export async function verifyReceipts(
+  receipts: string,
+  options: { readonly trustBundle: string; readonly after?: string },
+): Promise<ReceiptsCheck> {
+  checkArgument('verifyReceipts', 'receipts', receipts, 'a string')
+  const { trustBundle, after } = validateOptions('verifyReceipts', options, {
+    after: 'a string?',
+    trustBundle: 'a string',
+  })
+  refuseUndefinedOptions('verifyReceipts', options)
+  const { verifySignedReceipts } = await import('@leastwise/manager/receipts-file')
+  return await verifySignedReceipts(receipts, trustBundle, after)
+}

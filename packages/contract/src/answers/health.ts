@@ -1,0 +1,83 @@
+import type { TaskState } from '@leastwise/swarm'
+import type { RootAnswer } from './ca.ts'
+import type { Condition } from './condition.ts'
+import type { NodeAnswer } from './nodes.ts'
+
+/** The short status of a manager. */
+export interface StatusAnswer {
+  /**
+   * The state is `read-only` after a failed write. The manager then still answers, but refuses changes until it is
+   * restarted.
+   */
+  readonly state: 'locked' | 'read-only' | 'ready' | 'starting'
+  readonly clusterId: string
+  readonly nodeId: string
+  readonly address: string
+  readonly pid: number
+}
+
+/** The state of a manager and of its cluster. A locked manager knows only its own state. */
+export interface ManagerStatus extends StatusAnswer {
+  /** The version of this manager. Managers before release 0.3 omit this field. */
+  readonly version?: string
+  /** True if `conditions` is not empty. */
+  readonly degraded?: boolean
+  /** The current problems, such as an unreachable log or a stale secret. */
+  readonly conditions?: readonly Condition[]
+  readonly cluster?: OverviewAnswer
+}
+
+/** A problem that needs an operator's attention. */
+export interface Warning {
+  readonly kind:
+    | 'certificates-ending'
+    | 'join-rules-open'
+    | 'log-unreachable'
+    | 'nodes-duplicated'
+    | 'nodes-waiting'
+    | 'root-ending'
+    | 'root-exposed'
+    | 'secrets-rotating'
+    | 'secrets-unused'
+    | 'signing-delayed'
+    | 'task-keys-exposed'
+  /** The number of affected nodes, secrets or requests. */
+  readonly count: number
+  /**
+   * Examples of the affected items: node ids, or names of secrets or join rules. For `log-unreachable` and
+   * `signing-delayed`, the list holds the error code instead. For `root-exposed`, it holds `root` or `intermediate`.
+   */
+  readonly some: readonly string[]
+  /** The time at which the first of the affected certificates expires. */
+  readonly at?: number
+}
+
+/** An overview of the whole cluster. */
+export interface OverviewAnswer {
+  /** The current time on the manager's clock. */
+  readonly at: number
+  readonly warnings: readonly Warning[]
+  /** The progress of the root rotation; null if the root is not being rotated. */
+  readonly rotation: RootAnswer | null
+  readonly managers: readonly (NodeAnswer & {
+    readonly address: string | null
+    /** The manager's version. Absent if the manager is not running, or is older than release 0.3. */
+    readonly version?: string
+  })[]
+  /**
+   * The number of tasks in each state, including the ended tasks that are still stored. States without tasks are left
+   * out. Managers before release 0.3 omit this field.
+   */
+  readonly tasks?: readonly { readonly state: TaskState; readonly count: number }[]
+  /** The number of workers for each zone and state. `zone` is null for workers without a zone. */
+  readonly workers: readonly {
+    readonly zone: string | null
+    readonly state: NodeAnswer['state']
+    readonly count: number
+  }[]
+}
+
+export interface MetricsAnswer {
+  /** The metrics, in the text format of Prometheus. */
+  readonly text: string
+}

@@ -1,0 +1,35 @@
+import type { NodeLabels } from '../nodes/node-labels.ts'
+
+export interface TokenAnswer {
+  readonly id: string
+  readonly role: 'manager' | 'worker'
+  readonly state: string
+  readonly createdAt: number
+  readonly expiresAt: number | null
+  readonly uses: number
+  readonly maxUses: number | null
+  readonly zone?: string
+  /** The labels of the nodes that join with this token. Absent if there are none. */
+  readonly labels?: NodeLabels
+  /** Present if the nodes that join with this token are temporary. */
+  readonly removeAfterMs?: number
+}
+
+/**
+ * A new join token. Among all answers, only this answer and `AutolockAnswer` contain a credential. Each credential is
+ * returned only once, when it is created.
+ */
+export interface NewTokenAnswer {
+  readonly id: string
+  readonly role: 'manager' | 'worker'
+  readonly token: string
+  /** The addresses of the managers at which a node can join. Managers of earlier releases omit this field. */
+  readonly managers?: readonly string[]
+  readonly expiresAt: number | null
+  readonly maxUses: number | null
+  readonly zone?: string
+  /** The labels of the nodes that join with this token. Absent if there are none. */
+  readonly labels?: NodeLabels
+  /** Present if the nodes that join with this token are temporary. */
+  readonly removeAfterMs?: number
+}

@@ -1,0 +1,378 @@
+export type { BundleAnswer, CaAnswer, CrlAnswer, IssuerAnswer, RootAnswer } from './answers/ca.ts'
+export type { ListPage } from './answers/common.ts'
+export { CONDITION_KINDS, type Condition, conditionIdentityFieldsOf } from './answers/condition.ts'
+export type { ManagerStatus, OverviewAnswer, StatusAnswer, Warning } from './answers/health.ts'
+export type { JoinRefusalReason, JoinRuleAnswer } from './answers/join-rules.ts'
+export type { AutolockAnswer, BackupAnswer, UnpinningAnswer } from './answers/keys.ts'
+export {
+  type ApprovedAnswer,
+  type EvictionsAnswer,
+  NODE_STATES,
+  type NodeAnswer,
+  type NodeDetails,
+  type NodeLossAnswer,
+  type RoleAnswer,
+  type WaitingNodeAnswer,
+} from './answers/nodes.ts'
+export type { OidcDocuments, TaskCaAnswer, TaskKeysAnswer } from './answers/oidc.ts'
+export type { OperatorAnswer, OperatorIdentityAnswer } from './answers/operators.ts'
+export type {
+  RadiusStep,
+  SecretAnswer,
+  SecretDetails,
+  SecretExplained,
+  SecretReader,
+  VersionHolders,
+} from './answers/secrets.ts'
+export type { ServiceAnswer, ServiceDetails } from './answers/services.ts'
+export type { ClusterSettingsAnswer } from './answers/settings.ts'
+export type { ListedTask, TaskAnswer, TaskDetails, TaskLine, TaskProgress, TaskWithNodeState } from './answers/tasks.ts'
+export type { NewTokenAnswer, TokenAnswer } from './answers/tokens.ts'
+export {
+  type Abortable,
+  type OperationCaller,
+  type Place,
+  type Reading,
+  validateListFilter,
+  validateMethodInput,
+  wipeSecretFields,
+} from './calls/caller.ts'
+export type { FieldKind, TemplateSource } from './calls/field-kinds.ts'
+export {
+  type AnyOperation,
+  type ListInput,
+  listOperationFields,
+  type NoFields,
+  type OperationDefinition,
+  type OperationField,
+  type OperationHandlerInput,
+} from './calls/operation.ts'
+export {
+  decodeRequest,
+  encodeRequest,
+  hasFieldsInQuery,
+  isSafeToEcho,
+  isStreamedAnswer,
+  MAX_BODY_BYTES,
+  type OperatorCall,
+  type RequestResponder,
+  type StreamedAnswer,
+} from './calls/wire-form.ts'
+export {
+  asError,
+  CLUSTER_ERROR_CODES,
+  ClusterError,
+  type ClusterErrorCode,
+  errorCodeOf,
+  toPublicError,
+} from './errors.ts'
+export { createEventStream, type EventStream } from './events/event-stream.ts'
+export type {
+  AnnounceManagerEvent,
+  Announcement,
+  AnnounceNodeEvent,
+  ManagerAnnouncement,
+  ManagerEvent,
+  NodeAnnouncement,
+  NodeEvent,
+  PeerRefusedEvent,
+} from './events/events.ts'
+export { createJob, type Job, type JobName } from './events/job.ts'
+export { callListener } from './events/listener.ts'
+export * as labels from './labels.ts'
+export {
+  ALL_SECRETS_WILDCARD_ID,
+  ENV_TEMPLATES_LABEL,
+  HANDLER_LABEL,
+  IDENTITY_LABEL,
+  OLDER_VERSION_REASON,
+  RESTRICTIONS_LABEL,
+  SEALED_LABEL,
+  SECRET_SIGNAL_LABEL,
+  SPEC_LABEL,
+  TEMPLATES_LABEL,
+  TIMEOUT_LABEL,
+  VERSION_LABEL,
+} from './labels.ts'
+export {
+  ABILITIES_LABEL,
+  AGENT_LIMITS_TEXT,
+  DOCKER_ENGINE_ABILITIES,
+  formatAbilities,
+  HANDLER_NAME_RULE,
+  isHandlerName,
+  MAX_HANDLER_NAMES_CHARS,
+  type NodeAbilities,
+  OLDER_WORKER_ABILITIES,
+  parseAbilities,
+  UNNAMED_HANDLER,
+} from './nodes/abilities.ts'
+export { ENGINE_REPORT_LABEL, formatEngineReport } from './nodes/engine-report.ts'
+export type { IssueFrom } from './nodes/issue-from.ts'
+export {
+  formatLabels,
+  hasAllLabels,
+  NO_LABELS,
+  NODE_LABELS_GENERATION,
+  type NodeLabels,
+  parseNodeLabels,
+} from './nodes/node-labels.ts'
+export {
+  JOIN_RULE_CERTIFICATE_LIFETIME_MS,
+  JOIN_RULE_NODE_REMOVE_AFTER_MS,
+  MAX_REMOVE_AFTER_MS,
+  MIN_REMOVE_AFTER_MS,
+  TEMPORARY_CERTIFICATE_LIFETIME_MS,
+} from './nodes/temporary-nodes.ts'
+export {
+  type CaMethods,
+  createCaMethods,
+  listIssuers,
+  readBundle,
+  readCa,
+  readTaskCa,
+  signCrl,
+} from './operations/ca.ts'
+export {
+  createHealthMethods,
+  followEvents,
+  type HealthMethods,
+  readMetrics,
+  readOverview,
+  readStatus,
+} from './operations/health.ts'
+export {
+  createJoinRule,
+  createJoinRuleMethods,
+  type JoinRuleMethods,
+  listJoinRules,
+  type NewJoinRule,
+  removeJoinRule,
+} from './operations/join-rules.ts'
+export {
+  createKeyMethods,
+  type KeyMethods,
+  pinManagerKey,
+  readUnlockKeyOption,
+  rotateAutolock,
+  startAutolock,
+  stopAutolock,
+  unlockManager,
+  writeBackup,
+} from './operations/keys.ts'
+export {
+  approveNode,
+  createNodeMethods,
+  demoteNode,
+  drainNode,
+  evictNode,
+  findBlastRadius,
+  inspectNode,
+  type LabelChange,
+  labelNode,
+  listNodes,
+  listWaitingNodes,
+  type NodeFilter,
+  type NodeMethods,
+  promoteNode,
+  readEvictions,
+  renewNode,
+  undrainNode,
+} from './operations/nodes.ts'
+export { createOidcMethods, type OidcMethods, readOidcDocuments, rotateTaskKeys } from './operations/oidc.ts'
+export {
+  createOperatorIdentityMethods,
+  formatIssuedIdentity,
+  issueOperator,
+  listOperators,
+  type NewOperator,
+  type OperatorMethods,
+  removeOperator,
+} from './operations/operators.ts'
+export { OPERATIONS_OF_RELEASE_0_2 } from './operations/release-0-2.ts'
+export {
+  abortRootRotation,
+  awaitRootRotation,
+  createRootMethods,
+  type RootMethods,
+  type RootRotation,
+  readRootStatus,
+  rotateRoot,
+} from './operations/root.ts'
+export { createSecretMethods, type SecretMethods } from './operations/secret-methods.ts'
+export { followSecretRotation, offerSecretValue, switchSecretValue } from './operations/secret-rotation.ts'
+export {
+  createSecret,
+  explainSecret,
+  grantSecret,
+  type ImportedSecrets,
+  importSecrets,
+  inspectSecret,
+  listReceipts,
+  listSecrets,
+  type NewSecret,
+  readSecretVersions,
+  removeSecret,
+  retireSecretVersion,
+  revokeSecret,
+  rollBackSecret,
+  type SecretFilter,
+  type SecretImport,
+  type SecretUpdate,
+  signReceipts,
+  updateSecret,
+} from './operations/secrets.ts'
+export {
+  applyService,
+  awaitService,
+  createService,
+  createServiceMethods,
+  forgetServiceVolume,
+  inspectService,
+  listServices,
+  type NewService,
+  readServiceOutput,
+  removeService,
+  restartService,
+  rollBackService,
+  type ServiceFilter,
+  type ServiceMethods,
+  type ServiceRequest,
+  updateService,
+} from './operations/services.ts'
+export {
+  createSettingsMethods,
+  readSettings,
+  type SettingsMethods,
+  type SettingsUpdate,
+  updateSettings,
+} from './operations/settings.ts'
+export {
+  awaitTask,
+  createTaskMethods,
+  inspectTask,
+  listTasks,
+  readTaskOutput,
+  removeTask,
+  runTask,
+  runTaskToCompletion,
+  type TaskDefinitionRequest,
+  type TaskFilter,
+  type TaskMethods,
+  type TaskRequest,
+} from './operations/tasks.ts'
+export {
+  createToken,
+  createTokenMethods,
+  listTokens,
+  type NewToken,
+  revokeToken,
+  rotateToken,
+  type TokenMethods,
+  type TokenRotation,
+} from './operations/tokens.ts'
+export {
+  type Grantee,
+  MAX_SECRETS_READ_WITHOUT_TASK,
+  NODE_READER_ID_PREFIX,
+  NODE_READER_LABEL,
+  valueIdForNodeReader,
+} from './secrets/grantee.ts'
+export {
+  INITIAL_CHAIN_HASH,
+  nextChainHash,
+  type Receipt,
+  type ReceiptsCheck,
+  type ReceiptsFileHeader,
+  type ReceiptsFileSignature,
+} from './secrets/receipt.ts'
+export {
+  findFirstVersionWithSameValue,
+  findSecretRotationStage,
+  findUndoneVersion,
+  type ReaderAwaitedByRotation,
+  type RotateSecret,
+  type RotationEnd,
+  type SecretRotation,
+  type SecretRotationStage,
+} from './secrets/rotation-stage.ts'
+export type { SealedChange } from './secrets/sealed-value.ts'
+export {
+  type Address,
+  formatAddress,
+  isUrl,
+  parseAddress,
+  parseHostAndPort,
+  parseManagerUrl,
+} from './system/address.ts'
+export {
+  certificateSerialOf,
+  loadCredentials,
+  loadRecoveryKey,
+  saveCredentials,
+  saveRecoveryKey,
+} from './system/credentials.ts'
+export { prepareDataDirectory, translateFileSystemError } from './system/data-directory.ts'
+export { keepDebuggerShut } from './system/debugger.ts'
+export { formatDuration, parseDuration } from './system/duration.ts'
+export { isFingerprint, keyFingerprint } from './system/key-fingerprint.ts'
+export {
+  checkArgument,
+  checkHasProperty,
+  hasExpectedType,
+  refuseUndefinedOptions,
+  validateOptions,
+} from './system/options.ts'
+export { readPrivateFile, syncDirectory, writePrivateFile } from './system/own-file.ts'
+export { formatPrivateKey, parsePrivateKeyFile } from './system/private-key.ts'
+export { openWithRuntimeChecks } from './system/runtime.ts'
+export { createSharedAbortController } from './system/shared-abort.ts'
+export { operatorSocketPath, workerSocketPath } from './system/socket-paths.ts'
+export { type SteadyClock, sleepAndMeasure } from './system/steady-clock.ts'
+export {
+  escapeAnswerStrings,
+  escapeToOneLine,
+  formatStackTrace,
+  printAndFlush,
+  toTerminalSafeJson,
+} from './system/terminal-escaping.ts'
+export { describeInvalidTunnelHeader, parseTunnelOptions } from './system/tunnel-options.ts'
+export { decodeText, extractCredential } from './system/typed-text.ts'
+export { lockDataDirectory } from './system/volumes/take-directory.ts'
+export { warnOnce } from './system/warn-once.ts'
+export {
+  containerFileMode,
+  containerTemplateAccess,
+  isContainerTask,
+  secretInContainerEnvVarError,
+} from './tasks/container-task.ts'
+export { formatImageMessage, parseImageMessage, type ResolvedImage } from './tasks/image-message.ts'
+export type { NewTask, PinnedSecret, SecretFile } from './tasks/new-task.ts'
+export { parseSignal } from './tasks/secret-signal.ts'
+export { DEFAULT_STOP_GRACE_MS, MAX_STOP_GRACE_MS, stopGracefully } from './tasks/stop-grace.ts'
+export {
+  type AssignedTaskIdentity,
+  type IdentityFile,
+  listIdentityFiles,
+  longestIdentityLifetimeMs,
+  parseAssignedIdentity,
+  parseTaskIdentity,
+  type TaskIdentity,
+} from './tasks/task-identity.ts'
+export {
+  formatTimeLimit,
+  MAX_TASK_MESSAGE_CHARS,
+  TIME_LIMIT_ERROR_TEXT,
+  truncateTaskMessage,
+  WORKER_STOPPED_ERROR_TEXT,
+  WORKER_STOPPING_MESSAGE,
+} from './tasks/task-message.ts'
+export {
+  allowShellValues,
+  detectTemplateFormat,
+  parseTaskEnvironment,
+  parseTaskTemplates,
+  parseTemplateSource,
+  parseVariableValue,
+} from './tasks/task-templates.ts'
+export { timeLimitOf } from './tasks/time-limit.ts'

@@ -1,0 +1,54 @@
+import { setTimeout as sleep } from 'node:timers/promises'
+import { errorCodeOf } from '@leastwise/contract'
+import { isOverlong, nextToShorten, nodeOf } from '@leastwise/identity'
+import type { ManagerComponents } from '../../ports/components.ts'
+import type { ClusterCommand, ClusterState } from '../../state/cluster-state.ts'
+import { requireFoundedAuthority } from '../../state/founded-cluster.ts'
+import type { PresenceTracker } from '../../state/presence-tracker.ts'
+
+export interface LifetimeShorteningOptions extends Pick<ManagerComponents, 'announce' | 'nodeId' | 'now' | 'store'> {
+  readonly presence: Pick<PresenceTracker, 'get'>
+  /** Renews this manager's own certificate. The renewal runs in the same queue as the manager's other renewals. */
+  readonly renewSelf: () => void
+}
+
+const POLL_INTERVAL_MS = 500
+
+/**
+ * Finds nodes whose certificates last longer than the configured lifetime, and asks them to renew. Only connected nodes
+ * are asked, a few at a time. The remaining work is derived from the log, so it continues after a restart and includes
+ * nodes that reconnect later.
+ */
+export async function renewCertificatesOverMaxLifetime(
+  options: LifetimeShorteningOptions,
+  signal: AbortSignal,
+): Promise<void> {
+  const { nodeId: self, store, presence, renewSelf, now, announce } = options
+  const isReachable = (nodeId: string): boolean => nodeId !== self && presence.get(nodeId) === 'ready'
+  const next = (state: ClusterState): readonly ClusterCommand[] => {
+    const { lifetimeMs } = requireFoundedAuthority(state)
+    const at = now()
+    return nextToShorten(state.membership, { lifetimeMs, now: at, isReachable }).map((nodeId) => ({
+      part: 'membership',
+      command: { type: 'request-renewal', nodeId, now: at },
+    }))
+  }
+  // The configured lifetime for which this manager has last started to renew its own certificate. The manager starts
+  // one renewal for each change of the lifetime. If that renewal fails, the regular renewal schedule retries.
+  let renewedFor: number | null = null
+  while (!signal.aborted) {
+    try {
+      const state = store.state()
+      if (next(state).length > 0) await store.commit(next)
+      const { lifetimeMs } = requireFoundedAuthority(state)
+      const own = nodeOf(state.membership, self)
+      if (renewedFor !== lifetimeMs && own !== null && isOverlong(own, { lifetimeMs, now: now() })) {
+        renewedFor = lifetimeMs
+        renewSelf()
+      }
+    } catch (error) {
+      announce({ event: 'lifetime-delayed', code: errorCodeOf(error) ?? 'INTERNAL' })
+    }
+    await sleep(POLL_INTERVAL_MS, undefined, { signal, ref: false }).catch(() => undefined)
+  }
+}

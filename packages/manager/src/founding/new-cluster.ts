@@ -1,0 +1,110 @@
+import type { NewTokenAnswer } from '@leastwise/contract'
+import {
+  createCsr,
+  DEFAULT_LIFETIME_MS,
+  formatCertificateChain,
+  localAuthority,
+  openAuthority,
+  parseClusterId,
+  parseNodeId,
+} from '@leastwise/identity'
+import { createNodeKey, exportPrivateKey, systemDigest, systemRandom } from '@leastwise/identity/node'
+import { createId, hashPublicKey, type Role } from '@leastwise/tokens'
+import { certificateFingerprint } from '../ca/issuing/fingerprint.ts'
+import { issuingAuthorityPartsOf, systemCrypto } from '../ca/root/local-issuer.ts'
+import { createRootCa } from '../ca/root/new-root.ts'
+import type { ManagerIdentity } from '../keys/manager-keys.ts'
+import { prepareJoinToken } from '../nodes/tokens.ts'
+import type { NewClusterAuthority, NewRoot } from '../ports/root-signer.ts'
+import type { ClusterCommand } from '../state/cluster-state.ts'
+
+/** A new cluster. None of its data is stored yet. */
+export interface NewCluster {
+  readonly clusterId: string
+  readonly nodeId: string
+  readonly identity: ManagerIdentity
+  /** The commands that store the cluster in a log. */
+  readonly orders: readonly ClusterCommand[]
+  /** One token for each role. The tokens are not stored, so show them now. */
+  readonly tokens: readonly NewTokenAnswer[]
+}
+
+/** Opens the CA for a new cluster, from a root whose key this manager can use. */
+export async function toNewClusterAuthority({ root, signer, discard }: NewRoot): Promise<NewClusterAuthority> {
+  try {
+    const authority = await openAuthority({ ...issuingAuthorityPartsOf(root), signer }, systemCrypto)
+    return { root, signing: localAuthority(authority, systemCrypto), discard }
+  } catch (error) {
+    await discard()
+    throw error
+  }
+}
+
+/** The options for creating a new cluster. */
+export interface NewClusterOptions {
+  /** The CA of the cluster. By default a new root is created. */
+  readonly authority?: NewClusterAuthority
+  readonly signal?: AbortSignal
+  /** A join token that never expires is created for each of these roles. The default is both roles. */
+  readonly tokensFor?: readonly Role[]
+}
+
+/** Creates the first manager's identity and the first join tokens. */
+export async function createNewCluster(
+  now: number,
+  { authority, signal, tokensFor = ['worker', 'manager'] }: NewClusterOptions = {},
+): Promise<NewCluster> {
+  const { root, signing } = authority ?? (await toNewClusterAuthority(await createRootCa(null, { now })))
+  const clusterId = parseClusterId(createId(systemRandom))
+  const nodeId = parseNodeId(createId(systemRandom))
+  const key = createNodeKey()
+  const csr = await createCsr(key)
+  const certificate = await signing.issue(
+    csr,
+    { nodeId, role: 'manager', clusterId, lifetimeMs: DEFAULT_LIFETIME_MS },
+    { now, signal: signal ?? new AbortController().signal },
+  )
+  const trustBundle = root.certificate
+  const certificateChain = formatCertificateChain([certificate, ...signing.intermediates])
+  const bundle = new TextEncoder().encode(trustBundle)
+  const tokens = tokensFor.map((role) =>
+    prepareJoinToken(bundle, { role, ttlMs: null, maxUses: null, overlapMs: null }, now),
+  )
+  return {
+    clusterId,
+    nodeId,
+    identity: { privateKey: exportPrivateKey(key), certificateChain, trustBundle },
+    tokens: tokens.map(({ answer }) => answer),
+    orders: [
+      {
+        part: 'authority',
+        command: { type: 'found', clusterId, ...root, lifetimeMs: DEFAULT_LIFETIME_MS, now },
+      },
+      {
+        part: 'membership',
+        command: {
+          type: 'admit',
+          nodeId,
+          role: 'manager',
+          csr: csr.pem,
+          publicKeyHash: hashPublicKey(csr.publicKey, systemDigest),
+          now,
+        },
+      },
+      {
+        part: 'membership',
+        command: {
+          type: 'record-certificate',
+          nodeId,
+          csr: csr.pem,
+          certificate: certificateChain,
+          serial: certificate.serial,
+          notAfter: certificate.notAfter,
+          fingerprint: certificateFingerprint(certificate),
+          now,
+        },
+      },
+      ...tokens.map(({ order }) => order),
+    ],
+  }
+}

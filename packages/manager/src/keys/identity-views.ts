@@ -1,0 +1,25 @@
+import { ClusterError } from '@leastwise/contract'
+import { parseCertificateChain } from '@leastwise/identity'
+import type { ClientIdentity, TlsIdentity } from '@leastwise/identity/node'
+import type { ManagerIdentity } from './manager-keys.ts'
+
+export const certificateValidityOf = ({
+  certificateChain,
+}: ManagerIdentity): { readonly notBefore: number; readonly notAfter: number } => {
+  const leaf = certificateChain === null ? undefined : parseCertificateChain(certificateChain)[0]
+  if (leaf === undefined) throw new ClusterError('JOURNAL_UNREADABLE', 'the key file holds no certificate')
+  return leaf
+}
+
+/** Whether the certificate has a SPIFFE ID. */
+export const hasSpiffeId = ({ certificateChain }: ManagerIdentity): boolean =>
+  parseCertificateChain(certificateChain ?? '')[0]?.altNames.some(({ kind }) => kind === 'uri') === true
+
+export const toTlsIdentity = ({ privateKey, certificateChain, trustBundle }: ManagerIdentity): TlsIdentity => ({
+  privateKey,
+  certificateChain: certificateChain ?? '',
+  trustBundle,
+})
+
+export const toClientIdentity = ({ privateKey, certificateChain }: ManagerIdentity): ClientIdentity | null =>
+  certificateChain === null ? null : { privateKey, certificateChain }

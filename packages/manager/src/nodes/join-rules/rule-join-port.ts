@@ -1,0 +1,129 @@
+import { createHash } from 'node:crypto'
+import { isDeepStrictEqual } from 'node:util'
+import { asError, errorCodeOf } from '@leastwise/contract'
+import { nodeOf, parseCsr, parseNodeId, verifyCsr } from '@leastwise/identity'
+import { systemVerifier } from '@leastwise/identity/node'
+import { joinAudienceOf } from '@leastwise/peer'
+import type { SwarmManager } from '@leastwise/swarm'
+import { createId, hashPublicKey } from '@leastwise/tokens'
+import { systemDigest, systemRandom } from '@leastwise/tokens/node'
+import type { ManagerComponents } from '../../ports/components.ts'
+import type { ClusterState } from '../../state/cluster-state.ts'
+import { requireFoundedAuthority } from '../../state/founded-cluster.ts'
+import { type JoinRule, joinRuleNodeOf } from '../../state/parts/identity/join-rules.ts'
+import { lookUpEntry } from '../../state/shared-map.ts'
+import { checkIdentityNotDuplicated } from '../duplicated-identity.ts'
+import type { JoinRefusalReporter } from '../join-refusals.ts'
+import { buildMarkJwtUsedCommand, planJoinByRule } from './plan-join.ts'
+import { JoinRefusal } from './refusal.ts'
+import { clusterDigestOf, standingOfIdentity } from './standing.ts'
+import type { createJwtVerifier, VerifiedJwt } from './verify-jwt.ts'
+
+export interface JoinByRulePortOptions extends Pick<ManagerComponents, 'issuing' | 'now' | 'store'> {
+  readonly presence: Pick<ManagerComponents['presence'], 'get' | 'isCurrent' | 'seen'>
+  readonly joinRefusals: Pick<JoinRefusalReporter, 'report'>
+}
+
+function requireJoinRule({ joinRules }: ClusterState, name: string): JoinRule {
+  const rule = lookUpEntry(joinRules.rules, name)
+  if (rule === null) throw new JoinRefusal('rule-unknown', 'the worker names a rule that does not exist')
+  return rule
+}
+
+/** Throws if the join rule was removed or replaced while the JWT was being verified. */
+function checkRuleUnchanged(state: ClusterState, rule: JoinRule): void {
+  if (!isDeepStrictEqual(requireJoinRule(state, rule.name), rule))
+    throw new JoinRefusal('rule-unknown', 'the rule was replaced during the request')
+}
+
+async function readCertificateRequest(bytes: Uint8Array) {
+  const csr = new TextDecoder().decode(bytes)
+  const request = parseCsr(csr)
+  await verifyCsr(request, systemVerifier)
+  return { request, csr, publicKeyHash: hashPublicKey(request.publicKey, systemDigest) }
+}
+
+/** Implements the calls by which a worker joins and renews with a JWT of its platform. */
+export function createJoinByRulePort({
+  store,
+  issuing,
+  now,
+  presence,
+  joinRefusals,
+}: JoinByRulePortOptions): NonNullable<SwarmManager['ruleJoin']> {
+  const clusterId = (): string => requireFoundedAuthority(store.state()).clusterId
+  let verifier: Promise<ReturnType<typeof createJwtVerifier>> | null = null
+  const verify = async (jwt: string, rule: JoinRule): Promise<VerifiedJwt> => {
+    verifier ??= import('./verify-jwt.ts').then((loaded) => loaded.createJwtVerifier(now))
+    return await (await verifier)(jwt, rule, joinAudienceOf(clusterId()))
+  }
+  const startedAt = now()
+  const awayMsOf = (nodeId: string): number | null => {
+    if (presence.get(nodeId) === 'ready') return null
+    const admittedAt = nodeOf(store.state().membership, nodeId)?.admittedAt ?? 0
+    return presence.isCurrent() ? now() - Math.max(startedAt, admittedAt, presence.seen(nodeId).heardAt ?? 0) : 0
+  }
+  const announcingRefusal = async (name: string, work: () => Promise<void>, nodeId?: string): Promise<void> => {
+    try {
+      await work()
+    } catch (error) {
+      const other = errorCodeOf(error) === 'MEMBERSHIP_FULL' ? 'cluster-full' : null
+      const reason = error instanceof JoinRefusal ? error.reason : other
+      // An unknown rule name is untrusted input, so the event does not include it.
+      const rule = lookUpEntry(store.state().joinRules.rules, name)?.name ?? null
+      const { message } = asError(error)
+      if (reason !== null) joinRefusals.report({ rule, reason, message, ...(nodeId === undefined ? {} : { nodeId }) })
+      throw error
+    }
+  }
+  return {
+    clusterId,
+
+    standingOf: async (asked) => {
+      // The log is read first, because this manager may not know the node's newest certificate yet.
+      await store.upToDate()
+      return { standing: standingOfIdentity(store.state(), asked), cluster: clusterDigestOf(store.state(), now()) }
+    },
+
+    join: async ({ rule: name, jwt, csr: bytes, rejoinSecret = '', formerNodeId = '' }) => {
+      const { request, ...key } = await readCertificateRequest(bytes)
+      const secretHash = rejoinSecret === '' ? undefined : createHash('sha256').update(rejoinSecret).digest('base64url')
+      const freshId = parseNodeId(createId(systemRandom))
+      let nodeId: string = freshId
+      await announcingRefusal(name, async () => {
+        // The log is read first, because another manager may have created the rule, or removed the node of this pod.
+        await store.upToDate()
+        const rule = requireJoinRule(store.state(), name)
+        const verified = await verify(jwt, rule)
+        await store.commit((state) => {
+          checkRuleUnchanged(state, rule)
+          const admission = { ...key, nodeId: freshId, now: now() }
+          const plan = planJoinByRule(state, { rule, jwt: verified, admission, secretHash, formerNodeId, awayMsOf })
+          nodeId = plan.nodeId
+          return plan.commands
+        })
+      })
+      await issuing.issueOrRetry(nodeId, request)
+      return { nodeId }
+    },
+
+    renew: async ({ caller, jwt, csr: bytes }) => {
+      const { nodeId } = caller
+      const { request, ...key } = await readCertificateRequest(bytes)
+      // A node that has joined with a token needs no JWT.
+      const node = joinRuleNodeOf(store.state().joinRules, nodeId)
+      const renew = async (): Promise<void> => {
+        const rule = node === null ? null : requireJoinRule(store.state(), node.rule)
+        const use = node === null || rule === null ? [] : [buildMarkJwtUsedCommand(node, rule, await verify(jwt, rule))]
+        await store.commit((state) => {
+          checkIdentityNotDuplicated(state, nodeId)
+          if (rule !== null) checkRuleUnchanged(state, rule)
+          return [{ part: 'membership', command: { type: 'renew', nodeId, ...key, by: caller, now: now() } }, ...use]
+        })
+      }
+      await announcingRefusal(node?.rule ?? '', renew, nodeId)
+      await issuing.issueOrRetry(nodeId, request)
+      return { nodeId }
+    },
+  }
+}

@@ -1,0 +1,39 @@
+import { evictionOf, joinBundlesOf, nodeOf } from '@leastwise/identity'
+import { type IdentityStanding, rootDigestOfToken } from '@leastwise/peer'
+import { createJoinToken, trustDigestOf } from '@leastwise/tokens'
+import { systemDigest, systemRandom } from '@leastwise/tokens/node'
+import type { ClusterState } from '../../state/cluster-state.ts'
+import { requireFoundedAuthority } from '../../state/founded-cluster.ts'
+import { joinRuleNodeOf } from '../../state/parts/identity/join-rules.ts'
+import { lookUpEntry } from '../../state/shared-map.ts'
+import { AUTOMATIC_REMOVAL_REASONS } from '../temporary/departure.ts'
+
+/** Returns the digest with which a worker of a join rule verifies its manager. */
+export function clusterDigestOf(state: ClusterState, now: number): string {
+  const bundle = new TextEncoder().encode(joinBundlesOf(requireFoundedAuthority(state), now)[0])
+  const trustDigest = trustDigestOf(bundle, systemDigest)
+  return rootDigestOfToken(createJoinToken({ trustDigest, random: systemRandom }).token)
+}
+
+/** Whether the managers have removed a node by themselves. False if an operator has removed it, or if it has left. */
+export function wasRemovedAutomatically({ membership }: ClusterState, nodeId: string): boolean {
+  const reason = evictionOf(membership, nodeId)?.reason
+  return Object.values(AUTOMATIC_REMOVAL_REASONS).some((one) => one === reason)
+}
+
+/** Returns the standing of the identity that a worker has, for a worker that was started with this rule. */
+export function standingOfIdentity(
+  state: ClusterState,
+  { nodeId, serial, rule }: { readonly nodeId: string; readonly serial: string; readonly rule: string },
+): IdentityStanding {
+  const node = nodeOf(state.membership, nodeId)
+  if (node === null)
+    return evictionOf(state.membership, nodeId) === null || wasRemovedAutomatically(state, nodeId) ? 'lost' : 'removed'
+  // A permanent node has joined with a token. It may stay if the rule would put it into the same zone.
+  const fitsRule =
+    node.removeAfterMs === undefined
+      ? node.zone === lookUpEntry(state.joinRules.rules, rule)?.zone
+      : joinRuleNodeOf(state.joinRules, nodeId)?.rule === rule
+  if (!fitsRule) return 'other-rule'
+  return node.accepted?.some((one) => one.serial === serial) === true ? 'member' : 'lost'
+}

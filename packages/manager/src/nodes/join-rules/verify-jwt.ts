@@ -1,0 +1,120 @@
+import { createHash } from 'node:crypto'
+import { MAX_JOIN_JWT_BYTES, podUidOf, quoteClaim, readClaim, readUnverifiedClaims } from '@leastwise/peer'
+import { errors, type JWTPayload, type JWTVerifyGetKey, type JWTVerifyOptions, jwtVerify } from 'jose'
+import { type JoinRule, MAX_JWT_LIFETIME_MS } from '../../state/parts/identity/join-rules.ts'
+import { checkGitHubEvent } from './github-events.ts'
+import { createJwtKeyResolver } from './issuer-keys.ts'
+import { JoinRefusal } from './refusal.ts'
+
+/** The data that is taken from a verified JWT. */
+export interface VerifiedJwt {
+  readonly subject: string
+  /**
+   * Identifies the JWT's pod. Without a pod it identifies the `jti`, and without a `jti` the signed part of the JWT. The
+   * signature is left out, because anyone can change it into another valid one.
+   */
+  readonly instance: string
+  readonly isPod: boolean
+  readonly issuedAt: number
+}
+
+// Limit (Join rules): lead of the issuer's clock | $ | `JOIN_JWT_REJECTED`
+const MAX_ISSUER_CLOCK_AHEAD_MS = 60_000
+const JWT_SUBJECT_PATTERN = /^\P{C}{1,1024}$/u
+
+const jwtExpiredRefusal = (): JoinRefusal => new JoinRefusal('expired', 'the JWT has expired')
+const jwtNotYetValidRefusal = (): JoinRefusal =>
+  new JoinRefusal('not-yet-valid', 'the JWT is not valid yet; compare the clocks')
+
+function toJoinRefusal(error: unknown): JoinRefusal {
+  if (error instanceof JoinRefusal) return error
+  if (error instanceof errors.JWTExpired) return jwtExpiredRefusal()
+  if (error instanceof errors.JOSEAlgNotAllowed)
+    return new JoinRefusal('algorithm', 'the JWT is not signed with RS256 or ES256')
+  if (error instanceof errors.JWKSNoMatchingKey)
+    return new JoinRefusal('key-unknown', "the key of the JWT is not among the issuer's keys")
+  if (error instanceof errors.JWSSignatureVerificationFailed)
+    return new JoinRefusal('signature', 'the signature of the JWT is wrong')
+  if (!(error instanceof errors.JWTClaimValidationFailed))
+    return new JoinRefusal('malformed', 'the JWT or its key is malformed')
+  if (error.claim === 'aud')
+    return new JoinRefusal('audience', `the audience of the JWT is ${quoteClaim(error.payload.aud)}`)
+  if (error.claim === 'nbf' && error.reason === 'check_failed') return jwtNotYetValidRefusal()
+  return new JoinRefusal('malformed', `the JWT has no valid claim ${error.claim}`)
+}
+
+/** Verifies a JWT with each matching key in turn. A JWT without a `kid` can match several keys. */
+async function verifyWithAnyKey(jwt: string, find: JWTVerifyGetKey, options: JWTVerifyOptions): Promise<JWTPayload> {
+  try {
+    return (await jwtVerify(jwt, find, options)).payload
+  } catch (error) {
+    if (!(error instanceof errors.JWKSMultipleMatchingKeys)) throw error
+    for await (const key of error)
+      try {
+        return (await jwtVerify(jwt, key, options)).payload
+      } catch (failure) {
+        if (!(failure instanceof errors.JWSSignatureVerificationFailed)) throw failure
+      }
+    throw new errors.JWSSignatureVerificationFailed()
+  }
+}
+
+const describeDifference = (name: string, value: unknown, wanted: string): string =>
+  `the claim ${name} of the JWT is ${quoteClaim(value)}, and the rule needs ${quoteClaim(wanted)}`
+
+const claimEquals = (value: unknown, wanted: string): boolean =>
+  (typeof value === 'string' || typeof value === 'number' || typeof value === 'boolean') && String(value) === wanted
+
+function identifyJoinInstance(
+  jwt: string,
+  payload: JWTPayload,
+  subject: string,
+): Pick<VerifiedJwt, 'instance' | 'isPod'> {
+  const isPod = readClaim(payload, 'kubernetes.io') !== undefined || subject.startsWith('system:serviceaccount:')
+  const given = isPod ? podUidOf(payload) : payload.jti
+  const hasId = typeof given === 'string' && given !== ''
+  if (isPod && !hasId) throw new JoinRefusal('instance-missing', 'the JWT is not bound to a pod')
+  const id = hasId ? given : jwt.split('.', 2)
+  const named = JSON.stringify([payload.iss, isPod, id])
+  return { isPod, instance: createHash('sha256').update(named).digest('base64url') }
+}
+
+/**
+ * Returns a JWT verifier, which caches the keys of each rule until the rule changes. The verifier rejects with a
+ * {@link JoinRefusal}.
+ */
+export function createJwtVerifier(now: () => number) {
+  const finders = new WeakMap<JoinRule, JWTVerifyGetKey>()
+  return async (jwt: string, rule: JoinRule, audience: string): Promise<VerifiedJwt> => {
+    if (Buffer.byteLength(jwt) > MAX_JOIN_JWT_BYTES)
+      throw new JoinRefusal('too-large', `the JWT has more than ${MAX_JOIN_JWT_BYTES} bytes`)
+    // The issuer is compared first. The key of another issuer is unknown, and that reason would hide the cause.
+    const unverified = readUnverifiedClaims(jwt)
+    if (unverified !== null && unverified['iss'] !== rule.issuer)
+      throw new JoinRefusal('issuer', describeDifference('iss', unverified['iss'], rule.issuer))
+    const find = finders.get(rule) ?? createJwtKeyResolver(rule, now)
+    finders.set(rule, find)
+    const payload = await verifyWithAnyKey(jwt, find, {
+      issuer: rule.issuer,
+      audience,
+      algorithms: ['RS256', 'ES256'],
+      requiredClaims: ['sub', 'iat', 'exp'],
+      currentDate: new Date(now()),
+      clockTolerance: MAX_ISSUER_CLOCK_AHEAD_MS / 1000,
+    }).catch((error: unknown) => {
+      throw toJoinRefusal(error)
+    })
+    const { sub: subject, iat = 0, exp = 0 } = payload
+    const issuedAt = Math.floor(iat * 1000)
+    if (exp * 1000 <= now()) throw jwtExpiredRefusal()
+    if (issuedAt > now() + MAX_ISSUER_CLOCK_AHEAD_MS) throw jwtNotYetValidRefusal()
+    if (exp * 1000 - issuedAt > MAX_JWT_LIFETIME_MS) throw new JoinRefusal('lifetime', 'the JWT lasts more than a day')
+    if (typeof subject !== 'string' || !JWT_SUBJECT_PATTERN.test(subject))
+      throw new JoinRefusal('malformed', 'the JWT has no valid claim sub')
+    for (const [name, wanted] of Object.entries(rule.claims))
+      if (!claimEquals(readClaim(payload, name), wanted))
+        throw new JoinRefusal('claims', describeDifference(name, readClaim(payload, name), wanted))
+    checkGitHubEvent(rule, payload['event_name'])
+    return { subject, issuedAt, ...identifyJoinInstance(jwt, payload, subject) }
+  }
+}

@@ -1,0 +1,44 @@
+import type { StatusAnswer } from '@leastwise/contract'
+import { readMetrics, readOverview, readStatus } from '@leastwise/contract'
+import { VERSION } from '@leastwise/contract/version'
+import { defineHandler, type OperationHandler, withoutReadingLogFirst } from './handler.ts'
+import { formatMetrics } from './health/metrics.ts'
+import { buildOverviewWithLiveWarnings } from './health/overview.ts'
+import type { OperationContext } from './operation-context.ts'
+
+/** The short status of an unlocked manager. */
+export const toStatusAnswer = ({
+  isReadOnly,
+  clusterId,
+  nodeId,
+  address,
+}: Pick<StatusAnswer, 'address' | 'clusterId' | 'nodeId'> & Pick<OperationContext, 'isReadOnly'>): StatusAnswer => ({
+  state: isReadOnly() ? 'read-only' : 'ready',
+  clusterId,
+  nodeId,
+  address,
+  pid: process.pid,
+})
+
+export const createHealthHandlers = (context: OperationContext): readonly OperationHandler[] => [
+  // The status does not wait for the shared log, since the log or another manager may be the cause of a problem.
+  withoutReadingLogFirst(
+    defineHandler(readStatus, async ({ cluster = false }) => {
+      const overview = cluster ? { version: VERSION, cluster: await buildOverviewWithLiveWarnings(context) } : {}
+      // Health conditions do not change `state`, because scripts check for `ready` to learn whether this manager
+      // accepts calls.
+      const conditions = context.conditions.list()
+      const degraded = conditions.length > 0
+      // If there is no problem, the short status has only the fields that the first release had.
+      return { ...toStatusAnswer(context), ...(cluster || degraded ? { degraded, conditions } : {}), ...overview }
+    }),
+  ),
+  defineHandler(readOverview, async () => await buildOverviewWithLiveWarnings(context)),
+  {
+    ...defineHandler(readMetrics, () => ({ text: formatMetrics(context) })),
+    // Metrics must be available even while the log is unreachable, so that they can report that outage.
+    catchUp: async () => {
+      if (await context.conditions.checkLog()) await context.store.upToDate()
+    },
+  },
+]

@@ -1,0 +1,155 @@
+import {
+  approveNode,
+  ClusterError,
+  drainNode,
+  evictNode,
+  inspectNode,
+  labelNode,
+  listNodes,
+  listWaitingNodes,
+  NODE_STATES,
+  type NodeDetails,
+  type NodeLossAnswer,
+  parseNodeLabels,
+  pinManagerKey,
+  readEvictions,
+  renewNode,
+  undrainNode,
+} from '@leastwise/contract'
+import {
+  evictionsIn,
+  listEvictions,
+  listRecoveryClaims,
+  nodeOf,
+  listNodes as nodesIn,
+  recoveryClaimOf,
+} from '@leastwise/identity'
+import { pinKey, pinnedKeyReplacedFieldOf } from '../ca/issuing/pinned-key.ts'
+import { hasDuplicatedIdentity } from '../nodes/duplicated-identity.ts'
+import { findNode } from '../nodes/find-node.ts'
+import { buildEvictionCommands } from '../state/eviction-commands.ts'
+import { planRetirement } from '../state/incident-plans.ts'
+import { buildSetLabelsCommand, labelsOf } from '../state/parts/labels.ts'
+import { requestRenewalOfIssuedCertificates } from '../state/withdraw-intermediates.ts'
+import { defineHandler, type OperationHandler } from './handler.ts'
+import { answerListRequest, answerUnpagedList, matchesLabelFilter, timeSortKey } from './lists.ts'
+import { nodeStateOf, toNodeAnswer, toNodeDetails } from './node-answer.ts'
+import type { OperationContext } from './operation-context.ts'
+
+/** Removes a node, and closes its connections. */
+export async function removeNodeAndDisconnect(
+  { store, now, nodeId: self, presence, recheck, connectionsOf, engine }: OperationContext,
+  given: string,
+  reason = 'removed by the operator',
+): Promise<NodeLossAnswer> {
+  const { nodeId: id } = findNode(store.state(), given, { presence })
+  if (id === self) throw new ClusterError('NODE_IS_THIS_MANAGER', 'a manager cannot remove itself; stop it instead')
+  await requestRenewalOfIssuedCertificates(store, id, now())
+  const open = connectionsOf(id)
+  const place = { isLogShared: engine.kind === 'etcd' }
+  const { steps } = planRetirement(store.state(), id, now(), place)
+  await store.commit((state) => [
+    { part: 'joinRules', command: { type: 'ban', nodeId: id } },
+    ...buildEvictionCommands(state, id, reason, now(), place),
+  ])
+  // `recheck` returns how many connections it has closed, but the membership watcher may have closed some first. So the
+  // count from before the commit is used if it is larger.
+  const cutSessions = Math.max(open, recheck())
+  await engine.expel(id, { snapshot: store.snapshot })
+  return { id, cutSessions, ...(steps.length === 0 ? {} : { steps }) }
+}
+
+export function createNodeHandlers(context: OperationContext): readonly OperationHandler[] {
+  const { store, now, nodeId: self, identity, keys, presence } = context
+  const inspect = (id: string): NodeDetails => toNodeDetails(context, findNode(store.state(), id, { presence }))
+  const changeDrain = async (type: 'drain' | 'undrain', given: string): Promise<NodeDetails> => {
+    // `undrain` accepts a node of any role, because a worker may have been promoted after it was drained. `drain`
+    // accepts only workers.
+    const wanted = type === 'drain' ? ({ presence, role: 'worker' } as const) : { presence }
+    const { nodeId } = findNode(store.state(), given, wanted)
+    await store.commit((state) => [{ part: 'drains', command: { type, nodeId: findNode(state, nodeId).nodeId } }])
+    return inspect(nodeId)
+  }
+  return [
+    defineHandler(inspectNode, ({ id }) => inspect(id)),
+    defineHandler(labelNode, async ({ id, set = {}, remove = [] }) => {
+      if (Object.keys(set).length + remove.length === 0)
+        throw new ClusterError('USAGE', 'the call changes no label; name the labels to set or to remove')
+      if (remove.some((key) => key.includes('=') || Object.hasOwn(set, key)))
+        throw new ClusterError('USAGE', 'a label is removed by its key alone, and cannot also be set; correct the call')
+      const { nodeId } = findNode(store.state(), id, { presence })
+      await store.commit((state) => {
+        const before = labelsOf(state.labels, 'nodes', findNode(state, nodeId).nodeId)
+        const kept = Object.fromEntries(Object.entries(before).filter(([key]) => !remove.includes(key)))
+        return [buildSetLabelsCommand('nodes', nodeId, parseNodeLabels({ ...kept, ...set }))]
+      })
+      return inspect(nodeId)
+    }),
+    defineHandler(drainNode, async ({ id }) => await changeDrain('drain', id)),
+    defineHandler(undrainNode, async ({ id }) => await changeDrain('undrain', id)),
+    defineHandler(listNodes, (input) =>
+      answerListRequest(input, {
+        items: nodesIn(store.state().membership),
+        keyOf: ({ admittedAt, nodeId }) => timeSortKey(admittedAt, nodeId),
+        isSorted: true,
+        answerOf: (node) => toNodeAnswer(context, node),
+        filters: {
+          id: ({ nodeId }, value) => nodeId.startsWith(value),
+          role: { values: ['manager', 'worker'], of: ({ role }) => role },
+          state: { values: NODE_STATES, of: ({ nodeId }) => nodeStateOf(context, nodeId) },
+          zone: ({ zone }, value) => zone === value,
+          token: ({ tokenId }, value) => tokenId === value,
+          label: ({ nodeId }, value) => matchesLabelFilter(labelsOf(store.state().labels, 'nodes', nodeId), value),
+        },
+      }),
+    ),
+    defineHandler(renewNode, async ({ id: given }) => {
+      const { nodeId: id } = findNode(store.state(), given, { presence })
+      if (id === self) {
+        const unpinned = pinnedKeyReplacedFieldOf(keys)
+        await identity.renew('new')
+        return { id, ...unpinned }
+      }
+      await store.commit((state) => [
+        { part: 'membership', command: { type: 'request-renewal', nodeId: findNode(state, id).nodeId, now: now() } },
+      ])
+      return { id }
+    }),
+    defineHandler(pinManagerKey, async () => ({
+      id: self,
+      key: await identity.change(async () => await pinKey(keys)),
+    })),
+    defineHandler(evictNode, async ({ id }) => await removeNodeAndDisconnect(context, id)),
+    defineHandler(readEvictions, () => {
+      const { membership, evictions } = store.state()
+      const certificates = [...evictionsIn(evictions)].flatMap((eviction) =>
+        eviction.kind === 'node'
+          ? []
+          : [{ serial: eviction.serial, reason: eviction.reason, at: eviction.at, until: eviction.until }],
+      )
+      return {
+        nodes: listEvictions(membership).map(({ nodeId, reason, at, until }) => ({ id: nodeId, reason, at, until })),
+        certificates: certificates.sort((a, b) => a.at - b.at || (a.serial < b.serial ? -1 : 1)),
+      }
+    }),
+    defineHandler(listWaitingNodes, (input) => {
+      const { membership, recoveries } = store.state()
+      const waiting = listRecoveryClaims(recoveries).flatMap(({ nodeId, askedAt, approvedUntil }) => {
+        const node = nodeOf(membership, nodeId)
+        return node === null ? [] : [{ id: nodeId, role: node.role, notAfter: node.notAfter, askedAt, approvedUntil }]
+      })
+      return answerUnpagedList(input, waiting)
+    }),
+    defineHandler(approveNode, async ({ id }) => {
+      const { nodeId } = findNode(store.state(), id, { presence })
+      const state = await store.commit((latest) => [
+        // If two machines have used this identity, the approval confirms that one machine is gone. The remaining
+        // machine has a valid certificate, so the recovery request is simply dropped.
+        hasDuplicatedIdentity(latest, nodeId)
+          ? { part: 'recoveries', command: { type: 'forget-recovery', nodeId } }
+          : { part: 'recoveries', command: { type: 'approve-recovery', nodeId, now: now() } },
+      ])
+      return { id: nodeId, until: recoveryClaimOf(state.recoveries, nodeId)?.approvedUntil ?? null }
+    }),
+  ]
+}

@@ -1,0 +1,31 @@
+import type { EventStream, ManagerAnnouncement } from '@leastwise/contract'
+import type { LogBroker } from '@leastwise/swarm'
+import type { ManagerComponents } from '../ports/components.ts'
+import type { ExternalCaSettings } from '../ports/root-signer.ts'
+import type { ExternalSources } from '../secrets/sources/external-sources.ts'
+import type { ServiceReconciler } from '../services/service-reconciler.ts'
+import type { PresenceTracker } from '../state/presence-tracker.ts'
+
+/** The dependencies of the operations of an unlocked manager. */
+export interface OperationContext extends Omit<ManagerComponents, 'announce' | 'presence'> {
+  /** The settings of the external CA; null when the log has the root key. */
+  readonly externalCa: ExternalCaSettings | null
+  readonly presence: Pick<PresenceTracker, 'abilitiesOf' | 'get' | 'isCurrent' | 'seen' | 'untilChange' | 'versionOf'>
+  /** The sources of secret values that are stored outside the cluster. */
+  readonly sources: ExternalSources
+  readonly reconciler: ServiceReconciler
+  /** Reads the output of tasks. */
+  readonly logs: Pick<LogBroker, 'read'>
+  /**
+   * Makes the manager trust a system clock that shows a time before the manager joined the cluster. The manager then no
+   * longer waits for the clock to be corrected.
+   */
+  readonly believeClock: () => void
+  /** Returns true after a write to the log has failed. */
+  readonly isReadOnly: () => boolean
+  readonly events: Pick<EventStream<ManagerAnnouncement>, 'counts'>
+  /** The address at which nodes reach this manager. */
+  readonly address: string
+  /** Returns the number of open connections of a node. */
+  readonly connectionsOf: (nodeId: string) => number
+}

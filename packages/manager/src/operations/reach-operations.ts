@@ -1,0 +1,44 @@
+import { explainSecret, findBlastRadius } from '@leastwise/contract'
+import { nodeOf } from '@leastwise/identity'
+import { findNode } from '../nodes/find-node.ts'
+import { findSecret } from '../secrets/find-secret.ts'
+import { listStoredReceipts } from '../state/parts/receipt-book.ts'
+import { isSealedSecret } from '../state/parts/sealed-secrets.ts'
+import { listIdentityUses, tasksOnNode } from '../state/parts/task-list.ts'
+import { defineHandler, type OperationHandler } from './handler.ts'
+import type { OperationContext } from './operation-context.ts'
+import { isStolenManager, listCompromiseRecoverySteps, recoverFromCompromise } from './reach/blast-radius.ts'
+import { listSealedSecretReaders, listSecretReaders } from './reach/explain-secret.ts'
+
+/** The operations that show which nodes, tasks and operators can access which secrets. */
+export function createSecretAccessHandlers(context: OperationContext): readonly OperationHandler[] {
+  const { store, keys, now, sources } = context
+  /**
+   * Finds a node. An evicted node is also found, as long as a task, a task identity or a receipt refers to the node.
+   * So is a manager that was removed after a break-in.
+   */
+  const known = (given: string): string => {
+    const state = store.state()
+    if (tasksOnNode(state.tasks, given).size > 0 || isStolenManager(state, given)) return given
+    if (nodeOf(state.membership, given) === null)
+      for (const { nodeId } of [...listStoredReceipts(state.receipts), ...listIdentityUses(state.tasks, now())])
+        if (nodeId === given) return given
+    return findNode(state, given).nodeId
+  }
+  return [
+    defineHandler(explainSecret, ({ secret: given }) => {
+      const state = store.state()
+      const secret = findSecret(state, given)
+      if (isSealedSecret(state, secret.id))
+        return { name: secret.name, sealed: true as const, readers: listSealedSecretReaders(state, secret) }
+      return { name: secret.name, readers: listSecretReaders(state, secret, sources.copiesOf(state, secret.id)) }
+    }),
+    defineHandler(findBlastRadius, async ({ id, change = false }) => {
+      const nodeId = known(id)
+      const steps = change
+        ? await recoverFromCompromise(context, nodeId)
+        : listCompromiseRecoverySteps(store.state(), nodeId, { locked: keys.locked(), now: now() })
+      return { id: nodeId, steps }
+    }),
+  ]
+}

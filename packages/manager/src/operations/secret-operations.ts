@@ -1,0 +1,185 @@
+import type { SealedChange, SecretAnswer } from '@leastwise/contract'
+import {
+  ClusterError,
+  createSecret,
+  grantSecret,
+  importSecrets,
+  inspectSecret,
+  listReceipts,
+  listSecrets,
+  readSecretVersions,
+  removeSecret,
+  retireSecretVersion,
+  revokeSecret,
+  rollBackSecret,
+  signReceipts,
+  updateSecret,
+} from '@leastwise/contract'
+import {
+  MAX_KEPT_VALUES,
+  reachOf,
+  type SecretCatalogueCommand,
+  type SecretDetails,
+  listSecrets as secretsIn,
+  secretVersions,
+} from '@leastwise/secrets'
+import { buildGrantSecretCommands, buildRevokeSecretCommands, findGrantTarget } from '../secrets/change-grants.ts'
+import { checkSealing } from '../secrets/check-sealing.ts'
+import { createSecretOrReuseIdentical } from '../secrets/create-secret.ts'
+import { findSecret } from '../secrets/find-secret.ts'
+import { importEnvFile } from '../secrets/import-secrets.ts'
+import { generateSignedReceiptLines } from '../secrets/receipts-file.ts'
+import { listVersionHolders } from '../secrets/secret-holders.ts'
+import { checkNotFromSource } from '../secrets/sources/sourced-secrets.ts'
+import type { ClusterCommand, ClusterState } from '../state/cluster-state.ts'
+import { requireFoundedAuthority } from '../state/founded-cluster.ts'
+import { granteesOf } from '../state/parts/grant-book.ts'
+import { listStoredReceipts } from '../state/parts/receipt-book.ts'
+import { isSealedSecret } from '../state/parts/sealed-secrets.ts'
+import { defineHandler, type OperationHandler } from './handler.ts'
+import { answerListRequest, matchesLabelFilter, timeSortKey } from './lists.ts'
+import type { OperationContext } from './operation-context.ts'
+
+const toSecretAnswer = (state: ClusterState, given: string): SecretAnswer => {
+  const secret = findSecret(state, given)
+  const grants = granteesOf(state.grants, secret.id)
+  const { id, name, labels, createdAt, updatedAt, valueVersion, sizeBytes, users } = secret
+  const facts = { id, name, labels, createdAt, updatedAt, valueVersion, sizeBytes }
+  return {
+    ...facts,
+    users: users.map(({ taskId }) => taskId),
+    ...(isSealedSecret(state, id) ? { sealed: true } : {}),
+    ...reachOf(secret),
+    ...(grants.length === 0 ? {} : { grants }),
+  }
+}
+
+type SecretValueCommand = SecretCatalogueCommand & { readonly type: 'retire' | 'rollback' | 'update' }
+
+/** Whether a command only erases a value that tasks no longer get. That needs no signature of the operators. */
+const erasesFormerValue = ({ secrets }: ClusterState, command: SecretValueCommand): boolean =>
+  command.type === 'retire' &&
+  !secretVersions(secrets, command.id).some(({ state }) => state === 'next' || state === 'previous')
+
+export function createSecretHandlers(context: OperationContext): readonly OperationHandler[] {
+  const { store, eraser, conditions, now, keys, presence } = context
+  /** Commits the commands for a secret, and returns the updated secret. */
+  const commit = async (
+    given: string,
+    plan: (state: ClusterState, secret: SecretDetails) => readonly ClusterCommand[],
+  ): Promise<SecretAnswer> => {
+    let id = ''
+    const state = await store.commit((current) => {
+      const secret = findSecret(current, given)
+      id = secret.id
+      return plan(current, secret)
+    })
+    return toSecretAnswer(state, id)
+  }
+  const change = async (
+    { secret: given, isSealed }: SealedChange & { readonly secret: string },
+    commandFor: (id: string) => SecretValueCommand,
+  ): Promise<SecretAnswer> =>
+    await commit(given, (state, secret) => {
+      const command = commandFor(secret.id)
+      if (command.type !== 'retire') checkNotFromSource(secret)
+      if (!erasesFormerValue(state, command)) checkSealing(state, secret.id, isSealed)
+      return [{ part: 'secrets', command }]
+    })
+  return [
+    defineHandler(createSecret, async (secret) => {
+      const { id, keptLimits } = await createSecretOrReuseIdentical(context, secret)
+      const answer = toSecretAnswer(store.state(), id)
+      return keptLimits ? { ...answer, keptLimits } : answer
+    }),
+    defineHandler(updateSecret, async ({ value, keep, expiresInMs, ...given }) => {
+      if (keep !== undefined && keep > MAX_KEPT_VALUES)
+        throw new ClusterError('USAGE', `a secret keeps at most ${MAX_KEPT_VALUES} former values`)
+      const secret = await change(given, (id) => ({
+        type: 'update',
+        id,
+        value,
+        now: now(),
+        ...(keep === undefined ? {} : { keep }),
+        ...(expiresInMs === undefined ? {} : { expiresAt: now() + expiresInMs }),
+      }))
+      // Only an update with `keep` waits until the old value is erased from the log. Other updates also drop an old
+      // value, but do not wait.
+      if (keep !== undefined) await eraser.eraseSoon()
+      return secret
+    }),
+    defineHandler(
+      rollBackSecret,
+      async ({ to, ...given }) =>
+        await change(given, (id) => ({ type: 'rollback', id, now: now(), ...(to === undefined ? {} : { to }) })),
+    ),
+    defineHandler(retireSecretVersion, async ({ version: valueVersion, ...given }) => {
+      const secret = await change(given, (id) => ({ type: 'retire', id, valueVersion, now: now() }))
+      await eraser.erase()
+      return secret
+    }),
+    defineHandler(importSecrets, async (input) => await importEnvFile(context, input)),
+    defineHandler(
+      grantSecret,
+      async ({ secret: given, ...to }) =>
+        await commit(given, (state, secret) =>
+          buildGrantSecretCommands(state, secret, findGrantTarget(state, to, presence), now()),
+        ),
+    ),
+    defineHandler(revokeSecret, async ({ secret: given, ...to }) => {
+      let grantsBefore = 0
+      const answer = await commit(given, (state, { id }) => {
+        grantsBefore = toSecretAnswer(state, id).grants?.length ?? 0
+        return buildRevokeSecretCommands(state, id, to, { presence })
+      })
+      return (answer.grants?.length ?? 0) === grantsBefore ? { ...answer, nothingRevoked: true as const } : answer
+    }),
+    defineHandler(readSecretVersions, ({ secret }) =>
+      secretVersions(store.state().secrets, findSecret(store.state(), secret).id),
+    ),
+    defineHandler(listSecrets, (input) => {
+      const state = store.state()
+      return answerListRequest(input, {
+        items: secretsIn(state.secrets),
+        keyOf: ({ name }) => name,
+        answerOf: ({ id }) => toSecretAnswer(state, id),
+        filters: {
+          id: ({ id }, value) => id.startsWith(value),
+          label: ({ labels }, value) => matchesLabelFilter(labels, value),
+          name: ({ name }, value) => name.includes(value),
+          service: ({ services }, value) => services?.includes(value) === true,
+          zone: ({ zones }, value) => zones?.includes(value) === true,
+        },
+      })
+    }),
+    defineHandler(inspectSecret, ({ secret: given, versions = false }) => {
+      const state = store.state()
+      const secret = findSecret(state, given)
+      const answer = toSecretAnswer(state, secret.id)
+      if (!versions) return answer
+      return { ...answer, versions: listVersionHolders(state, secret.id), conditions: conditions.ofSecret(secret) }
+    }),
+    defineHandler(listReceipts, (input) =>
+      answerListRequest(input, {
+        items: listStoredReceipts(store.state().receipts),
+        keyOf: ({ number }) => timeSortKey(number, ''),
+        answerOf: (receipt) => receipt,
+        filters: {},
+      }),
+    ),
+    defineHandler(signReceipts, () => {
+      const state = store.state()
+      const { clusterId } = requireFoundedAuthority(state)
+      return () => generateSignedReceiptLines(state.receipts, { clusterId, identity: keys.identity(), now: now() })
+    }),
+    defineHandler(removeSecret, async ({ secret: given }) => {
+      let id = ''
+      await store.commit((state) => {
+        id = findSecret(state, given).id
+        return [{ part: 'secrets', command: { type: 'remove', id } }]
+      })
+      await eraser.eraseSoon()
+      return { id }
+    }),
+  ]
+}

@@ -1,0 +1,57 @@
+import { ClusterError, decodeText } from '@leastwise/contract'
+
+/** One variable of an .env file. */
+export interface EnvEntry {
+  readonly name: string
+  readonly value: string
+  /** The number of the line on which the variable begins, from 1. */
+  readonly line: number
+}
+
+const QUOTED_VALUE_PATTERN = ["'", '"', '`']
+  .map((quote) => String.raw`${quote}(?:\\${quote}|[^${quote}])*${quote}`)
+  .join('|')
+/**
+ * Matches one statement of an .env file: an assignment with a quoted value, or else a single line. A quoted value may
+ * span several lines, and may begin on a line after the variable's name.
+ */
+const STATEMENT_PATTERN = new RegExp(
+  String.raw`[^\S\n]*(?:export[^\S\n]+)?[\w.-]+(?:[^\S\n]*=|:[^\S\n])\s*(?:${QUOTED_VALUE_PATTERN})[^\S\n]*(?:#[^\n]*)?\n|[^\n]*\n`,
+  'gy',
+)
+
+/** An error message lists at most this many lines or names. */
+const MAX_ITEMS_LISTED_IN_ERROR = 10
+
+export const formatShortList = (all: readonly (number | string)[]): string =>
+  `${all.slice(0, MAX_ITEMS_LISTED_IN_ERROR).join(', ')}${all.length > MAX_ITEMS_LISTED_IN_ERROR ? ` and ${all.length - MAX_ITEMS_LISTED_IN_ERROR} more` : ''}`
+
+/**
+ * Reads an .env file with `dotenv`. If two variables have the same name, the later one is used. The file is parsed one
+ * statement at a time, because `dotenv` skips what it cannot read, and gives no line numbers.
+ *
+ * @throws ClusterError `USAGE` with the numbers of the unreadable lines. The message omits the content of those lines,
+ * which may be a secret.
+ */
+export async function readEnvFile(bytes: Uint8Array): Promise<readonly EnvEntry[]> {
+  const { parse } = (await import('dotenv')).default
+  const entries = new Map<string, EnvEntry>()
+  const unreadable: number[] = []
+  let line = 1
+  for (const [statement] of `${decodeText(bytes).replace(/\r\n?/g, '\n')}\n`.matchAll(STATEMENT_PATTERN)) {
+    const text = statement.trim()
+    if (text !== '' && !text.startsWith('#')) {
+      const [found, ...more] = Object.entries(parse(text))
+      // A value with the character U+FFFD is refused, because it would be stored damaged. The decoder inserts that
+      // character for bytes that are not valid in the file's encoding.
+      if (found === undefined || more.length > 0 || found[1].includes('\uFFFD')) unreadable.push(line)
+      else entries.set(found[0], { name: found[0], value: found[1], line })
+    }
+    line += statement.split('\n').length - 1
+  }
+  if (unreadable.length === 0) return [...entries.values()]
+  throw new ClusterError(
+    'USAGE',
+    `these lines of the .env file are not NAME=VALUE in UTF-8 or UTF-16: ${formatShortList(unreadable)}; correct them, and put a value of several lines in quotes`,
+  )
+}

@@ -1,0 +1,12 @@
+import { ClusterError } from '@leastwise/contract'
+import { inspectSecret, type SecretDetails, secretByName } from '@leastwise/secrets'
+import type { ClusterState } from '../state/cluster-state.ts'
+
+/** @throws ClusterError `NOT_FOUND` */
+export function findSecret(state: ClusterState, given: string, target?: string): SecretDetails {
+  const found = inspectSecret(state.secrets, given) ?? secretByName(state.secrets, given)
+  const wanted =
+    target === undefined ? 'there is no secret with this name or id' : `there is no secret for the file ${target}`
+  if (found === null) throw new ClusterError('NOT_FOUND', `${wanted}; look at the list of secrets`)
+  return found
+}

@@ -1,0 +1,96 @@
+import type { Clock } from '@leastwise/base'
+import type { AnnounceManagerEvent } from '@leastwise/contract'
+import { errorCodeOf } from '@leastwise/contract'
+import { type Certificate, changedNodes, IdentityError, nodeOf, type PeerIdentity } from '@leastwise/identity'
+import type { CurrentTrustProvider } from '@leastwise/peer'
+import { createRequestVerifier, type InternalRequestVerifier, MAX_UPLOAD_AGE_MS } from '@leastwise/peer'
+import type { LogLagMonitor } from '../nodes/eviction/log-lag.ts'
+import type { PeerIdentifier } from '../nodes/identify.ts'
+import type { PeerAuthorization } from '../nodes/peer-authorization.ts'
+import { watchMembers } from '../nodes/watch-members.ts'
+import { SUPERSEDED_CERTIFICATE_GRACE_MS } from '../nodes/watch-membership.ts'
+import { createRevokedIssuerCheck } from '../state/revoked-issuers.ts'
+import type { ClusterStore } from '../state/store.ts'
+
+export interface ManagerProofVerifierOptions {
+  readonly origins: readonly string[]
+  readonly store: ClusterStore
+  readonly identifying: PeerIdentifier
+  readonly standing: PeerAuthorization
+  readonly logLag: Pick<LogLagMonitor, 'check'>
+  readonly roots: CurrentTrustProvider<readonly Certificate[]>
+  readonly clock: Clock
+  readonly announce: AnnounceManagerEvent
+  /** Fires when the manager stops. */
+  readonly signal: AbortSignal
+}
+
+/**
+ * Records the time at which each certificate stopped being accepted, by fingerprint. An entry is kept for as long as a
+ * request proof may need it.
+ */
+async function recordSupersededCertificates(
+  times: Map<string, number>,
+  { store, clock, signal }: ManagerProofVerifierOptions,
+) {
+  let before = store.state().membership
+  for await (const { membership: after } of watchMembers(store, signal)) {
+    const now = clock.now()
+    for (const [fingerprint, at] of times) {
+      if (now - at <= SUPERSEDED_CERTIFICATE_GRACE_MS + MAX_UPLOAD_AGE_MS) break
+      times.delete(fingerprint)
+    }
+    for (const nodeId of changedNodes(before, after)) {
+      const kept = nodeOf(after, nodeId)?.accepted ?? []
+      for (const { fingerprint, serial } of nodeOf(before, nodeId)?.accepted ?? [])
+        if (fingerprint !== undefined && !kept.some((each) => each.serial === serial)) times.set(fingerprint, now)
+    }
+    before = after
+  }
+}
+
+/**
+ * Creates a verifier that checks request proofs against the members in the log. A proof stays valid if the sending node
+ * renews its certificate while the request is in transit.
+ */
+export function createManagerProofVerifier(options: ManagerProofVerifierOptions): InternalRequestVerifier {
+  const { origins, store, identifying, standing, logLag, roots, clock, announce } = options
+  const startedAt = Promise.resolve(clock.now())
+  const isRevokedIssuer = createRevokedIssuerCheck(store.state, clock.now)
+  const supersededAt = new Map<string, number>()
+  if (origins.length > 0) recordSupersededCertificates(supersededAt, options).catch(() => undefined)
+
+  /**
+   * Whether a proof's certificate is still acceptable because it was only superseded by a renewal. The certificate must
+   * still be in the node's list of certificates. It is removed from that list when its key is revoked, and when the
+   * node's role changes.
+   */
+  const isOnlyRenewed = ({ nodeId, serial, fingerprint = '' }: PeerIdentity, madeAt: number | null): boolean =>
+    nodeOf(store.state().membership, nodeId)?.certificates.some((each) => each.serial === serial) === true &&
+    (madeAt === null || madeAt <= (supersededAt.get(fingerprint) ?? -Infinity) + SUPERSEDED_CERTIFICATE_GRACE_MS)
+
+  return createRequestVerifier({
+    origins,
+    roots,
+    clock,
+    announce,
+    startedAt: async () => await startedAt,
+    catchUp: async () => {
+      await store.upToDate()
+    },
+    identify: identifying.verifyChain,
+    judge: ({ peer, chain }, madeAt) => {
+      logLag.check()
+      try {
+        standing.authorize(peer)
+      } catch (error) {
+        if (errorCodeOf(error) !== 'PEER_UNKNOWN' || !isOnlyRenewed(peer, madeAt)) throw error
+      }
+      if (chain.slice(1).some(isRevokedIssuer))
+        throw new IdentityError(
+          'PEER_ISSUER_REVOKED',
+          "the issuer of the peer's certificate was withdrawn; it must renew",
+        )
+    },
+  })
+}

@@ -1,0 +1,99 @@
+import { NO_LABELS } from '@leastwise/contract'
+import { type Membership, nodeOf } from '@leastwise/identity'
+import type { NodeHttp } from '@leastwise/peer'
+import {
+  type CreateConnectionVerifier,
+  createConnectionTrustCheck,
+  createServiceTls,
+  createSigningHttpClient,
+  type InternalServiceTls,
+  type Peer,
+} from '@leastwise/peer'
+import { toTlsIdentity } from '../keys/identity-views.ts'
+import type { ManagerIdentity } from '../keys/manager-keys.ts'
+import { labelsOf } from '../state/parts/labels.ts'
+import { diffMaps } from '../state/shared-map.ts'
+import type { ClusterStore } from '../state/store.ts'
+import { createManagerProofVerifier, type ManagerProofVerifierOptions } from './manager-proofs.ts'
+
+/**
+ * A manager's TLS and its request proofs, for the application's own services. A member node is identified
+ * by its certificate. Every other peer is anonymous.
+ */
+export interface ManagerTls extends Pick<InternalServiceTls, 'end' | 'recheck' | 'tls'> {
+  readonly http: NodeHttp
+  readonly adopt: (identity: ManagerIdentity) => void
+}
+
+/**
+ * Gives a peer the property `labels`, which follows changes. After the node's removal, the property has the labels that
+ * the node had at first. The property is enumerable only if there are labels, so that other peers compare as before.
+ */
+function addLabels<Found extends Peer>({ state }: ClusterStore, peer: Found): Found {
+  const read = () => labelsOf(state().labels, 'nodes', peer.nodeId)
+  const first = read()
+  const get = () => (nodeOf(state().membership, peer.nodeId) === null ? first : read())
+  return Object.defineProperty(peer, 'labels', { get, enumerable: first !== NO_LABELS })
+}
+
+export function createManagerTls(first: ManagerIdentity, options: ManagerProofVerifierOptions): ManagerTls {
+  const { identifying, standing, logLag, store, roots, announce } = options
+  const door: CreateConnectionVerifier = () => {
+    const verified = createConnectionTrustCheck(roots)
+    // Saves the membership as it is when the handshake starts, because the node may renew its certificate during the
+    // handshake.
+    let atBegin: Membership | null = store.state().membership
+    return {
+      identify: (socket) => {
+        const { result: peer } = verified((trusted) => identifying.identify(socket, trusted))
+        if (peer !== null && atBegin !== null) standing.noteMember(peer, atBegin)
+        atBegin = null
+        return peer
+      },
+      judge: (socket, peer) => {
+        logLag.check()
+        const isSuperseded = standing.judgeOpen(peer) === 'superseded'
+        const { verdict } = verified((trusted) => identifying.verify(socket, trusted))
+        return isSuperseded ? 'drain' : verdict
+      },
+    }
+  }
+  let own = toTlsIdentity(first)
+  let ended: Error | null = null
+  const complete = <Found extends Peer>(peer: Found | null): Found | null => peer && addLabels(store, peer)
+  const services = createServiceTls(own, { door, announce, complete })
+  // A server may have admitted a connection because of a label.
+  store.onChange(({ before, after }) => {
+    const changed = diffMaps(before.labels.nodes, after.labels.nodes)
+      .map(({ key }) => key)
+      .filter((nodeId) => nodeOf(before.membership, nodeId) !== null && nodeOf(after.membership, nodeId) !== null)
+    if (changed.length > 0) services.recheck(new Set(changed))
+  })
+  const client = createSigningHttpClient({
+    identity: () => {
+      if (ended !== null) throw ended
+      return own
+    },
+    now: async () => await Promise.resolve(options.clock.now()),
+  })
+  const proofs = createManagerProofVerifier(options)
+  const recheck = (): number => {
+    proofs.recheck()
+    return services.recheck()
+  }
+  return {
+    tls: services.tls,
+    http: { ...client, peerOf: async (...given) => complete(await proofs.peerOf(...given)) },
+    end: (reason) => {
+      ended = reason
+      services.end(reason)
+      proofs.end(reason)
+    },
+    recheck,
+    adopt: (identity) => {
+      own = toTlsIdentity(identity)
+      services.update(own)
+      recheck()
+    },
+  }
+}

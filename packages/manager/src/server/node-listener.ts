@@ -1,0 +1,33 @@
+import { createServer, type Server } from 'node:tls'
+import type { Address } from '@leastwise/contract'
+import type { HotTls } from '@leastwise/identity/node'
+import { createSwarmServer, type SwarmServer, type SwarmServerOptions, type TunnelServer } from '@leastwise/swarm/node'
+import { listenOnAddress } from './listen.ts'
+
+/** The listener to which nodes connect. */
+export interface NodeListener extends Pick<SwarmServer, 'close' | 'recheck' | 'sessions'> {
+  /** The port on which the manager listens for nodes. Zero for a manager that has no port of its own. */
+  readonly port: number
+}
+
+/** Opens a manager's listener for nodes: {@link openNodeListener}, or one that stays inside this process. */
+export type OpenNodeListener = (
+  where: Address | null,
+  options: SwarmServerOptions & { readonly tls: HotTls; readonly tunnels: TunnelServer | null },
+) => Promise<NodeListener>
+
+/**
+ * Serves nodes on a port, at the manager's URL, or both. The connection limits apply to the total for the port and the
+ * URL.
+ */
+export const openNodeListener: OpenNodeListener = async (where, { tls, tunnels, ...options }) => {
+  const swarm = createSwarmServer(options)
+  const tlsServer = (): Server => {
+    const server = createServer({ ...tls.serverOptions(), ...swarm.serverOptions })
+    tls.serve(server)
+    swarm.attach(server)
+    return server
+  }
+  tunnels?.serve('nodes', tlsServer())
+  return { ...swarm, port: where === null ? 0 : (await listenOnAddress(tlsServer(), where)).port }
+}

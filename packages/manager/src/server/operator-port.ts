@@ -1,0 +1,123 @@
+import type { IncomingMessage, ServerResponse } from 'node:http'
+import { createServer, type Server } from 'node:https'
+import type { Socket } from 'node:net'
+import type { TlsOptions } from 'node:tls'
+import { toPublicError } from '@leastwise/contract'
+import { DEFAULT_SERVER_LIMITS, shareConnections } from '@leastwise/swarm/node'
+import { MAX_HEADER_BYTES } from './operator-server.ts'
+
+/** Options of {@link createOperatorPort}. */
+export interface OperatorPortOptions {
+  /** Returns the id of a connection's operator. Throws if the caller is not an active operator. */
+  readonly identify: (socket: Socket) => string
+  /** Called once for each connection that is refused. */
+  readonly onRefused: (address: string, code: string) => void
+  readonly onRequest: (operatorId: string, request: IncomingMessage, response: ServerResponse) => void
+  readonly times?: typeof OPERATOR_TIMEOUTS
+}
+
+/**
+ * The connection limits of the operator port. The limits are low because there are few operators. Each command uses one
+ * connection.
+ */
+const CONNECTION_LIMITS = {
+  // Limit (Connections to a manager): connections to the port for operators | $ | a stranger goes
+  maxConnections: 1024,
+  // Limit (Connections to a manager): callers that are not known yet, from one address to the port for operators | $ | one makes room
+  maxConnectionsPerAddress: 512,
+  // Limit (Connections to a manager): connections of one operator | $ | the oldest goes
+  maxConnectionsPerPeer: 64,
+}
+
+const OPERATOR_TIMEOUTS = {
+  handshakeMs: DEFAULT_SERVER_LIMITS.handshakeTimeoutMs,
+  firstCallMs: DEFAULT_SERVER_LIMITS.firstCallTimeoutMs,
+  // Limit (Connections to a manager): time for a request to arrive, from an operator | $ | the connection is closed
+  requestMs: 60_000,
+}
+
+/** The idle time after which TCP sends a keep-alive probe, as on the port for nodes. */
+const KEEP_ALIVE_MS = 30_000
+
+/**
+ * Creates the HTTPS server for remote operators. The server enforces the connection limits, and forwards only the
+ * requests of operators.
+ */
+export function createOperatorPort(
+  tls: TlsOptions,
+  { identify, onRefused, onRequest, times = OPERATOR_TIMEOUTS }: OperatorPortOptions,
+): Server {
+  const server = createServer({
+    ...tls,
+    ALPNProtocols: ['http/1.1'],
+    maxHeaderSize: MAX_HEADER_BYTES,
+    handshakeTimeout: times.handshakeMs,
+    requestTimeout: times.requestMs,
+    // Node.js checks for timed-out requests only at this interval.
+    connectionsCheckingInterval: Math.ceil(times.requestMs / 60),
+    keepAlive: true,
+    keepAliveInitialDelay: KEEP_ALIVE_MS,
+  })
+  shareConnections(server, { ...CONNECTION_LIMITS, nameOf: identify })
+  const firstCalls = new WeakMap<Socket, NodeJS.Timeout>()
+  const refused = new WeakSet<Socket>()
+
+  /** Marks the connection as refused, and returns the body of the refusal. */
+  const refuse = (socket: Socket, error: unknown): string => {
+    refused.add(socket)
+    // No more data is passed to the HTTP parser. The remaining data is discarded, so that the caller can finish sending
+    // and read the refusal.
+    socket.removeAllListeners('data').on('data', () => undefined)
+    const face = toPublicError(error)
+    onRefused(socket.remoteAddress ?? '', face.code)
+    return JSON.stringify({ error: face })
+  }
+
+  /**
+   * Applies the default header size limit to callers that are not operators. The server's own limit is much larger,
+   * because operators may send large headers. Nodes and removed operators also pass the TLS handshake, and must not get
+   * the larger limit.
+   */
+  const limitStranger = (socket: Socket): void => {
+    let size = 0
+    socket.on('data', (chunk: Buffer) => {
+      size += chunk.length
+      if (size <= DEFAULT_SERVER_LIMITS.maxHeaderBytes || refused.has(socket)) return
+      try {
+        identify(socket)
+      } catch (error) {
+        const body = refuse(socket, error)
+        const head = `content-type: application/json\r\nconnection: close\r\ncontent-length: ${Buffer.byteLength(body)}`
+        socket.end(`HTTP/1.1 403 Forbidden\r\n${head}\r\n\r\n${body}`)
+      }
+    })
+  }
+
+  server.on('secureConnection', (socket) => {
+    const late = setTimeout(() => socket.destroy(), times.firstCallMs)
+    firstCalls.set(socket, late)
+    socket.once('close', () => {
+      clearTimeout(late)
+    })
+    try {
+      identify(socket)
+    } catch {
+      limitStranger(socket)
+    }
+  })
+  server.on('request', (request, response) => {
+    const { socket } = request
+    if (refused.has(socket)) return
+    let operatorId: string
+    try {
+      operatorId = identify(socket)
+    } catch (error) {
+      response.writeHead(403, { 'content-type': 'application/json', connection: 'close' })
+      response.end(refuse(socket, error), () => socket.destroy())
+      return
+    }
+    clearTimeout(firstCalls.get(socket))
+    onRequest(operatorId, request, response)
+  })
+  return server
+}

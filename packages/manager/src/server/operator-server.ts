@@ -1,0 +1,107 @@
+import { once } from 'node:events'
+import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http'
+import { listenExclusively } from '@leastwise/base/node'
+import {
+  ClusterError,
+  formatStackTrace,
+  isStreamedAnswer,
+  MAX_BODY_BYTES,
+  operatorSocketPath,
+  type RequestResponder,
+  type StreamedAnswer,
+  toPublicError,
+} from '@leastwise/contract'
+import { serializeAnswer } from '../operations/lists.ts'
+
+/**
+ * The labels of a secret are in the request's URL, where an encoded quotation mark takes six characters. This size fits
+ * the largest set of labels that a secret may have.
+ */
+export const MAX_HEADER_BYTES = 2 * 1024 * 1024
+
+async function readBody(request: IncomingMessage): Promise<Uint8Array> {
+  const chunks: Buffer[] = []
+  let size = 0
+  // The body is read with stream events, because an async iterator would double the processing time of a request.
+  await new Promise<void>((resolve, reject) => {
+    request.on('data', (chunk: Buffer) => {
+      size += chunk.length
+      if (size <= MAX_BODY_BYTES) chunks.push(chunk)
+      else reject(new ClusterError('INPUT_TOO_LARGE', `a request has at most ${MAX_BODY_BYTES} bytes`))
+    })
+    request.once('end', resolve)
+    request.once('error', reject)
+  })
+  // The body may be a secret. Only one copy must remain in memory, so that the caller can wipe it.
+  const body = new Uint8Array(size)
+  let at = 0
+  for (const chunk of chunks) {
+    body.set(chunk, at)
+    at += chunk.length
+    chunk.fill(0)
+  }
+  return body
+}
+
+/** Sends each part of a streamed answer as one line, no faster than the client reads. */
+async function sendStreamedAnswer(response: ServerResponse, parts: StreamedAnswer): Promise<void> {
+  const gone = new AbortController()
+  response.once('close', () => {
+    gone.abort()
+  })
+  response.writeHead(200, { 'content-type': 'application/x-ndjson' })
+  response.flushHeaders()
+  try {
+    for await (const answer of parts(gone.signal))
+      if (!response.write(`${JSON.stringify({ answer })}\n`)) await once(response, 'drain', { signal: gone.signal })
+    response.end()
+  } catch (error) {
+    if (!gone.signal.aborted) response.end(`${JSON.stringify({ error: toPublicError(error) })}\n`)
+  }
+}
+
+/** Runs the operation that a request names, and sends the response. */
+export async function answerOperatorRequest(
+  request: IncomingMessage,
+  response: ServerResponse,
+  find: (path: string) => RequestResponder | undefined,
+  { isLocal }: { readonly isLocal: boolean },
+): Promise<void> {
+  let status = 200
+  let text: string
+  try {
+    // Not parsed with `URL`, since the request's target may not be a valid URL.
+    const [path = '', query = ''] = (request.url ?? '').split(/\?(.*)/su)
+    const respond = request.method === 'POST' ? find(path.slice(1)) : undefined
+    if (respond === undefined)
+      throw new ClusterError('USAGE', 'the manager knows no such operation; is the command of the same version?')
+    const answer = await respond({ query: new URLSearchParams(query), bytes: await readBody(request), isLocal })
+    if (isStreamedAnswer(answer)) {
+      await sendStreamedAnswer(response, answer)
+      return
+    }
+    text = serializeAnswer(answer)
+  } catch (error) {
+    const face = toPublicError(error)
+    if (face.code === 'INTERNAL') process.stderr.write(`${formatStackTrace(error)}\n`)
+    status = 400
+    text = JSON.stringify({ error: face })
+  }
+  response.writeHead(status, { 'content-type': 'application/json', 'content-length': Buffer.byteLength(text) })
+  response.end(text)
+}
+
+/**
+ * Listens on the data directory's socket, which only the directory's owner can access. If several managers start at
+ * once, only one gets the socket.
+ */
+export async function serveOperatorSocket(
+  dataDirectory: string,
+  find: (path: string) => RequestResponder | undefined,
+): Promise<Server> {
+  const server = createServer({ maxHeaderSize: MAX_HEADER_BYTES }, (request, response) => {
+    void answerOperatorRequest(request, response, find, { isLocal: true })
+  })
+  if (await listenExclusively(server, operatorSocketPath(dataDirectory))) return server
+  throw new ClusterError('ALREADY_RUNNING', `another manager runs in ${dataDirectory}; stop it first`)
+}

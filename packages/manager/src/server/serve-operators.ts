@@ -1,0 +1,115 @@
+import { type Server, TLSSocket } from 'node:tls'
+import { joinSignals } from '@leastwise/base'
+import type { AnnounceManagerEvent } from '@leastwise/contract'
+import { awaitRootRotation, ClusterError, isStreamedAnswer, type RequestResponder } from '@leastwise/contract'
+import { activeOperator, IdentityError, type OperatorIdentity } from '@leastwise/identity'
+import { type HotTls, type OperatorTrust, operatorOf, operatorServerOptions } from '@leastwise/identity/node'
+import type { ClusterState } from '../state/cluster-state.ts'
+import type { ClusterStore } from '../state/store.ts'
+import { runWithCallerCheck } from './caller-check.ts'
+import { createOperatorPort } from './operator-port.ts'
+import { answerOperatorRequest } from './operator-server.ts'
+
+/** The dependencies of the endpoint for remote operators. */
+export interface OperatorEndpointOptions {
+  readonly tls: HotTls
+  readonly trust: () => OperatorTrust
+  readonly store: ClusterStore
+  readonly announce: AnnounceManagerEvent
+}
+
+/** A server for remote operators that is not listening yet. */
+export interface OperatorEndpoint {
+  readonly server: Server
+  readonly close: () => void
+}
+
+/**
+ * Offers the operations of the local socket to remote operators, over TLS. The client's certificate must belong to an
+ * active operator at the time of each request. Nodes are refused, including managers.
+ */
+export function createOperatorEndpoint(
+  find: (path: string) => RequestResponder | undefined,
+  { tls, trust, store, announce }: OperatorEndpointOptions,
+): OperatorEndpoint {
+  const judge = (operator: OperatorIdentity, state: ClusterState): void => {
+    const { now } = trust()
+    if (now > operator.notAfter)
+      throw new IdentityError(
+        'PEER_EXPIRED',
+        `the certificate of the operator was valid until ${new Date(operator.notAfter).toISOString()}, and it is ${new Date(now).toISOString()}; get a new one`,
+      )
+    activeOperator(() => state.operators)(operator)
+  }
+  const operatorBehind = (socket: unknown): OperatorIdentity => {
+    if (!(socket instanceof TLSSocket)) throw new ClusterError('INTERNAL', 'a request came without TLS')
+    const operator = operatorOf(socket, trust())
+    judge(operator, store.state())
+    return operator
+  }
+  /** Authorizes the operator again. The client may have delayed the body until after the operator was removed. */
+  const judgedAgain =
+    (socket: unknown, path: string, respond: RequestResponder): RequestResponder =>
+    async (request) => {
+      const operator = operatorBehind(socket)
+      const answer = await runWithCallerCheck(
+        (state) => {
+          judge(operator, state)
+        },
+        () => respond(request),
+      )
+      if (!isStreamedAnswer(answer)) return answer
+      return async function* (signal: AbortSignal) {
+        const over = new AbortController()
+        using joined = joinSignals(signal, over.signal)
+        const until = joined.signal
+        // Ends a request when its operator is removed, even if the request is only waiting and sends no data.
+        const endIfRefused = async (): Promise<void> => {
+          for await (const state of store.watch({ signal: until })) judge(operator, state)
+        }
+        endIfRefused().catch((error: unknown) => {
+          over.abort(error)
+        })
+        try {
+          for await (const part of answer(until)) {
+            // The call that waits for a root rotation skips the check of the certificate chain. When the rotation ends,
+            // the root of the operator's certificate is no longer trusted, but the call must still succeed.
+            if (path === awaitRootRotation.path) judge(operator, store.state())
+            else operatorBehind(socket)
+            yield part
+          }
+          over.signal.throwIfAborted()
+        } catch (error) {
+          over.signal.throwIfAborted()
+          throw error
+        } finally {
+          over.abort()
+        }
+      }
+    }
+  const server = createOperatorPort(operatorServerOptions(tls.identity), {
+    identify: (socket) => operatorBehind(socket).operatorId,
+    onRefused: (from, code) => {
+      announce({ event: 'operator-refused', from, code })
+    },
+    onRequest: (operator, request, response) => {
+      const [path = ''] = (request.url ?? '').split('?')
+      announce({ event: 'operator-call', operator, path: path.slice(1) })
+      const findJudged = (asked: string): RequestResponder | undefined => {
+        const respond = find(asked)
+        return respond === undefined ? undefined : judgedAgain(request.socket, asked, respond)
+      }
+      void answerOperatorRequest(request, response, findJudged, { isLocal: false })
+    },
+  })
+  // A renewed certificate of this manager, or a new trust bundle, applies from the next connection.
+  const leave = tls.serve(server)
+  return {
+    server,
+    close: () => {
+      leave()
+      server.close()
+      server.closeAllConnections()
+    },
+  }
+}

@@ -1,0 +1,94 @@
+import { ClusterError } from '@leastwise/contract'
+import { nodeOf } from '@leastwise/identity'
+import { SecretsError } from '@leastwise/secrets'
+import type { ClusterState } from '../state/cluster-state.ts'
+import type { ServiceRecord } from '../state/parts/service-list.ts'
+import { checkRequestedNode, chooseNode } from '../tasks/choose-node.ts'
+import {
+  type DescribedNode,
+  isSuitableNode,
+  listMemberIds,
+  listNodesForServicePlan,
+  type PlacementInputs,
+  serviceCopyRequirementsOf,
+} from './service-nodes.ts'
+import type { ServiceCopyView } from './service-view.ts'
+import { listDataNodeIds, offersVolume } from './service-volumes.ts'
+
+/** Says why a node with data of a service cannot run a copy. Returns null if it can. */
+function describeDataNodeObstacle(node: DescribedNode | undefined): string | null {
+  if (node === undefined) return 'was removed'
+  if (node.state !== 'ready') return 'is away'
+  if (node.isDrained === true) return 'is drained'
+  if (node.obstacle === 'engine') return 'has a stopped container engine'
+  if (node.obstacle === 'full') return 'is at its limit of tasks'
+  if (node.obstacle !== null) return 'does not fit the service'
+  return node.fitsVolumes ? null : 'has lost the option --container-volume'
+}
+
+/** Returns the reason why a port or a volume keeps a copy from all nodes; null if there is another reason. */
+function explainPortsAndVolumes(
+  state: ClusterState,
+  sources: PlacementInputs,
+  service: ServiceRecord,
+  copies: readonly ServiceCopyView[],
+): string | null {
+  const { name } = service
+  const { presence } = sources
+  const nodes = listNodesForServicePlan(state, sources, service, listMemberIds(state))
+  const running = new Set(copies.flatMap(({ copy }) => (copy.state === 'waiting' ? [] : copy.nodeId)))
+  for (const id of listDataNodeIds(state, service)) {
+    const obstacle = describeDataNodeObstacle(nodes.find((node) => node.id === id))
+    if (obstacle === null || (obstacle === 'is at its limit of tasks' && running.has(id))) continue
+    return `its data is on the node ${id}, which ${obstacle}; to start without that data: service forget-volume ${name} ${id}`
+  }
+  const free = nodes.filter(({ obstacle }) => obstacle === null)
+  const offering = nodes.find(
+    (node) => isSuitableNode(node) && !running.has(node.id) && offersVolume(presence, node.id, service),
+  )
+  if (free.length > 0 && offering !== undefined && offering.obstacle !== null)
+    return `the node ${offering.id} has a volume for it, and ${describeDataNodeObstacle(offering) ?? ''}`
+  if (free.some(({ fitsVolumes }) => !fitsVolumes))
+    return `no free worker has a volume for it; start one with --container-volume ${name}=PATH`
+  const taken = free.find(({ id, isAvoided }) => isAvoided === true && !running.has(id))
+  if (taken !== undefined) return `another container or program holds its port on the node ${taken.id}`
+  // A copy that the plan is about to start is not in `running` yet.
+  const hasTooFewNodes = free.length < service.replicas
+  return free.length > 0 && free.every(({ id, maxCopies }) => maxCopies === 1 && (hasTooFewNodes || running.has(id)))
+    ? 'a copy holds its port or volume on each suitable worker; add a worker, or run fewer copies'
+    : null
+}
+
+/** Returns the reason why no node can run a copy of a service. */
+export function explainMissingNode(
+  state: ClusterState,
+  sources: PlacementInputs,
+  service: ServiceRecord,
+  copies: readonly ServiceCopyView[],
+): string {
+  const reason = explainPortsAndVolumes(state, sources, service, copies)
+  if (reason !== null) return reason
+  const { presence } = sources
+  const { work } = service.current
+  const { nodeId } = work
+  const needs = serviceCopyRequirementsOf(state, sources, service.name, work)
+  const named = nodeId === undefined ? null : nodeOf(state.membership, nodeId)
+  try {
+    if (nodeId === undefined) chooseNode(state, needs, presence)
+    else if (named === null) return `the node ${nodeId} was removed; name another node or a zone`
+    else checkRequestedNode(state, presence, nodeId, needs)
+  } catch (error) {
+    if (error instanceof ClusterError || error instanceof SecretsError) return error.message
+    throw error
+  }
+  if (named === null)
+    return work.spec === undefined
+      ? 'no worker is ready for the copies of an earlier revision; restart the service'
+      : 'no worker has a function for the spec; register one with node.run(fn)'
+  if (work.image !== undefined && presence.abilitiesOf(named.nodeId)?.engine?.isDown === true)
+    return `the container engine of the node ${named.nodeId} does not answer; start it`
+  return (
+    needs.secretRefusalAt(named)?.message ??
+    `the node ${named.nodeId} is away, at its limit of tasks, or cannot run the work`
+  )
+}

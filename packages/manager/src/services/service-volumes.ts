@@ -1,0 +1,100 @@
+import { ClusterError } from '@leastwise/contract'
+import { nodeOf } from '@leastwise/identity'
+import { MIN_NODE_ID_PREFIX_CHARS } from '../nodes/find-node.ts'
+import { findManagerWithOlderGeneration } from '../state/cluster-decider.ts'
+import type { ClusterCommand, ClusterState } from '../state/cluster-state.ts'
+import { isDrained } from '../state/parts/drains.ts'
+import { findService, listServiceCopies, revisionsOf, type ServiceRecord } from '../state/parts/service-list.ts'
+import { listVolumeNodeIds, VOLUMES_GENERATION } from '../state/parts/volumes.ts'
+import type { NodePresenceLookup } from '../tasks/node-fit.ts'
+
+/** Whether the ports and volumes of workers apply to a service. */
+export const runsContainers = (service: ServiceRecord): boolean =>
+  revisionsOf(service).some(({ work }) => work.image !== undefined)
+
+/** Whether the options of a worker give the service a volume. */
+export const offersVolume = (presence: NodePresenceLookup, nodeId: string, service: ServiceRecord): boolean =>
+  presence.abilitiesOf(nodeId)?.engine?.volumes.includes(service.name) === true && runsContainers(service)
+
+/** Returns the nodes that hold data of a service. */
+export const listDataNodeIds = (state: ClusterState, service: ServiceRecord): readonly string[] =>
+  runsContainers(service) ? listVolumeNodeIds(state.volumes, service.name) : []
+
+/**
+ * Returns a function that says whether the volumes of a service allow a copy on a node. The rules are, in this order:
+ *
+ * 1. A node with data of the service is allowed while its worker still gives the service a volume.
+ * 2. A node that has a copy is allowed. So the claim of another worker cannot stop a restart or an update.
+ * 3. No other node is allowed while a node with data has no copy.
+ * 4. If the service has or can get a volume, only the workers that give it a volume are allowed.
+ *
+ * @param isOffered - Whether any suitable worker gives the service a volume.
+ */
+export function createVolumeCheck(
+  state: ClusterState,
+  presence: NodePresenceLookup,
+  service: ServiceRecord,
+  isOffered: boolean,
+): (nodeId: string) => boolean {
+  const withData = new Set(listDataNodeIds(state, service))
+  if (withData.size === 0 && !isOffered) return () => true
+  const withCopy = new Set(listServiceCopies(service).map(({ nodeId }) => nodeId))
+  const hasUnusedData = [...withData].some((nodeId) => !withCopy.has(nodeId))
+  return (nodeId) =>
+    withData.has(nodeId)
+      ? offersVolume(presence, nodeId, service)
+      : withCopy.has(nodeId) || (!hasUnusedData && offersVolume(presence, nodeId, service))
+}
+
+/** Returns the command that records a volume, if a copy of the service gets one on this node. */
+export function buildAddVolumeCommands(
+  state: ClusterState,
+  presence: NodePresenceLookup,
+  service: ServiceRecord,
+  nodeId: string,
+): readonly ClusterCommand[] {
+  const isNew = offersVolume(presence, nodeId, service) && !listDataNodeIds(state, service).includes(nodeId)
+  if (!isNew || findManagerWithOlderGeneration(state, VOLUMES_GENERATION) !== null) return []
+  return [{ part: 'volumes', command: { type: 'volume-added', service: service.name, nodeId } }]
+}
+
+/** Returns the nodes on which a copy of the service has a task, and can stay. */
+export const listNodesInUse = (
+  state: ClusterState,
+  presence: NodePresenceLookup,
+  service: ServiceRecord,
+): readonly string[] =>
+  listServiceCopies(service).flatMap(({ nodeId, taskId }) =>
+    taskId !== null &&
+    presence.get(nodeId) === 'ready' &&
+    nodeOf(state.membership, nodeId) !== null &&
+    !isDrained(state.drains, nodeId)
+      ? nodeId
+      : [],
+  )
+
+/**
+ * Returns the command that lets a service start without the data on one node.
+ *
+ * @param given - The node's id, or a prefix of it. The node and the service may have been removed.
+ * @throws ClusterError `NOT_FOUND`; `USAGE` while a copy uses the volume.
+ */
+export function buildForgetVolumeCommand(
+  state: ClusterState,
+  presence: NodePresenceLookup,
+  name: string,
+  given: string,
+): ClusterCommand {
+  const all = listVolumeNodeIds(state.volumes, name)
+  const [nodeId, ...others] = all.filter((id) => given.length >= MIN_NODE_ID_PREFIX_CHARS && id.startsWith(given))
+  if (nodeId === undefined || others.length > 0)
+    throw new ClusterError('NOT_FOUND', 'the service has no volume on a node with this id; look at service inspect')
+  const service = findService(state.services, name)
+  if (
+    service !== null &&
+    offersVolume(presence, nodeId, service) &&
+    listNodesInUse(state, presence, service).includes(nodeId)
+  )
+    throw new ClusterError('USAGE', `a copy of ${name} uses this volume; drain the node, or scale the service to 0`)
+  return { part: 'volumes', command: { type: 'volume-forgotten', service: name, nodeId } }
+}

@@ -1,0 +1,186 @@
+import type { IssueFrom, ManagerEvent } from '@leastwise/contract'
+import { checkHasProperty, validateOptions } from '@leastwise/contract'
+import type { dangerouslyExposeManagerToTheInternet } from '@leastwise/identity/node'
+import { parseOrigins } from '@leastwise/peer'
+import type { Anchoring } from '@leastwise/raftlog'
+import type { ExternalRootKeyLocation } from '../ca/root/root-place.ts'
+import { checkSources } from '../secrets/sources/external-sources.ts'
+import type { SecretSource } from '../sources/secret-source.ts'
+import type { AnyDecider, Deciders } from '../state/own/any-decider.ts'
+import { isReplicaLog, type ReplicaLog } from './replica-log.ts'
+import type { SharedLog } from './shared-log.ts'
+
+/** Options of {@link openManager}. */
+export interface ManagerOptions<States extends Deciders> {
+  /**
+   * The manager's data directory. It is created if it is missing. The directory of a `leastwise-orchestrator` manager
+   * works, too. The option is required unless `log` is `postgresLog(…)`.
+   */
+  readonly directory?: string
+  /** How long to wait while another manager holds the directory, as in an overlapping deploy. The default is 0. */
+  readonly waitForDirectoryMs?: number
+  /**
+   * How long the first join keeps retrying while none of the `managers` is running. The last attempt may end after this
+   * time.
+   */
+  readonly waitForManagerMs?: number
+  /**
+   * The `HOST:PORT` on which the manager listens for nodes. With port 0 the system chooses a port. This option may be
+   * omitted if `url` is set, but Docker engines and nodes of release 0.2 cannot connect without it.
+   */
+  readonly listen?: string
+  /** The public URL at which nodes and operators reach the manager through the application's own server, such as `https://app.example/leastwise`. See {@link ManagerHttp.attach}. */
+  readonly url?: string
+  /**
+   * The public origin that `http.peerOf` expects in request proofs, such as `https://app.example`, or a list of
+   * origins. The default is the origin of `url`. If a proxy removes a prefix from each path, append that prefix to the
+   * origin.
+   */
+  readonly origin?: string | readonly string[]
+  /**
+   * The unlock key, from `createUnlockKey`. At the first start, the manager is created locked with this key, so no key
+   * reaches the disk unencrypted. The option is required for a locked manager, and always with `postgresLog`. Give
+   * replicas `[next, old]` while the key is being changed.
+   */
+  readonly unlockKey?: string | readonly string[]
+  /**
+   * External stores of secrets, by name, such as `{ vault: vaultSource(…) }` from `leastwise/sources`. Give every
+   * manager the same sources.
+   */
+  readonly sources?: Readonly<Record<string, SecretSource>>
+  /**
+   * Your application's deciders (state machines), by name. Their states are stored in the manager's log. Commands,
+   * events and states must be plain data.
+   */
+  readonly state?: States
+  /**
+   * The address at which other nodes reach the manager, if it differs from `listen`. The address cannot have port 0 or
+   * the host `0.0.0.0`. This option requires `listen`.
+   */
+  readonly advertise?: string
+  /**
+   * The `HOST:PORT` on which the manager listens for operators on other machines. Each operator needs a separate
+   * identity.
+   */
+  readonly operatorListen?: string
+  /**
+   * Pass `etcdLog(…)` from `leastwise/etcd` to share the log among several managers, or `postgresLog(…)` from
+   * `leastwise/postgres` for replicas without a disk. Or pass a rollback anchor, which records the position of a log in
+   * the data directory.
+   */
+  readonly log?: Anchoring | ReplicaLog | SharedLog
+  /**
+   * The addresses of managers of the cluster that this manager joins. The addresses are needed only at the first start.
+   * One address is enough.
+   */
+  readonly managers?: readonly [string, ...string[]]
+  /** The join token with which this manager joins an existing cluster. */
+  readonly token?: string
+  /**
+   * The location of the root key: `hsmRoot(…)`, `fileRoot(…)` or `externalRoot(…)` from `leastwise/root`. By default
+   * the key is in the log.
+   */
+  readonly root?: ExternalRootKeyLocation
+  /**
+   * Founds the cluster with your own CA. `certificates` is the PEM of the root, or of an intermediate and its root.
+   * `privateKey` is the CA's key in PEM or DER.
+   */
+  readonly ownCa?: { readonly certificates: string; readonly privateKey: string | Uint8Array }
+  /**
+   * With `intermediate`, the manager issues the certificates of workers from its own intermediate CA. The manager then
+   * does not need the root key.
+   */
+  readonly issueFrom?: IssueFrom
+  /** The SPIFFE trust domain. Nodes get the SPIFFE ID `spiffe://DOMAIN/node/ID`. */
+  readonly trustDomain?: string
+  /**
+   * The URL at which verifiers find the keys for the JWTs of tasks, such as `https://id.example`. Serve the keys at
+   * that URL with `oidc.handler`, or publish `oidc.documents()`. This option requires a trust domain. The cluster
+   * stores the URL that was set most recently by any manager.
+   */
+  readonly issuer?: string
+  /**
+   * Enables keys that all nodes share to encrypt their traffic; see `node.networkKeys()`. The keys then stay enabled
+   * permanently. Docker engines use these keys to encrypt overlay networks.
+   */
+  readonly networkKeys?: boolean
+  /**
+   * The operators' directory `trust/public`, or a copy of it. The manager serves this signed metadata to nodes whose
+   * option `trust` has no source.
+   */
+  readonly trustPublic?: string
+  /**
+   * The maximum number of connections. The default is 10,000. A node uses two connections, and sometimes four for a few
+   * seconds.
+   */
+  readonly maxConnections?: number
+  /**
+   * The maximum number of unauthenticated connections from one address. The default is 1,024, and 2,048 with `url`.
+   * Raise the limit if more nodes share one address.
+   */
+  readonly maxConnectionsPerAddress?: number
+  /** Aborts the start, or closes the manager if it is open. */
+  readonly signal?: AbortSignal
+  /** Receives the same events as {@link Manager.events}, including those while the manager is opening. */
+  readonly onEvent?: (event: ManagerEvent) => void
+  readonly [dangerouslyExposeManagerToTheInternet]?: true
+}
+
+/** The options of a manager, for any type of the option `state`. */
+export type AnyManagerOptions = ManagerOptions<Readonly<Record<string, AnyDecider>>>
+
+const MANAGER_OPTION_TYPES = {
+  advertise: 'a string?',
+  directory: 'the path of a directory',
+  issueFrom: "'root' or 'intermediate'?",
+  issuer: 'a string?',
+  listen: 'a string?',
+  log: 'an object?',
+  managers: 'a list of strings?',
+  maxConnections: 'a whole number from 1 up?',
+  maxConnectionsPerAddress: 'a whole number from 1 up?',
+  networkKeys: 'true or false?',
+  onEvent: 'a function?',
+  operatorListen: 'a string?',
+  origin: 'a string or a list of strings?',
+  ownCa: 'an object?',
+  root: 'an object?',
+  signal: 'an AbortSignal?',
+  sources: 'an object?',
+  state: 'an object?',
+  token: 'a string or bytes?',
+  trustDomain: 'a string?',
+  trustPublic: 'the path of a directory?',
+  unlockKey: 'a string or bytes?',
+  url: 'a string?',
+  waitForDirectoryMs: 'a whole number?',
+  waitForManagerMs: 'a whole number?',
+} as const
+
+const REPLICA_OPTION_TYPES = {
+  ...MANAGER_OPTION_TYPES,
+  directory: 'the path of a directory?',
+  unlockKey: 'a string or a list of strings?',
+} as const
+
+/** Validates the names and types of the options that a program passes to `openManager`, and returns the options. */
+export function validateManagerOptions(options: AnyManagerOptions): AnyManagerOptions {
+  const isReplica = isReplicaLog((Object(options) as AnyManagerOptions).log)
+  const known = validateOptions('openManager', options, isReplica ? REPLICA_OPTION_TYPES : MANAGER_OPTION_TYPES)
+  const { ownCa, log, root, sources, url, listen, advertise } = known
+  if (ownCa !== undefined)
+    validateOptions('ownCa of openManager', ownCa, { certificates: 'a string', privateKey: 'a string or bytes' })
+  // An invalid value is refused. Otherwise it would be ignored, and the root key or the log would silently stay in this
+  // directory.
+  if (root !== undefined)
+    checkHasProperty('openManager', 'as root what fileRoot, hsmRoot or externalRoot returns', root, 'kind')
+  if (log !== undefined && !isReplica && !('anchor' in log))
+    checkHasProperty('openManager', 'as log etcdLog(…) or { anchor }', log, 'found')
+  if (sources !== undefined) checkSources(sources)
+  if (listen === undefined && url === undefined)
+    throw new TypeError('openManager: listen is undefined; give a string, or give url')
+  if (listen === undefined && advertise !== undefined)
+    throw new TypeError('openManager: advertise needs listen; leave it out, since nodes are told the url')
+  parseOrigins('openManager', options.origin)
+  return options
+}

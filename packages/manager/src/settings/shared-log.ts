@@ -1,0 +1,26 @@
+import type { NewTokenAnswer } from '@leastwise/contract'
+import type { DerivedKeyWrapper } from '@leastwise/raftlog'
+import type { EtcdClient } from '@leastwise/raftlog-etcd'
+import type { JoinOptions } from '@leastwise/swarm/node'
+import type { CreateClusterOptions } from '../founding/state-directory.ts'
+import type { LogEngine, SharedLogMember } from '../ports/engine.ts'
+
+/** A log that several managers share outside their data directories. The methods give a manager access to that log. */
+export interface SharedLog {
+  /** Opens a connection, which the caller closes. */
+  readonly connect: () => EtcdClient
+  /** Founds a cluster that uses this shared log. */
+  readonly found: (directory: string, options: CreateClusterOptions) => Promise<readonly NewTokenAnswer[]>
+  /** Joins a cluster as an additional manager. */
+  readonly join: (
+    directory: string,
+    options: Pick<JoinOptions, 'addresses' | 'signal' | 'token'> &
+      Pick<CreateClusterOptions, 'wrapper'> & { readonly waitForManagerMs?: number | undefined },
+  ) => Promise<void>
+  /**
+   * Opens the shared log for one manager.
+   *
+   * @param manager - Its `wrapper` is the key wrapper of the unlock key, or null if the manager is not locked.
+   */
+  readonly open: (manager: SharedLogMember & { readonly wrapper: DerivedKeyWrapper | null }) => Promise<LogEngine>
+}

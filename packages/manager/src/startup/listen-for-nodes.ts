@@ -1,0 +1,198 @@
+import type { TLSSocket } from 'node:tls'
+import { errorCodeOf } from '@leastwise/contract'
+import { createTrigger, type PeerIdentity } from '@leastwise/identity'
+import { dangerouslyExposeManagerToTheInternet, hotTls, systemRandom } from '@leastwise/identity/node'
+import { parseOrigins } from '@leastwise/peer'
+import { createLogBroker, createSessionRegistry, createSwarmRoutes, type SwarmManager } from '@leastwise/swarm'
+import type { TunnelServer } from '@leastwise/swarm/node'
+import { createManagerIdentityUpdater } from '../ca/issuing/own-identity.ts'
+import { findPinnedKey } from '../ca/issuing/pinned-key.ts'
+import { renewManagerCertificate } from '../ca/issuing/renew-own.ts'
+import { shouldDrainOldRootConnections } from '../ca/root/exposed-root.ts'
+import { createRootRotationDriver, type RootRotationDriverOptions } from '../ca/root/rotation-driver.ts'
+import { hasSpiffeId, toTlsIdentity } from '../keys/identity-views.ts'
+import type { ManagerIdentity } from '../keys/manager-keys.ts'
+import { withRollbackDetection } from '../nodes/detect-rollback.ts'
+import { createEvictionListPublisher } from '../nodes/eviction/list-publisher.ts'
+import { createLogLagMonitor } from '../nodes/eviction/log-lag.ts'
+import { createPeerIdentifier } from '../nodes/identify.ts'
+import { createJoinRefusalReporter } from '../nodes/join-refusals.ts'
+import { recordUseOfNewestCertificate } from '../nodes/note-use.ts'
+import { createPeerAuthorization } from '../nodes/peer-authorization.ts'
+import { createTrustedRootsGetter } from '../nodes/trusted-roots.ts'
+import { pickConnectionLimits } from '../server/connection-limits.ts'
+import { createManagerTls } from '../server/manager-tls.ts'
+import { type OpenNodeListener, openNodeListener } from '../server/node-listener.ts'
+import { createSwarmManager } from '../server/swarm-manager.ts'
+import { type AdvertisedAddresses, chooseAdvertisedAddresses, wantedAddressOf } from '../settings/advertised.ts'
+import type { ManagerSettings } from '../settings/manager-settings.ts'
+import { requireFoundedAuthority } from '../state/founded-cluster.ts'
+import type { LocalManagerComponents } from './open-components.ts'
+
+/** Options of {@link listenForNodes}. */
+export interface ListenForNodesOptions
+  extends Pick<SwarmManager, 'metadata'>,
+    Pick<RootRotationDriverOptions, 'pauseRotation'> {
+  readonly settings: ManagerSettings
+  /** Opens the listener for nodes. The default listens on the network. */
+  readonly openListener?: OpenNodeListener
+  /** The WebSocket server that accepts connections at the manager's URL; null if the manager has no URL. */
+  readonly tunnels: TunnelServer | null
+  /** Whether the log has been unreachable for so long that the nodes should move to another manager. */
+  readonly isCutOff: () => boolean
+  /** Aborts when the manager stops. */
+  readonly signal: AbortSignal
+}
+
+/** The listener for nodes, and the components that depend on the listener's connections or certificate. */
+export type ListenerComponents = Awaited<ReturnType<typeof listenForNodes>>
+
+/** Sets up the manager's certificate, the authorization of peers and the node protocol, and then starts to listen. */
+export async function listenForNodes(
+  parts: LocalManagerComponents,
+  { settings, signal, ...ports }: ListenForNodesOptions,
+) {
+  const { nodeId, clusterId, store, keys, issuing, presence, clock, now, announce } = parts
+  const { listen: where, advertise, url = '' } = settings
+  const addressAt = (port: number): AdvertisedAddresses =>
+    where === null ? { here: url, elsewhere: url } : chooseAdvertisedAddresses(wantedAddressOf(advertise, where), port)
+  const tls = hotTls(toTlsIdentity(keys.identity()))
+  const trustedRoots = createTrustedRootsGetter(store)
+  const identifying = createPeerIdentifier({ state: store.state, clusterId, trustedRoots, now })
+  const standing = createPeerAuthorization(clusterId, () => store.state().membership, identifying.issuerCounts)
+  const logLag = createLogLagMonitor({ ...parts, recheck: () => recheck() })
+  const identify = (socket: TLSSocket): PeerIdentity | null => {
+    logLag.check()
+    const peer = identifying.identify(socket)
+    // The connection is recorded only for an authorized peer. A rejected certificate does not prove that the node named
+    // in it has connected.
+    if (peer !== null && standing.arrived(peer)) {
+      rotation.saw(socket)
+      recordUseOfNewestCertificate(store, peer)
+    }
+    return peer
+  }
+
+  // The list of manager addresses that nodes get must never be empty. So a provisional address is used until the
+  // listener has its real port.
+  let address = addressAt(where?.port ?? 0)
+  const joinRefusals = createJoinRefusalReporter(parts)
+  const manager = createSwarmManager({
+    joinRefusals,
+    store,
+    issuing,
+    presence,
+    now,
+    announce,
+    managers: () => {
+      const others = [...store.state().managers].filter(([other]) => other !== nodeId)
+      return [
+        { nodeId, address: address.here, weight: 1 },
+        ...others.map(([other, { address: at }]) => ({ nodeId: other, address: at, weight: 1 })),
+      ]
+    },
+  })
+  const assignmentsFailed = (failed: string, code: string): void => {
+    announce({ event: 'assignments-failed', nodeId: failed, code })
+  }
+  const sessions = createSessionRegistry({ random: systemRandom })
+  const logs = createLogBroker({ clock, random: systemRandom })
+  const pushing = createEvictionListPublisher({ clusterId, store, identity: keys.identity, clock, lagMs: logLag.ms })
+  const renewal = createTrigger()
+  // The certificate that was issued when the cluster was founded has no SPIFFE ID, so the manager needs a new one.
+  if (store.state().spiffe !== null && !hasSpiffeId(keys.identity())) renewal.request()
+  const adopt = (identity: ManagerIdentity): void => {
+    tls.update(toTlsIdentity(identity))
+    services.adopt(identity)
+    pushing.adopted()
+    void parts.sightings.save()
+  }
+  const identity = createManagerIdentityUpdater({
+    nodeId,
+    store,
+    keys,
+    adopt,
+    now,
+    next: async (key) => {
+      const kept = key === 'new' ? null : findPinnedKey(keys)
+      const next = await renewManagerCertificate({
+        nodeId,
+        store,
+        issueNow: issuing.issueNow,
+        signal,
+        ...(kept === null ? {} : { kept }),
+        trustBundle: keys.identity().trustBundle,
+      })
+      await parts.sightings.save(next)
+      return next
+    },
+  })
+  // The rotation driver must exist before the first connection, because the driver is notified of each connection.
+  const rotation = createRootRotationDriver({
+    ...parts,
+    identity,
+    load: issuing.load,
+    pauseRotation: ports.pauseRotation,
+    recheck: () => recheck(),
+  })
+  const services = createManagerTls(keys.identity(), {
+    identifying,
+    standing,
+    logLag,
+    announce,
+    store,
+    clock,
+    signal,
+    origins: parseOrigins('openManager', settings.origin ?? (url === '' ? [] : new URL(url).origin)),
+    roots: {
+      present: trustedRoots,
+      formerRootsDrain: () => shouldDrainOldRootConnections(requireFoundedAuthority(store.state())),
+    },
+  })
+  const recheck = (): number => swarm.recheck().length + services.recheck()
+  const metadata = ports.metadata === undefined ? {} : { metadata: ports.metadata }
+  const swarm = await (ports.openListener ?? openNodeListener)(where, {
+    tls,
+    tunnels: ports.tunnels,
+    ...(settings[dangerouslyExposeManagerToTheInternet] === true
+      ? { [dangerouslyExposeManagerToTheInternet]: true }
+      : {}),
+    routes: createSwarmRoutes(
+      {
+        ...withRollbackDetection({ ...manager, evictions: pushing }, parts),
+        assignmentsFailed,
+        isCutOff: ports.isCutOff,
+        ...metadata,
+      },
+      { clock, sessions, logs, ...standing },
+    ),
+    identify,
+    limits: pickConnectionLimits(settings),
+    authorize: (peer) => {
+      logLag.check()
+      standing.authorizeConnection(peer)
+    },
+    onRefused: ({ address: from, nodeId: of, error }) => {
+      const whose = of === undefined ? {} : { nodeId: of }
+      announce({ event: 'connection-refused', from, ...whose, code: errorCodeOf(error) ?? 'INTERNAL' })
+    },
+  })
+  address = addressAt(swarm.port)
+  return {
+    address: address.elsewhere,
+    swarm,
+    manager,
+    joinRefusals,
+    logs,
+    tls,
+    services,
+    trustedRoots,
+    standing,
+    recheck,
+    pushing,
+    logLag,
+    identity,
+    renewal,
+    rotation,
+  }
+}

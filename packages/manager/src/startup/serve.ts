@@ -1,0 +1,124 @@
+import { setMaxListeners } from 'node:events'
+import type { EventStream, ManagerAnnouncement, RequestResponder } from '@leastwise/contract'
+import { ClusterError, formatAddress } from '@leastwise/contract'
+import type { OperatorTrust } from '@leastwise/identity/node'
+import { createOperations } from '../operations/all-operations.ts'
+import { createHealthConditionTracker } from '../operations/health/condition-tracker.ts'
+import { createLogHealth } from '../operations/health/log-health.ts'
+import { createEraser } from '../secrets/eraser.ts'
+import { createExternalSources } from '../secrets/sources/external-sources.ts'
+import { withCallerChecks } from '../server/caller-check.ts'
+import { listenOnAddress } from '../server/listen.ts'
+import { createHttpAttachMethod, createUrlTunnelServer } from '../server/manager-url.ts'
+import { createOperatorEndpoint, type OperatorEndpoint } from '../server/serve-operators.ts'
+import { createServiceReconciler } from '../services/service-reconciler.ts'
+import type { UnlockedManager } from '../stores/disk/unlock-manager.ts'
+import { createClusterTaskOutputReader } from '../tasks/cluster-output.ts'
+import { runBackgroundJobs } from './background-jobs.ts'
+import { type ListenForNodesOptions, listenForNodes } from './listen-for-nodes.ts'
+import { type LocalManagerComponentsOptions, openLocalManagerComponents } from './open-components.ts'
+import type { ServingManager } from './serving.ts'
+
+/** Options of {@link serveCluster}. */
+export interface ServeOptions
+  extends Omit<ListenForNodesOptions & LocalManagerComponentsOptions, 'announce' | 'isCutOff' | 'signal' | 'tunnels'> {
+  readonly events: EventStream<ManagerAnnouncement>
+  /** Routes the requests of remote operators. By default the requests go to the manager's operations. */
+  readonly find?: (path: string) => RequestResponder | undefined
+}
+
+/** Opens the cluster's state, and serves nodes and operators until the manager is closed. */
+export async function serveCluster(opened: UnlockedManager, options: ServeOptions): Promise<ServingManager> {
+  const { settings, externalCa, events, fail } = options
+  const { announce } = events
+  const stop = new AbortController()
+  const { signal } = stop
+  // Each background job of the manager listens to this signal.
+  setMaxListeners(0, signal)
+  const tunnels = await createUrlTunnelServer(settings)
+  const parts = await openLocalManagerComponents(opened, { ...options, announce, signal })
+  const { nodeId, clusterId, engine, keys, store, presence, clock, now, sleep, isReadOnly } = parts
+  const logHealth = createLogHealth(parts)
+  const listening = await listenForNodes(parts, { ...options, tunnels, signal, isCutOff: logHealth.isCutOff })
+  const { address, swarm, tls, services, identity, recheck } = listening
+  if (settings.replicas?.isVisitor !== true) {
+    await store.commit(() => [{ part: 'managers', command: { type: 'announce', nodeId, address } }])
+    if (!(await identity.settle(keys.locked()).catch(() => false))) listening.renewal.request()
+  }
+
+  const sources = createExternalSources(settings.sources, { store, now, sleep, announce }, signal)
+  const eraser = createEraser({ store, engine, now, sleep, announce })
+  const reconciler = createServiceReconciler({ store, presence, clock, sources })
+  const conditions = createHealthConditionTracker({
+    nodeId,
+    store,
+    engine,
+    presence,
+    sources,
+    reconciler,
+    joinRefusals: listening.joinRefusals,
+    logHealth,
+    now,
+    sleep,
+    announce,
+  })
+  const jobs = runBackgroundJobs(
+    { ...parts, ...listening, settings, sources, eraser, conditions, reconciler },
+    signal,
+    fail,
+  )
+  await engine.replicas?.introduced
+
+  const context = {
+    ...parts,
+    address,
+    externalCa,
+    identity,
+    recheck,
+    events,
+    eraser,
+    conditions,
+    sources,
+    reconciler,
+    store: withCallerChecks(store),
+    believeClock: clock.believe,
+    logs:
+      engine.replicas?.outputThrough(listening.logs, presence) ??
+      createClusterTaskOutputReader({ nodeId, here: listening.logs, presence, store, identity: keys.identity }),
+    connectionsOf: (of: string) => swarm.sessions().filter(({ peer }) => peer?.nodeId === of).length,
+  }
+  const operations = createOperations(context, signal)
+  const endpoints: OperatorEndpoint[] = []
+  const operatorServer = (): OperatorEndpoint['server'] => {
+    const trust = (): OperatorTrust => ({ roots: listening.trustedRoots(), clusterId, now: now() })
+    const endpoint = createOperatorEndpoint(options.find ?? operations.find, { tls, trust, store, announce })
+    endpoints.push(endpoint)
+    return endpoint.server
+  }
+  tunnels?.serve('operators', operatorServer())
+  return {
+    clusterId,
+    nodeId,
+    address,
+    isReadOnly,
+    operations,
+    store,
+    clock,
+    services: services.tls,
+    http: { ...services.http, url: settings.url ?? null, attach: createHttpAttachMethod(tunnels, signal) },
+    events,
+    serveOperators: async (at) => {
+      const { port } = await listenOnAddress(operatorServer(), at)
+      return formatAddress({ host: at.host, port })
+    },
+    close: async () => {
+      for (const endpoint of endpoints) endpoint.close()
+      services.end(new ClusterError('MANAGER_NOT_RUNNING', 'the manager was closed; open it again'))
+      stop.abort(new ClusterError('INTERNAL', 'stopping'))
+      await jobs
+      await Promise.all([swarm.close({ graceMs: 500 }), tunnels?.close({ graceMs: 500 })])
+      await eraser.close()
+      await engine.close()
+    },
+  }
+}

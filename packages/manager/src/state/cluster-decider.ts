@@ -1,0 +1,267 @@
+import { ClusterError } from '@leastwise/contract'
+import { nodeOf } from '@leastwise/identity'
+import { inspectSecret, SecretsError, secretCatalogue } from '@leastwise/secrets'
+import { STATE_PARTS } from './all-parts.ts'
+import type {
+  ClusterCommand,
+  ClusterEvent,
+  ClusterState,
+  CommandsByPart,
+  EventsByPart,
+  StatePartCommand,
+  StatePartEvent,
+  StatePartName,
+  StatesByPart,
+} from './cluster-state.ts'
+import { decideMembershipCommand, decideOperatorCommand } from './decide-membership.ts'
+import { requiredGenerationOf } from './event-kinds.ts'
+import { minNextVersionOf } from './last-restore.ts'
+import { TEMPORARY_NODES_GENERATION } from './parts/absences.ts'
+import { withoutDrainedNode } from './parts/drains.ts'
+import { indexEntriesOf } from './parts/grant-book.ts'
+import { JOIN_RULES_GENERATION, withoutJoinRuleNode } from './parts/identity/join-rules.ts'
+import { withoutLabels } from './parts/labels.ts'
+import type { ListedManager } from './parts/manager-list.ts'
+import { applyTaskEventToReceipts, RECEIPTS_GENERATION } from './parts/receipt-book.ts'
+import { withoutSealedSecret } from './parts/sealed-secrets.ts'
+import { listServicesUsingSecret } from './parts/service-list.ts'
+import { TASK_HISTORY_GENERATION } from './parts/task-list.ts'
+import { tasksOnNode } from './parts/task-records.ts'
+import { valuesOfMap } from './shared-map.ts'
+import type { StatePart } from './state-part.ts'
+import { checkStoredSize } from './stored-size.ts'
+
+/** This type lets the compiler match the name of a state part with that part's state, commands and events. */
+export const typedStateParts: {
+  readonly [Part in StatePartName]: StatePart<
+    StatesByPart[Part],
+    CommandsByPart[Part],
+    EventsByPart[Part],
+    StatesByPart
+  >
+} = STATE_PARTS
+export const STATE_PART_NAMES: readonly StatePartName[] = Object.keys(STATE_PARTS) as readonly StatePartName[]
+
+export const emptyCluster: ClusterState = {
+  ...(Object.fromEntries(
+    STATE_PART_NAMES.map((part) => [part, typedStateParts[part].initial]),
+  ) as unknown as StatesByPart),
+  storedBytes: 0,
+  lastDrop: null,
+}
+
+const decideStatePart = <Part extends StatePartName>(
+  state: StatesByPart,
+  { part, command }: StatePartCommand<Part>,
+): readonly StatePartEvent<Part>[] =>
+  typedStateParts[part].decide(state[part], command).map((event): StatePartEvent<Part> => ({ part, event }))
+
+/** Returns a manager that cannot read this generation (format version) of events, or null. */
+export const findManagerWithOlderGeneration = (
+  { managers }: Pick<StatesByPart, 'managers'>,
+  generation: number,
+): [string, ListedManager] | null => [...managers].find(([, { reads }]) => reads < generation) ?? null
+
+/**
+ * Refuses to remove a secret that a service needs, or that is granted to nodes. Otherwise returns the event that
+ * deletes the records of the nodes that have read the secret.
+ */
+function decideSecretRemoval(state: ClusterState, secretId: string): readonly ClusterEvent[] {
+  const [service] = listServicesUsingSecret(state.services, secretId)
+  if (service !== undefined)
+    throw new SecretsError(
+      'SECRET_IN_USE',
+      `the service ${service} needs the secret; update the secret, or change or remove the service first`,
+    )
+  if (indexEntriesOf(state.grants.grants, secretId).size > 0)
+    throw new SecretsError('SECRET_IN_USE', 'the secret is granted to nodes; update it, or revoke its grants first')
+  return decideStatePart(state, { part: 'grants', command: { type: 'readers-forgotten', secretId } })
+}
+
+/**
+ * Converts a task event for a cluster with a manager of release 0.1. That release removes the tasks of a node one by
+ * one, and keeps all ended tasks.
+ */
+function toFirstGenerationTaskEvents(state: ClusterState, change: ClusterEvent): readonly ClusterEvent[] {
+  if (change.part !== 'tasks') return [change]
+  if (change.event.type === 'ended-forgotten') return []
+  if (change.event.type !== 'node-forgotten') return [change]
+  const tasks = [...valuesOfMap(tasksOnNode(state.tasks, change.event.nodeId))]
+  return tasks.flatMap(({ id }): readonly ClusterEvent[] => [
+    ...decideStatePart(state, { part: 'secrets', command: { type: 'release', taskId: id } }),
+    { part: 'tasks', event: { type: 'task-removed', id } },
+  ])
+}
+
+function decideSingleCommand(state: ClusterState, input: ClusterCommand): readonly ClusterEvent[] {
+  // Release 0.1 cannot read receipts. If the cluster has a manager of that release, receipts are skipped, so that they
+  // cause no command to be refused.
+  if (input.part === 'receipts' && findManagerWithOlderGeneration(state, RECEIPTS_GENERATION) !== null) return []
+  // A manager of an older release may join later, and cannot read the events about absent nodes. Absences are then
+  // tracked only in memory, and absent nodes can still be removed.
+  if (input.part === 'absences' && findManagerWithOlderGeneration(state, TEMPORARY_NODES_GENERATION) !== null) return []
+  // The cleanup of join rules is skipped if a manager of an older release cannot read its events. Otherwise that
+  // manager would block the whole hourly cleanup.
+  if (input.part === 'joinRules' && input.command.type === 'forget-ended')
+    return findManagerWithOlderGeneration(state, JOIN_RULES_GENERATION) === null ? decideStatePart(state, input) : []
+  if (input.part === 'tasks' && findManagerWithOlderGeneration(state, TASK_HISTORY_GENERATION) !== null)
+    return decideStatePart(state, input).flatMap((change) => toFirstGenerationTaskEvents(state, change))
+  if (input.part === 'membership') return decideMembershipCommand(state, input.command, input.now ?? 0)
+  if (input.part === 'operators') return decideOperatorCommand(state, input.command)
+  if (input.part === 'secrets' && input.command.type === 'remove')
+    return [...decideSecretRemoval(state, input.command.id), ...decideStatePart(state, input)]
+  if (input.part === 'secrets' && (input.command.type === 'update' || input.command.type === 'rollback')) {
+    const minVersion = minNextVersionOf(state, input.command.id, input.command.now)
+    return decideStatePart(state, { ...input, command: { ...input.command, minVersion } })
+  }
+  if (input.part !== 'secrets' || input.command.type !== 'grant') return decideStatePart(state, input)
+  // The zone of a grant always comes from the node's record, never from the caller.
+  const { zone: _, ...command } = input.command
+  const zone = nodeOf(state.membership, command.nodeId)?.zone
+  return decideStatePart(state, { ...input, command: zone === undefined ? command : { ...command, zone } })
+}
+
+function evolveStatePart<Part extends StatePartName>(
+  state: ClusterState,
+  { part, event }: StatePartEvent<Part>,
+): ClusterState {
+  const definition = typedStateParts[part]
+  const before = (state as StatesByPart)[part]
+  const storedBytes = state.storedBytes + (definition.sizeChange?.(before, event) ?? 0)
+  return { ...state, storedBytes, [part]: definition.evolve(before, event) }
+}
+
+/** Caches the state that `decide` computed for each event, so that `evolve` can reuse that state. */
+const stateAfterEventCache = new WeakMap<
+  ClusterEvent,
+  { readonly before: ClusterState; readonly after: ClusterState }
+>()
+
+export function evolveCluster(before: ClusterState, change: ClusterEvent): ClusterState {
+  const cached = stateAfterEventCache.get(change)
+  // A state can hold its event as `lastDrop`. The entry would then keep all earlier states, and their secret values.
+  stateAfterEventCache.delete(change)
+  return cached?.before === before ? cached.after : applyEvent(before, change)
+}
+
+/** Applies an event to the state part that owns the event, and to the state parts that depend on that part. */
+function applyEvent(state: ClusterState, change: ClusterEvent): ClusterState {
+  if (change.part === 'tokens-kept') return { ...state, tokens: change.state }
+  const after = evolveStatePart(state, change)
+  if (change.event.type === 'secret-removed')
+    return { ...after, sealed: withoutSealedSecret(after.sealed, change.event.id), lastDrop: change }
+  if (change.event.type === 'version-retired') return { ...after, lastDrop: change }
+  if (change.part === 'membership' && change.event.type === 'node-evicted')
+    return {
+      ...after,
+      drains: withoutDrainedNode(after.drains, change.event.nodeId),
+      joinRules: withoutJoinRuleNode(after.joinRules, change.event.nodeId),
+      labels: withoutLabels(after.labels, 'nodes', change.event.nodeId),
+    }
+  if (change.part === 'tokens' && change.event.type === 'tokens-pruned')
+    return { ...after, labels: change.event.ids.reduce((left, id) => withoutLabels(left, 'tokens', id), after.labels) }
+  if (change.part !== 'tasks') return after
+  const taskIdsOfNode = (): readonly string[] =>
+    change.event.type === 'node-forgotten'
+      ? [...valuesOfMap(tasksOnNode(state.tasks, change.event.nodeId))].map(({ id }) => id)
+      : []
+  const receipts = applyTaskEventToReceipts(state.receipts, change.event, taskIdsOfNode)
+  if (change.event.type !== 'node-forgotten') return receipts === state.receipts ? after : { ...after, receipts }
+  // One event releases the grants of all tasks of a node. An entry that listed each task could be too large for the
+  // log.
+  const release = { type: 'release-node', nodeId: change.event.nodeId } as const
+  return {
+    ...after,
+    receipts,
+    secrets: secretCatalogue.decide(state.secrets, release).reduce(secretCatalogue.evolve, state.secrets),
+  }
+}
+
+/**
+ * Refuses events that a manager of the cluster could not read. A manager of release 0.1 loses its state when it skips
+ * an unknown event.
+ *
+ * @throws {@link ClusterError} `MANAGER_TOO_OLD`
+ */
+function checkManagersCanReadEvents(state: ClusterState, events: readonly ClusterEvent[]): void {
+  const older = findManagerWithOlderGeneration(
+    state,
+    events.reduce((most, event) => Math.max(most, requiredGenerationOf(event)), 1),
+  )
+  if (older === null) return
+  const [nodeId, { address }] = older
+  throw new ClusterError(
+    'MANAGER_TOO_OLD',
+    `the manager ${nodeId} at ${address} runs an older release, which does not know this; update it, or remove it with node rm`,
+  )
+}
+
+type ReceiptsStatePartCommand = Extract<ClusterCommand, { readonly part: 'receipts' }>
+
+/**
+ * Returns the commands that record a receipt for each event that grants a version of a secret.
+ *
+ * @param state - The state after the events.
+ */
+const buildReceiptCommands = (
+  { secrets }: ClusterState,
+  events: readonly ClusterEvent[],
+): readonly ReceiptsStatePartCommand[] =>
+  events.flatMap((change): readonly ReceiptsStatePartCommand[] => {
+    if (change.part === 'tasks' && change.event.type === 'task-created') {
+      const { id: taskId, nodeId, createdAt: now, secrets: references } = change.event.task
+      return references.map(({ secretId, name: secret, version: pinned }) => {
+        const version = pinned ?? inspectSecret(secrets, secretId)?.valueVersion ?? 1
+        const granted = { secretId, secret, version, pinned: pinned !== undefined }
+        return { part: 'receipts', command: { type: 'grant', ...granted, taskId, nodeId, now } }
+      })
+    }
+    if (change.part !== 'secrets' || change.event.type !== 'value-updated') return []
+    const { id: secretId, valueVersion: version, at: now } = change.event
+    const secret = inspectSecret(secrets, secretId)?.name ?? ''
+    return [{ part: 'receipts', command: { type: 'grant', secretId, secret, version, pinned: false, now } }]
+  })
+
+/**
+ * Decides the commands in sequence. Each command sees the state that the previous commands produced. Either all
+ * commands succeed, or none does.
+ */
+export function decideCluster(state: ClusterState, commands: readonly ClusterCommand[]): readonly ClusterEvent[] {
+  const events: ClusterEvent[] = []
+  let current = state
+  const apply = (command: ClusterCommand): readonly ClusterEvent[] => {
+    const newEvents = decideSingleCommand(current, command)
+    for (const event of newEvents) {
+      const after = applyEvent(current, event)
+      stateAfterEventCache.set(event, { before: current, after })
+      current = after
+      events.push(event)
+    }
+    return newEvents
+  }
+  for (const command of commands) {
+    const newEvents = apply(command)
+    for (const receipt of buildReceiptCommands(current, newEvents)) apply(receipt)
+  }
+  checkStoredSize(state.storedBytes, current.storedBytes)
+  checkManagersCanReadEvents(current, events)
+  return events
+}
+
+/**
+ * Yields the fewest events that lead to `state`. A snapshot holds these events. Events are the only durable format of
+ * the cluster, so a package may change the shape of its state without making old snapshots unreadable.
+ */
+export function* snapshotEventsOf(state: ClusterState): Generator<ClusterEvent, void, void> {
+  for (const part of STATE_PART_NAMES) {
+    if (part === 'tokens') yield { part: 'tokens-kept', state: state.tokens }
+    yield* snapshotEventsOfStatePart(state, part)
+  }
+}
+
+function* snapshotEventsOfStatePart<Part extends StatePartName>(
+  state: StatesByPart,
+  part: Part,
+): Generator<StatePartEvent<Part>, void, void> {
+  for (const event of typedStateParts[part].history(state[part])) yield { part, event }
+}

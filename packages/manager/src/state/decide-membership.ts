@@ -1,0 +1,121 @@
+import { errorCodeOf } from '@leastwise/contract'
+import {
+  type Eviction,
+  type EvictionBook,
+  type EvictionEvent,
+  evictionBook,
+  evictionFromOperator,
+  evictionsFrom,
+  findEviction,
+  IdentityError,
+  type LiveCertificate,
+  listNodes,
+  listOperators,
+  MAX_EVICTIONS,
+  type MembershipCommand,
+  type MembershipEvent,
+  membership,
+  type OperatorCommand,
+  operators,
+} from '@leastwise/identity'
+import type { ClusterEvent, ClusterState } from './cluster-state.ts'
+
+type MembershipStateParts = Pick<ClusterState, 'evictions' | 'membership' | 'operators'>
+
+const membershipEventTimeOf = (event: MembershipEvent, now: number): number =>
+  event.type === 'node-evicted' || event.type === 'role-changed' ? event.at : now
+
+/**
+ * Refuses a certificate that has the same serial number as another certificate. Evicting one of the two would evict
+ * both.
+ *
+ * @param others - For a node's certificate, the certificates of operators. For an operator's certificate, the
+ * certificates of nodes.
+ * @throws IdentityError `ISSUED_SERIAL_REPEATED`
+ */
+function checkSerialIsUnique(book: EvictionBook, serial: string, others: Iterable<LiveCertificate>): void {
+  for (const other of others)
+    if (other.serial === serial)
+      throw new IdentityError(
+        'ISSUED_SERIAL_REPEATED',
+        'a node and an operator would have certificates with one serial number; see that the ca never gives a number twice',
+      )
+  const target = { kind: 'certificate', serial, issuerKeyId: null, reason: 'unspecified', at: 0, until: 0 } as const
+  if (findEviction(book, target) === null) return
+  throw new IdentityError(
+    'ISSUED_SERIAL_REPEATED',
+    'the certificate has the serial number of one that was evicted; see that the ca never gives a number twice, also after a restore',
+  )
+}
+
+/**
+ * The limit on eviction list entries for certificates that a renewal has superseded. The limit is half of the list. The
+ * other half is reserved for evictions that revoke a right.
+ */
+const MAX_SUPERSEDED_CERTIFICATES = MAX_EVICTIONS / 2
+
+function decideEvictions(
+  book: EvictionBook,
+  event: MembershipEvent,
+  evictions: readonly Eviction[],
+): readonly EvictionEvent[] {
+  const isRenewal = event.type === 'certificate-recorded' && event.inUse !== true
+  if (isRenewal && evictions.length > 0 && book.size >= MAX_SUPERSEDED_CERTIFICATES)
+    throw new IdentityError(
+      'EVICTIONS_FULL',
+      'the list of evictions has no room for certificates that were merely renewed; the node goes on with the one that it has',
+    )
+  // The eviction succeeds even if the eviction list is full, because managers also check the membership. If not all
+  // entries fit, only the entry for the node is added, without the entries for the serial numbers of its certificates.
+  for (const some of [evictions, evictions.filter(({ kind }) => kind === 'node')])
+    try {
+      return evictionBook.decide(book, { type: 'add', evictions: some })
+    } catch (error) {
+      if (errorCodeOf(error) !== 'EVICTIONS_FULL') throw error
+    }
+  return []
+}
+
+/** Decides a membership command. The resulting evictions go into the same log entry. */
+export function decideMembershipCommand(
+  parts: MembershipStateParts,
+  command: MembershipCommand,
+  now: number,
+): readonly ClusterEvent[] {
+  const changes: ClusterEvent[] = []
+  let { membership: members, evictions: book } = parts
+  for (const event of membership.decide(members, command)) {
+    if (command.type === 'record-certificate')
+      checkSerialIsUnique(
+        book,
+        command.serial,
+        listOperators(parts.operators).flatMap((each) => each.certificates),
+      )
+    const evictions = evictionsFrom(members, event, membershipEventTimeOf(event, now))
+    members = membership.evolve(members, event)
+    changes.push({ part: 'membership', event })
+    for (const added of decideEvictions(book, event, evictions)) {
+      book = evictionBook.evolve(book, added)
+      changes.push({ part: 'evictions', event: added })
+    }
+  }
+  return changes
+}
+
+/** Decides a command that changes the operators. The resulting evictions go into the same log entry. */
+export function decideOperatorCommand(parts: MembershipStateParts, command: OperatorCommand): readonly ClusterEvent[] {
+  const events = operators.decide(parts.operators, command)
+  if (command.type === 'record-certificate' && events.length > 0)
+    checkSerialIsUnique(
+      parts.evictions,
+      command.serial,
+      listNodes(parts.membership).flatMap((node) => node.certificates),
+    )
+  const evictions = events.map(evictionFromOperator).filter((eviction) => eviction !== null)
+  return [
+    ...events.map((event) => ({ part: 'operators', event }) as const),
+    ...evictionBook
+      .decide(parts.evictions, { type: 'add', evictions })
+      .map((event) => ({ part: 'evictions', event }) as const),
+  ]
+}

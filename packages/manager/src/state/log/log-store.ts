@@ -1,0 +1,54 @@
+import { createNotifier } from '@leastwise/base'
+import {
+  type LogStore as BareStore,
+  checkEntrySize,
+  type LogStoreRules,
+  openLogStore as openBareStore,
+} from '@leastwise/base/node'
+import { ClusterError } from '@leastwise/contract'
+import { MAX_ENTRY_BYTES, RaftLogError, type SealedLog } from '@leastwise/raftlog'
+import { createStateFollowFunction, type FollowState } from './follow.ts'
+import { encodePlainData } from './plain-data.ts'
+import { createBatchedNotify, createWatchFunction } from './state-changes.ts'
+
+export { LOG_ENTRIES_BETWEEN_SNAPSHOTS, type StateChange } from '@leastwise/base/node'
+
+/** A state in an encrypted log, whose changes can be watched. */
+export interface LogStore<State, Command, Event = unknown> extends BareStore<State, Command, Event> {
+  /** Yields the durable state at once and after changes. Short-lived states may be skipped. */
+  readonly watch: (options: { readonly signal: AbortSignal }) => AsyncGenerator<State, void, void>
+  /** Like `watch`, for thousands of watchers. Each watcher gets only the changes that affect it. */
+  readonly follow: FollowState<State>
+}
+
+/**
+ * Encodes the events of one commit as an entry.
+ *
+ * @throws RaftLogError `ENTRY_TOO_LARGE`. Only this commit fails.
+ */
+export const encodeLogEntry = (events: readonly unknown[], maxBytes: number): Uint8Array =>
+  checkEntrySize(encodePlainData(events), maxBytes, RaftLogError)
+
+/**
+ * Opens a manager's store on a log.
+ *
+ * @param onBroken - Is called once, when a write has failed. From then on the store serves its durable state and
+ * accepts no more writes.
+ */
+export async function openLogStore<State, Command, Event>(
+  log: SealedLog,
+  rules: Omit<LogStoreRules<State, Command, Event>, 'diskFullError' | 'encode'>,
+  onBroken?: (error: Error) => void,
+): Promise<LogStore<State, Command, Event>> {
+  const encode = (events: readonly Event[]): Uint8Array => encodeLogEntry(events, MAX_ENTRY_BYTES)
+  const diskFullError = (cause: unknown): Error =>
+    new ClusterError('DISK_FULL', 'the disk of the manager is full; make room and restart the manager', { cause })
+  const store = await openBareStore(log, { ...rules, encode, diskFullError }, onBroken)
+  const changed = createNotifier()
+  store.onChange(createBatchedNotify(changed))
+  return {
+    ...store,
+    watch: createWatchFunction(store.state, changed),
+    follow: createStateFollowFunction(store.state, changed),
+  }
+}

@@ -1,0 +1,69 @@
+import { type AppStateRecord, StateHistory } from '@leastwise/base/node'
+import { ClusterError } from '@leastwise/contract'
+import type { StatePart } from '../state-part.ts'
+
+export type AppStateEvent = AppStateRecord & { readonly name: string }
+
+/** A command that holds events which the application's decider (state machine) has already produced. */
+export interface AppStateCommand {
+  readonly name: string
+  readonly records: readonly AppStateRecord[]
+}
+
+/** The application's own states in the cluster's log, by name. No code of the application runs in this module. */
+export type AppStates = ReadonlyMap<string, StateHistory>
+
+const STATE_NAME_PATTERN = /^[A-Za-z][A-Za-z0-9._-]{0,63}$/
+
+export const historyOfAppState = (states: AppStates, name: string): StateHistory =>
+  states.get(name) ?? StateHistory.EMPTY
+
+export const appStatesStatePart: StatePart<AppStates, AppStateCommand, AppStateEvent> = {
+  initial: new Map(),
+
+  decide(_states: AppStates, { name, records }: AppStateCommand): readonly AppStateEvent[] {
+    if (!STATE_NAME_PATTERN.test(name))
+      throw new ClusterError('USAGE', 'the name of a state has 1 to 64 letters, digits, dots, dashes or underscores')
+    return records.map((record) => ({ ...record, name }))
+  },
+
+  evolve(states: AppStates, event: AppStateEvent): AppStates {
+    return new Map(states).set(event.name, historyOfAppState(states, event.name).after(event))
+  },
+
+  *history(states) {
+    for (const [name, history] of states) for (const record of history.records()) yield { ...record, name }
+  },
+
+  incidents: {
+    breakIn: (states, { isManager }) =>
+      (isManager ? [...states.keys()] : []).map((name) => ({
+        step: {
+          kind: 'own-state',
+          id: name,
+          why: 'the manager could read and change this state of your program; check it with your program',
+          command: ['status'],
+        },
+      })),
+    *restore(states) {
+      if (states.size > 0)
+        yield {
+          step: {
+            kind: 'own-state',
+            id: 'all',
+            why: 'The own states of your program have lost their newest events. Check them with your program',
+            command: ['status'],
+          },
+        }
+    },
+    retirement: { unaffected: 'Only the application knows what its states hold.' },
+  },
+
+  kinds: {
+    // The effect of an application's event is unknown here, so the event is treated as if it revoked a right. An event
+    // with a `version` field requires generation (format version) 3. Release 0.2 would apply the event to a decider
+    // (state machine) of any version, and would drop the field in the next snapshot.
+    'host-recorded': { effect: 'takes', generation: ({ version }) => (version === undefined ? 2 : 3) },
+    'host-kept': { effect: 'snapshot-only' },
+  },
+}

@@ -1,0 +1,117 @@
+import { ClusterError, isUrl } from '@leastwise/contract'
+import { EVENT_GENERATION } from '../event-generation.ts'
+import type { StatePart } from '../state-part.ts'
+
+/** The data that a manager publishes about itself in the log. */
+export interface ListedManager {
+  /** The address at which nodes can reach the manager. */
+  readonly address: string
+  /**
+   * The generation (format version) of events that the manager can read. Release 0.1 omits this field, and reads
+   * generation 1.
+   */
+  readonly reads: number
+  /**
+   * The ids of the keys that were in the log when the manager switched autolock on. Managers before release 0.4 ignore
+   * this field.
+   */
+  readonly unlockedKeyIds?: readonly string[]
+}
+
+/** The managers by node id. */
+export type ManagersById = ReadonlyMap<string, ListedManager>
+
+export type ManagerListCommand =
+  | {
+      readonly type: 'announce'
+      readonly nodeId: string
+      readonly address: string
+      /**
+       * If true, the manager's entry is written to the log even if it is unchanged. Another manager may have loaded the
+       * entry from a snapshot of release 0.1, in which the field `reads` is missing.
+       */
+      readonly again?: boolean
+    }
+  | { readonly type: 'note-unlocked-keys'; readonly nodeId: string; readonly keyIds: readonly string[] }
+  | { readonly type: 'withdraw'; readonly nodeId: string }
+
+export type ManagerListEvent =
+  | ({ readonly type: 'manager-announced'; readonly nodeId: string; readonly reads?: number } & Omit<
+      ListedManager,
+      'reads'
+    >)
+  | { readonly type: 'manager-withdrawn'; readonly nodeId: string }
+
+/**
+ * The maximum number of managers. With more managers, a majority decision would be slower, but not safer. The list of
+ * managers in a session message to a node has the same limit.
+ */
+// Limit (Members): managers | $ | `TOO_MANY_MANAGERS`
+export const MAX_MANAGERS = 64
+
+/**
+ * The first event generation (format version) that supports manager URLs. Managers of this generation do not send a URL
+ * to a node that cannot parse URLs.
+ */
+const MANAGER_URL_GENERATION = 3
+
+function checkManagersSupportUrls(managers: ManagersById, announcing: string): void {
+  for (const [nodeId, { address, reads }] of managers)
+    if (nodeId !== announcing && reads < MANAGER_URL_GENERATION)
+      throw new ClusterError(
+        'MANAGER_TOO_OLD',
+        `the manager ${nodeId} at ${address} runs an older release, which does not know URLs; update it, or give this manager the option listen`,
+      )
+}
+
+/** The managers of the cluster and their addresses. */
+export const managersStatePart: StatePart<ManagersById, ManagerListCommand, ManagerListEvent> = {
+  initial: new Map<string, ListedManager>(),
+
+  decide(managers: ManagersById, command: ManagerListCommand): readonly ManagerListEvent[] {
+    switch (command.type) {
+      case 'announce': {
+        const { nodeId, address, again = false } = command
+        const before = managers.get(nodeId)
+        if (before?.address === address && before.reads === EVENT_GENERATION && !again) return []
+        if (before === undefined && managers.size >= MAX_MANAGERS)
+          throw new ClusterError('TOO_MANY_MANAGERS', `a cluster has at most ${MAX_MANAGERS} managers; remove one`)
+        if (isUrl(address) && before?.address !== address) checkManagersSupportUrls(managers, nodeId)
+        return [{ type: 'manager-announced', nodeId, ...before, address, reads: EVENT_GENERATION }]
+      }
+      case 'note-unlocked-keys': {
+        const { nodeId, keyIds: unlockedKeyIds } = command
+        const before = managers.get(nodeId)
+        return before === undefined ? [] : [{ type: 'manager-announced', nodeId, ...before, unlockedKeyIds }]
+      }
+      case 'withdraw':
+        return managers.has(command.nodeId) ? [{ type: 'manager-withdrawn', nodeId: command.nodeId }] : []
+    }
+  },
+
+  evolve(managers: ManagersById, event: ManagerListEvent): ManagersById {
+    const next = new Map(managers)
+    if (event.type === 'manager-withdrawn') {
+      next.delete(event.nodeId)
+      return next
+    }
+    const { type: _, nodeId, reads = 1, ...rest } = event
+    return next.set(nodeId, { ...rest, reads })
+  },
+
+  *history(managers) {
+    for (const [nodeId, { reads, ...rest }] of managers)
+      yield { type: 'manager-announced', nodeId, ...rest, ...(reads === 1 ? {} : { reads }) }
+  },
+
+  incidents: {
+    breakIn: { unaffected: 'The removal of a manager removes its entry. The membership covers other managers.' },
+    restore: { unaffected: 'Each manager announces itself at its start.' },
+    retirement: (_managers, { nodeId }) => [{ commands: [{ type: 'withdraw', nodeId }] }],
+  },
+
+  kinds: {
+    'manager-announced': { effect: 'gives', generation: 1 },
+    'manager-withdrawn': { effect: 'takes', generation: 1 },
+  },
+}

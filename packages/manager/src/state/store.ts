@@ -1,0 +1,45 @@
+import { setImmediate } from 'node:timers/promises'
+import type { SealedLog, Snapshot } from '@leastwise/raftlog'
+import { decideCluster, emptyCluster, evolveCluster, snapshotEventsOf } from './cluster-decider.ts'
+import type { ClusterCommand, ClusterEvent, ClusterState } from './cluster-state.ts'
+import { type LogStore, openLogStore } from './log/log-store.ts'
+import { createListWriter } from './log/plain-data.ts'
+import { applyEntry, decodeClusterSnapshot } from './validate-events.ts'
+
+/** The cluster's state and the only way to change it. */
+export type ClusterStore = LogStore<ClusterState, ClusterCommand, ClusterEvent>
+
+/** After this many bytes of a snapshot, the writer yields to the event loop. */
+const BYTES_PER_EVENT_LOOP_TURN = 1024 * 1024
+
+/** Encodes the state as a snapshot for the log. */
+export async function encodeClusterSnapshot(state: ClusterState, index: bigint, term: bigint): Promise<Snapshot> {
+  const list = createListWriter(state.storedBytes)
+  let inTurn = 0
+  for (const event of snapshotEventsOf(state)) {
+    inTurn += list.add(event)
+    if (inTurn < BYTES_PER_EVENT_LOOP_TURN) continue
+    inTurn = 0
+    await setImmediate()
+  }
+  return { index, term, data: list.end() }
+}
+
+/**
+ * @param onBroken - Is called once, when a write has failed. From then on the store serves its durable state and
+ * accepts no more writes.
+ */
+export const openStore = async (log: SealedLog, onBroken?: (error: Error) => void): Promise<ClusterStore> =>
+  await openLogStore(
+    log,
+    {
+      initial: emptyCluster,
+      decide: decideCluster,
+      evolve: evolveCluster,
+      replay: (state, entry) => applyEntry(state, entry).state,
+      restore: decodeClusterSnapshot,
+      snapshotOf: encodeClusterSnapshot,
+      sizeOf: ({ storedBytes }) => storedBytes,
+    },
+    onBroken,
+  )

@@ -1,0 +1,84 @@
+import { createSerialQueue } from '@leastwise/base'
+import { systemClock } from '@leastwise/base/node'
+import { createJob, errorCodeOf, type Job } from '@leastwise/contract'
+import { clearWrapper, type SealedLog } from '@leastwise/raftlog'
+import { listNodeIdsAwaitingSigning } from '../../ca/issuing/awaiting-signing.ts'
+import type { ManagerKeys } from '../../keys/manager-keys.ts'
+import type { LeaderJobDependencies, LogEngine } from '../../ports/engine.ts'
+import { openStore } from '../../state/store.ts'
+
+const KEY_CHANGE_RETRY_MS = 1000
+
+/** Creates the default log engine: a single manager keeps the log in its data directory. */
+export function createFileEngine(log: SealedLog, keys: ManagerKeys): LogEngine {
+  // True if a crash or a full disk interrupted a change of the data key, in this run or an earlier one.
+  let isUnfinished = log.rotating
+  const take = createSerialQueue()
+  let next: Promise<void> | null = null
+  const finish = async ({ store }: LeaderJobDependencies, job: Job): Promise<void> => {
+    const { signal } = job
+    for (;;) {
+      if (isUnfinished)
+        try {
+          await log.rotateDek({ snapshot: store.snapshot, signal })
+          isUnfinished = false
+          job.succeeded()
+        } catch (error) {
+          if (signal.aborted) return
+          job.failed(error)
+          const code = errorCodeOf(error)
+          // The log accepts no more writes. The change of the data key continues at the next start.
+          if (code === 'LOG_FAILED' || code === 'LOG_CLOSED') return
+        }
+      await systemClock.sleep(KEY_CHANGE_RETRY_MS, { signal })
+    }
+  }
+  return {
+    kind: 'file',
+    source: log,
+    repairedBytes: log.repair?.droppedBytes ?? null,
+    openStore: async ({ onBroken }) => await openStore(log, onBroken),
+    lock: async (wrapper, { identity, snapshot }) => {
+      try {
+        await keys.withIdentity(identity, async () => {
+          await log.lock(wrapper, { snapshot })
+        })
+        return null
+      } catch (error) {
+        if (keys.wrapper() !== wrapper) throw error
+        // The error is not thrown, because the key file is already encrypted with the new unlock key. If this call
+        // threw, the operator would never get that key.
+        isUnfinished = true
+        return errorCodeOf(error) ?? 'INTERNAL'
+      }
+    },
+    unlock: async () => {
+      await log.rewrap(clearWrapper)
+    },
+    expel: async () => {
+      // There is nothing to do. The only manager cannot be removed, and no other manager had the log's key.
+      await Promise.resolve()
+    },
+    erase: async ({ snapshot }) => {
+      // The log's files cannot simply be deleted, because they also hold live data. Rotating the data key rewrites the
+      // whole state and replaces all files. All calls that arrive before a rotation begins share that rotation.
+      next ??= take(async () => {
+        next = null
+        await log.rotateDek({ snapshot })
+      })
+      await next
+    },
+    isPrivate: () => true,
+    sharePresence: async () => {
+      // There is nothing to do, because no other manager needs the list of connected nodes.
+      await Promise.resolve()
+    },
+    background: async (work, { signal }) => {
+      const finishing = finish(work, createJob('data-key', work, signal))
+      await Promise.all([finishing, work.issuing.issueAll(listNodeIdsAwaitingSigning(work.store))])
+    },
+    close: async () => {
+      await log.close()
+    },
+  }
+}

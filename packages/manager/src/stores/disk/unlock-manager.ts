@@ -1,0 +1,100 @@
+import { existsSync } from 'node:fs'
+import { ClusterError } from '@leastwise/contract'
+import { parseCertificateChain, parseNodeSubject } from '@leastwise/identity'
+import { clearWrapper, type KeyFileContent, openKeyFile } from '@leastwise/identity/node'
+import { acceptRolledBackLog, type DerivedKeyWrapper } from '@leastwise/raftlog'
+import { openLog } from '@leastwise/raftlog/node'
+import { rethrowWithRollbackHint } from '../../founding/rollback-refusal.ts'
+import { managerStatePathsOf } from '../../founding/state-directory.ts'
+import { createManagerKeys, decryptKeyFileEntries } from '../../keys/manager-keys.ts'
+import { type LastSeenFile, openLastSeenFile } from '../../nodes/last-seen-file.ts'
+import type { ManagerComponents } from '../../ports/components.ts'
+import type { ManagerSettings } from '../../settings/manager-settings.ts'
+import { MEMBERSHIP_ENTRY_NAME } from '../shared/member.ts'
+import { createFileEngine } from './file-engine.ts'
+import { recordRestore } from './record-restore.ts'
+
+/** The log engine, keys and ids that are available after unlocking. */
+export interface UnlockedManager extends Pick<ManagerComponents, 'engine' | 'keys' | 'nodeId'> {
+  readonly clusterId: string
+  readonly sightingsFile: LastSeenFile
+}
+
+const missingKeyFileError = (): ClusterError =>
+  new ClusterError('JOURNAL_UNREADABLE', 'the data directory has no key file; restore it from a backup')
+
+export async function isManagerKeyFileLocked(dataDirectory: string): Promise<boolean> {
+  const facts = await (await openKeyFile(managerStatePathsOf(dataDirectory).keyFile)).inspect()
+  if (facts === null) throw missingKeyFileError()
+  return facts.locked
+}
+
+export function readClusterAndNodeId(content: KeyFileContent): { readonly clusterId: string; readonly nodeId: string } {
+  const leaf = content.certificateChain === null ? undefined : parseCertificateChain(content.certificateChain)[0]
+  if (leaf === undefined)
+    throw new ClusterError('JOURNAL_UNREADABLE', 'the key file holds no certificate; restore it from a backup')
+  return parseNodeSubject(leaf.subject)
+}
+
+/** The options for opening a manager's key file and log. */
+export interface UnlockOptions extends Pick<ManagerSettings, 'anchoring' | 'shared' | 'signal'> {
+  /**
+   * The key wrapper of the unlock key; null if the manager is not locked. The wrapper wipes the unlock key after all
+   * keys are decrypted and encrypted again.
+   */
+  readonly wrapper: DerivedKeyWrapper | null
+  readonly now: () => number
+}
+
+/** Opens the manager's key file and its log. */
+export async function openManager(
+  dataDirectory: string,
+  { wrapper, shared, anchoring, now, signal }: UnlockOptions,
+): Promise<UnlockedManager> {
+  const places = managerStatePathsOf(dataDirectory)
+  if (existsSync(places.movedLog))
+    throw new ClusterError(
+      'ENGINE_DIFFERS',
+      'this manager has moved into PostgreSQL; open it with postgresLog, without this directory',
+    )
+  const file = await openKeyFile(places.keyFile)
+  const used = wrapper ?? clearWrapper
+  const content = await file.load(used)
+  if (content === null) throw missingKeyFileError()
+  const { clusterId, nodeId } = readClusterAndNodeId(content)
+  const keys = createManagerKeys({ file, wrapper: used, content, sealed: await decryptKeyFileEntries(content, used) })
+  const sightingsFile = openLastSeenFile(places.sightings)
+  const bytes = keys.companion(MEMBERSHIP_ENTRY_NAME)
+  if ((bytes !== null) !== (shared !== null)) {
+    throw new ClusterError(
+      'ENGINE_DIFFERS',
+      bytes === null
+        ? 'this manager has its log in its data directory; start it without --engine etcd'
+        : 'this manager has its log in etcd; start it with --engine etcd and the addresses',
+    )
+  }
+  if (bytes === null || shared === null) {
+    const log = await openLog({
+      directory: places.log,
+      clusterId,
+      logId: nodeId,
+      keys: keys.keyStore,
+      wrapper: used,
+      ...(anchoring === null ? {} : { anchoring }),
+    }).catch(rethrowWithRollbackHint)
+    try {
+      // One write encrypts the whole key file again, with a derived key that is used for nothing else.
+      if (wrapper !== null) await log.rewrap(wrapper)
+      // The restore is recorded at every start with `acceptRolledBackLog`. An earlier start may have recorded the accepted
+      // rollback when it opened the log, and then crashed before this step.
+      if (anchoring?.[acceptRolledBackLog] !== undefined) await recordRestore(log, now())
+    } catch (error) {
+      await log.close()
+      throw error
+    }
+    wrapper?.forget()
+    return { clusterId, nodeId, keys, sightingsFile, engine: createFileEngine(log, keys) }
+  }
+  const engine = await shared.open({ clusterId, nodeId, keys, bytes, wrapper, now, signal })
+  return { clusterId, nodeId, keys, sightingsFile, engine }
+}

@@ -1,0 +1,147 @@
+import { MAX_FRAME_ENTRIES } from '@leastwise/raftlog'
+import { EtcdLogError, MAX_SHARED_APPEND_BYTES, type SharedLog, type WriteTurn } from '@leastwise/raftlog-etcd'
+import { decideCluster, evolveCluster } from '../../state/cluster-decider.ts'
+import type { ClusterCommand, ClusterEvent, ClusterState } from '../../state/cluster-state.ts'
+import { hasRevokingEvent } from '../../state/event-kinds.ts'
+import { encodeLogEntry } from '../../state/log/log-store.ts'
+import type { ClusterStore } from '../../state/store.ts'
+
+/** The object that reads a shared log and applies each entry to the state. */
+interface SharedLogReader extends Pick<ClusterStore, 'state' | 'upToDate'> {
+  /** The index of the last applied entry. */
+  readonly index: () => bigint
+  /** The error that has stopped the reading of the log, or null. */
+  readonly broken: () => Error | null
+  /** Resolves when the entry with this index is applied. */
+  readonly reached: (index: bigint) => Promise<void>
+  /**
+   * Resolves when this manager has saved a log position that covers every entry which revoked a right. The saved
+   * position lets the manager detect a rollback of those entries.
+   */
+  readonly beRemembered: () => Promise<void>
+}
+
+interface Waiting {
+  readonly plan: (state: ClusterState) => readonly ClusterCommand[]
+  readonly resolve: (state: ClusterState) => void
+  readonly reject: (error: unknown) => void
+}
+
+interface DecidedCommit {
+  readonly waiting: Waiting
+  readonly events: readonly ClusterEvent[]
+  readonly entry: Uint8Array
+  /** The state after the events of this commit. */
+  readonly state: ClusterState
+}
+
+const isConflict = (error: unknown): boolean => error instanceof EtcdLogError && error.code === 'LOG_CONFLICT'
+
+/**
+ * Returns the `commit` function of a shared store. That function turns batches of commands into events, and appends the
+ * events to the log.
+ */
+export function createSharedLogCommitter(
+  log: SharedLog,
+  reader: SharedLogReader,
+  { beginWrite, signal }: { readonly beginWrite: (() => WriteTurn) | undefined; readonly signal: AbortSignal },
+): ClusterStore['commit'] {
+  const { upToDate, reached, beRemembered } = reader
+  const queue: Waiting[] = []
+  let working = false
+
+  /**
+   * Computes the events for the first commands of the batch, as many as fit into one append. The remaining commands go
+   * back into the queue.
+   */
+  const decideAll = (
+    batch: Waiting[],
+  ): {
+    readonly decided: readonly DecidedCommit[]
+    readonly refused: readonly { readonly waiting: Waiting; readonly error: unknown }[]
+  } => {
+    let state = reader.state()
+    let bytes = 0
+    const decided: DecidedCommit[] = []
+    const refused: { waiting: Waiting; error: unknown }[] = []
+    for (const [at, waiting] of batch.entries()) {
+      try {
+        const events = decideCluster(state, waiting.plan(state))
+        const entry = encodeLogEntry(events, MAX_SHARED_APPEND_BYTES)
+        bytes += entry.length
+        if (bytes > MAX_SHARED_APPEND_BYTES) {
+          queue.unshift(...batch.splice(at))
+          break
+        }
+        state = events.reduce(evolveCluster, state)
+        decided.push({ waiting, events, entry, state })
+      } catch (error) {
+        refused.push({ waiting, error })
+      }
+    }
+    return { decided, refused }
+  }
+
+  /** Resolves or rejects every command in the batch. The batch is retried whenever another manager appends first. */
+  const settle = async (batch: Waiting[]): Promise<void> => {
+    await using turn = beginWrite?.()
+    for (let isFresh = false; ; isFresh = true) {
+      if (turn !== undefined) await turn.beforeAttempt(signal)
+      const decidedOn = reader.index()
+      const { decided, refused } = decideAll(batch)
+      const entries = decided.filter(({ events }) => events.length > 0).map(({ entry }) => entry)
+      if (entries.length === 0) {
+        // The commands were refused or produced no events, so nothing is appended. Without an append, nothing proves
+        // that the commands were decided on the newest state. So the log is read to its end, and the commands are
+        // decided again if there were newer entries.
+        if (!isFresh) await upToDate()
+        if (reader.index() !== decidedOn) continue
+      } else
+        try {
+          const { last } = await log.append(entries, { at: decidedOn + 1n })
+          // Other managers may write again, even if this manager needs more time to read its own entries.
+          void turn?.[Symbol.asyncDispose]()
+          await reached(last)
+        } catch (error) {
+          if (!isConflict(error)) throw error
+          await upToDate()
+          continue
+        }
+      // The caller of a command that revokes a right waits until the log position is saved. The caller of a command
+      // without events waits too, because that command may be the retry of a revocation.
+      const mustWait = ({ events }: DecidedCommit): boolean => events.length === 0 || hasRevokingEvent(events)
+      for (const one of decided) if (!mustWait(one)) one.waiting.resolve(one.state)
+      for (const { waiting, state } of decided.filter(mustWait))
+        try {
+          await beRemembered()
+          waiting.resolve(state)
+        } catch (error) {
+          waiting.reject(error)
+        }
+      for (const { waiting, error } of refused) waiting.reject(error)
+      return
+    }
+  }
+  const work = async (): Promise<void> => {
+    if (working) return
+    working = true
+    while (queue.length > 0) {
+      const batch = queue.splice(0, MAX_FRAME_ENTRIES)
+      await settle(batch).catch((error: unknown) => {
+        for (const { reject } of batch) reject(reader.broken() ?? error)
+      })
+    }
+    working = false
+  }
+
+  return async (plan) =>
+    await new Promise<ClusterState>((resolve, reject) => {
+      const broken = reader.broken()
+      if (broken !== null) {
+        reject(broken)
+        return
+      }
+      queue.push({ plan, resolve, reject })
+      void work()
+    })
+}

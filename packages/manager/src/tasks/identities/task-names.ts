@@ -1,0 +1,61 @@
+import { ClusterError } from '@leastwise/contract'
+import { nodeOf, parseSpiffeId, type SpiffeId, spiffeIdOf, type TrustDomain } from '@leastwise/identity'
+import type { ClusterState } from '../../state/cluster-state.ts'
+import type { TaskRecord } from '../../state/parts/task-list.ts'
+
+/** The names under which a task is known to other servers. */
+export interface TaskIdentityNames {
+  readonly spiffeId: SpiffeId
+  readonly commonName: string
+  readonly service: string
+  readonly zone: string | undefined
+}
+
+// Limit (Secrets and tasks): `SERVICE.ZONE` of a task with a certificate | $ characters | `TASK_INVALID`
+const MAX_COMMON_NAME_CHARS = 64
+
+/** @throws ClusterError `IDENTITY_NOT_CONFIGURED` */
+export function requireTrustDomain({ spiffe }: Pick<ClusterState, 'spiffe'>): TrustDomain {
+  if (spiffe !== null) return spiffe
+  throw new ClusterError(
+    'IDENTITY_NOT_CONFIGURED',
+    'the cluster has no trust domain; give a manager the option trustDomain, or --spiffe-trust-domain DOMAIN',
+  )
+}
+
+/** @throws ClusterError `IDENTITY_NOT_CONFIGURED` */
+export function requireJwtIssuer({ taskKeys: { issuer } }: Pick<ClusterState, 'taskKeys'>): string {
+  if (issuer !== null) return issuer
+  throw new ClusterError(
+    'IDENTITY_NOT_CONFIGURED',
+    'the cluster has no issuer of JWTs; give a manager the option issuer, or --issuer URL',
+  )
+}
+
+/**
+ * Returns the names of a task, or null if it has no identity. The zone of a task comes from the record of its node.
+ *
+ * @param task - A task, or a service's task definition. The definition may name a zone instead of a node.
+ * @throws ClusterError `IDENTITY_NOT_CONFIGURED` or `TASK_INVALID` if the cluster cannot issue the identity.
+ */
+export function resolveTaskIdentityNames(
+  state: ClusterState,
+  task: Pick<TaskRecord, 'identity' | 'service'> & { readonly nodeId?: string; readonly zone?: string },
+): TaskIdentityNames | null {
+  const { identity, service, nodeId } = task
+  if (identity === undefined) return null
+  if (service === undefined)
+    throw new ClusterError('TASK_INVALID', 'the identity of a task is that of its service; give the task a service')
+  const domain = requireTrustDomain(state)
+  if (identity.jwt !== undefined) requireJwtIssuer(state)
+  const zone = nodeId === undefined ? task.zone : nodeOf(state.membership, nodeId)?.zone
+  // Service names and zone names contain no dot, so each pair gives a unique common name.
+  const commonName = zone === undefined ? service : `${service}.${zone}`
+  if (identity.certificate !== undefined && commonName.length > MAX_COMMON_NAME_CHARS)
+    throw new ClusterError(
+      'TASK_INVALID',
+      `the name ${commonName} is longer than the ${MAX_COMMON_NAME_CHARS} characters that a certificate allows; choose a shorter name for the service`,
+    )
+  const spiffeId = parseSpiffeId(`${spiffeIdOf(domain)}${zone === undefined ? '' : `/zone/${zone}`}/service/${service}`)
+  return { spiffeId, commonName, service, zone }
+}

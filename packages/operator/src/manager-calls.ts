@@ -1,0 +1,85 @@
+import type { Clock } from '@leastwise/base'
+import type { OperationCaller, Place } from '@leastwise/contract'
+import {
+  applyService,
+  type CaMethods,
+  createCaMethods,
+  createHealthMethods,
+  createJoinRuleMethods,
+  createKeyMethods,
+  createNodeMethods,
+  createOidcMethods,
+  createOperatorIdentityMethods,
+  createRootMethods,
+  createSecretMethods,
+  createServiceMethods,
+  createSettingsMethods,
+  createTaskMethods,
+  createTokenMethods,
+  type HealthMethods,
+  type JoinRuleMethods,
+  type KeyMethods,
+  type NodeMethods,
+  type OidcMethods,
+  type OperatorMethods,
+  type RootMethods,
+  type SecretMethods,
+  type ServiceMethods,
+  type SettingsMethods,
+  type TaskMethods,
+  type TokenMethods,
+} from '@leastwise/contract'
+import { buildTaskCreateMethod, withSecretReferences } from './create-task.ts'
+import { createSecretRotateMethod } from './rotate-method.ts'
+
+/**
+ * The methods with which a program calls a manager. For a manager in this process, a read-only method returns
+ * synchronously, with the state that the manager has read from the state log so far. For a client of a remote manager,
+ * the same method returns a promise of the newest state.
+ */
+export interface ManagerMethods<Where extends Place = 'here'> extends HealthMethods<Where>, KeyMethods {
+  readonly secrets: SecretMethods<Where>
+  readonly tasks: TaskMethods<Where>
+  readonly services: ServiceMethods<Where>
+  readonly tokens: TokenMethods<Where>
+  readonly joinRules: JoinRuleMethods<Where>
+  readonly nodes: NodeMethods<Where>
+  readonly operators: OperatorMethods<Where>
+  readonly ca: CaMethods<Where>
+  readonly oidc: OidcMethods<Where>
+  readonly root: RootMethods<Where>
+  readonly settings: SettingsMethods<Where>
+}
+
+/** The methods of a manager in this process. */
+export type ManagerCalls = ManagerMethods
+
+/** The methods for secrets of a manager in this process. See {@link SecretMethods}. */
+export type SecretCalls = SecretMethods
+
+/**
+ * Creates the methods with which a program calls a manager.
+ *
+ * @param waiting - The clock and the abort signal for methods that send several operations.
+ */
+export const createManagerMethods = <Where extends Place>(
+  caller: OperationCaller<Where>,
+  waiting: { readonly clock: Clock; readonly closed: AbortSignal },
+): ManagerMethods<Where> => ({
+  ...createHealthMethods(caller),
+  ...createKeyMethods(caller),
+  secrets: { ...createSecretMethods(caller), rotate: createSecretRotateMethod(caller, waiting) },
+  tasks: { ...createTaskMethods(caller), create: buildTaskCreateMethod(caller, waiting) },
+  services: {
+    ...createServiceMethods(caller),
+    apply: async (service) => await caller.call(applyService, {}, withSecretReferences('services.apply', service)),
+  },
+  tokens: createTokenMethods(caller),
+  joinRules: createJoinRuleMethods(caller),
+  nodes: createNodeMethods(caller),
+  operators: createOperatorIdentityMethods(caller),
+  ca: createCaMethods(caller),
+  oidc: createOidcMethods(caller),
+  root: createRootMethods(caller),
+  settings: createSettingsMethods(caller),
+})

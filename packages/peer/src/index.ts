@@ -1,0 +1,36 @@
+export { joinWithRetries } from './joining/join-with-retries.ts'
+export { readIdentityStanding, type StandingAnswer } from './joining/read-standing.ts'
+export {
+  createJoinTokenWithZeroSecret,
+  type IdentityStanding,
+  JOIN_RULE_NAME_PATTERN,
+  joinAudienceOf,
+  jwtOwnerOf,
+  MAX_JOIN_JWT_BYTES,
+  podUidOf,
+  quoteClaim,
+  readClaim,
+  readUnverifiedClaims,
+  rootDigestOfToken,
+} from './joining/rule-join.ts'
+export { checkUnusedJoinToken } from './joining/unused-token.ts'
+export { createProofSigner, EMPTY_CONTENT_DIGEST, PROOF_HEADER } from './proofs/proof-format.ts'
+export { MAX_UPLOAD_AGE_MS } from './proofs/proof-freshness.ts'
+export type { NodeHttp, PeerOfOptions, RequestPeer, RequestVerifier } from './proofs/proof-types.ts'
+export { HTTP_METHOD_PATTERN, parseHttpUrl, parseOrigins, parseRequestUrl } from './proofs/proof-url.ts'
+export { createSigningHttpClient } from './proofs/proving-client.ts'
+export { createRequestVerifier, type InternalRequestVerifier } from './proofs/request-verifier.ts'
+export { serveIdentityEndpoint } from './tls/service.ts'
+export {
+  type CreateConnectionVerifier,
+  type CurrentTrustProvider,
+  createConnectionTrustCheck,
+  type Peer,
+} from './tls/service-connections.ts'
+export { createServiceTls, type InternalServiceTls } from './tls/service-tls.ts'
+export type { Admission, Callee, DispatcherOptions, Refusal, ServiceTls } from './tls/service-types.ts'
+export type { ManagerMetadataSourceOptions } from './trust/manager-source.ts'
+export { createTrustRefreshTracker, type TrustRefreshTracker } from './trust/refresh-report.ts'
+export { createSignedManagerCheck, restrictLinksToSignedManagers } from './trust/signed-managers.ts'
+export { formatSigningFlags, quoteForShell } from './trust/signing-flags.ts'
+export { type MetadataVerifiedMarker, openMetadataVerifiedMarker } from './trust/trust-mark.ts'

@@ -1,0 +1,274 @@
+import { awaitUnlessAborted, type Clock } from '@leastwise/base'
+import type { PeerRefusedEvent } from '@leastwise/contract'
+import {
+  asError,
+  ClusterError,
+  callListener,
+  createSharedAbortController,
+  errorCodeOf,
+  validateOptions,
+} from '@leastwise/contract'
+import type { PeerIdentity } from '@leastwise/identity'
+import { toPublicPeer } from '../tls/service-connections.ts'
+import { type IncomingRequest, toIncomingRequest } from './incoming-request.ts'
+import { hashContent, type ProofClaims } from './proof-format.ts'
+import { createFreshnessGuard, isUploadProof, MAX_UPLOAD_AGE_MS } from './proof-freshness.ts'
+import type { PeerOfOptions, RequestPeer, RequestVerifier } from './proof-types.ts'
+import { normalizeEncoding, splitTarget, toCanonicalPath, toCanonicalQuery } from './proof-url.ts'
+import { createVerifiedSignerCache, type ProofSignerAcceptanceRules, type VerifiedSigner } from './proven-signers.ts'
+import { PROOF_LIFETIME_MS } from './replay-guard.ts'
+
+// Limit (Proofs of requests): bytes of a body that `peerOf` reads | $ unless set | `PROOF_BODY_UNCHECKED`
+const DEFAULT_MAX_BODY_BYTES = 1_048_576
+
+const VERIFY_REQUEST_OPTION_TYPES = {
+  body: 'a string or bytes?',
+  maxBodyBytes: 'a whole number?',
+  maxUploadAgeMs: 'a whole number from 1 up?',
+  onRefused: 'a function?',
+  url: 'a string?',
+} as const
+
+export interface RequestVerifierOptions extends ProofSignerAcceptanceRules {
+  /** The origins that a proof may name, as `parseOrigins` returns them. */
+  readonly origins: readonly string[]
+  /** The manager's clock. */
+  readonly clock: Clock
+  /**
+   * Returns the time at which this verifier started, by the manager's clock. Rejects if the manager's time is not
+   * known.
+   */
+  readonly startedAt: () => Promise<number>
+  /** Returns false while `clock` is the local clock, and may be wrong. By default the time is known. */
+  readonly isTimeKnown?: () => boolean
+  /**
+   * Reads the newest entries of the state log. The verifier calls this function before it refuses a node as unknown.
+   */
+  readonly catchUp?: () => Promise<void>
+  readonly announce: (refused: PeerRefusedEvent) => void
+}
+
+/** A {@link RequestVerifier} with additional internal methods for the node or manager that owns the verifier. */
+export interface InternalRequestVerifier extends RequestVerifier {
+  /**
+   * Checks the signers of accepted requests again. Call this function when the trusted roots, the members or the
+   * evictions change.
+   */
+  readonly recheck: () => void
+  /** Aborts the signals of all peers, and accepts no further request. */
+  readonly end: (reason: Error) => void
+}
+
+/** A request whose proof was accepted. */
+interface AcceptedRequest {
+  readonly signer: VerifiedSigner
+  readonly claims: ProofClaims
+  /** Resolves with the digest of the body that was read from the request, or that the application has passed. */
+  bodyDigest?: Promise<string> | undefined
+}
+
+/**
+ * The codes that say that this verifier cannot check a proof now. A caller must not be able to cause one of them,
+ * because a thrown error ends a program that does not handle it.
+ */
+const UNAVAILABLE_CODES: ReadonlySet<string> = new Set([
+  'EVICTIONS_STALE',
+  'MANAGER_NOT_RUNNING',
+  'NODE_CLOSED',
+  'NODE_EVICTED',
+  'PROOF_CHECK_UNAVAILABLE',
+  'PROOF_TIME_UNKNOWN',
+])
+
+/** Express, Fastify and Koa answer with the status in an error's `statusCode`. */
+const checkUnavailableError = (cause: unknown): ClusterError =>
+  Object.assign(
+    errorCodeOf(cause) === 'PROOF_CHECK_UNAVAILABLE'
+      ? (cause as ClusterError)
+      : new ClusterError('PROOF_CHECK_UNAVAILABLE', `the proof cannot be checked now: ${asError(cause).message}`, {
+          cause,
+        }),
+    { statusCode: 503 },
+  )
+
+function validatePeerOfOptions(options: PeerOfOptions): PeerOfOptions {
+  const { maxUploadAgeMs = MAX_UPLOAD_AGE_MS } = validateOptions('http.peerOf', options, VERIFY_REQUEST_OPTION_TYPES)
+  if (maxUploadAgeMs > MAX_UPLOAD_AGE_MS)
+    throw new TypeError(`http.peerOf: maxUploadAgeMs is too large; give at most ${MAX_UPLOAD_AGE_MS}`)
+  return options
+}
+
+const proofMismatchError = (problem: string): ClusterError =>
+  new ClusterError('PROOF_MISMATCH', `the proof is for ${problem}`)
+
+function matchesQuery({ qsh, qph }: ProofClaims, query: string): boolean {
+  const canonical = toCanonicalQuery(query)
+  if (hashContent(canonical) === (qph ?? qsh)) return true
+  // A proof of release 0.3 has only `qsh`. Its normal form turns `%%32%36` into `%26`, which has another meaning. So
+  // that form counts only if it keeps the meaning.
+  const normal = normalizeEncoding(query)
+  return qph === undefined && hashContent(normal) === qsh && toCanonicalQuery(normal) === canonical
+}
+
+/**
+ * Checks that a proof names the method and the URL of a request.
+ *
+ * @param origins - As `parseOrigins` returns them.
+ * @throws ClusterError `PROOF_MISMATCH`
+ */
+export function checkProofTarget(
+  claims: ProofClaims,
+  { method, pathAndQuery }: { readonly method: string; readonly pathAndQuery: string },
+  origins: readonly string[],
+): void {
+  const { path, query } = splitTarget(pathAndQuery)
+  const signedPaths = origins
+    .filter((origin) => claims.htu.startsWith(`${origin}/`))
+    .map((origin) => toCanonicalPath(claims.htu.slice(origin.length)))
+  if (signedPaths.length === 0)
+    throw proofMismatchError(`another origin than ${origins.join(' or ')}; give the public one as the option origin`)
+  if (!signedPaths.includes(toCanonicalPath(path)))
+    throw proofMismatchError(
+      'another path; if a router removes a prefix, pass the original path to peerOf as url; if a proxy does, add the prefix to origin',
+    )
+  if (!matchesQuery(claims, query)) throw proofMismatchError('another query; see that no proxy changes a parameter')
+  if (claims.htm !== method) throw proofMismatchError('another method; make a proof for each request')
+}
+
+async function checkBody(accepted: AcceptedRequest, request: IncomingRequest, options: PeerOfOptions): Promise<void> {
+  const { body, maxBodyBytes = DEFAULT_MAX_BODY_BYTES } = options
+  const { bsh } = accepted.claims
+  if (bsh === undefined) {
+    if (body !== undefined && body.length > 0)
+      throw proofMismatchError('a request without a body; pass the body to http.headers')
+    return
+  }
+  if (body !== undefined) accepted.bodyDigest = Promise.resolve(hashContent(body))
+  accepted.bodyDigest ??= request.peekBody(maxBodyBytes).then(hashContent, (error: unknown) => {
+    // A later call may have a larger `maxBodyBytes`.
+    accepted.bodyDigest = undefined
+    throw error
+  })
+  if ((await accepted.bodyDigest) !== bsh)
+    throw proofMismatchError('another body; see that no proxy or parser changes it')
+}
+
+export function createRequestVerifier(options: RequestVerifierOptions): InternalRequestVerifier {
+  const { origins, clock, catchUp, announce } = options
+  const over = createSharedAbortController()
+  const judge: ProofSignerAcceptanceRules['judge'] = (signer, madeAt) => {
+    options.judge(signer, madeAt)
+    over.signal.throwIfAborted()
+  }
+  const signers = createVerifiedSignerCache({ ...options, judge }, clock)
+  const freshness = createFreshnessGuard(clock, options.isTimeKnown ?? (() => true))
+  /** What is known about each request object, so that a second call does not count as a replay. */
+  const seen = new WeakMap<object, KnownRequestDetails>()
+
+  const accept = async (
+    request: IncomingRequest,
+    found: KnownRequestDetails,
+    { url = request.pathAndQuery, maxUploadAgeMs = MAX_UPLOAD_AGE_MS }: PeerOfOptions,
+  ): Promise<AcceptedRequest> => {
+    if (request.proof === null)
+      throw new ClusterError('PROOF_MISSING', 'the request has no proof; send it with http.fetch or http.headers')
+    // The signature and the target are checked even if the manager's time is unknown. So a caller without a valid
+    // proof gets a refusal, and not an error.
+    const starting = options.startedAt()
+    await starting.catch(() => undefined)
+    const { signer, claims } = await signers.verify(request.proof)
+    found.peer = signer.peer
+    checkProofTarget(claims, { method: request.method, pathAndQuery: url }, origins)
+    const madeAt = Math.round(claims.iat * 1000)
+    const isUpload = isUploadProof(claims)
+    const maxAgeMs = isUpload ? maxUploadAgeMs : PROOF_LIFETIME_MS
+    const proof = { nodeId: signer.peer.nodeId, id: claims.jti, madeAt, isUpload, maxAgeMs, startedAt: await starting }
+    freshness.checkTime(proof)
+    try {
+      judge(signer, madeAt)
+    } catch (error) {
+      // For an unknown node, the state log is read and the check is repeated. The node may have just joined or renewed
+      // its certificate through another manager.
+      if (catchUp === undefined || errorCodeOf(error) !== 'PEER_UNKNOWN') throw error
+      await awaitUnlessAborted(catchUp(), over.signal).catch((cause: unknown) => {
+        throw checkUnavailableError(cause)
+      })
+      freshness.checkTime(proof)
+      judge(signer, madeAt)
+    }
+    freshness.take(proof)
+    // Waits until the proof's timestamp has passed. Every accepted proof is then older than the next start of this
+    // verifier, so it cannot be replayed after a restart.
+    while (clock.now() < madeAt) {
+      freshness.checkTime(proof)
+      await clock.sleep(madeAt - clock.now(), { signal: over.signal })
+    }
+    return { signer, claims }
+  }
+
+  const peerOf: RequestVerifier['peerOf'] = async (given, passed) => {
+    const settings = passed === undefined ? {} : validatePeerOfOptions(passed)
+    const { onRefused } = settings
+    const request = toIncomingRequest(given)
+    if (origins.length === 0)
+      throw new TypeError("http.peerOf needs the option origin, such as 'https://app.example', or url of a manager")
+    const found = seen.get(given) ?? { peer: null, isAnnounced: false, accepting: null }
+    seen.set(given, found)
+    try {
+      // A failure is not kept, because a later call may have other options.
+      found.accepting ??= accept(request, found, settings).catch((error: unknown) => {
+        found.accepting = null
+        throw error
+      })
+      const accepted = await found.accepting
+      await checkBody(accepted, request, settings)
+      const { signer } = accepted
+      // The signer is checked again, because the node may have been evicted while the request body was being received.
+      judge(signer, null)
+      if (signer.roots !== options.roots.present()) options.identify(signer.chain, options.roots.present())
+      return createRequestPeer(signer.peer, () => signers.signalOf(signer))
+    } catch (error) {
+      const [peer, code, { address }] = [toPublicPeer(found.peer), errorCodeOf(error) ?? 'INTERNAL', request]
+      // A request without a proof emits no event, because the application may still accept an older authentication
+      // method for such requests.
+      if (request.proof !== null && !found.isAnnounced)
+        announce({ event: 'peer-refused', code, from: address, ...peer })
+      found.isAnnounced = true
+      if (UNAVAILABLE_CODES.has(code)) throw checkUnavailableError(error)
+      if (onRefused !== undefined) callListener(onRefused, { peer, address, code, reason: asError(error).message })
+      return null
+    }
+  }
+
+  return {
+    peerOf,
+    recheck: signers.recheck,
+    end: (reason) => {
+      over.abort(reason)
+      signers.recheck()
+    },
+  }
+}
+
+/** The facts that are known about a request, even if it was refused. */
+interface KnownRequestDetails {
+  peer: PeerIdentity | null
+  isAnnounced: boolean
+  accepting: Promise<AcceptedRequest> | null
+}
+
+/**
+ * Creates the peer object of a request. Its abort signal is created at the first access, because most requests do not
+ * use the signal.
+ */
+function createRequestPeer({ nodeId, role, zone }: PeerIdentity, signalOf: () => AbortSignal): RequestPeer {
+  let signal: AbortSignal | null = null
+  return {
+    nodeId,
+    role,
+    ...(zone === undefined ? {} : { zone }),
+    get signal() {
+      return (signal ??= signalOf())
+    },
+  }
+}

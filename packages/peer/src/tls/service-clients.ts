@@ -1,0 +1,276 @@
+import type { ClientRequest } from 'node:http'
+import type { Agent } from 'node:https'
+import { ClusterError, checkArgument, checkHasProperty, validateOptions } from '@leastwise/contract'
+import { allowRoles, parseNodeId, parseZone, type Role } from '@leastwise/identity'
+import {
+  type ClosableDispatcher,
+  type Connector,
+  type DialOptions,
+  type DialSettings,
+  type HotAgentOptions,
+  type HotGrpcOptions,
+  type HotTls,
+  hotAgent,
+  hotDispatcher,
+  hotGrpcChannel,
+} from '@leastwise/identity/node'
+import { LRUCache } from '../bounded-cache.ts'
+import type { PeerCheck } from './service-connections.ts'
+import type { DispatcherOptions, ServiceTls, UndiciModule } from './service-types.ts'
+
+/** The objects that all clients of one target (a zone or a role) share. */
+interface SharedClientResources {
+  readonly hot: HotTls
+  readonly servername: `swarm-${Role | 'node'}`
+  readonly agent: Agent
+  /** The shared dispatchers, by the `undici` module that created them. */
+  readonly dispatchers: WeakMap<
+    object,
+    ClosableDispatcher & { readonly closed?: boolean; readonly destroyed?: boolean }
+  >
+}
+
+/** A {@link Callee} of any kind. */
+interface AnyCallee {
+  readonly nodeId?: string
+  readonly zone?: string
+  readonly role?: Role
+}
+
+type GrpcTarget = Omit<HotGrpcOptions, 'servername'>
+
+/** A method of Node's agents that their types do not declare. */
+interface AgentInternals {
+  addRequest: (request: ClientRequest, ...rest: readonly unknown[]) => void
+}
+
+/** The method by which an HTTP agent tells a request that it will not get a connection. */
+interface RequestAwaitingSocket {
+  onSocket: (socket: undefined, error: Error) => void
+}
+
+/**
+ * Sets the error code `PEER_HUNG_UP` when a connection closes before the response arrives. In TLS 1.3, a client that
+ * the server refuses sees only a closed connection.
+ */
+function tagHangUpErrorsWithCode(request: ClientRequest): void {
+  let isAnswered = false
+  request.once('response', () => {
+    isAnswered = true
+  })
+  request.once('upgrade', () => {
+    isAnswered = true
+  })
+  request.prependOnceListener('error', (error: NodeJS.ErrnoException) => {
+    if (isAnswered || request.reusedSocket || (error.code !== 'ECONNRESET' && error.code !== 'EPIPE')) return
+    // Ignores a request that the program itself has aborted, for example after a timeout. Node.js also reports that
+    // case as `ECONNRESET`.
+    if (error.syscall === undefined && request.socket?.readableEnded !== true) return
+    error.code = 'PEER_HUNG_UP'
+    error.message =
+      'the peer ended the connection before it answered; it has probably refused the identity of this node'
+  })
+}
+
+/**
+ * Sets the error code `PEER_WRONG_ZONE` when the peer has the wrong role. TLS itself reports that case as a mismatch of
+ * the server name.
+ */
+function tagWrongRoleErrorsWithCode(hot: HotTls, role: Role): void {
+  const { dial } = hot
+  Object.assign(hot, {
+    dial: (where: DialOptions) =>
+      dial(where).prependOnceListener('error', (error: NodeJS.ErrnoException) => {
+        if (error.code !== 'ERR_TLS_CERT_ALTNAME_INVALID') return
+        error.code = 'PEER_WRONG_ZONE'
+        error.message = `the peer is not a ${role}; nothing was sent to it`
+      }),
+  })
+}
+
+/** Returns a check that requires this node id, and also the zone and the role if they are given. */
+const createNodeIdCheck =
+  ({ nodeId, zone, role }: AnyCallee): PeerCheck =>
+  (peer) => {
+    if (peer?.nodeId !== nodeId)
+      throw new ClusterError('PEER_WRONG_NODE', `the peer is not the node ${nodeId ?? ''}; nothing was sent to it`)
+    if ((zone !== undefined && peer?.zone !== zone) || (role !== undefined && peer?.role !== role))
+      throw new ClusterError('PEER_WRONG_ZONE', 'the node has another zone or role; nothing was sent to it')
+  }
+
+/**
+ * Returns a function that wraps one shared `HotTls` with a peer check. The shared `HotTls` holds no reference to these
+ * wrappers. So the wrapper for a node that is no longer called can be garbage-collected.
+ */
+function createPeerCheckedTlsFactory(guardedBy: (check: PeerCheck) => HotTls): (check: PeerCheck) => HotTls {
+  const checks = new WeakMap<object, PeerCheck>()
+  let shared: HotTls | null = null
+  return (check) => {
+    const hot = (shared ??= guardedBy((peer, socket) => {
+      ;(checks.get(socket) ?? createNodeIdCheck({ nodeId: '' }))(peer, socket)
+    }))
+    const dial: HotTls['dial'] = (where) => {
+      const socket = hot.dial(where)
+      checks.set(socket, check)
+      return socket
+    }
+    return Object.assign(Object.create(hot) as HotTls, { dial })
+  }
+}
+
+/**
+ * The maximum number of cached HTTP agents for calls to individual nodes. An agent still works after its removal from
+ * the cache.
+ */
+const MAX_CACHED_NODE_AGENTS = 4096
+
+/** The TLS options that define identity and trust. They come from the node's identity, so callers cannot set them. */
+const IDENTITY_OPTION_NAMES = [
+  'ca',
+  'cert',
+  'key',
+  'pfx',
+  'rejectUnauthorized',
+  'secureContext',
+  'servername',
+  'session',
+]
+
+function checkClientSettings(call: string, name: string, settings: unknown): void {
+  checkArgument(call, name, settings, 'an object')
+  const taken = IDENTITY_OPTION_NAMES.find((option) => Reflect.get(settings as object, option) !== undefined)
+  if (taken !== undefined) throw new TypeError(`${call}: ${taken} comes from the identity of the node; leave it out`)
+}
+
+/**
+ * Creates the client methods of {@link ServiceTls}.
+ *
+ * @param guardedBy - Returns the TLS configuration for connections whose peer passes `check`.
+ * @param ended - Returns the error for all further requests; null while requests are allowed.
+ */
+export function createServiceClients(
+  guardedBy: (check: PeerCheck) => HotTls,
+  ended: () => Error | null,
+): Pick<ServiceTls, 'agent' | 'dispatcher' | 'grpcChannel'> {
+  /** One entry for each target (a zone or a role). */
+  const callers = new Map<string, SharedClientResources>()
+  let nodeCallers: LRUCache<string, SharedClientResources> | null = null
+  const tlsFor = createPeerCheckedTlsFactory(guardedBy)
+
+  const createAgent = (hot: HotTls, options: HotAgentOptions): Agent => {
+    const { agent } = hotAgent(hot, options)
+    const asked = agent as unknown as AgentInternals
+    const addRequest = asked.addRequest.bind(agent)
+    asked.addRequest = (request, ...rest) => {
+      const reason = ended()
+      if (reason === null) {
+        tagHangUpErrorsWithCode(request)
+        addRequest(request, ...rest)
+      } else (request as unknown as RequestAwaitingSocket).onSocket(undefined, reason)
+    }
+    return agent
+  }
+
+  const createDispatcher = <Dispatcher extends ClosableDispatcher>(
+    undici: UndiciModule<Dispatcher>,
+    { hot, servername }: SharedClientResources,
+    { connect: settings = {}, ...options }: DispatcherOptions,
+  ): Dispatcher => {
+    checkClientSettings('tls.dispatcher', 'connect', settings)
+    const open = (connect: Connector) =>
+      new undici.Agent({
+        ...options,
+        connect: (target, done) => {
+          const reason = ended()
+          if (reason === null) connect(target, done)
+          else done(reason, null)
+        },
+      })
+    // These options are passed on explicitly, because `undici` gives them only to its built-in connector.
+    const { allowH2, autoSelectFamily, autoSelectFamilyAttemptTimeout, connectTimeout, socketPath } = options
+    const connect = { autoSelectFamily, autoSelectFamilyAttemptTimeout, timeout: connectTimeout, path: socketPath }
+    return hotDispatcher(hot, open, {
+      servername,
+      protocols: allowH2 === true ? ['http/1.1', 'h2'] : ['http/1.1'],
+      connect: { ...(connect as DialSettings), ...settings },
+    }).dispatcher
+  }
+
+  const nodeCallerOf = (call: string, { nodeId = '', zone, role }: AnyCallee): SharedClientResources => {
+    // A missing id is refused. Otherwise an `undefined` id would allow any node of the zone to answer.
+    if (nodeId === '') throw new TypeError(`${call}: nodeId is missing or empty; give the id of a node`)
+    const name = `${parseNodeId(nodeId)} ${role ?? ''} ${zone === undefined ? '' : parseZone(zone)}`
+    nodeCallers ??= new LRUCache({ max: MAX_CACHED_NODE_AGENTS })
+    const known = nodeCallers.get(name)
+    if (known !== undefined) return known
+    const hot = tlsFor(createNodeIdCheck({ nodeId, ...(zone === undefined ? {} : { zone }), ...(role && { role }) }))
+    const servername = 'swarm-node' as const
+    const caller = { hot, servername, agent: createAgent(hot, { servername }), dispatchers: new WeakMap() }
+    nodeCallers.set(name, caller)
+    return caller
+  }
+
+  const callerOf = (call: string, callee: AnyCallee): SharedClientResources => {
+    if ('nodeId' in callee) return nodeCallerOf(call, callee)
+    const { zone: given, role: named } = callee
+    if (given === undefined && named === undefined)
+      throw new TypeError(`${call}: give the zone or the role of the node that has to answer, or its nodeId`)
+    const zone = given === undefined ? null : parseZone(given)
+    const role = named ?? 'worker'
+    const name = `${role} ${zone ?? ''}`
+    const known = callers.get(name)
+    if (known !== undefined) return known
+    const hot = guardedBy((peer) => {
+      if (peer !== null) allowRoles(role)(peer)
+      if (peer === null || (zone !== null && peer.zone !== zone))
+        throw new ClusterError('PEER_WRONG_ZONE', `the peer is not in the zone ${zone ?? ''}; nothing was sent to it`)
+    })
+    tagWrongRoleErrorsWithCode(hot, role)
+    const servername = `swarm-${role}` as const
+    const caller = { hot, servername, agent: createAgent(hot, { servername }), dispatchers: new WeakMap() }
+    callers.set(name, caller)
+    return caller
+  }
+
+  return {
+    agent: (callee, options) => {
+      const { hot, servername, agent } = callerOf(
+        'tls.agent',
+        validateOptions<AnyCallee>('tls.agent', callee, CALLEE_OPTION_TYPES),
+      )
+      // As a callback of `map`, this function gets an index in place of the options.
+      if (options === undefined || typeof options === 'number') return agent
+      checkClientSettings('tls.agent', 'options', options)
+      return createAgent(hot, { ...options, servername })
+    },
+    dispatcher: (undici, callee, options) => {
+      checkHasProperty('tls.dispatcher', 'the module undici itself', undici, 'Agent')
+      const caller = callerOf(
+        'tls.dispatcher',
+        validateOptions<AnyCallee>('tls.dispatcher', callee, CALLEE_OPTION_TYPES),
+      )
+      if (options !== undefined) {
+        checkClientSettings('tls.dispatcher', 'options', options)
+        return createDispatcher(undici, caller, options)
+      }
+      const known = caller.dispatchers.get(undici)
+      const isUsable = known !== undefined && known.closed !== true && known.destroyed !== true
+      const shared = isUsable ? known : createDispatcher(undici, caller, {})
+      caller.dispatchers.set(undici, shared)
+      return shared as InstanceType<typeof undici.Agent>
+    },
+    grpcChannel: (grpc, options) => {
+      checkHasProperty('tls.grpcChannel', 'the module @grpc/grpc-js itself', grpc, 'credentials')
+      const names = { target: 'a string', channel: 'an object?', ...CALLEE_OPTION_TYPES } as const
+      const {
+        target,
+        channel = {},
+        ...callee
+      } = validateOptions<GrpcTarget & AnyCallee>('tls.grpcChannel', options, names)
+      const { hot, servername } = callerOf('tls.grpcChannel', callee)
+      return hotGrpcChannel(hot, grpc, { target, channel, servername })
+    },
+  }
+}
+
+const CALLEE_OPTION_TYPES = { role: "'worker' or 'manager'?", zone: 'a string?', nodeId: 'a string?' } as const

@@ -1,0 +1,151 @@
+import { type SecureContext, Server, TLSSocket, type TlsOptions } from 'node:tls'
+import { isError } from '@leastwise/base'
+import type { PeerRefusedEvent } from '@leastwise/contract'
+import { asError, ClusterError, callListener, checkArgument, errorCodeOf, validateOptions } from '@leastwise/contract'
+import { type AlpnProtocol, contextSettingsOf, type HotTls, type TlsIdentity } from '@leastwise/identity/node'
+import { createServiceClients } from './service-clients.ts'
+import {
+  type CompletePeer,
+  type CreateConnectionVerifier,
+  createServiceConnections,
+  type Peer,
+  type ReportRefusal,
+  type ServiceConnections,
+  toPublicPeer,
+} from './service-connections.ts'
+import { createGrpcService } from './service-grpc.ts'
+import type { Admission, Connection, Refusal, ServiceTls } from './service-types.ts'
+
+/** A {@link ServiceTls} with additional internal methods for the node or manager that owns it. */
+export interface InternalServiceTls extends Pick<ServiceConnections, 'end' | 'recheck' | 'update'> {
+  readonly tls: ServiceTls
+}
+
+const DEFAULT_ALPN_PROTOCOLS: readonly AlpnProtocol[] = ['http/1.1']
+
+/** The servers for which {@link ServiceTls.serve} was called, by any node or manager of this process. */
+const registeredServers = new WeakSet<Server>()
+const serversWarnedAsUnregistered = new WeakSet<Server>()
+
+/** Node stores the contexts from `server.addContext` in this private field. */
+type ServerWithContexts = Server & { readonly _contexts?: readonly (readonly [RegExp, SecureContext])[] }
+
+/**
+ * Selects the certificate of a handshake as Node's own callback does, and warns about a server for which `serve` was
+ * never called.
+ */
+function selectSecureContext(this: unknown, name: string, done: (error: null, context?: SecureContext) => void): void {
+  const { server } = this as { readonly server?: ServerWithContexts }
+  if (server !== undefined && !registeredServers.has(server) && !serversWarnedAsUnregistered.has(server)) {
+    serversWarnedAsUnregistered.add(server)
+    process.emitWarning(
+      'A server with tls.serverOptions accepts no caller until tls.serve(server, { admit }) is called.',
+    )
+  }
+  // If `serve` was not called, the server does not check its clients. The certificates from `server.addContext` are
+  // therefore not used in that case.
+  const contexts = server !== undefined && registeredServers.has(server) ? server._contexts : undefined
+  done(null, contexts?.findLast(([pattern]) => pattern.test(name))?.[1])
+}
+
+/**
+ * Creates the error for a failed TLS handshake. The message uses OpenSSL's short `reason`, because OpenSSL's full
+ * messages contain memory addresses and source lines.
+ */
+const toHandshakeError = (error: Error & { readonly reason?: string }): Error =>
+  Object.assign(new Error(`the TLS handshake failed: ${error.reason ?? error.message}`), { code: errorCodeOf(error) })
+
+/** Throws unless the application's `admit` returns `true`. */
+function checkPeerIsAdmitted(admit: Admission['admit'], peer: Peer | null): void {
+  let answer: unknown
+  try {
+    answer = admit(peer)
+  } catch (error) {
+    if (isError(error)) throw error
+  }
+  // `admit` may have returned a promise by mistake. Its rejection is caught, because an unhandled rejection would end
+  // the process.
+  Promise.resolve(answer).catch(() => undefined)
+  if (answer !== true) throw new ClusterError('PEER_NOT_ADMITTED', 'the service does not admit this peer')
+}
+
+export function createServiceTls(
+  first: TlsIdentity,
+  {
+    door,
+    announce,
+    complete = (peer) => peer,
+  }: {
+    readonly door: CreateConnectionVerifier
+    readonly complete?: CompletePeer
+    readonly announce: (refused: PeerRefusedEvent) => void
+  },
+): InternalServiceTls {
+  const connections = createServiceConnections(first, door, complete)
+  const refusing =
+    (onRefused: (refusal: Refusal) => void = () => undefined): ReportRefusal =>
+    (error, address, found) => {
+      const [peer, code] = [toPublicPeer(found), errorCodeOf(error) ?? 'INTERNAL']
+      announce({ event: 'peer-refused', code, from: address, ...peer })
+      callListener(onRefused, { peer, address, code, reason: asError(error).message })
+    }
+
+  const own = {
+    // The options contain no certificate; `serve` adds it. So a server accepts no client until `serve` is called.
+    serverOptions: (protocols: readonly AlpnProtocol[] = DEFAULT_ALPN_PROTOCOLS): TlsOptions => {
+      checkArgument('tls.serverOptions', 'protocols', protocols, 'a list of strings')
+      return {
+        requestCert: true,
+        rejectUnauthorized: false,
+        ALPNProtocols: [...protocols],
+        SNICallback: selectSecureContext,
+      }
+    },
+    serve: (server: Server, options: Admission): HotTls => {
+      const { admit, onRefused } = validateOptions('tls.serve', options, {
+        admit: 'a function',
+        onRefused: 'a function?',
+      })
+      if (!(server instanceof Server))
+        throw new TypeError('tls.serve: server has to be one of node:tls, node:https or node:http2')
+      if (registeredServers.has(server)) throw new TypeError('tls.serve was called for this server already')
+      const refused = refusing(onRefused)
+      const guarded = connections.guardedBy((peer) => {
+        checkPeerIsAdmitted(admit, complete(toPublicPeer(peer)))
+      }, refused)
+      const leave = guarded.serve(server)
+      registeredServers.add(server)
+      const failed = (error: Error, socket: TLSSocket): void => {
+        // A connection reset is not reported, because port scans and health checks close connections in this way.
+        if (errorCodeOf(error) !== 'ECONNRESET') refused(toHandshakeError(error), socket.remoteAddress ?? '', null)
+      }
+      server.on('tlsClientError', failed)
+      server.once('close', () => {
+        leave()
+        server.off('tlsClientError', failed)
+        registeredServers.delete(server)
+        // The server's certificate is removed. Otherwise the server would accept unchecked connections if it started to
+        // listen again.
+        server.setSecureContext(contextSettingsOf(server))
+      })
+      return guarded.hot
+    },
+    peerOf: (connection: Connection): Peer | null =>
+      connections.peerOn(connection instanceof TLSSocket ? connection : connection.socket),
+  }
+  const { serveGrpc, peerOf } = createGrpcService(own)
+  const tls: ServiceTls = {
+    ...own,
+    serve: (server, options) => {
+      own.serve(server, options)
+    },
+    ...createServiceClients((check) => connections.guardedBy(check, refusing()).hot, connections.ended),
+    serveGrpc,
+    peerOf: (connection) => {
+      checkArgument('tls.peerOf', 'connection', connection, 'an object')
+      return 'getAuthContext' in connection ? peerOf(connection) : own.peerOf(connection)
+    },
+  }
+  const { update, recheck, end } = connections
+  return { tls, update, recheck, end }
+}

@@ -1,0 +1,99 @@
+import type { EngineReporter } from '@leastwise/agent'
+import { type Clock, createNotifier } from '@leastwise/base'
+import { formatEngineReport } from '@leastwise/contract'
+import type { Task } from '@leastwise/swarm'
+import type { ContainerSettings } from './container-options.ts'
+import type { EngineApi } from './engine-api.ts'
+import { type HealthCheck, watchHealth } from './health-check.ts'
+import { findServicesWithTakenPorts } from './taken-ports.ts'
+
+/** Watches the engine, the ports of services, and the health of their copies. */
+export interface EngineWatch extends EngineReporter {
+  /**
+   * Watches the container of a service's copy until it has ended.
+   *
+   * @param onReady - Called when the container has passed its health check, or at once if `check` is null.
+   */
+  readonly watchCopy: (
+    task: Task,
+    container: { readonly name: string; readonly check: HealthCheck | null; readonly exited: Promise<unknown> },
+    onReady: () => void,
+  ) => void
+}
+
+// Limit (Secrets and tasks): time until a worker notices a stopped container engine | 2 seconds, or 12 if the engine hangs | `engine-unreachable`
+const POLL_INTERVAL_MS = 2000
+const POLL_TIMEOUT_MS = 10_000
+
+/** @param signal - Ends the watch. */
+export function watchEngine(
+  api: EngineApi,
+  { ports, volumes }: Pick<ContainerSettings, 'ports' | 'volumes'>,
+  { clock, signal }: { readonly clock: Clock; readonly signal: AbortSignal },
+): EngineWatch {
+  const changed = createNotifier()
+  /** The service of each running copy, by the id of its task. */
+  const copies = new Map<string, string>()
+  const unhealthy = new Set<string>()
+  let isDown = false
+  let takenPorts: readonly string[] = []
+  const format = (): string =>
+    formatEngineReport({
+      isDown,
+      volumes: volumes.map(({ service }) => service),
+      unhealthy: [...unhealthy],
+      ports: ports.map(({ service }) => service),
+      takenPorts,
+    })
+  let report = format()
+  const update = (): void => {
+    if (format() === report) return
+    report = format()
+    changed.notify()
+  }
+
+  const poll = async (): Promise<void> => {
+    for (;;) {
+      const before = [...copies.values()]
+      const path = ports.length === 0 ? '/_ping' : '/containers/json'
+      const answer = await api.call({ method: 'GET', path, signal }, POLL_TIMEOUT_MS).catch(() => null)
+      signal.throwIfAborted()
+      isDown = answer === null
+      const taken = await findServicesWithTakenPorts(
+        ports,
+        Array.isArray(answer?.body) ? answer.body : [],
+        new Set(before),
+      )
+      takenPorts = taken.filter((service) => ![...copies.values()].includes(service))
+      update()
+      await clock.sleep(POLL_INTERVAL_MS, { signal })
+    }
+  }
+  poll().catch(() => undefined)
+
+  return {
+    changed,
+    report: () => report,
+    watchCopy: ({ id, serviceName }, { name, check, exited }, onReady) => {
+      const ended = new AbortController()
+      copies.set(id, serviceName)
+      takenPorts = takenPorts.filter((service) => service !== serviceName)
+      update()
+      void exited.then(() => {
+        ended.abort()
+        copies.delete(id)
+        unhealthy.delete(id)
+        update()
+      })
+      const onVerdict = (isHealthy: boolean): void => {
+        if (ended.signal.aborted) return
+        if (isHealthy) unhealthy.delete(id)
+        else unhealthy.add(id)
+        update()
+        if (isHealthy) onReady()
+      }
+      if (check === null) onReady()
+      else void watchHealth(check, { api, name, clock, signal: ended.signal }, onVerdict)
+    },
+  }
+}

@@ -1,0 +1,38 @@
+import { resolve } from 'node:path'
+import type { NodePrograms, NodeSettings, SecretDeliveryLocation } from '@leastwise/agent'
+import { dangerouslyWriteSecretsToDisk, listJwtDirectoriesToHide } from '@leastwise/agent'
+import { systemClock } from '@leastwise/base/node'
+import { connectEngineIfConfigured } from '../containers/prepare-container.ts'
+import { openDeliveryLocation, openSecretsTmpfs } from '../mounts/mount.ts'
+import { createProgramRuntime } from './program-runtime.ts'
+
+/**
+ * Gives a node the ability to start programs and containers. Call this function before the node joins, so that a wrong
+ * option does not use up a join token.
+ *
+ * @param openLocation - Opens the place for secret files.
+ */
+export async function openNodePrograms(
+  settings: NodeSettings,
+  dataDirectory: string,
+  openLocation = openDeliveryLocation,
+): Promise<NodePrograms> {
+  const { announce, clock = systemClock, secrets, share, signal } = settings
+  const jwtFile = settings.join?.jwtFile
+  if (jwtFile !== undefined) listJwtDirectoriesToHide(jwtFile, share)
+  const openContainers = await connectEngineIfConfigured(settings.containers, { announce, clock, signal })
+  const chosen = secrets === null ? null : openSecretsTmpfs('chosen', resolve(secrets))
+  const writeToDisk = settings[dangerouslyWriteSecretsToDisk] === true
+  let place: SecretDeliveryLocation | null = null
+  return {
+    open: async (nodeId) => {
+      place ??= await openLocation({ nodeId, chosen, dataDirectory, announce, signal, writeToDisk })
+      const containers = await openContainers?.(nodeId, place.mount)
+      const hasReaderKey = settings.readerKey !== undefined
+      return createProgramRuntime({ ...place, dataDirectory, hasReaderKey, jwtFile, nodeId, share }, containers)
+    },
+    close: async () => {
+      await (place?.mount ?? chosen)?.remove()
+    },
+  }
+}

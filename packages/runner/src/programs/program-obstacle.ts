@@ -1,0 +1,31 @@
+import { checkJwtFileIsPrivate } from '@leastwise/agent'
+import { toPublicError } from '@leastwise/contract'
+import { SecretsError } from '@leastwise/secrets'
+import type { IsolationCapabilities } from '@leastwise/secrets/node'
+
+export const readerKeyExposedError = (): SecretsError =>
+  new SecretsError(
+    'ISOLATION_UNAVAILABLE',
+    'a program could read the reader key of this node; run the worker as root, or allow user namespaces',
+  )
+
+/** Returns the reason why each program of a task would be rejected on this machine, or null. */
+export function findProgramObstacle(
+  { root, levels: [level = 'directory'] }: IsolationCapabilities,
+  jwtFile: string | undefined,
+  hasReaderKey = false,
+): { readonly code: string; readonly message: string } | null {
+  if (root && level === 'directory')
+    return {
+      code: 'ISOLATION_UNAVAILABLE',
+      message:
+        'the worker is root and cannot start a program as another user; run it as an ordinary user, or allow it to change users',
+    }
+  if (hasReaderKey && level === 'directory') return toPublicError(readerKeyExposedError())
+  try {
+    if (level === 'uid' && jwtFile !== undefined) checkJwtFileIsPrivate(jwtFile)
+    return null
+  } catch (error) {
+    return toPublicError(error)
+  }
+}

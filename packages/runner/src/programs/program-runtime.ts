@@ -1,0 +1,74 @@
+import type { ProgramRuntime, StartTaskProcess } from '@leastwise/agent'
+import { buildEnvironment } from '@leastwise/agent'
+import { formatImageMessage } from '@leastwise/contract'
+import { type IsolationPlan, startTask } from '@leastwise/secrets/node'
+import type { ContainerRuntime, PreparedContainer } from '../containers/container-runtime.ts'
+import { prepareContainer } from '../containers/prepare-container.ts'
+import { createProgramRunner } from './handler-programs.ts'
+import { openOutputPipes } from './output-pipes.ts'
+import { createProgramPlanner, type PlanOptions } from './plan-program.ts'
+import { findProgramObstacle } from './program-obstacle.ts'
+import { chooseTaskUser, createTaskUidAllocator } from './service-users.ts'
+
+const createProgramStarter =
+  (plan: IsolationPlan, signal: AbortSignal): StartTaskProcess =>
+  async (printer) => {
+    // If the machine has no space or no `mkfifo` for the pipes, the command uses Node's pipes.
+    using pipes = await openOutputPipes().catch(() => null)
+    signal.throwIfAborted()
+    const { child, ...running } = await startTask(plan, {
+      stdio: [...(pipes?.stdio ?? (['ignore', 'pipe', 'pipe'] as const))],
+    })
+    printer.take(pipes ?? child)
+    return {
+      ...running,
+      hasEnded: () => child.exitCode !== null || child.signalCode !== null,
+      level: plan.level,
+      facts: { isolation: plan.level, secretsDirectory: plan.secretsDirectory },
+    }
+  }
+
+const createContainerStarter =
+  ({ image, start }: PreparedContainer): StartTaskProcess =>
+  async (printer) => {
+    const { output, ready, ...running } = await start()
+    printer.take(output)
+    return {
+      ...running,
+      ...(ready === undefined ? {} : { ready: ready.then(() => formatImageMessage(image)) }),
+      level: 'namespace',
+      facts: { isolation: 'container', secretsDirectory: '/run/secrets', image },
+    }
+  }
+
+/** @param containers - Runs the tasks that have an image. By default they are refused. */
+export function createProgramRuntime(options: PlanOptions, containers?: ContainerRuntime): ProgramRuntime {
+  const { capabilities, dataDirectory, jwtFile } = options
+  const { mount } = containers ?? options
+  const users = createTaskUidAllocator(dataDirectory)
+  return {
+    mount,
+    loginFor: containers?.loginFor,
+    engine: containers?.engine,
+    findObstacle: () => findProgramObstacle(capabilities, jwtFile, options.hasReaderKey),
+    prepare: async (task, { admitted, post, signal }) => {
+      const { id, container } = task
+      const user = capabilities.root ? await chooseTaskUser(users, task, admitted) : null
+      const prepared = await prepareContainer(task, { containers, admitted, post, signal })
+      const planProgram = createProgramPlanner(id, user, options)
+      return {
+        mount: prepared?.mount ?? mount,
+        uid: user?.uid ?? null,
+        image: prepared?.image ?? null,
+        plan: (variables, { valueOf }) => {
+          if (prepared !== null) return createContainerStarter(prepared)
+          const [command = '', ...args] = [...container.command, ...container.args]
+          const env = buildEnvironment(container.env, variables, valueOf)
+          return createProgramStarter(planProgram(command, args, { env }), signal)
+        },
+        createRunner: (given) => createProgramRunner(planProgram, given),
+      }
+    },
+    close: () => containers?.close(),
+  }
+}

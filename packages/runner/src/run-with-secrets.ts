@@ -1,0 +1,131 @@
+import { spawn } from 'node:child_process'
+import { once } from 'node:events'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import type { ProgramEnd } from '@leastwise/agent'
+import { dangerouslyWriteSecretsToDisk } from '@leastwise/agent'
+import { systemClock } from '@leastwise/base/node'
+import { checkArgument, DEFAULT_STOP_GRACE_MS, stopGracefully, validateOptions } from '@leastwise/contract'
+import { deliver, planDelivery, Secret } from '@leastwise/secrets'
+import { chooseTmpfs, SECRETS_DIR_VARIABLE } from '@leastwise/secrets/node'
+import { createId } from '@leastwise/tokens'
+import { systemRandom } from '@leastwise/tokens/node'
+import { wipeFilesOfDeadWorkers } from './mounts/dead-worker-files.ts'
+import { canVerifyTmpfs, openTaskDirectoriesOnDisk } from './mounts/disk-mount.ts'
+
+/** Options of {@link runWithSecrets}. */
+export interface RunWithSecretsOptions {
+  /** The program's whole environment. The default is the environment of this process. */
+  readonly env?: NodeJS.ProcessEnv
+  /** The program's working directory. The default is that of this process. */
+  readonly cwd?: string
+  /**
+   * Aborting this signal stops the program: first with SIGTERM, and with SIGKILL after the grace period. The call
+   * rejects after the program has ended.
+   */
+  readonly signal?: AbortSignal
+  /**
+   * The time between SIGTERM and SIGKILL. The default is ten seconds, and the maximum is one hour. With 0 the program
+   * is killed at once.
+   */
+  readonly stopGraceMs?: number
+  /** Allows secrets on the disk if the system has no in-memory file system. Read the symbol's warning first. */
+  readonly [dangerouslyWriteSecretsToDisk]?: true
+}
+
+const RUN_OPTION_TYPES = {
+  cwd: 'the path of a directory?',
+  env: 'an object?',
+  signal: 'an AbortSignal?',
+  stopGraceMs: 'a whole number?',
+} as const
+const RUN_DIRECTORY_NAME = 'run'
+
+/** The error with which `spawn` of Node.js reports an abort. */
+const createSpawnAbortError = ({ reason }: AbortSignal): Error =>
+  Object.assign(new Error('The operation was aborted', { cause: reason }), { name: 'AbortError', code: 'ABORT_ERR' })
+
+/**
+ * Runs a program that finds its secrets as files in the directory `$LEASTWISE_SECRETS_DIR`, under the names in
+ * `secrets`. The files are in memory only, and only the user of this process can read them. They are removed when the
+ * program ends. If this process is killed, the next process removes the files. The program inherits this process's
+ * user, terminal and output.
+ *
+ * @throws SecretsError `NOT_TMPFS` if this machine has no directory that is in memory only.
+ *
+ * @example
+ * ```ts
+ * import { existsSync } from 'node:fs'
+ * import { runWithSecrets } from 'leastwise'
+ *
+ * if (existsSync('/dev/shm')) {
+ *   const script = 'test "$(cat "$LEASTWISE_SECRETS_DIR/password")" = "correct horse"'
+ *   assert.deepEqual(await runWithSecrets({ password: 'correct horse' }, ['sh', '-c', script]), { code: 0, signal: null })
+ * }
+ * ```
+ */
+export async function runWithSecrets(
+  secrets: Readonly<Record<string, string | Uint8Array>>,
+  command: readonly [string, ...string[]],
+  options: RunWithSecretsOptions = {},
+): Promise<ProgramEnd> {
+  const {
+    env = process.env,
+    cwd,
+    stopGraceMs = DEFAULT_STOP_GRACE_MS,
+    signal = new AbortController().signal,
+  } = validateOptions('runWithSecrets', options, RUN_OPTION_TYPES)
+  // The type of `command` is checked at run time, because a JavaScript caller may pass one shell-style string instead
+  // of an array.
+  const isWord = (word: unknown): boolean => typeof word === 'string' && !word.includes('\0')
+  if (!Array.isArray(command) || command.length === 0 || !command.every(isWord) || command[0] === '')
+    throw new TypeError("runWithSecrets: command has to be a list, such as ['psql', '-l']")
+  // This check comes first, because the error of Node.js would quote the variable, which may be a secret.
+  if (Object.entries(env).some((variable) => variable.join().includes('\0')))
+    throw new TypeError('runWithSecrets: env cannot have a zero byte')
+  checkArgument('runWithSecrets', 'secrets', secrets, 'strings or bytes by names')
+  const values = new Map(Object.entries(secrets).map(([name, value]) => [name, Buffer.from(value)] as const))
+  const references = [...values.keys()].map((name) => ({
+    secretId: name,
+    target: name,
+    uid: null,
+    gid: null,
+    mode: 0o400,
+  }))
+  const planned = planDelivery(RUN_DIRECTORY_NAME, references, null)
+  signal.throwIfAborted()
+  const isAborted = (): boolean => signal.aborted
+  const name = createId(systemRandom)
+  const mount = canVerifyTmpfs()
+    ? chooseTmpfs({ name })
+    : openTaskDirectoriesOnDisk(join(tmpdir(), `run-${name}`), {
+        mayHoldSecrets: options[dangerouslyWriteSecretsToDisk] === true,
+      })
+  const releaseSocket = await wipeFilesOfDeadWorkers(mount.root, () => undefined)
+  try {
+    const read = async (name: string): Promise<Secret> =>
+      await Promise.resolve(Secret.copyOf(values.get(name) ?? new Uint8Array()))
+    const directory = await deliver(mount, planned, { read }, { signal })
+    for (const value of values.values()) value.fill(0)
+    const [program, ...words] = command
+    if (isAborted()) throw createSpawnAbortError(signal)
+    const child = spawn(program, words, {
+      ...(cwd === undefined ? {} : { cwd }),
+      env: { ...env, [SECRETS_DIR_VARIABLE]: directory },
+      stdio: 'inherit',
+    })
+    const exited = once(child, 'exit')
+    const stop = (): void => {
+      stopGracefully({ signal: (name) => void child.kill(name), exited }, stopGraceMs, systemClock)
+    }
+    signal.addEventListener('abort', stop)
+    const [code, name] = (await exited.finally(() => {
+      signal.removeEventListener('abort', stop)
+    })) as [number | null, NodeJS.Signals | null]
+    if (isAborted()) throw createSpawnAbortError(signal)
+    return { code, signal: name }
+  } finally {
+    await mount.remove()
+    releaseSocket()
+  }
+}

@@ -1,0 +1,300 @@
+import { awaitUnlessAborted, createSerialQueue, equalBytes, joinSignals, raceJobs } from '@leastwise/base'
+import { type ClockSkew, createTrigger, isSkewed, issuerClock, renewals, type Trigger } from '@leastwise/identity'
+import { systemVerifier } from '@leastwise/identity/node'
+import { randomFraction } from '../../client/backoff.ts'
+import type { AgentEvent, NodeCredentials } from '../../client/events.ts'
+import { RESPONSIVE_MANAGER_TIMEOUT_MS } from '../../client/session-timeout.ts'
+import { buildTlsReport, isSameTlsReport } from '../../client/tls-report.ts'
+import { validateReceivedTrustBundle } from '../../client/validate-issued.ts'
+import { SwarmError } from '../../errors.ts'
+import { errorCodeForEvent, errorCodeOf } from '../../wire/status.ts'
+import {
+  fetchCrossSignedRoots,
+  findCrossSignedRootsInChain,
+  isUntrustedManagerError,
+} from '../server/cross-signed-roots.ts'
+import { obtainCredentials } from './certificate-request.ts'
+import { type ManagerLink, openManagerLink } from './manager-link.ts'
+import { createPendingKeyStore } from './next-key.ts'
+import { RECOVERY_POLL_MS, recoverWhenApproved } from './recover.ts'
+import type { RunAgentOptions } from './run-agent-options.ts'
+
+export const isEvictionError = (error: unknown): boolean => errorCodeOf(error) === 'NODE_EVICTED'
+
+/** The credentials of a running node, and the connections to managers that use these credentials. */
+export interface AgentIdentity {
+  readonly current: () => NodeCredentials
+  readonly expired: () => boolean
+  /**
+   * Fires when the node's trust bundle or issuer has changed. The manager learns of such a change only through a new
+   * registration.
+   */
+  readonly trustChanged: Trigger
+  /** Adopts a trust bundle that a manager has sent. */
+  readonly trust: (pem: Uint8Array) => Promise<NodeCredentials>
+  /** Adopts a new certificate. */
+  readonly adopt: (given: NodeCredentials) => Promise<NodeCredentials>
+  readonly linkTo: (address: string, held: NodeCredentials) => ManagerLink
+  /** Opens a connection to a manager without a client certificate. */
+  readonly linkAnonymously: (address: string, held: NodeCredentials) => ManagerLink
+  /**
+   * Fetches cross-signed roots that link the manager's root to a trusted root. Does so only if `error` says that TLS
+   * has refused the manager's certificate.
+   */
+  readonly learnBridges: (error: unknown, address: string, signal: AbortSignal) => Promise<void>
+}
+
+/** Holds a node's credentials. Each change is validated and saved before it is used. */
+export function createAgentIdentity(options: RunAgentOptions): AgentIdentity {
+  const { clock, description, evictions = null, openLink = openManagerLink } = options
+  const trustChanged = createTrigger()
+  let credentials: NodeCredentials = options.credentials
+
+  // The cross-signed roots from the chain of a manager that TLS refused. These roots are valid only together with the
+  // trust bundle whose root signed them.
+  let learned: { readonly trustBundle: Uint8Array; readonly bridges: readonly string[] } | null = null
+  const bridgesOf = (held: NodeCredentials): readonly string[] => [
+    ...findCrossSignedRootsInChain(held, clock.now()),
+    ...(learned !== null && equalBytes(learned.trustBundle, held.trustBundle) ? learned.bridges : []),
+  ]
+  const evictionOptions = evictions === null ? {} : { evictions }
+  const linkTo = (at: string, held: NodeCredentials): ManagerLink =>
+    openLink(at, { kind: 'identity', credentials: held, bridges: bridgesOf(held), ...evictionOptions })
+  const learnBridges = async (error: unknown, at: string, signal: AbortSignal): Promise<void> => {
+    if (!isUntrustedManagerError(error)) return
+    const { trustBundle, clusterId } = credentials
+    const bridges = await fetchCrossSignedRoots({ address: at, trustBundle, clusterId, clock, signal })
+    if (bridges.length > 0) learned = { trustBundle, bridges }
+  }
+
+  // Changes of the credentials run one at a time, because each change must start from the result of the previous
+  // change. A new certificate and a new trust bundle may arrive together.
+  const inTurn = createSerialQueue()
+  const change = async (decide: () => Promise<NodeCredentials>): Promise<NodeCredentials> =>
+    await inTurn(async () => {
+      const next = await decide()
+      await options.saveCredentials(next)
+      const before = credentials
+      credentials = next
+      // The node must register again, because a manager learns a node's issuer and trust bundle only from a
+      // registration. Docker's root rotation waits for that registration.
+      if (description.tls === null && !isSameTlsReport(buildTlsReport(before), buildTlsReport(next)))
+        trustChanged.request()
+      return next
+    })
+
+  const withTrustBundle = async (pem: Uint8Array, held: NodeCredentials): Promise<NodeCredentials> =>
+    equalBytes(pem, held.trustBundle)
+      ? held
+      : await validateReceivedTrustBundle(pem, held, { now: clock.now(), verifier: systemVerifier })
+
+  return {
+    current: (): NodeCredentials => credentials,
+    expired: (): boolean => clock.now() > credentials.notAfter,
+    trustChanged,
+    trust: async (pem: Uint8Array) => await change(async () => await withTrustBundle(pem, credentials)),
+    adopt: async (given: NodeCredentials) =>
+      await change(async () => await withTrustBundle(credentials.trustBundle, given)),
+    linkTo,
+    linkAnonymously: (at: string, { trustBundle, clusterId }: NodeCredentials): ManagerLink =>
+      openLink(at, { kind: 'bundle', trustBundle, clusterId, bridges: bridgesOf(credentials), ...evictionOptions }),
+    learnBridges,
+  }
+}
+
+/** The dependencies of an agent's certificate renewal. */
+interface RenewalDependencies {
+  readonly identity: AgentIdentity
+  /** Returns the address of the current manager. */
+  readonly address: () => string
+  readonly emit: (event: AgentEvent) => void
+  /** Called when the node was evicted, to end the agent. The renewal loop itself retries after every error. */
+  readonly onEvicted: (error: unknown) => void
+}
+
+/** The renewals of a node's certificate. */
+export interface CertificateRenewer {
+  readonly renewForever: (signal: AbortSignal) => Promise<void>
+  readonly askForRenewal: () => void
+  /** True if a manager may already have granted an earlier certificate request. */
+  readonly wasAsked: () => boolean
+  /**
+   * Fires after each renewal. The session listens to this trigger, because the session must switch to the new
+   * certificate.
+   */
+  readonly certified: Trigger
+  /** Fires after each renewal. A node with an expired certificate waits for this trigger before reconnecting. */
+  readonly expiryEnded: Trigger
+}
+
+/**
+ * Waits for the TLS handshake, with a separate timeout. The timeout of a call is too short to cover both the handshake
+ * and the answer of a busy manager.
+ */
+async function waitForHandshake(
+  link: ManagerLink,
+  clock: RunAgentOptions['clock'],
+  signal: AbortSignal,
+): Promise<void> {
+  using handshakeWait = joinSignals(signal)
+  await awaitUnlessAborted(
+    Promise.race([link.open?.(), clock.sleep(RESPONSIVE_MANAGER_TIMEOUT_MS, handshakeWait)]),
+    signal,
+  ).finally(() => {
+    handshakeWait.abort(new DOMException('the wait for the handshake is over', 'AbortError'))
+  })
+}
+
+/**
+ * Renews the node's certificate when the renewal is due or a manager requests it. Also recovers the identity after the
+ * certificate has expired.
+ */
+export function createCertificateRenewer(
+  options: RunAgentOptions,
+  { identity, address, emit, onEvicted }: RenewalDependencies,
+): CertificateRenewer {
+  const { clock, random } = options
+  const { current, expired, linkTo, learnBridges } = identity
+  const rotation = createTrigger()
+  const expiryEnded = createTrigger()
+  const certified = createTrigger()
+  let renewing = false
+  let asked = false
+  // True if a renewal was requested. Several sessions may request a renewal before it begins, and cause only one
+  // renewal.
+  let requested = false
+  let clockSkew: ClockSkew | null = null
+  const nextKey = createPendingKeyStore({
+    kept: options.recoveryKey ?? null,
+    save: async (key) => {
+      await options.saveRecoveryKey?.(key)
+    },
+    own: current,
+  })
+
+  const askForRenewal = (): void => {
+    if (renewing) return
+    asked = true
+    if (!requested) rotation.request()
+    requested = true
+  }
+
+  const askForNext = async ({ nodeId, clusterId }: NodeCredentials, signal: AbortSignal): Promise<NodeCredentials> => {
+    const fetchInstead = (): string => {
+      nextKey.hold()
+      return nodeId
+    }
+    const jwt = await options.renewalJwt?.(clusterId, { signal })
+    const again = nextKey.wasAsked()
+    const key = await nextKey.take()
+    using link = linkTo(address(), current())
+    await waitForHandshake(link, clock, signal)
+    return await obtainCredentials(link, {
+      reopen: () => linkTo(address(), current()),
+      key,
+      ...(jwt === undefined ? {} : { proof: { jwt } }),
+      ...(again ? { fetchInstead } : {}),
+      trustBundle: current().trustBundle,
+      expected: { nodeId, clusterId, role: null },
+      clock,
+      random,
+      signal,
+    })
+  }
+
+  const recoverIdentity = async (signal: AbortSignal): Promise<NodeCredentials> => {
+    if (options.renewalJwt !== undefined)
+      throw new SwarmError('NODE_EVICTED', 'the certificate of this node has expired; let it join again')
+    const began = current()
+    const key = await nextKey.take()
+    nextKey.hold()
+    return await recoverWhenApproved({
+      credentials: current(),
+      key,
+      clock,
+      random,
+      signal,
+      open: () => identity.linkAnonymously(address(), began),
+      onWait: (retryInMs) => {
+        emit({ type: 'recovery-waits', code: 'RECOVERY_AWAITS_APPROVAL', retryInMs })
+      },
+    })
+  }
+
+  const renew = async (
+    held: NodeCredentials,
+    { signal }: { readonly signal: AbortSignal },
+  ): Promise<NodeCredentials> => {
+    renewing = true
+    requested = false
+    const reason = expired() ? 'recovered' : asked ? 'asked' : 'due'
+    try {
+      const given = reason === 'recovered' ? await recoverIdentity(signal) : await askForNext(held, signal)
+      const next = await identity.adopt(given)
+      asked = false
+      nextKey.drop()
+      expiryEnded.request()
+      certified.request()
+      emit({ type: 'renewed', credentials: next, reason })
+      return next
+    } catch (error) {
+      if (isEvictionError(error)) {
+        onEvicted(error)
+        throw error
+      }
+      nextKey.failed(error)
+      await learnBridges(error, address(), signal)
+      throw error
+    } finally {
+      renewing = false
+    }
+  }
+
+  let isUnreachable = false
+  let isFailing = false
+  /**
+   * Waits until the next renewal attempt. In two cases the pause stays short, no matter how long the failures have
+   * lasted. First, the certificate has expired and the manager is unreachable, so the node can do no work. Second, the
+   * node renews with a JWT, so it stops when its certificate expires.
+   */
+  const wake: Trigger['wake'] = async ({ signal }) => {
+    if (options.renewalJwt === undefined ? !isUnreachable || !expired() : !isFailing) {
+      await rotation.wake({ signal })
+      return
+    }
+    const pauseMs = RECOVERY_POLL_MS * (1 - randomFraction(random) / 2)
+    await raceJobs(signal, [
+      async (waiting) => {
+        await rotation.wake({ signal: waiting })
+      },
+      async (waiting) => {
+        await clock.sleep(pauseMs, { signal: waiting })
+      },
+    ])
+  }
+
+  const renewForever = async (signal: AbortSignal): Promise<void> => {
+    const schedule = renewals(current(), {
+      renew,
+      clock,
+      jitter: () => randomFraction(random),
+      signal,
+      wake,
+      issuerClock,
+      onState: ({ nextRenewalAt, lastError, clockSkew: measured }) => {
+        if (nextRenewalAt === null) return
+        isFailing = lastError !== null
+        isUnreachable = errorCodeOf(lastError) === 'MANAGER_UNREACHABLE'
+        if (measured !== null && measured !== clockSkew) {
+          clockSkew = measured
+          emit({ type: 'clock-skew', ...measured, skewed: isSkewed(measured) })
+        }
+        if (lastError === null) emit({ type: 'renewal-scheduled', at: nextRenewalAt })
+        else emit({ type: 'renewal-failed', code: errorCodeForEvent(lastError), retryAt: nextRenewalAt })
+      },
+    })
+    for await (const _renewed of schedule);
+  }
+
+  return { renewForever, askForRenewal, wasAsked: nextKey.wasAsked, certified, expiryEnded }
+}

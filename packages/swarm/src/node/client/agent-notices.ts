@@ -1,0 +1,70 @@
+import { equalBytes, raceJobs } from '@leastwise/base'
+import type { NodeCredentials } from '../../client/events.ts'
+import type { ManagerPool } from '../../client/manager-pool.ts'
+import type { ManagerList } from '../../session-update.ts'
+import type { SessionNotice } from '../../wire/session-message.ts'
+import { errorCodeForEvent, errorCodeOf } from '../../wire/status.ts'
+import { createRetryingSaver } from './retrying-saver.ts'
+import type { AgentSessionOptions } from './session/session-options.ts'
+
+/** Options of {@link createSessionNoticeHandler}. */
+export interface SessionNoticeHandlerOptions
+  extends Pick<AgentSessionOptions, 'clock' | 'emit' | 'random' | 'trustBundle'> {
+  readonly pool: ManagerPool
+  /** Validates a trust bundle and saves it. The bundle is used only after that. */
+  readonly trust: (pem: Uint8Array) => Promise<NodeCredentials>
+  readonly saveManagers: (managers: ManagerList) => Promise<void>
+  readonly askForRenewal: () => void
+}
+
+/** Handles the messages that a manager sends in a session. */
+export interface SessionNoticeHandler {
+  readonly take: (notice: SessionNotice) => Promise<void>
+  /** Retries the failed saves of the trust bundle and of the list of managers, until the signal aborts. */
+  readonly retrySaves: (signal: AbortSignal) => Promise<void>
+}
+
+export function createSessionNoticeHandler(options: SessionNoticeHandlerOptions): SessionNoticeHandler {
+  const { pool, trustBundle, trust, saveManagers, askForRenewal, emit, clock, random } = options
+  const failed =
+    (what: 'managers' | 'trust-bundle') =>
+    (error: unknown, retryInMs: number): void => {
+      emit({ type: 'save-failed', what, code: errorCodeForEvent(error), retryInMs })
+    }
+  const trustBundles = createRetryingSaver<Uint8Array>({
+    save: async (pem) => {
+      try {
+        emit({ type: 'trust-bundle', credentials: await trust(pem) })
+      } catch (error) {
+        if (errorCodeOf(error) !== 'TRUST_BUNDLE_UNRELATED') throw error
+        emit({ type: 'trust-bundle-refused', code: 'TRUST_BUNDLE_UNRELATED' })
+      }
+    },
+    onFailure: failed('trust-bundle'),
+    clock,
+    random,
+  })
+  const managerLists = createRetryingSaver<ManagerList>({
+    save: async (managers) => {
+      await saveManagers(managers)
+      emit({ type: 'managers', managers })
+    },
+    onFailure: failed('managers'),
+    clock,
+    random,
+  })
+  return {
+    take: async (notice) => {
+      const [first, ...rest] = notice.managers
+      if (first !== undefined && pool.replace(notice.managers)) await managerLists.take([first, ...rest])
+      if (notice.trustBundle !== null) {
+        if (equalBytes(notice.trustBundle, trustBundle())) trustBundles.forget()
+        else await trustBundles.take(notice.trustBundle)
+      }
+      if (notice.certificate === 'rotate') askForRenewal()
+    },
+    retrySaves: async (signal) => {
+      await raceJobs(signal, [trustBundles.retryFailed, managerLists.retryFailed])
+    },
+  }
+}

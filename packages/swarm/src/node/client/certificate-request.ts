@@ -1,0 +1,153 @@
+import { awaitUnlessAborted } from '@leastwise/base'
+import { createCsr, parseTrustBundle } from '@leastwise/identity'
+import { createNodeKey, exportPrivateKey, systemVerifier } from '@leastwise/identity/node'
+import type { NodeCredentials } from '../../client/events.ts'
+import { type CertificateIssuanceClient, obtainCertificate } from '../../client/obtain.ts'
+import { validateIssuedCertificate } from '../../client/validate-issued.ts'
+import { SwarmError } from '../../errors.ts'
+import type { Availability, NodeRole } from '../../node-description.ts'
+import type { Clock, RandomSource } from '../../ports.ts'
+import { availabilityCodec, issuanceStateCodec, roleCodec } from '../../wire/enum-codecs.ts'
+import { validateIdField } from '../../wire/fields.ts'
+import { errorCodeOf } from '../../wire/status.ts'
+import { type ManagerLink, runUnaryCall } from './manager-link.ts'
+
+/** A key that has no certificate yet, and its certificate request. */
+export interface PendingKey {
+  /** The private key, as PKCS #8 in DER. */
+  readonly privateKey: Uint8Array
+  /** The public key, as SubjectPublicKeyInfo in DER. */
+  readonly publicKey: Uint8Array
+  /** The certificate request, in PEM. */
+  readonly csr: Uint8Array
+}
+
+/**
+ * Creates a P-256 key and its certificate request. Store both the key and the request, because a second request for the
+ * same key has a different signature.
+ */
+export async function createPendingKey(): Promise<PendingKey> {
+  const signer = createNodeKey()
+  const csr = await createCsr(signer)
+  return { privateKey: exportPrivateKey(signer), publicKey: signer.publicKey, csr: new TextEncoder().encode(csr.pem) }
+}
+
+/** Options of {@link obtainCredentials}. */
+export interface ObtainCredentialsOptions {
+  readonly key: PendingKey
+  /** Sends the request and returns the node id. Default: `NodeCA/IssueNodeCertificate`. */
+  readonly issue?: CertificateIssuanceClient['issue']
+  /**
+   * Set this if an earlier attempt with the same request may have been granted. The function is called when a manager
+   * refuses the request because the certificate was already issued. The function returns the node id, which is then
+   * used to fetch that certificate.
+   */
+  readonly fetchInstead?: () => string
+  /**
+   * Opens another connection to the same manager. Called after a status request got no answer, because a NAT or a load
+   * balancer may have dropped the first connection silently.
+   */
+  readonly reopen?: () => ManagerLink
+  /** The join token. It is omitted for a renewal, which is authenticated by the connection's certificate. */
+  readonly token?: string
+  /** A JWT that is sent instead of the join token. For a join, `rule` names the cluster's join rule. */
+  readonly proof?: { readonly jwt: string; readonly rule?: string }
+  /** Whether the node may get new tasks. The default is `active`. */
+  readonly availability?: Availability
+  readonly trustBundle: Uint8Array
+  /** The values that the certificate must contain. `null` fields are taken from the certificate. */
+  readonly expected: {
+    readonly nodeId: string | null
+    readonly clusterId: string | null
+    readonly role: NodeRole | null
+  }
+  readonly clock: Clock
+  readonly random: RandomSource
+  readonly signal: AbortSignal
+}
+
+/**
+ * The error codes that a manager returns if the certificate for a request was already issued. If the old certificate is
+ * no longer accepted, the manager sees an anonymous caller without a token. If the old certificate is still accepted,
+ * the manager sees a key that was used before.
+ */
+const ALREADY_ISSUED_ERROR_CODES: ReadonlySet<string> = new Set([
+  'CALLER_ANONYMOUS',
+  'JOIN_TOKEN_REJECTED',
+  'NODE_KEY_REUSED',
+])
+
+export function requireRuleJoin({ ruleJoin }: ManagerLink): NonNullable<ManagerLink['ruleJoin']> {
+  if (ruleJoin !== undefined) return ruleJoin
+  throw new SwarmError('MANAGER_REFUSED', 'this connection has no calls for join rules; use openManagerLink')
+}
+
+function createIssuanceClient(
+  link: ManagerLink,
+  { key, token = '', proof, expected, availability = 'active', issue, fetchInstead, reopen }: ObtainCredentialsOptions,
+): CertificateIssuanceClient {
+  let isSilent = false
+  return {
+    issue: async ({ signal }) => {
+      if (issue !== undefined) return await issue({ signal })
+      const request = {
+        csr: key.csr,
+        token,
+        role: roleCodec.encode(expected.role ?? 'worker'),
+        availability: availabilityCodec.encode(availability),
+      }
+      const asking = runUnaryCall(signal, async (options): Promise<{ readonly nodeId: string }> => {
+        if (proof === undefined) return await link.nodeCa.issueNodeCertificate(request, options)
+        const method = proof.rule === undefined ? 'renew' : 'join'
+        return await requireRuleJoin(link)[method]({ ...proof, csr: key.csr }, options)
+      })
+      const answer = await asking.catch((error: unknown) => {
+        if (fetchInstead === undefined || !ALREADY_ISSUED_ERROR_CODES.has(errorCodeOf(error) ?? '')) throw error
+        return { nodeId: fetchInstead() }
+      })
+      return validateIdField(answer.nodeId, 'manager', 'node id')
+    },
+    status: async (nodeId, { signal }) => {
+      using fresh = isSilent ? reopen?.() : undefined
+      const { nodeCa } = fresh ?? link
+      const asking = runUnaryCall(signal, async (options) => await nodeCa.nodeCertificateStatus({ nodeId }, options))
+      const answer = await asking.catch((error: unknown) => {
+        isSilent = true
+        throw error
+      })
+      const state = answer.status?.state ?? 0
+      return {
+        state: state === 0 ? null : issuanceStateCodec.decode(state, 'manager'),
+        csr: answer.certificate?.csr ?? new Uint8Array(),
+        certificate: answer.certificate?.certificate ?? new Uint8Array(),
+        temporary: answer.temporary,
+      }
+    },
+  }
+}
+
+/** Requests a certificate for a key over an open connection, and validates the result. */
+export async function obtainCredentials(
+  link: ManagerLink,
+  options: ObtainCredentialsOptions,
+): Promise<NodeCredentials> {
+  const { key, trustBundle, expected, clock, random, signal } = options
+  // When thousands of nodes connect at once, the manager may delay the handshake beyond the timeout of a call.
+  if (link.open !== undefined) await awaitUnlessAborted(link.open(), signal)
+  const { nodeId, certificate, temporary } = await obtainCertificate(createIssuanceClient(link, options), {
+    csr: key.csr,
+    clock,
+    random,
+    signal,
+  })
+  const accepted = await validateIssuedCertificate(certificate, {
+    publicKey: key.publicKey,
+    nodeId: expected.nodeId ?? nodeId,
+    bundle: parseTrustBundle(trustBundle),
+    clusterId: expected.clusterId,
+    role: expected.role,
+    now: clock.now(),
+    verifier: systemVerifier,
+  })
+  return { ...accepted, privateKey: key.privateKey, trustBundle, ...(temporary === true ? { temporary } : {}) }
+}

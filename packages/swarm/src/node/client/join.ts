@@ -1,0 +1,183 @@
+import { getFips } from 'node:crypto'
+import { awaitUnlessAborted } from '@leastwise/base'
+import { parseClusterId, type TrustBundle } from '@leastwise/identity'
+import { parseJoinToken } from '@leastwise/tokens'
+import type { NodeCredentials } from '../../client/events.ts'
+import { SwarmError, TunnelError } from '../../errors.ts'
+import type { Availability, NodeRole } from '../../node-description.ts'
+import type { Clock, RandomSource } from '../../ports.ts'
+import { isCertificateValidityPeriodError } from '../../wire/call-errors.ts'
+import { errorCodeForEvent } from '../../wire/status.ts'
+import { fetchCrossSignedRoots, isUntrustedManagerError } from '../server/cross-signed-roots.ts'
+import { createPendingKey, obtainCredentials, type PendingKey, requireRuleJoin } from './certificate-request.ts'
+import { type LinkOptions, type ManagerLink, openManagerLink, runUnaryCall } from './manager-link.ts'
+import { fetchTrustBundle } from './trust-bundle.ts'
+
+// Table (steps of a join):
+// - 1 | `GetRootCACertificate` over TLS that is not verified yet. Our nodes send the digest that they want in the
+//   header `leastwise-trust-digest`. If the SHA-256 of the answer differs from the digest in the token, the join ends.
+// - 2 | The node makes a P-256 key, and a certificate request in PEM.
+// - 3 | `IssueNodeCertificate` with request and token, over TLS verified with the bundle, gives a node id. The same
+//   token and key always give the same id.
+// - 4 | `NodeCertificateStatus` with that id waits until the state is final: issued, failed or rotate. The client gives
+//   up after 5 s and asks again, with random pauses up to 2 s, 3 s, 5 s … 30 s.
+// - 5 | The certificate counts only if the request beside it is, byte for byte, the one that was sent.
+
+/** The number of attempts in one {@link joinCluster} call. Docker's nodes use the same number. */
+export const JOIN_ATTEMPTS = 5
+
+/** The pause between two join attempts, in milliseconds. */
+export const JOIN_PAUSE_MS = 2000
+
+/** Options of {@link joinCluster}. */
+export interface JoinOptions extends LinkOptions {
+  /** The managers, as `host:port` or URL. They are tried in turn. A URL that refuses the WebSocket is tried once. */
+  readonly addresses: readonly [string, ...string[]]
+  /**
+   * The join token. The token is sent only after the trust bundle has been verified against the token's digest. The
+   * token is never stored.
+   */
+  readonly token: string
+  /**
+   * Joins with a JWT and one of the cluster's join rules. Only the digest in `token` is used then. `jwt` is called for
+   * each attempt, after the manager was verified.
+   */
+  readonly byRule?: {
+    readonly rule: string
+    readonly jwt: (clusterId: string, options: { readonly signal: AbortSignal }) => Promise<string>
+    /** A random text. A manager accepts a JWT that was used before only if the earlier join had the same text. */
+    readonly rejoinSecret?: string
+    /** The node's last identity. The manager removes that node if it has joined with the same `rejoinSecret`. */
+    readonly formerNodeId?: string
+  }
+  /** When set, the join fails unless the token gives this role. */
+  readonly role?: NodeRole
+  /** Whether the node may get new tasks. The default is `active`. */
+  readonly availability?: Availability
+  /**
+   * The key of an earlier attempt, from {@link createPendingKey}. An application can store the key, and pass it again
+   * after a crash between request and answer. The node then gets the same id, and the token is used only once. The
+   * default is a new key.
+   */
+  readonly pendingKey?: PendingKey
+  /** Called for each failed attempt that is followed by another. The last failure is thrown. */
+  readonly onFailed?: (failure: { readonly code: string; readonly address: string; readonly retryInMs: number }) => void
+  readonly clock: Clock
+  readonly random: RandomSource
+  readonly signal: AbortSignal
+}
+
+/** The error codes after which a join is retried. Any other error would occur again on a retry. */
+const RETRYABLE_JOIN_ERROR_CODES: ReadonlySet<string> = new Set([
+  'JOIN_DELAYED',
+  'MANAGER_UNREACHABLE',
+  'REGISTRATION_LIMIT',
+  'SESSION_UNKNOWN',
+])
+
+const formatTime = (at: number): string => new Date(at).toISOString()
+
+/**
+ * Describes the validity period of the root, for an error message. The manager's own certificate cannot be described,
+ * because a failed handshake does not reveal it.
+ */
+const describeRootValidity = ({ roots: [root] }: TrustBundle): string =>
+  root === undefined
+    ? ''
+    : `; the root of the cluster is valid from ${formatTime(root.notBefore)} to ${formatTime(root.notAfter)}`
+
+async function askForClusterId(link: ManagerLink, signal: AbortSignal): Promise<string> {
+  if (link.open !== undefined) await awaitUnlessAborted(link.open(), signal)
+  const { clusterId } = await runUnaryCall(signal, async (options) => await requireRuleJoin(link).identify({}, options))
+  return parseClusterId(clusterId)
+}
+
+/**
+ * Joins a cluster with a join token. The function verifies the trust bundle, creates a key, requests a certificate and
+ * validates the certificate.
+ *
+ * A lost answer does no harm: all attempts of one call use the same key, so the manager recognizes the request.
+ *
+ * @returns The credentials. The application must store them before it uses them.
+ * @throws {@link @leastwise/tokens#TokenError} `TOKEN_MALFORMED`, `TOKEN_UNSUPPORTED_VERSION`, or `CA_DIGEST_MISMATCH`
+ * when the server is not a manager of this cluster. The token and the request have not been sent in that case.
+ * @throws {@link SwarmError} `FIPS_REQUIRED`, `JOIN_TOKEN_REJECTED`, `ROLE_NOT_GRANTED`, `MANAGER_UNTRUSTED`,
+ * `CERTIFICATE_FAILED`,
+ * `CERTIFICATE_UNACCEPTABLE`, `MANAGER_REFUSED`, `ADDRESS_MALFORMED`; `MANAGER_UNREACHABLE` or `JOIN_DELAYED` after five attempts.
+ */
+export async function joinCluster(options: JoinOptions): Promise<NodeCredentials> {
+  const { addresses, token, role, availability = 'active', clock, random, signal, openLink = openManagerLink } = options
+  if (parseJoinToken(token).fips && getFips() === 0)
+    throw new SwarmError(
+      'FIPS_REQUIRED',
+      'the join token is for nodes in FIPS mode only; start Node with --force-fips and an OpenSSL that has it',
+    )
+  const key = options.pendingKey ?? (await createPendingKey())
+  const attempt = async (address: string): Promise<NodeCredentials> => {
+    const bundle = await fetchTrustBundle({ address, token, clock, signal, openLink })
+    try {
+      return await requestCertificate(address, bundle, [])
+    } catch (error) {
+      if (isCertificateValidityPeriodError(error))
+        throw new SwarmError(
+          'MANAGER_UNTRUSTED',
+          `the certificate of the manager is not valid at ${formatTime(clock.now())}, the time of this machine; compare the clocks of both${describeRootValidity(bundle)}`,
+          { cause: error },
+        )
+      if (!isUntrustedManagerError(error)) throw error
+      // TLS has refused the manager. During a root rotation in a Docker cluster, TLS needs the cross-signed root to
+      // verify the manager.
+      const bridges = await fetchCrossSignedRoots({ address, trustBundle: bundle.pem, clusterId: null, clock, signal })
+      if (bridges.length === 0) throw error
+      return await requestCertificate(address, bundle, bridges)
+    }
+  }
+  const requestCertificate = async (
+    address: string,
+    bundle: TrustBundle,
+    bridges: readonly string[],
+  ): Promise<NodeCredentials> => {
+    const open = (): ManagerLink => openLink(address, { kind: 'bundle', trustBundle: bundle.pem, bridges })
+    using link = open()
+    const { byRule } = options
+    const clusterId = byRule === undefined ? null : await askForClusterId(link, signal)
+    return await obtainCredentials(link, {
+      reopen: open,
+      key,
+      ...(byRule === undefined || clusterId === null
+        ? { token }
+        : { proof: { ...byRule, jwt: await byRule.jwt(clusterId, { signal }) } }),
+      availability,
+      trustBundle: bundle.pem,
+      expected: { nodeId: null, clusterId, role: role ?? null },
+      clock,
+      random,
+      signal,
+    })
+  }
+  const queue = [...addresses]
+  let attemptsLeft = Math.max(JOIN_ATTEMPTS, addresses.length)
+  /** The refusal of a URL at which a later call may succeed. */
+  let starting: TunnelError | null = null
+  for (;;) {
+    const address = queue.shift() ?? addresses[0]
+    try {
+      return await attempt(address)
+    } catch (error) {
+      signal.throwIfAborted()
+      const code = errorCodeForEvent(error)
+      if (error instanceof TunnelError && !RETRYABLE_JOIN_ERROR_CODES.has(code)) {
+        // This refusal comes from a web server, and not from the cluster. So another address may work.
+        if (error.mayBeStarting) starting = error
+        if (queue.length === 0) throw starting ?? error
+        options.onFailed?.({ code, address, retryInMs: 0 })
+        continue
+      }
+      attemptsLeft -= 1
+      if (attemptsLeft === 0 || !RETRYABLE_JOIN_ERROR_CODES.has(code)) throw error
+      queue.push(address)
+      options.onFailed?.({ code, address, retryInMs: JOIN_PAUSE_MS })
+    }
+    await clock.sleep(JOIN_PAUSE_MS, { signal })
+  }
+}

@@ -1,0 +1,46 @@
+import type { ClockSkew } from '@leastwise/identity'
+import type { AgentOptions } from '../../client/events.ts'
+import type { Clock, RandomSource } from '../../ports.ts'
+import type { PendingKey } from './certificate-request.ts'
+import type { LinkOptions } from './manager-link.ts'
+
+/** Options of {@link runAgent}. */
+export interface RunAgentOptions extends AgentOptions, LinkOptions {
+  /**
+   * The key that {@link RunAgentOptions.saveRecoveryKey} saved. The key is needed if the last run crashed after it
+   * requested a new certificate and before it saved that certificate. If the previous certificate no longer works, the
+   * manager accepts only this key.
+   */
+  readonly recoveryKey?: PendingKey
+  /**
+   * Called before a certificate for a new key is requested. The key must be durable when the promise resolves. It is no
+   * longer needed once credentials with a different key are saved. Without this option, a crash during a renewal may
+   * lose the identity.
+   */
+  readonly saveRecoveryKey?: (key: PendingKey) => Promise<void>
+  /**
+   * Called for each session message, before the trust bundle in that message is used. `drain` says whether connections
+   * that were verified with former roots may finish their requests.
+   */
+  readonly onFormerRoots?: (drain: boolean) => void
+  /**
+   * Called with the offset of the manager's clock: at the start of each session, about every five minutes, and after
+   * this machine's clock was changed. Null means that the manager does not report its time.
+   */
+  readonly onManagerTime?: (skew: ClockSkew | null) => void
+  /**
+   * Called once, at the start, with two functions. `leave` removes the node from the cluster, and also resolves if the
+   * node was already removed. `stop` tells the manager that the node stops intentionally. Both functions reject with
+   * `MANAGER_UNREACHABLE`, or with `MANAGER_REFUSED` if the manager does not implement the call.
+   */
+  readonly onDeparture?: (
+    calls: Readonly<Record<'leave' | 'stop', (options: { readonly signal: AbortSignal }) => Promise<void>>>,
+  ) => void
+  /**
+   * Returns the JWT for a certificate renewal, for a node that has joined through a join rule. Such a node cannot
+   * recover an expired identity. If its certificate expires, the agent ends as if the node were evicted.
+   */
+  readonly renewalJwt?: (clusterId: string, options: { readonly signal: AbortSignal }) => Promise<string>
+  readonly clock: Clock
+  readonly random: RandomSource
+}

@@ -1,0 +1,35 @@
+import { createUnlockKey } from '@leastwise/cluster'
+import { expect, it, vi } from 'vitest'
+import { Sandbox } from '../cluster/support/cluster-processes.ts'
+import { answerOf, operate } from '../cluster/support/operator-command.ts'
+
+const PATIENCE = { timeout: 30_000, interval: 20 }
+
+it('"leastwise manager" creates a cluster but no join token, and prints the command to run next, even when the manager is locked', async () => {
+  await using sandbox = new Sandbox()
+  const data = sandbox.path('manager')
+  const start = () => sandbox.start(['manager', '--data', data, '--listen', '127.0.0.1:0'], { inWords: true })
+  const leastwise = async (words: readonly string[], input = ''): Promise<string> =>
+    answerOf(await operate([...words, '--data', data], input, 'leastwise'), (text) => text)
+
+  const first = start()
+  await vi.waitFor(() => {
+    expect(first.stdout()).toContain(`export LEASTWISE_DATA=${data}\n  leastwise token create worker`)
+  }, PATIENCE)
+  expect(first.stdout()).not.toContain('SWMTKN')
+  expect(JSON.parse(await leastwise(['token', 'ls', '--json']))).toEqual([])
+
+  const locking = await operate(['autolock', 'on', '--data', data], '', 'leastwise')
+  expect(locking).toMatchObject({ code: 0, stderr: expect.stringMatching(/^leastwise: .* root rotate\n$/) as string })
+  const [unlockKey = ''] = locking.stdout.split('\n')
+  expect(unlockKey).toHaveLength(createUnlockKey().length)
+  await first.kill('SIGTERM')
+  const second = start()
+  await vi.waitFor(() => {
+    expect(second.stdout()).toContain(`leastwise unlock --data ${data} <`)
+  }, PATIENCE)
+  expect(await leastwise(['status'])).toMatch(/^! The manager is locked\./)
+  expect(await leastwise(['unlock'], unlockKey)).toBe('unlocked, ready\n')
+  expect(second.stdout()).not.toContain(unlockKey)
+  expect(await leastwise(['status'])).toMatch(/^! .* root rotate\n\nCluster \w+ is ready\./)
+})

@@ -1,0 +1,40 @@
+import { expect, it } from 'vitest'
+import type { ApprovedAnswer, NodeAnswer, WaitingNodeAnswer } from '../../../packages/contract/src/answers/nodes.ts'
+import type { TaskAnswer } from '../../../packages/contract/src/answers/tasks.ts'
+import { copyData, type Running, Sandbox } from '../../cluster/support/cluster-processes.ts'
+import { answerOf } from '../../cluster/support/operator-command.ts'
+import { freshRoot, tmpfsMissing } from '../../secrets/tmpfs-root.ts'
+import { until } from '../../support/until.ts'
+
+it.skipIf(tmpfsMissing() !== null)(
+  'two machines that were cloned from one disk are detected, and get no task until an operator approves one of the machines',
+  async () => {
+    await using sandbox = new Sandbox()
+    const manager = await sandbox.manager()
+    const { nodeId, process: before, data } = await sandbox.worker(manager, 'original')
+    await before.kill('SIGTERM')
+    copyData(data, sandbox.path('copy'))
+    const start = (name: string): Running =>
+      sandbox.start(['worker', '--data', sandbox.path(name), '--join', manager.address, '--secrets', freshRoot()])
+    const [original, copy] = [start('original'), start('copy')]
+
+    await manager.process.wait('identity-duplicated', (line) => line['nodeId'] === nodeId)
+    const stateOf = async () =>
+      (await manager.call<readonly NodeAnswer[]>('node/ls')).find(({ id }) => id === nodeId)?.state
+    expect(await stateOf()).toBe('duplicated')
+    expect(await manager.call<readonly WaitingNodeAnswer[]>('node/waiting')).toMatchObject([{ id: nodeId }])
+    await original.wait('disconnected', (line) => line['code'] === 'RECOVERY_AWAITS_APPROVAL')
+    await copy.wait('disconnected', (line) => line['code'] === 'RECOVERY_AWAITS_APPROVAL')
+    const task = await manager.call<TaskAnswer>('task/run', { node: nodeId, secrets: [], command: ['true'] })
+
+    await copy.kill('SIGTERM')
+    expect(copy.events.some(({ event }) => event === 'task-started')).toBe(false)
+    expect(original.events.some(({ event }) => event === 'task-started')).toBe(false)
+    expect(answerOf<ApprovedAnswer>(await manager.operate(['node', 'approve', nodeId]))).toEqual({
+      id: nodeId,
+      until: null,
+    })
+    await original.wait('task-ended', (line) => line['taskId'] === task.id)
+    await until('the node', async () => (await stateOf()) === 'ready')
+  },
+)

@@ -1,0 +1,165 @@
+import { mkdirSync, readdirSync, watch } from 'node:fs'
+import { join } from 'node:path'
+import {
+  createUnlockKey,
+  type Manager,
+  type ManagerEvent,
+  openManager,
+  openNode,
+  restoreManager,
+} from '@leastwise/cluster'
+import { memoryEtcd } from '@leastwise/raftlog-etcd'
+import { describe, expect, expectTypeOf, it, onTestFinished, vi } from 'vitest'
+import type { StatePart } from '../../../packages/manager/src/state/state-part.ts'
+import { createEtcdSharedLog } from '../../../packages/manager/src/stores/etcd/etcd-log.ts'
+import { createJwtSigner, jobClaims } from '../../cluster/support/jwt-issuer.ts'
+import { operate } from '../../cluster/support/operator-command.ts'
+import { tempDir } from '../../support/temp-dir.ts'
+import { until } from '../../support/until.ts'
+
+const ISSUER = 'https://127.0.0.1:1'
+
+function closedAtEnd<Opened extends Pick<Manager, 'close'>>(opened: Opened): Opened {
+  onTestFinished(opened.close)
+  return opened
+}
+
+/** Two locked managers that share a log, and have keys for tasks. */
+async function startTwoManagers() {
+  const [root, unlockKey] = [tempDir(), createUnlockKey()]
+  const log = createEtcdSharedLog(memoryEtcd({ clock: Date }).connect, null)
+  const open = async (name: string, more: object): Promise<Manager> =>
+    closedAtEnd(await openManager({ directory: join(root, name), listen: '127.0.0.1:0', log, unlockKey, ...more }))
+  const first = await open('first', { trustDomain: 'mill.example', issuer: 'https://mill.example' })
+  const { token } = await first.tokens.create({ role: 'manager' })
+  const eventsOfSecond: string[] = []
+  const onEvent = ({ event }: ManagerEvent): number => eventsOfSecond.push(event)
+  const second = await open('second', { managers: [first.address], token, onEvent })
+  await first.sync()
+  const type = async (...words: string[]) => await operate([...words, '--data', join(root, 'first')], '', 'leastwise')
+  return { root, unlockKey, first, second, eventsOfSecond, type }
+}
+
+it('a state part must declare its response to each kind of incident', () => {
+  type Part = StatePart<null, never, never>
+  expectTypeOf<Omit<Part, 'incidents'>>().not.toExtend<Part>()
+  expectTypeOf<keyof Part['incidents']>().toEqualTypeOf<'breakIn' | 'restore' | 'retirement'>()
+  expectTypeOf<Part['incidents']>().toEqualTypeOf<Required<Part['incidents']>>()
+})
+
+describe('a manager that was taken over', { timeout: 60_000 }, () => {
+  it('loses its tokens, its join rules and their nodes, and all else that it could add is listed', async () => {
+    const { root, first, second: stolen, type } = await startTwoManagers()
+    const signer = createJwtSigner()
+    const token = await stolen.tokens.create({ role: 'worker' })
+    const claims = { sub: 'repo:ada/shop' }
+    const rule = await stolen.joinRules.create({ name: 'side-door', issuer: ISSUER, keys: signer.keys, claims })
+    const jwt = (audience: string): string => signer.sign(jobClaims(ISSUER, audience, Date.now()))
+    const joinByRule = async (name: string) =>
+      await openNode({
+        directory: join(root, name),
+        managers: [first.address],
+        join: { cluster: rule.cluster, rule: rule.name, jwt },
+      })
+    await first.sync()
+    const intruder = closedAtEnd(await joinByRule('intruder'))
+    await stolen.secrets.create({ name: 'db', value: 'heron' })
+    await stolen.secrets.grant('db', { zone: 'outside' })
+    await stolen.services.apply({ name: 'miner', replicas: 0, spec: {} })
+    const { stdout: csr } = await operate(['operator', 'request', '--identity', join(root, 'identity')])
+    const { id: operatorId } = await stolen.operators.issue({ name: 'mallory', csr })
+
+    const steps = await first.nodes.blastRadius(stolen.id, { change: true })
+    expect(steps.map(({ kind, id, done }) => `${kind} ${id}${done === true ? ': done' : ''}`)).toEqual([
+      `identity ${stolen.id}: done`,
+      'root root: done',
+      'task-identity keys: done',
+      'lock unlock key',
+      `token ${token.id}: done`,
+      'join-rule side-door: done',
+      `operator ${operatorId}`,
+      'node all',
+      'grant db',
+      'service miner',
+      'setting all',
+      'verifier root',
+      'verifier certificates of tasks',
+      'verifier JWTs of tasks',
+      'secret db',
+    ])
+    expect(first.joinRules.list()).toEqual([])
+    expect(first.nodes.list().map(({ id }) => id)).toEqual([first.id])
+    expect(first.nodes.evictions().nodes.map(({ id }) => id)).toContain(intruder.id)
+    await expect(joinByRule('another')).rejects.toThrow()
+
+    // A recovery that was interrupted after the removal can be repeated.
+    const late = await first.tokens.create({ role: 'manager' })
+    const { code, stdout } = await type('node', 'blast-radius', stolen.id, '--change')
+    expect([code, stdout]).toEqual([0, expect.stringMatching(new RegExp(`token ${late.id} .* done`))])
+    expect(stdout).toContain('leastwise secret update db')
+    expect(first.tokens.list().filter(({ state }) => state === 'live')).toEqual([])
+  })
+})
+
+describe('retiring a manager', { timeout: 60_000 }, () => {
+  it.each(['demote', 'rm'])('with node %s says which servers need new keys', async (verb) => {
+    const { first, second, type } = await startTwoManagers()
+    const before = await first.ca.tasks()
+    const { code, stdout, stderr } = await type('node', verb, second.id)
+    expect([code, stdout]).toEqual([0, expect.stringMatching(/^\w+ .*connection\(s\) cut\n$/)])
+    for (const command of ['root status', 'ca tasks', 'oidc export DIR'])
+      expect(stderr).toContain(`leastwise ${command}`)
+    await until('new keys', async () => (await first.ca.tasks().catch(() => before)).pem !== before.pem)
+  })
+
+  it.each([
+    ['evict', 'NODE_EVICTED', 1],
+    ['demote', 'NODE_DEMOTED', 0],
+  ] as const)('with nodes.%s ends the manager without a failed job', async (verb, code, warnings) => {
+    const { first, second, eventsOfSecond } = await startTwoManagers()
+    const warn = vi.spyOn(process, 'emitWarning').mockReturnValue()
+    onTestFinished(() => warn.mockRestore())
+    const ended = expect(second.closed).rejects.toThrowCode(code)
+    await first.nodes[verb](second.id)
+    await ended
+    expect(eventsOfSecond.filter((event) => event.endsWith('failed'))).toEqual(['failed'])
+    const warning = [expect.stringContaining('leastwise ca tasks'), { code: 'LEASTWISE_RETIREMENT' }]
+    expect(warn.mock.calls).toEqual(Array(warnings).fill(warning))
+  })
+
+  it('replaces the keys also after the log has moved from etcd into a directory', async () => {
+    const { root, unlockKey, first, second } = await startTwoManagers()
+    const [file, directory] = [join(root, 'backup'), join(root, 'restored')]
+    await first.backup(file)
+    const { steps } = await restoreManager({ file, unlockKey, directory })
+    expect(steps.map(({ command }) => command.join(' '))).toEqual([
+      'root status',
+      'oidc rotate --all',
+      'node ls',
+      'task ls',
+    ])
+    const restored = closedAtEnd(await openManager({ directory, listen: '127.0.0.1:0', unlockKey }))
+    const answer = await restored.nodes.demote(second.id)
+    expect(answer.steps?.map(({ id }) => id)).toEqual(['root', 'certificates of tasks', 'JWTs of tasks', second.id])
+    expect(restored.root.status().phase).not.toBe('idle')
+  })
+})
+
+it('a directory with an interrupted restore founds no cluster, and takes the restore again', async () => {
+  const [root, unlockKey, listen] = [tempDir(), createUnlockKey(), '127.0.0.1:0']
+  const [file, directory] = [join(root, 'backup'), join(root, 'restored')]
+  await using lost = await openManager({ directory: join(root, 'lost'), listen, unlockKey })
+  await lost.backup(file)
+  const [watched, seen] = [tempDir(), new Set<string | null>()]
+  const watcher = watch(watched, (_kind, name) => seen.add(name))
+  await restoreManager({ file, unlockKey, directory: watched })
+  await until('the end of the restore', () => seen.has('state')).finally(() => watcher.close())
+  expect(seen).toContain('restoring')
+
+  mkdirSync(join(directory, 'restoring/log'), { recursive: true, mode: 0o700 })
+  await expect(openManager({ directory, listen, unlockKey })).rejects.toThrowCode('RESTORE_UNFINISHED')
+  await restoreManager({ file, unlockKey, directory })
+  expect(readdirSync(directory)).not.toContain('restoring')
+  await using restored = await openManager({ directory, listen, unlockKey })
+  expect(restored.clusterId).toBe(lost.clusterId)
+}, 60_000)

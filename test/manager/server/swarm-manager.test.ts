@@ -1,0 +1,112 @@
+import { listNodes, nodeOf, parseNodeId } from '@leastwise/identity'
+import { memoryLog } from '@leastwise/raftlog'
+import type { EnrollRequest, NodeSession, TaskStatusUpdate } from '@leastwise/swarm'
+import { createPendingKey } from '@leastwise/swarm/node'
+import { listTokens } from '@leastwise/tokens'
+import { describe, expect, it, onTestFinished } from 'vitest'
+import { createCertificateIssuing } from '../../../packages/manager/src/ca/issuing/issuing.ts'
+import { createNewCluster } from '../../../packages/manager/src/founding/new-cluster.ts'
+import { prepareJoinToken } from '../../../packages/manager/src/nodes/tokens.ts'
+import { createSwarmManager } from '../../../packages/manager/src/server/swarm-manager.ts'
+import { buildEvictionCommands } from '../../../packages/manager/src/state/eviction-commands.ts'
+import { requireFoundedAuthority } from '../../../packages/manager/src/state/founded-cluster.ts'
+import { findTask } from '../../../packages/manager/src/state/parts/task-list.ts'
+import { createPresenceTracker } from '../../../packages/manager/src/state/presence-tracker.ts'
+import { openStore } from '../../../packages/manager/src/state/store.ts'
+import { createSecretWithId, runTask } from '../../cluster/support/cluster-support.ts'
+
+/** A manager in memory with a worker token for one node. */
+async function scene() {
+  const at = Date.now()
+  const now = (): number => at
+  const stop = new AbortController()
+  onTestFinished(() => {
+    stop.abort()
+  })
+  const store = await openStore(memoryLog())
+  const { orders } = await createNewCluster(at)
+  await store.commit(() => orders)
+  const bundle = new TextEncoder().encode(requireFoundedAuthority(store.state()).roots[0].certificate)
+  const { order, answer } = prepareJoinToken(bundle, { role: 'worker', ttlMs: null, maxUses: 1, overlapMs: null }, at)
+  await store.commit(() => [order])
+  const issuing = createCertificateIssuing({ store, now, rootSigner: null, signal: stop.signal })
+  const manager = createSwarmManager({
+    joinRefusals: { report: () => undefined },
+    store,
+    issuing,
+    presence: createPresenceTracker(),
+    announce: () => undefined,
+    now,
+    managers: () => [] as never,
+  })
+  const request = async (): Promise<EnrollRequest> => {
+    const { csr } = await createPendingKey()
+    return { csr, token: answer.token, requestedRole: 'worker', availability: 'active' }
+  }
+  const uses = (): number | undefined => listTokens(store.state().tokens, at).find(({ id }) => id === answer.id)?.uses
+  return { store, manager, request, uses, now }
+}
+
+/** The same request with a changed signature: the last bytes of a request are its own signature. */
+function unsigned(request: EnrollRequest): EnrollRequest {
+  const [head = '', base64 = '', foot = ''] = new TextDecoder()
+    .decode(request.csr)
+    .split(/(?<=REQUEST-----\n)|(?=-----END)/)
+  const der = Buffer.from(base64, 'base64')
+  der[der.length - 1]! ^= 1
+  return {
+    ...request,
+    csr: new TextEncoder().encode(`${head}${der.toString('base64').replaceAll(/.{64}/g, '$&\n').trimEnd()}\n${foot}`),
+  }
+}
+
+describe('a join request', () => {
+  it('a CSR with an invalid signature does not use up the join token', async () => {
+    const { manager, request, uses, store } = await scene()
+    const good = await request()
+    await expect(manager.enroll(unsigned(good), call())).rejects.toThrowCode('CSR_SIGNATURE_INVALID')
+    expect(uses()).toBe(0)
+    expect(listNodes(store.state().membership)).toHaveLength(1)
+    // Whoever has the token still gets in with it.
+    await manager.enroll(good, call())
+    expect(uses()).toBe(1)
+  })
+
+  it('the manager refuses a removed node that repeats its join request', async () => {
+    const { manager, request, store, now } = await scene()
+    const mine = await request()
+    const { nodeId } = await manager.enroll(mine, call())
+    expect(await manager.enroll(mine, call())).toEqual({ nodeId })
+    await store.commit((state) => buildEvictionCommands(state, nodeId, 'over', now()))
+    await expect(manager.enroll(mine, call())).rejects.toThrowCode('NODE_EVICTED')
+    expect(nodeOf(store.state().membership, nodeId)).toBeNull()
+  })
+})
+
+describe('task status reports', () => {
+  const report = (taskId: string): TaskStatusUpdate => ({
+    taskId,
+    state: 'complete',
+    at: Date.now(),
+    message: 'complete',
+    error: '',
+    exitCode: 0,
+    pid: 0,
+  })
+
+  it("a worker cannot end another node's task, or mark that task's secrets as no longer in use", async () => {
+    const { manager, request, store } = await scene()
+    const { nodeId } = await manager.enroll(await request(), call())
+    await store.commit(() => [createSecretWithId('secret', 'db'), ...runTask('task', 'secret', nodeId)])
+    const granted = store.state().secrets
+    const asNode = (id: string) => ({ nodeId: parseNodeId(id), sessionId: 's1' }) as NodeSession
+    await manager.taskStatus(asNode('o'.repeat(25)), [report('task')], call())
+    expect(findTask(store.state().tasks, 'task')?.state).not.toBe('complete')
+    expect(store.state().secrets).toBe(granted)
+    await manager.taskStatus(asNode(nodeId), [report('task')], call())
+    expect(findTask(store.state().tasks, 'task')?.state).toBe('complete')
+    expect(store.state().secrets).not.toBe(granted)
+  })
+})
+
+const call = () => ({ signal: new AbortController().signal })

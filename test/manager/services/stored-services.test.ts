@@ -1,0 +1,96 @@
+import { readFileSync } from 'node:fs'
+import { describe, expect, it } from 'vitest'
+import {
+  buildServiceDefinitionCommands,
+  buildServiceRemovalCommands,
+  parseServiceRequest,
+  requireService,
+} from '../../../packages/manager/src/services/define-service.ts'
+import { buildResolveImageCommands } from '../../../packages/manager/src/services/preparations.ts'
+import { findActiveFallback } from '../../../packages/manager/src/services/service-versions.ts'
+import { decideCluster, emptyCluster, evolveCluster } from '../../../packages/manager/src/state/cluster-decider.ts'
+import { listServiceCopies, listServicesUsingSecret } from '../../../packages/manager/src/state/parts/service-list.ts'
+import { listTasks } from '../../../packages/manager/src/state/parts/task-list.ts'
+import { listVolumeNodeIds } from '../../../packages/manager/src/state/parts/volumes.ts'
+import { applyEntry, decodeClusterSnapshot } from '../../../packages/manager/src/state/validate-events.ts'
+
+const file = new URL('../../vectors/cluster/services.json', import.meta.url)
+const stored = JSON.parse(readFileSync(file, 'utf8')) as { entries: readonly string[]; snapshot: string }
+const versions = JSON.parse(readFileSync(new URL('service-versions.json', file), 'utf8')) as typeof stored
+const replay = (entries: readonly string[]) =>
+  entries.reduce((state, entry) => applyEntry(state, Buffer.from(entry)).state, emptyCluster)
+
+describe('stored services', () => {
+  it('a service that release 0.3 stored can be read from the state log and from a snapshot, and can be removed completely', async () => {
+    const same = await parseServiceRequest({ name: 'shop', replicas: 2, zone: 'api', command: ['shop', '2'] })
+    for (const state of [replay(stored.entries), decodeClusterSnapshot(Buffer.from(stored.snapshot))]) {
+      const shop = requireService(state, 'shop')
+      expect(state.services.byName.size).toBe(1)
+      expect(shop).toMatchObject({
+        current: { number: 2 },
+        former: [{ number: 1, work: { command: ['shop', '1'] } }],
+        update: { state: 'stopped', reason: 'exit code 1' },
+      })
+      expect(listServiceCopies(shop)).toMatchObject([
+        { revision: 2, taskId: null, endedTaskIds: ['t1', 't4'], failedOn: ['n1'] },
+        { revision: 1, taskId: 't2' },
+      ])
+      expect(listTasks(state.tasks).find(({ id }) => id === 't2')).toMatchObject({ slot: 2, isUnwanted: true })
+      expect(listServicesUsingSecret(state.services, 's1')).toEqual(['shop'])
+      expect(buildServiceDefinitionCommands(state, same, 0)).toEqual([])
+      const { storedBytes, services } = decideCluster(state, buildServiceRemovalCommands(state, 'shop', 0)).reduce(
+        evolveCluster,
+        state,
+      )
+      expect([storedBytes, services.bySecret.size]).toEqual([replay(stored.entries.slice(0, 1)).storedBytes, 0])
+    }
+  })
+
+  it('the versions, the preparation and the volumes that release 0.4 stored can be read, and a removal leaves only the volumes', () => {
+    for (const state of [replay(versions.entries), decodeClusterSnapshot(Buffer.from(versions.snapshot))]) {
+      const db = requireService(state, 'db')
+      expect(db).toMatchObject({
+        current: { number: 3, work: { image: 'db:3' } },
+        fallback: { request: { image: 'db:2' }, revision: { number: 2, resolvedImage: { nodeId: 'n1' } } },
+        previous: { request: { image: 'db:1' } },
+        former: [{ number: 2 }],
+      })
+      expect(listServiceCopies(db)).toMatchObject([{ taskId: 't1', preparations: [{ taskId: 't2', revision: 3 }] }])
+      expect(listTasks(state.tasks)).toMatchObject([
+        { imageDigest: `sha256:${'2'.repeat(64)}`, runningAt: 6 },
+        { isPreparation: true },
+      ])
+      const after = decideCluster(state, buildServiceRemovalCommands(state, 'db', 0)).reduce(evolveCluster, state)
+      expect([listTasks(after.tasks), listVolumeNodeIds(after.volumes, 'db'), after.storedBytes]).toEqual([
+        [],
+        ['n1'],
+        256,
+      ])
+    }
+  })
+
+  it('beside a manager of release 0.3, a service stores no digest and does not return to its former version', () => {
+    const stop = { type: 'update-set', name: 'db', update: { state: 'stopped' } } as const
+    const stopped = evolveCluster(replay(versions.entries), { part: 'services', event: stop })
+    const event = { type: 'manager-announced', nodeId: 'old', address: 'old:4242', reads: 3 } as const
+    const outcomes = [stopped, evolveCluster(stopped, { part: 'managers', event })].map((state) => [
+      findActiveFallback(state, requireService(state, 'db'))?.revision.number,
+      buildResolveImageCommands(state, requireService(state, 'db')).length,
+    ])
+    expect(outcomes).toEqual([
+      [2, 1],
+      [undefined, 0],
+    ])
+  })
+
+  it('creating a service is refused while a manager of release 0.2 is in the cluster', async () => {
+    const event = { type: 'manager-announced', nodeId: 'old', address: 'old:4242', reads: 2 } as const
+    const mixed = evolveCluster(emptyCluster, { part: 'managers', event })
+    const commands = buildServiceDefinitionCommands(
+      mixed,
+      await parseServiceRequest({ name: 'shop', command: ['shop'] }),
+      0,
+    )
+    expect(() => decideCluster(mixed, commands)).toThrowCode('MANAGER_TOO_OLD')
+  })
+})

@@ -1,0 +1,40 @@
+import { describe, expect, it } from 'vitest'
+import { MAX_MANAGERS, managersStatePart } from '../../../packages/manager/src/state/parts/manager-list.ts'
+
+describe('the list of managers', () => {
+  it('accepts at most 64 managers, and accepts another one after a manager has left', () => {
+    const announce = (number: number) =>
+      ({ type: 'announce', nodeId: `m${number}`, address: `10.0.0.${number}:4242` }) as const
+    let managers = managersStatePart.initial
+    for (let number = 1; number <= MAX_MANAGERS; number += 1)
+      managers = managersStatePart.decide(managers, announce(number)).reduce(managersStatePart.evolve, managers)
+    expect(managers.size).toBe(64)
+    expect(() => managersStatePart.decide(managers, announce(65))).toThrowCode('TOO_MANY_MANAGERS')
+    const fewer = managersStatePart
+      .decide(managers, { type: 'withdraw', nodeId: 'm1' })
+      .reduce(managersStatePart.evolve, managers)
+    expect(managersStatePart.decide(fewer, announce(65))).toHaveLength(1)
+  })
+
+  it("refuses a URL as a manager's address while another manager runs an older release", () => {
+    const older = { type: 'manager-announced', nodeId: 'm1', address: 'a:1', reads: 2 } as const
+    const managers = managersStatePart.evolve(managersStatePart.initial, older)
+    const announce = { type: 'announce', address: 'https://app.example/leastwise' } as const
+    expect(() => managersStatePart.decide(managers, { ...announce, nodeId: 'm2' })).toThrowCode('MANAGER_TOO_OLD')
+    expect(managersStatePart.decide(managers, { ...announce, nodeId: 'm1' })).toHaveLength(1)
+  })
+
+  it('records the event format that each manager can read, even if a snapshot from release 0.1 lacks that format', () => {
+    const told = { type: 'announce', nodeId: 'm1', address: 'a:1' } as const
+    const first = managersStatePart
+      .decide(managersStatePart.initial, told)
+      .reduce(managersStatePart.evolve, managersStatePart.initial)
+    expect([...managersStatePart.history(first)]).toEqual(managersStatePart.decide(managersStatePart.initial, told))
+    expect(managersStatePart.decide(first, told)).toEqual([])
+    expect(managersStatePart.decide(first, { ...told, again: true })).toHaveLength(1)
+    const kept = { type: 'manager-announced', nodeId: 'm1', address: 'a:1' } as const
+    const older = managersStatePart.evolve(managersStatePart.initial, kept)
+    expect([...managersStatePart.history(older)]).toEqual([kept])
+    expect(managersStatePart.decide(older, told)).toHaveLength(1)
+  })
+})

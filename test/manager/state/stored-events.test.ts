@@ -1,0 +1,38 @@
+import { assignmentsOf, type SecretCatalogueState, secretVersions } from '@leastwise/secrets'
+import { expect, it } from 'vitest'
+import { emptyCluster } from '../../../packages/manager/src/state/cluster-decider.ts'
+import { lastRestoreTimeOf } from '../../../packages/manager/src/state/last-restore.ts'
+import { encodeClusterSnapshot } from '../../../packages/manager/src/state/store.ts'
+import { applyEntry, decodeClusterSnapshot } from '../../../packages/manager/src/state/validate-events.ts'
+import restored from '../../vectors/cluster/restored.json' with { type: 'json' }
+import stored from '../../vectors/secrets/changed-secret.json' with { type: 'json' }
+
+const bytesOf = (text: string): Uint8Array => new TextEncoder().encode(text)
+const given = (state: SecretCatalogueState): readonly string[] =>
+  assignmentsOf(state, 'n1').secrets.map(
+    ({ id, value }) => `${id}=${value.expose((bytes) => Buffer.from(bytes).toString())}`,
+  )
+
+it('an updated secret can be read from stored log entries and from a stored snapshot', () => {
+  const log = stored.entries.reduce((state, entry) => applyEntry(state, bytesOf(entry)).state, emptyCluster)
+  const snapshot = decodeClusterSnapshot(bytesOf(stored.snapshot))
+  for (const { secrets, managers } of [log, snapshot]) {
+    expect(secretVersions(secrets, 'db')).toEqual([
+      { valueVersion: 5, state: 'current', sizeBytes: 4, createdAt: 5 },
+      { valueVersion: 4, state: 'previous', sizeBytes: 4, createdAt: 4 },
+      { valueVersion: 3, state: 'retired', sizeBytes: 3, createdAt: 3, from: 1, retiredAt: 7 },
+      { valueVersion: 2, state: 'former', sizeBytes: 3, createdAt: 2, expiresAt: 9000 },
+      { valueVersion: 1, state: 'retired', sizeBytes: 3, createdAt: 1, retiredAt: 7 },
+    ])
+    expect(given(secrets)).toEqual(['db.t1=two'])
+    expect(managers.get('m1')).toEqual({ address: '10.0.0.1:4242', reads: 2 })
+  }
+})
+
+it('the time of a restore and the keys from before autolock can be read from stored entries, and survive a snapshot', async () => {
+  const log = restored.entries.reduce((state, entry) => applyEntry(state, bytesOf(entry)).state, emptyCluster)
+  for (const state of [log, decodeClusterSnapshot((await encodeClusterSnapshot(log, 2n, 1n)).data)]) {
+    expect(lastRestoreTimeOf(state)).toBe(1_793_000_000_000)
+    expect(state.managers.get('m1')?.unlockedKeyIds).toEqual(['ab12', 'cd34'])
+  }
+})

@@ -1,0 +1,139 @@
+import { once } from 'node:events'
+import { createServer, type RequestListener } from 'node:http'
+import { createServer as createTcpServer, type Socket } from 'node:net'
+import { text } from 'node:stream/consumers'
+import { gzipSync } from 'node:zlib'
+import { createTestbed } from '@leastwise/cluster/testing'
+import { beforeEach, describe, expect, it, onTestFinished } from 'vitest'
+import { verdictOf } from '../cluster/support/proof-support.ts'
+import { listenForTest, setProxyVariables, startForwardProxy } from '../support/forward-proxy.ts'
+
+beforeEach(() => {
+  setProxyVariables()
+})
+
+/** A server that verifies proofs, and a manager that sends requests to it. `/STATUS?LOCATION` redirects. */
+async function startServer(otherwise?: RequestListener) {
+  const testbed = createTestbed()
+  onTestFinished(testbed.close)
+  const server = createServer(otherwise)
+  const origin = `http://${await listenForTest(server)}`
+  const manager = await testbed.openManager({ directory: 'manager', listen: '127.0.0.1:0', origin })
+  const seen: string[] = []
+  const verify: RequestListener = (request, response) => {
+    void verdictOf(manager, request).then(async (verdict) => {
+      const { method, url = '', headers } = request
+      const [, status = '200', location = ''] = /^\/(30\d)\?(.*)/.exec(url) ?? []
+      const parts = [
+        verdict === manager.id ? 'proven' : verdict,
+        method,
+        url,
+        headers['content-type'],
+        await text(request),
+      ]
+      seen.push(parts.join(' ').trim())
+      response.writeHead(Number(status), { location: decodeURIComponent(location) }).end()
+    })
+  }
+  if (otherwise === undefined) server.on('request', verify)
+  return { origin, seen, fetch: manager.http.fetch }
+}
+
+describe.each(['without a proxy', 'behind a forward proxy'])('http.fetch %s', (route) => {
+  beforeEach(async () => {
+    if (route === 'without a proxy') return
+    const { host, requests } = await startForwardProxy()
+    setProxyVariables({ HTTP_PROXY: `http://al:p%40ss@${host}` })
+    onTestFinished(() => {
+      expect(requests[0]?.headers['proxy-authorization']).toBe(`Basic ${btoa('al:p@ss')}`)
+    })
+  })
+
+  it('follows redirects on request, with a new proof each, and changes the method as fetch does', async () => {
+    const { origin, seen, fetch } = await startServer()
+    const init = { method: 'POST', body: 'done', headers: { 'content-type': 'a/b' }, redirect: 'follow' } as const
+    const response = await fetch(`${origin}/307?/303?/jobs`, init)
+    expect([response.status, response.url, response.redirected]).toEqual([200, `${origin}/jobs`, true])
+    await fetch(`${origin}/302?/jobs`, { ...init, method: 'PUT' })
+    expect(seen).toEqual([
+      'proven POST /307?/303?/jobs a/b done',
+      'proven POST /303?/jobs a/b done',
+      'proven GET /jobs',
+      'proven PUT /302?/jobs a/b done',
+      'proven PUT /jobs a/b done',
+    ])
+  })
+
+  it('makes no proof for a redirect to another origin, and ends a loop', async () => {
+    const [{ origin, seen, fetch }, other] = [await startServer(), await startServer()]
+    expect((await fetch(`${origin}/307?${other.origin}/jobs`, { redirect: 'follow' })).status).toBe(307)
+    expect(other.seen).toEqual([])
+    await expect(fetch(`${origin}/302?%23`, { redirect: 'follow' })).rejects.toThrow('fetch failed')
+    expect(seen).toHaveLength(1 + 21)
+  })
+
+  it('returns a Response that is decompressed', async () => {
+    const { origin, fetch } = await startServer((_, response) =>
+      response.writeHead(200, { 'content-encoding': 'gzip' }).end(gzipSync('jobs')),
+    )
+    const response = await fetch(origin)
+    expect([response instanceof Response, await response.text()]).toEqual([true, 'jobs'])
+  })
+
+  it('ends a streaming response when the reader leaves, and rejects a read with the reason of the signal', async () => {
+    const ends: Promise<unknown>[] = []
+    const { origin, fetch } = await startServer((_, response) => {
+      ends.push(once(response, 'close'))
+      response.write(Buffer.alloc(200_000))
+    })
+    const reader = (await fetch(origin)).body!.getReader()
+    await reader.read()
+    await reader.cancel()
+    const stop = new AbortController()
+    const read = (await fetch(origin, { signal: stop.signal })).text()
+    stop.abort()
+    await expect(read).rejects.toMatchObject({ name: 'AbortError' })
+    expect(await Promise.all(ends)).toHaveLength(2)
+  })
+})
+
+describe('http.fetch with a forward proxy that fails', () => {
+  it('names a wrong password', async () => {
+    const [{ origin, fetch }, { host }] = [await startServer(), await startForwardProxy(407)]
+    setProxyVariables({ HTTP_PROXY: `http://al:hunter2@${host}` })
+    await expect(fetch(origin)).rejects.toMatchObject({
+      cause: { message: expect.stringContaining('password') as string },
+    })
+  })
+
+  it('fails after one attempt if the proxy closes the connection', async () => {
+    const { origin, fetch } = await startServer()
+    let attempts = 0
+    const proxy = createServer().on('connect', (_, socket) => {
+      attempts += 1
+      socket.destroy()
+    })
+    setProxyVariables({ HTTP_PROXY: `http://${await listenForTest(proxy)}` })
+    await expect(fetch(origin)).rejects.toThrow('fetch failed')
+    expect(attempts).toBe(1)
+  })
+
+  it('closes the connection to a silent proxy when the request is aborted', async () => {
+    const { origin, fetch } = await startServer()
+    const silent = createTcpServer()
+    setProxyVariables({ HTTP_PROXY: `http://${await listenForTest(silent)}` })
+    const stop = new AbortController()
+    const response = fetch(origin, { signal: stop.signal })
+    const [socket] = (await once(silent, 'connection')) as [Socket]
+    await once(socket, 'data')
+    stop.abort()
+    await expect(response).rejects.toMatchObject({ name: 'AbortError' })
+    await once(socket, 'close')
+  })
+})
+
+it('http.fetch can be aborted while it reads the body of the request', async () => {
+  const { origin, fetch } = await startServer()
+  const init = { method: 'PUT', body: new ReadableStream(), duplex: 'half', signal: AbortSignal.timeout(1) }
+  await expect(fetch(origin, init)).rejects.toMatchObject({ name: 'TimeoutError' })
+})
