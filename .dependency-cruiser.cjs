@@ -1,7 +1,13 @@
 // Who may import whom. `npm run arrows` checks it.
 
-/** What each package may import of ours; everything else is forbidden. Every package may import `base`. */
-const ARROWS = {
+const { readdirSync, readFileSync } = require('node:fs')
+const { join, posix } = require('node:path')
+
+/** The packages that compose the lower ones. A package imports only from later rows. Type imports count. */
+const ROLES = [['cli'], ['cluster'], ['manager', 'runner'], ['agent', 'operator'], ['peer'], ['contract']]
+
+/** What each lower package may import of ours; everything else is forbidden. Every package may import `base`. */
+const LOWER = {
   base: [],
   tokens: [],
   identity: [],
@@ -11,9 +17,17 @@ const ARROWS = {
   swarm: ['tokens', 'identity'],
   trust: ['identity'],
   console: ['identity'],
-  // The top floor, which composes the others and touches the world everywhere.
-  cluster: ['tokens', 'identity', 'secrets', 'raftlog', 'raftlog-etcd', 'swarm', 'trust', 'console'],
 }
+
+const ARROWS = {
+  ...LOWER,
+  ...Object.fromEntries(
+    ROLES.flatMap((row, at) => row.map((name) => [name, [...ROLES.slice(at + 1).flat(), ...Object.keys(LOWER)]])),
+  ),
+}
+
+/** These packages use Node in any folder. */
+const IMPURE = [...ROLES.flat(), 'console'].join('|')
 
 /** Outside code that only one place may touch, so that it can be replaced there. */
 const DOORS = [
@@ -37,43 +51,44 @@ const DOORS = [
   { module: 'node-webcrypto-p11', from: '^packages/identity/src/node/' },
 ]
 
-const CLUSTER = 'packages/cluster/src/'
+/** The folders of two packages. A folder imports only from later ones. Type imports count. */
+const LAYERS = {
+  agent: 'api processes startup directory joining peers sealed settings tasks trust secrets identities output',
+  manager:
+    'api startup server operations stores settings founding services tasks secrets nodes ca ports keys state sources planner',
+}
 
-/** The folders of `cluster`. A folder imports only from later rows. Type imports count. */
-const LAYERS = [
-  ['agent', 'cli', 'testing', 'etcd', 'postgres', 'root'],
-  ['api'],
-  ['manager', 'worker'],
-  ['operator'],
-  ['joining', 'node-to-node', 'services', 'sources', 'trust'],
-  ['events', 'storage'],
-  ['contract'],
-  ['system'],
-]
+/** The folders that each store of the manager may import. A manager on etcd has a key file on its disk. */
+const STORES = 'packages/manager/src/stores/'
+const STORE_ARROWS = { etcd: ['disk', 'shared'], postgres: ['disk', 'shared'], disk: ['shared'], shared: [] }
 
-/** The folders of `cluster/src/manager`, by the same rule. */
-const MANAGER_LAYERS = 'startup server operations log services tasks secrets nodes ca ports keys state'
-  .split(' ')
-  .map((folder) => [folder])
-
-/** The folders of `cluster/src/manager/log`. The engines for etcd and PostgreSQL share code only through `shared`. */
-const LOG = `${CLUSTER}manager/log/`
-const ENGINES_APART = { etcd: 'postgres', postgres: 'etcd', shared: 'etcd|postgres' }
+/** The files that the manifests offer, as sources and as built files. */
+const ENTRY_POINTS = readdirSync(join(__dirname, 'packages')).flatMap((name) =>
+  Object.values(JSON.parse(readFileSync(join(__dirname, 'packages', name, 'package.json'), 'utf8')).exports)
+    .flatMap((target) => (typeof target === 'string' ? [] : Object.values(target)))
+    .map((file) => posix.join('packages', name, file)),
+)
 
 /** One rule for each folder. It forbids all but the allowed folders, so a folder without a row cannot be imported. */
-const layers = (root, rows) =>
-  rows.flatMap((row, at) =>
-    row.map((folder) => ({
-      name: `layer-of-${folder}`,
-      comment: `${root}${folder} imports only from lower layers`,
-      severity: 'error',
-      from: { path: `^${root}${folder}/` },
-      to: {
-        path: `^${root}`,
-        pathNot: [`^${root}(${[folder, ...rows.slice(at + 1).flat()].join('|')})/`, `^${CLUSTER}errors\\.ts$`],
-      },
-    })),
-  )
+const layers = Object.entries(LAYERS).flatMap(([name, order]) => {
+  const root = `packages/${name}/src/`
+  const folders = order.split(' ')
+  return folders.map((folder, at) => ({
+    name: `layer-of-${name}-${folder}`,
+    comment: `${root}${folder} imports only from lower layers`,
+    severity: 'error',
+    from: { path: `^${root}${folder}/` },
+    to: { path: `^${root}`, pathNot: `^${root}(${folders.slice(at).join('|')})/` },
+  }))
+})
+
+const stores = Object.entries(STORE_ARROWS).map(([folder, allowed]) => ({
+  name: `store-of-${folder}`,
+  comment: `${STORES}${folder} imports at most ${allowed.join(', ')}`,
+  severity: 'error',
+  from: { path: `^${STORES}${folder}/` },
+  to: { path: `^${STORES}`, pathNot: `^${STORES}(${[folder, ...allowed].join('|')})/` },
+}))
 
 const escape = (text) => text.replace(/[.*+?^${}()|[\]\\/]/g, '\\$&')
 
@@ -97,27 +112,27 @@ module.exports = {
   forbidden: [
     ...arrows,
     ...doors,
-    ...layers(CLUSTER, LAYERS),
-    ...layers(`${CLUSTER}manager/`, MANAGER_LAYERS),
-    ...Object.entries(ENGINES_APART).map(([folder, others]) => ({
-      name: `engine-of-${folder}`,
-      comment: `${LOG}${folder} does not import ${others}`,
+    ...layers,
+    ...stores,
+    {
+      name: 'manager-is-no-node',
+      comment: 'a manager loads no code of an agent',
       severity: 'error',
-      from: { path: `^${LOG}${folder}/` },
-      to: { path: `^${LOG}(${others})/` },
-    })),
+      from: { path: '^packages/manager/' },
+      to: { path: '^packages/agent/' },
+    },
     {
       name: 'core-is-pure',
       comment: 'pure code never imports what touches the world',
       severity: 'error',
-      from: { path: '^packages/[^/]+/src/', pathNot: '^packages/([^/]+/src/(node|web|x509)|cluster|console)/' },
+      from: { path: '^packages/[^/]+/src/', pathNot: `^packages/([^/]+/src/(node|web|x509)|${IMPURE})/` },
       to: { path: '^packages/[^/]+/src/(node|web|x509)/' },
     },
     {
       name: 'node-only-at-the-edge',
       comment: 'Node built-ins belong in src/node',
       severity: 'error',
-      from: { path: '^packages/[^/]+/src/', pathNot: '^packages/([^/]+/src/node|cluster|console)/' },
+      from: { path: '^packages/[^/]+/src/', pathNot: `^packages/([^/]+/src/node|${IMPURE})/` },
       to: { dependencyTypes: ['core'] },
     },
     {
@@ -127,25 +142,22 @@ module.exports = {
       from: { path: '^(packages/([^/]+)|examples|bench)/' },
       to: {
         path: '^packages/[^/]+/',
-        pathNot: [
-          '^packages/$2/',
-          '^packages/[^/]+/(src|dist)/((node|node/connect|node/images|web|x509|agent|operator|testing|etcd|postgres)/)?index\\.(ts|js|d\\.ts)$',
-        ],
+        pathNot: ['^packages/$2/', ...ENTRY_POINTS.map((file) => `^${escape(file)}$`)],
       },
     },
     {
       name: 'console-on-demand',
       comment: 'only the command `leastwise console` loads the console',
       severity: 'error',
-      from: { path: `^${CLUSTER}`, pathNot: '/run-console\\.ts$' },
-      to: { path: `^(packages/console/|${CLUSTER}cli/processes/run-console\\.ts$)`, dynamic: false },
+      from: { path: '^packages/', pathNot: '^packages/console/|/run-console\\.ts$' },
+      to: { path: '^packages/(console/|cli/src/processes/run-console\\.ts$)', dynamic: false },
     },
     {
-      name: 'base-is-internal',
-      comment: 'users cannot import base, so examples do not',
+      name: 'examples-are-users',
+      comment: 'users cannot import the internal packages, so examples do not',
       severity: 'error',
       from: { path: '^examples/' },
-      to: { path: '^packages/base/' },
+      to: { path: `^packages/(base|${ROLES.flat().join('|')})/`, pathNot: '^packages/cluster/' },
     },
     {
       name: 'tests-read-sources',

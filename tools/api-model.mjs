@@ -2,7 +2,8 @@
 // an export uses although it is not exported.
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { Application, ReflectionKind } from 'typedoc'
+import { Application, makeRecursiveVisitor, ReflectionKind } from 'typedoc'
+import { ROLES } from './packages.mjs'
 import { root } from './page.mjs'
 
 /** Types that exported types use, and that are not exported on purpose. */
@@ -23,6 +24,17 @@ const INNER_TYPES = [
   'WithTimestamp',
 ]
 
+/** TypeDoc reports a missing export only for a type of the documented package. The roles count as that package. */
+function adoptTypesOfRoles({ packageName, reflections }) {
+  const visitor = makeRecursiveVisitor({
+    reference(type) {
+      if (ROLES.some((name) => type.package === `@leastwise/${name}`)) type.package = packageName
+    },
+  })
+  for (const { type, extendedTypes = [], default: fallback } of Object.values(reflections))
+    for (const each of [type, fallback, ...extendedTypes]) each?.visit(visitor)
+}
+
 /** Returns `{ specifier, exports }` for each entry point. A name that several entry points export occurs once. */
 export async function readEntryPoints() {
   const source = join(root, 'packages/cluster')
@@ -41,7 +53,10 @@ export async function readEntryPoints() {
     sort: ['source-order'],
   })
   const project = await app.convert()
-  if (project !== undefined) app.validate(project)
+  if (project !== undefined) {
+    adoptTypesOfRoles(project)
+    app.validate(project)
+  }
   if (app.logger.hasWarnings() || app.logger.hasErrors()) throw new Error('TypeDoc has reported the faults above')
   return project.children
     .map(({ name, children }) => ({

@@ -8,32 +8,33 @@ import { isBuiltin } from 'node:module'
 import { dirname, isAbsolute, join, relative, resolve, sep } from 'node:path'
 import { stripVTControlCharacters } from 'node:util'
 import { rolldown } from 'rolldown'
+import { BASE, INTERNAL, PACKAGES, ROLES, TOP } from './packages.mjs'
 
 /** Files that are loaded by their name, not by a package's: commands, threads, and code that is loaded on demand. */
 const STARTED = {
-  cluster: ['start'],
   identity: ['node/batch/issue-worker'],
   raftlog: ['node/tools/log-command', 'node/keepers/kms-client', 'node/journal/open-journal'],
   tokens: ['node/leak-command'],
 }
 
-/** The internal package. Each bundle contains the parts of it that it uses, so an import loads no further file. */
-export const INTERNAL = 'base'
+/** The command `leastwise`. It is built from the package `cli`, and lies beside the entry points of the top package. */
+const PROGRAM = 'start'
 
-/** Resolves an import of the internal package to its source, beside the package in `dir`. */
+const manifestIn = (dir) => JSON.parse(readFileSync(join(dir, 'package.json'), 'utf8'))
+
+/** Resolves an import of an internal package to its source, beside the package in `dir`. */
 const inlineInternal = (dir) => ({
   name: 'inline-internal',
-  resolveId: (id) =>
-    isInternal(id)
-      ? { id: join(dir, '..', INTERNAL, 'src', ...id.split('/').slice(2), 'index.ts'), moduleSideEffects: false }
-      : null,
+  resolveId: (id) => {
+    if (!isInternal(id)) return null
+    const [, name, ...subpath] = id.split('/')
+    const target = manifestIn(join(dir, '..', name)).exports[['.', ...subpath].join('/')]
+    return { id: join(dir, '..', name, target['@leastwise/source']), moduleSideEffects: false }
+  },
 })
 
-/** Its commands each load only what they need, so it is split as they need it. */
-export const SPLIT_BY_USE = 'cluster'
-
 /**
- * What its program brings along, instead of hundreds of files to find and load at each start. No host imports the program, so
+ * What the program brings along, instead of hundreds of files to find and load at each start. No host imports the program, so
  * nobody meets a second copy.
  */
 const BROUGHT_ALONG = /^(@leastwise\/(swarm|raftlog-etcd)|@connectrpc|@bufbuild|tweetnacl)(\/|$)/
@@ -49,13 +50,12 @@ const SHARED_NODE = 'node/shared'
 
 /** `using` is younger than the oldest Node that we support; this is what it becomes, and the one foreign thing inside. */
 const isHelper = (id) => id.includes('@oxc-project/runtime/')
-const isInternal = (id) => `${id}/`.startsWith(`@leastwise/${INTERNAL}/`)
+const isInternal = (id) => INTERNAL.some((name) => `${id}/`.startsWith(`@leastwise/${name}/`))
 const isOutside = (id) => !id.startsWith('.') && !isAbsolute(id) && !isHelper(id) && !isInternal(id)
 
 /** The stems of the files that others import or start: `index`, `node/index`, … */
 export function entriesOf(dir, name) {
-  const { exports } = JSON.parse(readFileSync(join(dir, 'package.json'), 'utf8'))
-  const exported = Object.values(exports).flatMap((target) =>
+  const exported = Object.values(manifestIn(dir).exports).flatMap((target) =>
     typeof target === 'string' ? [] : [target.default.replace(/^\.\/dist\//, '').replace(/\.js$/, '')],
   )
   return [...exported, ...(STARTED[name] ?? [])]
@@ -137,11 +137,12 @@ async function build(dir, entries, input, output) {
 }
 
 /** A program with what it brings along, each part in a file that is loaded when it is needed. */
-const buildProgram = async (dir, entries) =>
+const buildProgram = async (dir) =>
   await build(
     dir,
-    entries,
+    [],
     {
+      input: { [PROGRAM]: join(dir, '..', 'cli', 'src', 'index.ts') },
       external: (id) => isOutside(id) && !BROUGHT_ALONG.test(id),
       platform: 'node',
       // Links are not followed, so that paths are the same wherever the packages lie.
@@ -154,8 +155,8 @@ const buildProgram = async (dir, entries) =>
           // Only managers on etcd need tweetnacl.
           { name: 'foreign', test: (id) => FOREIGN.test(id) && !id.includes('/tweetnacl/'), priority: 1 },
           // Every command loads these modules, and one file loads faster than thirty.
-          { name: 'command-line', test: /[\\/]src[\\/]cli[\\/]command-line\.ts$/ },
-          { name: 'commands', test: /[\\/]src[\\/]cli[\\/]commands[\\/]commands\.ts$/ },
+          { name: 'command-line', test: /[\\/]cli[\\/]src[\\/]command-line\.ts$/ },
+          { name: 'commands', test: /[\\/]cli[\\/]src[\\/]commands[\\/]commands\.ts$/ },
         ],
       },
       banner: noticesIn,
@@ -222,14 +223,15 @@ async function buildAgent(dir) {
 
 /** The files of one package, by their path below dist. The same sources give the same bytes, wherever they lie. */
 export async function bundle(dir, name) {
+  if (ROLES.includes(name)) return new Map()
   const entries = entriesOf(dir, name)
-  if (name === SPLIT_BY_USE) {
-    const started = STARTED[name]
-    const library = entries.filter((stem) => !started.includes(stem) && stem !== AGENT)
-    const program = [...(await buildProgram(dir, started))].map(([file, code]) => [file, withPlainBuiltins(code)])
+  // Each call and each command loads only what it needs, so this package is split by use.
+  if (name === TOP) {
+    const library = entries.filter((stem) => stem !== AGENT)
+    const program = [...(await buildProgram(dir))].map(([file, code]) => [file, withPlainBuiltins(code)])
     return new Map([...(await build(dir, library)), ...program, ...(await buildAgent(dir))])
   }
-  const isInNode = (id) => [name, INTERNAL].some((each) => id.startsWith(join(dir, '..', each, 'src', 'node') + sep))
+  const isInNode = (id) => [name, BASE].some((each) => id.startsWith(join(dir, '..', each, 'src', 'node') + sep))
   const files = await build(
     dir,
     entries,
@@ -275,7 +277,7 @@ function write(dist, files) {
 }
 
 /** Bundles packages in the repository at `root`, or in a copy of it. */
-export async function bundlePackages(root, names = readdirSync(join(root, 'packages'))) {
+export async function bundlePackages(root, names = PACKAGES) {
   for (const name of names) {
     const dir = join(root, 'packages', name)
     try {

@@ -22,7 +22,8 @@ import { tmpdir } from 'node:os'
 import { basename, join, relative, resolve } from 'node:path'
 import { rolldown } from 'rolldown'
 import { parseAst } from 'rolldown/parseAst'
-import { bundle, bundlePackages, entriesOf, INTERNAL, SPLIT_BY_USE } from './bundle.mjs'
+import { bundle, bundlePackages, entriesOf } from './bundle.mjs'
+import { INTERNAL, PACKAGES, ROLES, TOP } from './packages.mjs'
 
 const root = resolve(import.meta.dirname, '..')
 const readJson = (...path) => JSON.parse(readFileSync(join(...path), 'utf8'))
@@ -65,7 +66,8 @@ function selection(names) {
     for (const needed of own(readJson(root, 'packages', name, 'package.json'))) visit(needed)
     if (!chosen.includes(name)) chosen.push(name)
   }
-  for (const name of names) visit(name)
+  // The bundle of the top package has the command, although no entry point imports it.
+  for (const name of names.includes(TOP) ? [...names, 'cli'] : names) visit(name)
   return chosen
 }
 
@@ -178,7 +180,7 @@ async function checkBundles(dir, { name, files }) {
     if (!files.includes(`dist/${entry}`)) fault(name, `dist/${entry} is missing from the tarball`)
     const reached = reach(dist, entry)
     for (const file of reached.files) loaded.add(file)
-    if (name === SPLIT_BY_USE) {
+    if (name === TOP) {
       // Most of the time of an import, for code that only an open cluster needs.
       if (entry === 'index.js' && reached.outside.has('@leastwise/swarm'))
         fault(name, 'index.js loads the node protocol; load it with the first manager or node')
@@ -189,17 +191,17 @@ async function checkBundles(dir, { name, files }) {
     const builtins = [...reached.outside].filter((specifier) => isBuiltin(specifier))
     if (!entry.startsWith('node/') && builtins.length > 0) fault(name, `${entry} reaches ${builtins.join(', ')}`)
   }
-  if (name === SPLIT_BY_USE) checkCommand(dist, name)
+  if (name === TOP) checkCommand(dist, name)
   const home = new Map()
   for (const file of files.filter((each) => /^dist\/.+\.js$/.test(each))) {
     const path = join(dir, 'packages', name, file)
-    if (!loaded.has(path) && name !== SPLIT_BY_USE) fault(name, `${file} is reached from no entry point`)
+    if (!loaded.has(path) && name !== TOP) fault(name, `${file} is reached from no entry point`)
     // A file that only passes on what others hold has no map.
     if (!files.includes(`${file}.map`)) continue
     for (const source of readJson(`${path}.map`).sources) {
       const from = relative(join(dir, 'packages', name), join(path, '..', source))
-      // The internal package is a dependency, and its tarball has the source.
-      if (!files.includes(from) && !from.startsWith(`../${INTERNAL}/src/`))
+      // An internal package is a dependency, and its tarball has the source.
+      if (!files.includes(from) && !INTERNAL.some((each) => from.startsWith(`../${each}/src/`)))
         fault(name, `${file} was made from ${from}, which is not in the tarball`)
       if (home.has(from)) fault(name, `${from} is in ${file} and in ${home.get(from)}`)
       home.set(from, file)
@@ -312,12 +314,14 @@ async function consume(dir, names, tarballs) {
   }
   checkVersions(dir)
 
-  const specifiers = names.flatMap((name) => {
-    const manifest = readJson(root, 'packages', name, 'package.json')
-    return Object.keys(manifest.exports)
-      .filter((subpath) => subpath !== './package.json')
-      .map((subpath) => `${manifest.name}${subpath.slice(1)}`)
-  })
+  const specifiers = names
+    .filter((name) => !ROLES.includes(name))
+    .flatMap((name) => {
+      const manifest = readJson(root, 'packages', name, 'package.json')
+      return Object.keys(manifest.exports)
+        .filter((subpath) => subpath !== './package.json')
+        .map((subpath) => `${manifest.name}${subpath.slice(1)}`)
+    })
   for (const specifier of specifiers) {
     const script = `const loaded = await import('${specifier}'); if (Object.keys(loaded).length === 0) throw new Error('exports nothing')`
     node(`import of ${specifier} from JavaScript`, ['--input-type=module', '--eval', script], { cwd: dir })
@@ -373,7 +377,7 @@ const WITHOUT_TYPES = './identity/x509'
 function checkWhole(dir) {
   const user = join(dir, 'user')
   mkdirSync(join(dir, 'tools'))
-  cpSync(join(root, 'tools', 'whole.mjs'), join(dir, 'tools', 'whole.mjs'))
+  for (const file of ['whole.mjs', 'packages.mjs']) cpSync(join(root, 'tools', file), join(dir, 'tools', file))
   if (!node('leastwise', [join(dir, 'tools', 'whole.mjs')]).ok) return
   mkdirSync(join(user, 'node_modules'), { recursive: true })
   symlinkSync(dir, join(user, 'node_modules', 'leastwise'))
@@ -412,7 +416,7 @@ function checkWhole(dir) {
 }
 
 const asked = process.argv.slice(2)
-const names = selection(asked.length > 0 ? asked : readdirSync(join(root, 'packages')))
+const names = selection(asked.length > 0 ? asked : PACKAGES)
 const dir = realpathSync(mkdtempSync(join(tmpdir(), 'leastwise-packages-')))
 try {
   stage(dir, names)
@@ -420,8 +424,11 @@ try {
     const tarballs = names.map((name) => pack(dir, name)).filter((tarball) => tarball !== null)
     for (const tarball of tarballs) {
       checkFiles(dir, tarball)
-      await checkBundles(dir, tarball)
-      await lint(dir, tarball)
+      // Only the types of a role are imported. `consume` compiles them.
+      if (!ROLES.includes(tarball.name)) {
+        await checkBundles(dir, tarball)
+        await lint(dir, tarball)
+      }
       console.log(`check-packages: ${tarball.name}: ${tarball.files.length} files`)
     }
     if (tarballs.length === names.length) await consume(join(dir, 'consumer'), names, tarballs)

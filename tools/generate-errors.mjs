@@ -1,6 +1,7 @@
 // Writes docs/reference/errors.md from the comments of the error codes. With --check it writes nothing and fails when the page is not current.
-import { readdirSync, readFileSync } from 'node:fs'
+import { existsSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { PACKAGES, ROLES, TOP } from './packages.mjs'
 import { root, table, writePage } from './page.mjs'
 
 const INTRO = `<!-- npm run generate makes this page from packages/*/src/errors.ts. -->
@@ -25,8 +26,7 @@ leastwise: MANAGER_NOT_RUNNING: no manager runs in manager; start it, or name it
 /** A code with what is said of it. */
 const ROW = /^ {2}\/\/ (.+) Cause: (.+) Remedy: (.+)\n {2}'(\w+)',$/gm
 
-// These two packages have no error codes.
-const names = readdirSync(join(root, 'packages')).filter((name) => name !== 'base' && name !== 'console')
+const names = PACKAGES.filter((name) => existsSync(join(root, 'packages', name, 'src/errors.ts')))
 
 const sections = names.map((name) => {
   const source = readFileSync(join(root, 'packages', name, 'src/errors.ts'), 'utf8')
@@ -42,7 +42,7 @@ const sections = names.map((name) => {
   const [, thrown] = /export class (\w+)/.exec(source)
   // A comment `// Note: …` at the start of a line is printed above the table.
   const note = /^\/\/ Note: (.*(?:\n\/\/.*)*)/m.exec(source)?.[1].replaceAll('\n//', '').concat('\n\n') ?? ''
-  return `## ${name}\n\n${note}\`${thrown}\`, all in \`${list}\`:\n\n${table(['code', 'meaning', 'likely cause', 'what to do'], rows)}\n`
+  return `## ${ROLES.includes(name) ? TOP : name}\n\n${note}\`${thrown}\`, all in \`${list}\`:\n\n${table(['code', 'meaning', 'likely cause', 'what to do'], rows)}\n`
 })
 
 writePage('docs/reference/errors.md', [INTRO, ...sections].join('\n'))

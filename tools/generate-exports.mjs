@@ -1,11 +1,11 @@
 // Writes docs/reference/exports.md: what each package exports, with the first sentence of its doc comment. With --check it writes nothing and fails when the page is not current.
-import { readdirSync, readFileSync } from 'node:fs'
+import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import ts from 'typescript'
+import { INTERNAL, PACKAGES, TOP } from './packages.mjs'
 import { root, show, table, writePage } from './page.mjs'
 
-const modules = readdirSync(join(root, 'packages'))
-  .filter((name) => name !== 'cluster' && name !== 'base') // docs/api has cluster in full, and base is internal
+const modules = PACKAGES.filter((name) => name !== TOP && !INTERNAL.includes(name)) // docs/api has the top package
   .flatMap((name) => {
     const { exports } = JSON.parse(readFileSync(join(root, 'packages', name, 'package.json'), 'utf8'))
     return Object.entries(exports)

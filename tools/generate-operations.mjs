@@ -5,8 +5,8 @@ import { join } from 'node:path'
 import { rolldown } from 'rolldown'
 import { root, table, writePage } from './page.mjs'
 
-const source = join(root, 'packages/cluster/src')
-const nouns = readdirSync(join(source, 'contract/operations')).sort()
+const source = join(root, 'packages')
+const nouns = readdirSync(join(source, 'contract/src/operations')).sort()
 
 /** Imports TypeScript on every version of Node. What the sources load on demand is left out. */
 async function importSource(code) {
@@ -24,9 +24,9 @@ async function importSource(code) {
 const from = (path) => JSON.stringify(join(source, path))
 const { RULES_BY_FIELD_KIND, listOperatorCommands, ...modules } = await importSource(
   [
-    `export { RULES_BY_FIELD_KIND } from ${from('contract/field-kinds.ts')}`,
-    `export { listOperatorCommands } from ${from('cli/commands/commands.ts')}`,
-    ...nouns.map((file, at) => `export * as noun${at} from ${from(`contract/operations/${file}`)}`),
+    `export { RULES_BY_FIELD_KIND } from ${from('contract/src/calls/field-kinds.ts')}`,
+    `export { listOperatorCommands } from ${from('cli/src/commands/commands.ts')}`,
+    ...nouns.map((file, at) => `export * as noun${at} from ${from(`contract/src/operations/${file}`)}`),
   ].join('\n'),
 )
 const operations = Object.values(modules)
@@ -62,7 +62,7 @@ function sectionOf({ path, form, method, fields, filters, inQuery, isLocalOnly }
   )
 }
 
-const INTRO = `<!-- npm run generate makes this page from packages/cluster/src/contract/operations. -->
+const INTRO = `<!-- npm run generate makes this page from packages/contract/src/operations. -->
 
 # Operations
 

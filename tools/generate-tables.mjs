@@ -5,6 +5,7 @@ import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { Code } from '@connectrpc/connect'
 import { ACCESS_TABLE, wireStatusOf } from '@leastwise/swarm'
+import { INTERNAL, PACKAGES, TOP } from './packages.mjs'
 import { root, writePage } from './page.mjs'
 
 const textsIn = (folder, ending) =>
@@ -14,9 +15,7 @@ const textsIn = (folder, ending) =>
     .map((file) => readFileSync(join(root, folder, file), 'utf8'))
     .join('\n')
 
-const sources = readdirSync(join(root, 'packages'))
-  .map((name) => textsIn(`packages/${name}/src`, '.ts'))
-  .join('\n')
+const sources = PACKAGES.map((name) => textsIn(`packages/${name}/src`, '.ts')).join('\n')
 const proto = textsIn('packages/swarm/proto', '.proto')
 
 const oneLine = (comment) =>
@@ -71,13 +70,11 @@ function format(name) {
 }
 
 const packages = () =>
-  readdirSync(join(root, 'packages'))
-    .filter((name) => name !== 'base')
-    .map((name) => {
-      const { description } = JSON.parse(readFileSync(join(root, 'packages', name, 'package.json'), 'utf8'))
-      const entry = name === 'cluster' ? 'leastwise' : `leastwise/${name}`
-      return row([`[\`${entry}\`](../../packages/${name}/README.md)`, description.replace(/\.$/, '')])
-    })
+  PACKAGES.filter((name) => !INTERNAL.includes(name)).map((name) => {
+    const { description } = JSON.parse(readFileSync(join(root, 'packages', name, 'package.json'), 'utf8'))
+    const entry = name === TOP ? 'leastwise' : `leastwise/${name}`
+    return row([`[\`${entry}\`](../../packages/${name}/README.md)`, description.replace(/\.$/, '')])
+  })
 
 function rowsOf(name) {
   if (name === 'packages') return packages()

@@ -4,8 +4,9 @@
 //
 //   node tools/shrinkwrap.mjs          write them
 //   node tools/shrinkwrap.mjs --check  fail if one is not current
-import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { existsSync, readFileSync, writeFileSync } from 'node:fs'
 import { join, resolve } from 'node:path'
+import { PACKAGES, ROLES } from './packages.mjs'
 
 const root = resolve(import.meta.dirname, '..')
 const readJson = (...path) => JSON.parse(readFileSync(join(root, ...path), 'utf8'))
@@ -43,7 +44,7 @@ function shrinkwrapOf(folder) {
   return `${JSON.stringify({ name, version, lockfileVersion: 3, requires: true, packages }, null, 2)}\n`
 }
 
-for (const name of readdirSync(join(root, 'packages'))) {
+for (const name of PACKAGES.filter((each) => !ROLES.includes(each))) {
   const needed = Object.keys(readJson('packages', name, 'package.json').dependencies ?? {})
   if (needed.every(isOurs)) continue
   const path = join(root, 'packages', name, 'npm-shrinkwrap.json')

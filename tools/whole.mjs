@@ -5,21 +5,18 @@
 //   node tools/whole.mjs --check  fail if the manifest does not offer every entry point and dependency of the packages
 import { chmodSync, cpSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { dirname, join, posix, resolve } from 'node:path'
+import { INTERNAL, PACKAGES, TOP } from './packages.mjs'
 
 const root = resolve(import.meta.dirname, '..')
 const readJson = (...path) => JSON.parse(readFileSync(join(root, ...path), 'utf8'))
-const names = readdirSync(join(root, 'packages'))
-/** Its entry points are those of the whole. */
-const TOP = 'cluster'
-/** Has no entry point in the whole. The other packages contain its JavaScript, and import only its types. */
-const INTERNAL = 'base'
-
 /** Where each entry point of each package lies below `dist`, by the specifier that others import it by. */
 const places = new Map(
-  names.flatMap((name) => {
+  PACKAGES.flatMap((name) => {
     const manifest = readJson('packages', name, 'package.json')
     return Object.entries(manifest.exports).flatMap(([subpath, target]) =>
-      typeof target === 'string' ? [] : [[posix.join(manifest.name, subpath), target.default.replace('./dist', name)]],
+      typeof target === 'string'
+        ? []
+        : [[posix.join(manifest.name, subpath), target.types.replace('./dist', name).replace(/\.d\.ts$/, '.js')]],
     )
   }),
 )
@@ -32,14 +29,16 @@ const subpathOf = (specifier) => {
 function expectedManifest() {
   const exports = Object.fromEntries(
     [...places]
-      .filter(([, file]) => !file.startsWith(`${INTERNAL}/`))
+      .filter(([, file]) => !INTERNAL.includes(file.split('/')[0]))
       .map(([specifier, file]) => [
         subpathOf(specifier),
         { types: `./dist/${file.replace(/\.js$/, '.d.ts')}`, default: `./dist/${file}` },
       ])
       .sort(([a], [b]) => (a < b ? -1 : 1)),
   )
-  const needed = names.flatMap((name) => Object.entries(readJson('packages', name, 'package.json').dependencies ?? {}))
+  const needed = PACKAGES.flatMap((name) =>
+    Object.entries(readJson('packages', name, 'package.json').dependencies ?? {}),
+  )
   const dependencies = Object.fromEntries(
     needed.filter(([name]) => !name.startsWith('@leastwise/')).sort(([a], [b]) => (a < b ? -1 : 1)),
   )
@@ -73,10 +72,11 @@ function write() {
     const declarations = file.replace(/\.js$/, '.d.ts')
     cpSync(join(root, 'types', declarations), join(dist, declarations))
   }
-  for (const name of names) {
+  for (const name of PACKAGES) {
     const from = join(root, 'packages', name, 'dist')
     for (const path of readdirSync(from, { recursive: true })) {
-      if (!path.endsWith('.d.ts') && (name === INTERNAL || !path.endsWith('.js'))) continue
+      // The other packages contain the JavaScript of the internal ones, and import only their types.
+      if (!path.endsWith('.d.ts') && (INTERNAL.includes(name) || !path.endsWith('.js'))) continue
       const file = posix.join(name, path)
       mkdirSync(dirname(join(dist, file)), { recursive: true })
       // Maps lead to sources, which are not in this package.

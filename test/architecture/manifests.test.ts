@@ -1,5 +1,7 @@
+import { readdirSync } from 'node:fs'
+import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
-import { has, PACKAGES, readManifest, readText } from './repository.ts'
+import { has, PACKAGES, ROLES, ROOT, readManifest, readText } from './repository.ts'
 
 const OLDEST = [20, 19, 0] as const
 
@@ -64,22 +66,6 @@ describe.each(PACKAGES)('the manifest of %s', (name) => {
     expect(manifest.devDependencies).toBeUndefined()
   })
 
-  it('offers each entry point as source, types and JavaScript, in this order', () => {
-    const targets = Object.entries(manifest.exports ?? {}).filter(([subpath]) => subpath !== './package.json')
-    // These two packages have no part without Node.
-    const own = { cluster: './operator', console: '.' }[name] ?? './node'
-    expect(targets.map(([subpath]) => subpath)).toEqual(expect.arrayContaining(['.', own]))
-    for (const [subpath, target] of targets) {
-      const stem = subpath === '.' ? 'index' : `${subpath.slice(2)}/index`
-      expect(Object.entries(target)).toEqual([
-        ['@leastwise/source', `./src/${stem}.ts`],
-        ['types', `./dist/${stem}.d.ts`],
-        ['default', `./dist/${stem}.js`],
-      ])
-      expect(has('packages', name, 'src', `${stem}.ts`)).toBe(true)
-    }
-  })
-
   it('pins each dependency to one version', () => {
     for (const [dependency, version] of Object.entries(manifest.dependencies ?? {})) {
       expect(version, dependency).toMatch(/^\d+\.\d+\.\d+$/)
@@ -89,6 +75,53 @@ describe.each(PACKAGES)('the manifest of %s', (name) => {
       expect(entry?.version, dependency).toBe(version)
     }
   })
+})
+
+describe('the entry points', () => {
+  it.each(PACKAGES.filter((name) => !ROLES.includes(name)))(
+    'of %s are source, types and JavaScript, in this order',
+    (name) => {
+      const targets = Object.entries(readManifest('packages', name).exports ?? {}).filter(
+        ([subpath]) => subpath !== './package.json',
+      )
+      // These two packages have no part without Node.
+      const own = { cluster: './operator', console: '.' }[name] ?? './node'
+      expect(targets.map(([subpath]) => subpath)).toEqual(expect.arrayContaining(['.', own]))
+      for (const [subpath, target] of targets) {
+        const stem = subpath === '.' ? 'index' : `${subpath.slice(2)}/index`
+        expect(Object.entries(target)).toEqual([
+          ['@leastwise/source', `./src/${stem}.ts`],
+          ['types', `./dist/${stem}.d.ts`],
+          ['default', `./dist/${stem}.js`],
+        ])
+        expect(has('packages', name, 'src', `${stem}.ts`)).toBe(true)
+      }
+    },
+  )
+
+  it.each(ROLES)('of the internal package %s are its index.ts and single source files', (name) => {
+    const { './package.json': _, ...targets } = readManifest('packages', name).exports ?? {}
+    expect(targets['.']).toMatchObject({ default: './src/index.ts' })
+    for (const target of Object.values(targets) as { default: string }[]) {
+      expect(Object.entries(target)).toEqual([
+        ['@leastwise/source', target.default],
+        ['types', target.default.replace('./src/', './dist/').replace(/ts$/, 'd.ts')],
+        ['default', target.default],
+      ])
+      expect(has('packages', name, target.default)).toBe(true)
+    }
+  })
+})
+
+it('the package cluster holds only the entry points and the testbed', () => {
+  const files = readdirSync(join(ROOT, 'packages/cluster/src'), { recursive: true, encoding: 'utf8' })
+  expect(files.filter((file) => file.includes('.') && !/^testing\/|index\.ts$/.test(file)).toSorted()).toEqual([
+    'bin.js',
+    'journal.ts',
+    'leastwise.js',
+    'opening.ts',
+    'unlock-key.ts',
+  ])
 })
 
 describe('the lockfile', () => {

@@ -25,8 +25,11 @@ export const readManifest = (...path: readonly string[]): Manifest =>
 /** The folder names of the published packages. */
 export const PACKAGES: readonly string[] = readdirSync(join(ROOT, 'packages')).toSorted()
 
+/** The internal packages whose code is in the bundle of `cluster`. */
+export const ROLES: readonly string[] = ['agent', 'cli', 'contract', 'manager', 'operator', 'peer', 'runner']
+
 /** The packages that users import. */
-export const PUBLIC_PACKAGES: readonly string[] = PACKAGES.filter((name) => name !== 'base')
+export const PUBLIC_PACKAGES: readonly string[] = PACKAGES.filter((name) => !['base', ...ROLES].includes(name))
 
 export interface EntryPoint {
   /** As it is imported: `@leastwise/tokens/node`. */

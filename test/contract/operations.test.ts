@@ -1,3 +1,4 @@
+import { ROLES } from '../architecture/repository.ts'
 import { mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
@@ -18,8 +19,8 @@ import { sendCall } from '../../packages/operator/src/client.ts'
 import { operate } from '../cluster/support/operator-command.ts'
 
 const ROOT = resolve(import.meta.dirname, '../..')
-const SOURCE = join(ROOT, 'packages/cluster/src')
-const NOUNS = join(SOURCE, 'contract/operations')
+const SOURCE = join(ROOT, 'packages')
+const NOUNS = join(SOURCE, 'contract/src/operations')
 
 const modules = await Promise.all(
   readdirSync(NOUNS).map(
@@ -30,7 +31,7 @@ const operations = modules
   .flatMap((module) => Object.values(module))
   .filter((value): value is OperationDefinition<object, unknown> => 'path' in value)
 
-const sources = readdirSync(SOURCE, { recursive: true, encoding: 'utf8' })
+const sources = ['cluster', ...ROLES].flatMap((name) => readdirSync(join(SOURCE, name, 'src'), { recursive: true, encoding: 'utf8' }).map((file) => `${name}/src/${file}`))
   .filter((file) => file.endsWith('.ts'))
   .map((file) => ({ file, text: readFileSync(join(SOURCE, file), 'utf8') }))
 
@@ -151,6 +152,6 @@ it("each operation path appears in the source code only in the operation's defin
         .slice(1)
         .map(() => file),
     )
-    expect(places, path).toEqual([expect.stringMatching(/^contract\/operations\//)])
+    expect(places, path).toEqual([expect.stringMatching(/^contract\/src\/operations\//)])
   }
 })

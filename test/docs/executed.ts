@@ -1,10 +1,7 @@
-import { readdirSync } from 'node:fs'
-import { resolve } from 'node:path'
+import { PUBLIC_PACKAGES } from '../architecture/repository.ts'
 import type { Program } from '../peers/support/needs.ts'
 
-const packages = readdirSync(resolve(import.meta.dirname, '../../packages'))
-  .filter((name) => name !== 'base')
-  .map((name) => `packages/${name}/README.md`)
+const packages = PUBLIC_PACKAGES.map((name) => `packages/${name}/README.md`)
 
 /** The pages whose code runs in the tests, by its language: `readme-blocks.slow.test.ts` runs `ts`, `tour.slow.test.ts` the others. */
 export const EXECUTED: Readonly<Record<string, readonly string[]>> = {

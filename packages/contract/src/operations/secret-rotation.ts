@@ -2,7 +2,7 @@ import type { CallOperation, NoFields, StreamOperation } from '../calls/operatio
 import type { SecretRotation } from '../secrets/rotation-stage.ts'
 import { SEALED_CHANGE_FIELD, type SealedChange } from '../secrets/sealed-value.ts'
 
-// The operations for the steps of `secrets.rotate`. `operator/rotate-secret.ts` calls these operations in order.
+// The operations for the steps of `secrets.rotate`. The package `operator` calls them in order.
 
 export const followSecretRotation: StreamOperation<{ readonly secret: string }, SecretRotation | null> = {
   path: 'secret/rotation',

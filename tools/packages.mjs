@@ -1,0 +1,17 @@
+// The kinds of packages in this repository.
+import { readdirSync } from 'node:fs'
+import { join } from 'node:path'
+
+export const PACKAGES = readdirSync(join(import.meta.dirname, '..', 'packages'))
+
+/** Has the entry points of `leastwise`. Its JavaScript contains the roles. */
+export const TOP = 'cluster'
+
+/** These have no JavaScript of their own, and users import only their types, through {@link TOP}. */
+export const ROLES = ['agent', 'cli', 'contract', 'manager', 'operator', 'peer', 'runner']
+
+/** Each bundle contains the parts of this package that it uses, so an import loads no further file. */
+export const BASE = 'base'
+
+/** The packages that have no entry point in `leastwise`. */
+export const INTERNAL = [BASE, ...ROLES]
