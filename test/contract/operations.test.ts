@@ -1,4 +1,3 @@
-import { ROLES } from '../architecture/repository.ts'
 import { mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
@@ -16,6 +15,7 @@ import {
 } from '../../packages/contract/src/calls/operation.ts'
 import { decodeRequest, encodeRequest } from '../../packages/contract/src/calls/wire-form.ts'
 import { sendCall } from '../../packages/operator/src/client.ts'
+import { ROLES } from '../architecture/repository.ts'
 import { operate } from '../cluster/support/operator-command.ts'
 
 const ROOT = resolve(import.meta.dirname, '../..')
@@ -31,7 +31,10 @@ const operations = modules
   .flatMap((module) => Object.values(module))
   .filter((value): value is OperationDefinition<object, unknown> => 'path' in value)
 
-const sources = ['cluster', ...ROLES].flatMap((name) => readdirSync(join(SOURCE, name, 'src'), { recursive: true, encoding: 'utf8' }).map((file) => `${name}/src/${file}`))
+const sources = ['cluster', ...ROLES]
+  .flatMap((name) =>
+    readdirSync(join(SOURCE, name, 'src'), { recursive: true, encoding: 'utf8' }).map((file) => `${name}/src/${file}`),
+  )
   .filter((file) => file.endsWith('.ts'))
   .map((file) => ({ file, text: readFileSync(join(SOURCE, file), 'utf8') }))
 

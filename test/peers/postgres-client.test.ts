@@ -1,5 +1,5 @@
 import { systemRandom } from '@leastwise/raftlog/node'
-import { createMemberKey, type EtcdClient } from '@leastwise/raftlog-etcd'
+import { createMemberKey, type KeyValueStore } from '@leastwise/raftlog-etcd'
 import { createEtcdLog, openEtcdLog } from '@leastwise/raftlog-etcd/node'
 import pg from 'pg'
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest'
@@ -11,7 +11,7 @@ import { startPostgres, type TestDatabase, type TestPostgres } from './support/p
 const call = { signal: new AbortController().signal }
 const put = (key: string, byte: number) => ({ kind: 'put', key, value: Uint8Array.of(byte) }) as const
 
-function connect(target: Parameters<typeof createPostgresClient>[0]): EtcdClient {
+function connect(target: Parameters<typeof createPostgresClient>[0]): KeyValueStore {
   const client = createPostgresClient(target)
   onTestFinished(client.close)
   return client
@@ -59,7 +59,7 @@ describePeer('the key-value store in PostgreSQL', needs('initdb', 'pgbouncer'), 
     const { url, query } = await postgres.createDatabase()
     await query('CREATE SCHEMA "Own one"; CREATE SCHEMA other')
     const inPath = (path: string) => connect(`${url}?options=${encodeURIComponent(`-c search_path=${path}`)}`)
-    const keysOf = async (client: EtcdClient) =>
+    const keysOf = async (client: KeyValueStore) =>
       (await client.range({ key: 'a', end: 'z' }, call)).kvs.map(({ key }) => key)
     await inPath('public').txn({ compare: [], success: [put('public', 1)] }, call)
     const own = inPath('"Own\\ one",public')

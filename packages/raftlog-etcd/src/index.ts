@@ -6,6 +6,7 @@ export type {
   EtcdClient,
   KeyRange,
   KeyValue,
+  KeyValueStore,
   Operation,
   RangeAnswer,
   RangeRequest,

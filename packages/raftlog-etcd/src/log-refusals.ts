@@ -1,9 +1,9 @@
 import { RaftLogError } from '@leastwise/raftlog'
 import { EtcdLogError } from './errors.ts'
-import type { EtcdClient } from './etcd/etcd.ts'
+import type { KeyValueStore } from './etcd/etcd.ts'
 
 /** The name of a client's store, for messages. */
-export const storeNameOf = ({ storeName = 'the store' }: EtcdClient): string => storeName
+export const storeNameOf = ({ storeName = 'the store' }: KeyValueStore): string => storeName
 
 /** The error for a value that no authorized writer has written. */
 export const damaged = (what: string): RaftLogError =>

@@ -9,7 +9,7 @@ import type {
   Snapshot,
   SnapshotSource,
 } from '@leastwise/raftlog'
-import type { CallOptions, EtcdClient } from './etcd/etcd.ts'
+import type { CallOptions, KeyValueStore } from './etcd/etcd.ts'
 import type { MemberKey } from './keys/member-key.ts'
 
 /** Options of {@link SharedLog.append}. */
@@ -181,7 +181,7 @@ export interface SharedLog extends Omit<SealedLog, 'append'> {
 
 /** Options of `createSharedLog` and `openSharedLog`. */
 export interface SharedLogParts {
-  readonly etcd: EtcdClient
+  readonly etcd: KeyValueStore
   readonly clusterId: string
   readonly logId: string
   /** The member that opens the log: its id and its box key. */

@@ -1,5 +1,5 @@
 import type { RollbackAnchor } from '@leastwise/raftlog'
-import type { EtcdClient } from '@leastwise/raftlog-etcd'
+import type { KeyValueStore } from '@leastwise/raftlog-etcd'
 
 /** A database that holds all state of a manager, so that identical replicas need no disk. `postgresLog` returns it. */
 export interface ReplicaLog {
@@ -8,7 +8,7 @@ export interface ReplicaLog {
    * Opens a connection, which the caller closes. With `mustExist`, an empty database is refused and is not modified.
    * `ownKeys` are keys that only the caller's cluster has. They help to find that cluster in the database.
    */
-  readonly connect: (options?: { readonly mustExist?: boolean; readonly ownKeys?: readonly string[] }) => EtcdClient
+  readonly connect: (options?: { readonly mustExist?: boolean; readonly ownKeys?: readonly string[] }) => KeyValueStore
   /** The cluster that the database must hold. With null, an empty database gets a new cluster. */
   readonly clusterId: string | null
   /** The rollback anchor, which records the position of the log outside the database; null for none. */

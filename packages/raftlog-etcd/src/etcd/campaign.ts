@@ -3,7 +3,7 @@ import type { Clock } from '@leastwise/raftlog'
 import { EtcdLogError } from '../errors.ts'
 import { isPassing, leadsNoLonger } from '../log-refusals.ts'
 import type { Leadership } from '../shared-log.ts'
-import type { EtcdClient } from './etcd.ts'
+import type { KeyValueStore } from './etcd.ts'
 
 /** The default duration of a leader's lease, in milliseconds. */
 // Limit (A log of your own): lease of a leader in etcd | 2 seconds to 10 minutes; $ unless set | `RangeError`
@@ -21,7 +21,7 @@ const LOOK_AGAIN_MS = 15_000
 
 /** What a campaign works with. */
 export interface CampaignParts {
-  readonly etcd: EtcdClient
+  readonly etcd: KeyValueStore
   readonly clock: Clock
   readonly key: string
   readonly name: string

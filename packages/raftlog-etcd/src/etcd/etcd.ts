@@ -123,3 +123,6 @@ export interface EtcdClient extends AsyncDisposable {
   readonly revokeLease: (lease: bigint, options: CallOptions) => Promise<void>
   readonly close: () => Promise<void>
 }
+
+/** Another name for {@link EtcdClient}, for a store that is not etcd, such as the tables in PostgreSQL. */
+export type KeyValueStore = EtcdClient

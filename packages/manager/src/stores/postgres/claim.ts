@@ -3,8 +3,8 @@ import { errorCodeOf } from '@leastwise/contract'
 import { RaftLogError, type SnapshotSource } from '@leastwise/raftlog'
 import {
   type Compare,
-  type EtcdClient,
   type KeyPin,
+  type KeyValueStore,
   memoryEtcd,
   type Operation,
   type SharedLog,
@@ -32,7 +32,7 @@ export interface ClusterAndNodeIds {
 
 /** The shared log, opened with one unlock key. */
 export interface OpenedReplicaLog extends ClusterAndNodeIds {
-  readonly client: EtcdClient
+  readonly client: KeyValueStore
   readonly log: SharedLog
   readonly key: ReplicaKey
   readonly turns: WriteTurns
@@ -43,7 +43,7 @@ const CLUSTER_CLAIM_KEY = replicaRowKey('claim/cluster')
 /** Returns the key of the database row that belongs to an unlock key. A replica reads that row to find the log. */
 export const rowKeyForUnlockKey = (id: string): string => replicaRowKey(`claim/keys/${id}`)
 
-export const readClusterClaim = async (client: EtcdClient, signal: AbortSignal): Promise<RowsByKey> =>
+export const readClusterClaim = async (client: KeyValueStore, signal: AbortSignal): Promise<RowsByKey> =>
   await readRows(client, replicaKeyRange('claim'), signal)
 
 export const hasClusterClaim = (claim: RowsByKey): boolean => claim.has(CLUSTER_CLAIM_KEY)
@@ -118,7 +118,7 @@ function withReplicaIdentity({
  * @returns false if the database has a cluster or a stop mark (the record of a rollback).
  */
 export async function storeClusterIfDatabaseHasNone(
-  client: EtcdClient,
+  client: KeyValueStore,
   cluster: ClusterToMoveIntoDatabase,
   key: ReplicaKey,
   signal: AbortSignal,
@@ -160,7 +160,7 @@ export const wrongUnlockKeyError = (): RaftLogError =>
  * @throws RaftLogError `KEYS_WRONG`, `RECORD_NOT_AUTHENTIC`
  */
 export async function openClaimedReplicaLog(
-  client: EtcdClient,
+  client: KeyValueStore,
   claim: RowsByKey,
   keys: readonly ReplicaKey[],
   { anchored, signal }: { readonly anchored: RollbackAnchorRequirements | null; readonly signal: AbortSignal },

@@ -1,5 +1,5 @@
 import { ClusterError, errorCodeOf } from '@leastwise/contract'
-import type { EtcdClient } from '@leastwise/raftlog-etcd'
+import type { KeyValueStore } from '@leastwise/raftlog-etcd'
 import { createNewCluster } from '../../founding/new-cluster.ts'
 import { hasClusterState } from '../../founding/state-directory.ts'
 import type { ManagerSettings } from '../../settings/manager-settings.ts'
@@ -29,7 +29,7 @@ type NewClusterSettings = Pick<ManagerSettings, 'directory' | 'ownCa' | 'signal'
  * Founds a cluster in memory. Stores the cluster in the database, unless another replica has already stored a cluster.
  */
 async function createClusterInDatabase(
-  client: EtcdClient,
+  client: KeyValueStore,
   key: ReplicaKey,
   { ownCa, signal }: NewClusterSettings,
 ): Promise<void> {
@@ -53,7 +53,7 @@ const ROLLBACK_ERROR_CODES = ['LOG_ROLLED_BACK', 'LOG_UNCONFIRMED', 'ROSTER_NOT_
  * it notices a rollback).
  */
 async function openReplicaLog(
-  client: EtcdClient,
+  client: KeyValueStore,
   { log: { clusterId: wanted, rollbackAnchor: anchor, acceptRollback }, isVisitor }: ReplicaSettings,
   keys: readonly [ReplicaKey, ...ReplicaKey[]],
   founding: NewClusterSettings,

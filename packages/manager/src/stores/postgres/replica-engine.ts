@@ -2,7 +2,7 @@ import { createDeadline, whenAborted } from '@leastwise/base'
 import { systemClock } from '@leastwise/base/node'
 import { ClusterError, errorCodeOf } from '@leastwise/contract'
 import { systemRandom } from '@leastwise/raftlog/node'
-import { type EtcdClient, EtcdLogError } from '@leastwise/raftlog-etcd'
+import { EtcdLogError, type KeyValueStore } from '@leastwise/raftlog-etcd'
 import { createId } from '@leastwise/tokens'
 import type { LastSeenFile } from '../../nodes/last-seen-file.ts'
 import type { ManagerComponents } from '../../ports/components.ts'
@@ -49,7 +49,7 @@ async function runMaintenance(
   }
 }
 
-function openLastSeenRow(client: EtcdClient, closing: AbortSignal): LastSeenFile {
+function openLastSeenRow(client: KeyValueStore, closing: AbortSignal): LastSeenFile {
   const key = replicaRowKey('sightings')
   return {
     read: async () => (await readRows(client, { key }, closing)).get(key) ?? null,
@@ -92,7 +92,7 @@ export interface ReplicaComponents extends Pick<ManagerComponents, 'engine' | 'k
 /** The dependencies of a replica, in addition to its log. */
 export interface ReplicaDependencies {
   /** Opens a second database client. The new client recreates the tables if they are missing. */
-  readonly connect: () => EtcdClient
+  readonly connect: () => KeyValueStore
   /** Saves the log's position in the rollback anchor, if there is one. */
   readonly remember: (signal: AbortSignal) => Promise<void>
 }

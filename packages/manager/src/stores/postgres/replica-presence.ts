@@ -1,6 +1,6 @@
 import { systemClock } from '@leastwise/base/node'
 import { VERSION } from '@leastwise/contract/version'
-import type { EtcdClient } from '@leastwise/raftlog-etcd'
+import type { KeyValueStore } from '@leastwise/raftlog-etcd'
 import type { ManagerKeys } from '../../keys/manager-keys.ts'
 import type { PresenceDependencies } from '../../ports/engine.ts'
 import { EVENT_GENERATION } from '../../state/event-generation.ts'
@@ -18,7 +18,7 @@ const PRESENCE_KEY_RANGE = replicaKeyRange('present')
 
 /** The replica that runs in this process. */
 export interface LocalReplica {
-  readonly client: EtcdClient
+  readonly client: KeyValueStore
   /** A random id of this process. */
   readonly replicaId: string
   readonly keys: Pick<ManagerKeys, 'identity'>

@@ -2,7 +2,7 @@ import { existsSync, mkdtempSync, renameSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { ClusterError, syncDirectory } from '@leastwise/contract'
-import type { EtcdClient } from '@leastwise/raftlog-etcd'
+import type { KeyValueStore } from '@leastwise/raftlog-etcd'
 import { hasClusterState, managerStatePathsOf } from '../../founding/state-directory.ts'
 import { createWrapperFromUnlockKeyInput } from '../../keys/lock-wrapper.ts'
 import type { ReplicaLog } from '../../settings/replica-log.ts'
@@ -28,13 +28,13 @@ export interface RestoreDestination {
   readonly signal: AbortSignal
 }
 
-const connectTo = ({ log, unlockKey }: RestoreDestination): EtcdClient =>
+const connectTo = ({ log, unlockKey }: RestoreDestination): KeyValueStore =>
   log.connect({ ownKeys: [rowKeyForUnlockKey(deriveReplicaKey(unlockKey).id)] })
 
 const clusterExistsError = (): ClusterError =>
   new ClusterError('CLUSTER_EXISTS', 'there is a cluster in this database already; use an empty database')
 
-async function checkDatabaseHasNoCluster(client: EtcdClient, signal: AbortSignal): Promise<void> {
+async function checkDatabaseHasNoCluster(client: KeyValueStore, signal: AbortSignal): Promise<void> {
   if (hasClusterClaim(await readClusterClaim(client, signal))) throw clusterExistsError()
 }
 
@@ -69,7 +69,7 @@ async function readStoppedManager(
  * @returns false if the database already has a cluster.
  */
 async function storeClusterInDatabase(
-  client: EtcdClient,
+  client: KeyValueStore,
   cluster: ClusterToMoveIntoDatabase,
   { unlockKey, signal }: RestoreDestination,
 ): Promise<boolean> {

@@ -1,4 +1,4 @@
-import { type EtcdClient, EtcdLogError } from '@leastwise/raftlog-etcd'
+import { EtcdLogError, type KeyValueStore } from '@leastwise/raftlog-etcd'
 import { type RowsByKey } from '../shared/read-rows.ts'
 import { replicaRowKey } from './rows.ts'
 
@@ -20,7 +20,7 @@ export function readRollbackMarker(rows: RowsByKey): number | null {
  * Writes the stop mark. The operator must pass the mark's number to accept the rollback. The number is derived from the
  * current time, so it cannot be reused to accept a later rollback.
  */
-export async function writeRollbackMarker(client: EtcdClient, now: number, signal: AbortSignal): Promise<void> {
+export async function writeRollbackMarker(client: KeyValueStore, now: number, signal: AbortSignal): Promise<void> {
   const put = {
     kind: 'put',
     key: ROLLBACK_MARKER_ROW_KEY,
@@ -32,7 +32,7 @@ export async function writeRollbackMarker(client: EtcdClient, now: number, signa
   )
 }
 
-export async function removeRollbackMarker(client: EtcdClient, signal: AbortSignal): Promise<void> {
+export async function removeRollbackMarker(client: KeyValueStore, signal: AbortSignal): Promise<void> {
   await client.txn({ compare: [], success: [{ kind: 'delete', key: ROLLBACK_MARKER_ROW_KEY }] }, { signal })
 }
 

@@ -1,6 +1,6 @@
 import { type Clock, createDeadline, joinSignals } from '@leastwise/base'
 import { systemClock } from '@leastwise/base/node'
-import { type EtcdClient, EtcdLogError } from '@leastwise/raftlog-etcd'
+import { EtcdLogError, type KeyValueStore } from '@leastwise/raftlog-etcd'
 import { PRESENCE_TTL_MS } from './presence-limits.ts'
 
 const LEASE_KEEP_ALIVE_MS = 2000
@@ -17,7 +17,7 @@ export interface AutoRenewedLease extends AsyncDisposable {
 }
 
 export async function acquireAutoRenewedLease(
-  client: EtcdClient,
+  client: KeyValueStore,
   given: AbortSignal,
   clock: Clock = systemClock,
 ): Promise<AutoRenewedLease> {

@@ -1,4 +1,4 @@
-import type { EtcdClient, SharedLog } from '@leastwise/raftlog-etcd'
+import type { KeyValueStore, SharedLog } from '@leastwise/raftlog-etcd'
 import type { ManagerKeys } from '../../keys/manager-keys.ts'
 import type { WriteTurns } from './write-turns.ts'
 
@@ -11,7 +11,7 @@ export const MEMBERSHIP_ENTRY_NAME = 'etcd-member'
 /** This manager as a member of the shared log, in etcd or PostgreSQL. */
 export interface SharedLogAccess {
   readonly nodeId: string
-  readonly client: EtcdClient
+  readonly client: KeyValueStore
   readonly log: SharedLog
   readonly keys: ManagerKeys
   readonly turns: WriteTurns

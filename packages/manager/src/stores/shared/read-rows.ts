@@ -1,16 +1,16 @@
 import { errorCodeOf } from '@leastwise/contract'
-import type { EtcdClient, KeyRange } from '@leastwise/raftlog-etcd'
+import type { KeyRange, KeyValueStore } from '@leastwise/raftlog-etcd'
 
 /** The values of rows, by key. */
 export type RowsByKey = ReadonlyMap<string, Uint8Array>
 
-export async function readRows(client: EtcdClient, range: KeyRange, signal: AbortSignal): Promise<RowsByKey> {
+export async function readRows(client: KeyValueStore, range: KeyRange, signal: AbortSignal): Promise<RowsByKey> {
   return new Map((await client.range(range, { signal })).kvs.map(({ key, value }) => [key, value]))
 }
 
 /** Yields the rows of a key range immediately, and again after each change. The watch continues after a compaction. */
 export async function* followRows(
-  client: EtcdClient,
+  client: KeyValueStore,
   range: KeyRange,
   signal: AbortSignal,
 ): AsyncGenerator<RowsByKey, never, void> {

@@ -1,6 +1,6 @@
 import { type Clock, createDeadline, createNotifier } from '@leastwise/base'
 import { systemClock, systemRandom } from '@leastwise/base/node'
-import { type EtcdClient, EtcdLogError, type KeyRange, type WriteTurn } from '@leastwise/raftlog-etcd'
+import { EtcdLogError, type KeyRange, type KeyValueStore, type WriteTurn } from '@leastwise/raftlog-etcd'
 import { createId } from '@leastwise/tokens'
 import { type AutoRenewedLease, acquireAutoRenewedLease } from './hold-lease.ts'
 import { followRows } from './read-rows.ts'
@@ -27,7 +27,7 @@ export interface WriteTurns {
 }
 
 /** @param range - The keys of the tickets. */
-export function createWriteTurns(client: EtcdClient, range: KeyRange, clock: Clock = systemClock): WriteTurns {
+export function createWriteTurns(client: KeyValueStore, range: KeyRange, clock: Clock = systemClock): WriteTurns {
   const ownSuffix = `-${createId(systemRandom)}`
   const changed = createNotifier()
   const own = new Set<string>()

@@ -1,7 +1,7 @@
 import { randomBytes } from 'node:crypto'
 import {
-  type EtcdClient,
   EtcdLogError,
+  type KeyValueStore,
   MAX_REQUEST_BYTES,
   type Operation,
   type RangeAnswer,
@@ -53,7 +53,7 @@ const sizeOfOperations = (operations: readonly Operation[]): number =>
  *
  * @param target - A connection string, or a pool. A pool stays open when the client is closed.
  */
-export function createPostgresClient(target: PostgresTarget, options?: DatabaseOptions): EtcdClient {
+export function createPostgresClient(target: PostgresTarget, options?: DatabaseOptions): KeyValueStore {
   const database = openDatabase(target, options)
   const closed = new AbortController()
   const lease = async (kind: string, id: bigint, signal: AbortSignal, seconds?: number): Promise<number> =>

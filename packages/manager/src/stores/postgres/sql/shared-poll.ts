@@ -1,6 +1,6 @@
 import { setTimeout as pause } from 'node:timers/promises'
 import { awaitUnlessAborted } from '@leastwise/base'
-import { type EtcdClient, EtcdLogError, type KeyRange, type WatchAnswer } from '@leastwise/raftlog-etcd'
+import { EtcdLogError, type KeyRange, type KeyValueStore, type WatchAnswer } from '@leastwise/raftlog-etcd'
 import type { PostgresDatabase } from './database.ts'
 import { type KeyVersionRow, toKeyValue } from './rows.ts'
 import { REVISIONS_PER_POLL } from './schema.ts'
@@ -32,7 +32,7 @@ const revisionCompactedError = (why: string): EtcdLogError =>
  * Returns the `watch` method of a client. All watches of the client share one query per poll interval. Polling ends
  * when `closed` aborts.
  */
-export function createPollingWatchMethod(database: PostgresDatabase, closed: AbortSignal): EtcdClient['watch'] {
+export function createPollingWatchMethod(database: PostgresDatabase, closed: AbortSignal): KeyValueStore['watch'] {
   const waiting = new Set<Waiting>()
   let isPolling = false
 
