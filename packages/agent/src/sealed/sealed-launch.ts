@@ -7,9 +7,9 @@ import { sealedFilesOf } from '../secrets/sealed-files.ts'
 import { stripRotationSuffix } from '../secrets/task-contents.ts'
 import {
   type AdmittedLaunch,
+  deliverAndStart,
   type LaunchedTask,
   type LaunchOptions,
-  launchTask,
   type TaskLaunchInputs,
 } from '../tasks/deliver-and-start.ts'
 import { type OpenedValues, openTaskValues } from './task-values.ts'
@@ -81,7 +81,7 @@ async function launchWithoutReports(
   const refused: typeof reporter.refused = (taskId, secretId, version) => {
     reporter.refused(taskId, secretId, version, WITHHELD_TEXT)
   }
-  const launched = await launchTask(
+  const launched = await deliverAndStart(
     task,
     { ...options, reporter: { ...reporter, refused } },
     { ...inputs, openOutput: () => withholdOutput(inputs.openOutput()) },
@@ -130,7 +130,7 @@ function createRefusalTracker(taskId: string, { announce, reporter, clock }: Lau
 export function createSealedLauncher(verifier: ValueVerifier): AdmittedLaunch {
   const opened: OpenedValues = new Map()
   return async (task, options, inputs, admitted) => {
-    if (sealedFilesOf(task).length === 0) return await launchTask(task, options, inputs)
+    if (sealedFilesOf(task).length === 0) return await deliverAndStart(task, options, inputs)
     const names = readSealedNames(task)
     const over = joinSignals(inputs.signal)
     const refusals = createRefusalTracker(task.id, options, inputs)
@@ -156,7 +156,7 @@ export function createSealedLauncher(verifier: ValueVerifier): AdmittedLaunch {
       }
       await waitForAgreement(check, verifier, { signal: over.signal, clock: options.clock })
       isAgreed = true
-      const launch = admitted?.isOutputOpen === true ? launchTask : launchWithoutReports
+      const launch = admitted?.isOutputOpen === true ? deliverAndStart : launchWithoutReports
       const launched = await launch(task, options, { ...inputs, reader })
       // The loop rejects only when the task ends.
       refusals.recheck(launched.renew, over.signal).catch(() => undefined)

@@ -17,7 +17,7 @@ import { createRemovedTaskTracker, type RemovedTaskTracker } from './removed-tas
 import { createReportDelay } from './report-delay.ts'
 import { createTaskStatusStore } from './status-store.ts'
 import { UNKNOWN_TASK_END } from './task-history.ts'
-import { createTaskRunner, nodeStoppingError, type TaskRunner } from './task-supervisor.ts'
+import { createTaskSupervisor, nodeStoppingError, type TaskSupervisor } from './task-supervisor.ts'
 
 /** Runs exactly the tasks that are assigned to this node. */
 export interface TaskExecutor {
@@ -91,7 +91,7 @@ const MAX_STARTS_TOGETHER = 16
  */
 async function startWaitingTasks(
   waiting: Map<string, Waiting>,
-  runs: Pick<TaskRunner, 'isFull' | 'start'>,
+  runs: Pick<TaskSupervisor, 'isFull' | 'start'>,
   removals: RemovedTaskTracker,
 ): Promise<void> {
   let group: Promise<void>[] = []
@@ -141,7 +141,7 @@ export function createExecutor(options: TaskRunOptions): TaskExecutor {
       runs.renew(taskId)
     },
   })
-  const runs = createTaskRunner(options, { hold, board, check, outputs, reporter, identities, onEnded })
+  const runs = createTaskSupervisor(options, { hold, board, check, outputs, reporter, identities, onEnded })
   const { post } = runs
   const preparations = createAdvancePreparations(options, board, hold.release)
   const waiting = new Map<string, Waiting>()

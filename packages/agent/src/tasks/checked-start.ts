@@ -11,7 +11,7 @@ import { checkSecretRestrictions } from '../secrets/secret-reach.ts'
 import type { SecretReporter } from '../secrets/secret-reports.ts'
 import type { Admission } from '../trust/admission.ts'
 import type { StaleAssignmentGuard } from './assignment-check.ts'
-import { type AdmittedLaunch, type LaunchedTask, type LaunchOptions, launchTask } from './deliver-and-start.ts'
+import { type AdmittedLaunch, deliverAndStart, type LaunchedTask, type LaunchOptions } from './deliver-and-start.ts'
 import { requireFunctionTask } from './functions-only.ts'
 import { handlerNameOf } from './handlers/handler-registry.ts'
 import type { ProgramRuntime } from './program-port.ts'
@@ -36,8 +36,8 @@ export interface TaskRunOptions extends Omit<LaunchOptions, 'reporter'> {
   readonly reportDelayMs?: number
 }
 
-/** The worker components that the task runner shares with the executor. */
-export interface TaskRunnerDependencies {
+/** The worker components that the supervisor shares with the executor. */
+export interface TaskSupervisorParts {
   readonly hold: Hold<TaskInSecretStore>
   readonly board: TaskStatusStore
   readonly check: StaleAssignmentGuard
@@ -55,9 +55,9 @@ export interface Waiting {
 }
 
 /** Returns the function that admits a task, records the start in the task history, and launches the task. */
-export function createTaskLauncher(
+export function createCheckedStart(
   options: TaskRunOptions,
-  { hold, check, outputs, reporter, identities }: TaskRunnerDependencies,
+  { hold, check, outputs, reporter, identities }: TaskSupervisorParts,
   {
     files,
     fileWatch,
@@ -84,7 +84,7 @@ export function createTaskLauncher(
     timeLimitOf(task)
     const programs = (await options.programs?.prepare(task, { admitted, post, signal })) ?? null
     const values = await identities.open(task, { reader: hold.reader(id), versions: () => hold.versions(id) }, signal)
-    return await (options.launchSealed ?? launchTask)(
+    return await (options.launchSealed ?? deliverAndStart)(
       task,
       { ...options, reporter },
       {

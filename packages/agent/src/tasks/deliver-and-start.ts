@@ -86,7 +86,11 @@ const FILES_LOST_MESSAGE =
  *
  * @throws the error that refuses the task. No part of the task runs in that case.
  */
-export async function launchTask(task: Task, options: LaunchOptions, inputs: TaskLaunchInputs): Promise<LaunchedTask> {
+export async function deliverAndStart(
+  task: Task,
+  options: LaunchOptions,
+  inputs: TaskLaunchInputs,
+): Promise<LaunchedTask> {
   const { id, container } = task
   const { reader, programs, versions, checkRenewal, openOutput, delivered, begin: mayBegin, signal } = inputs
   const { announce, reporter, clock } = options

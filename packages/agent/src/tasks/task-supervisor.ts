@@ -3,13 +3,13 @@ import { type Clock, createDeadline, whenAborted } from '@leastwise/base'
 import { MAX_STOP_GRACE_MS, stopGracefully, timeLimitOf, WORKER_STOPPING_MESSAGE } from '@leastwise/contract'
 import { createFileRemover } from '../secrets/remove-files.ts'
 import { createDeletedFileWatcher } from '../secrets/restore-files.ts'
-import { createTaskLauncher, type TaskRunnerDependencies, type TaskRunOptions, type Waiting } from './checked-start.ts'
+import { createCheckedStart, type TaskRunOptions, type TaskSupervisorParts, type Waiting } from './checked-start.ts'
 import type { LaunchedTask } from './deliver-and-start.ts'
 import { type StopReason, toTaskEnd, toTimedOutTaskEnd } from './task-end.ts'
 import { createTaskStatusReporter, type PostTaskStatus } from './task-reports.ts'
 
 /** Tracks each task of a worker from its start until its outcome is reported. */
-export interface TaskRunner {
+export interface TaskSupervisor {
   /** Resolves when the files from the worker's previous run are wiped. */
   readonly ready: Promise<void>
   readonly post: PostTaskStatus
@@ -37,7 +37,7 @@ export interface TaskRunner {
   readonly wipeEarlierRun: (taskId: string) => void
 }
 
-/** The state of a task for which `TaskRunner.start` was called. */
+/** The state of a task for which `TaskSupervisor.start` was called. */
 interface StartedTask {
   readonly id: string
   readonly graceMs: number
@@ -81,7 +81,7 @@ async function timesOutBeforeExit(exited: Promise<unknown>, ms: number, clock: P
   )
 }
 
-export function createTaskRunner(options: TaskRunOptions, parts: TaskRunnerDependencies): TaskRunner {
+export function createTaskSupervisor(options: TaskRunOptions, parts: TaskSupervisorParts): TaskSupervisor {
   const { hold, board, reporter } = parts
   const { mount, history, announce, clock } = options
   const files = createFileRemover(mount, announce, clock)
@@ -91,7 +91,7 @@ export function createTaskRunner(options: TaskRunOptions, parts: TaskRunnerDepen
   const ready = files.removeAll()
   let isStopping = false
   const { post, ...statuses } = createTaskStatusReporter({ ...options, board, isStopping: () => isStopping })
-  const launch = createTaskLauncher(options, parts, { files, fileWatch, post })
+  const launch = createCheckedStart(options, parts, { files, fileWatch, post })
 
   const wipeTask = async (taskId: string): Promise<void> => {
     fileWatch.remove(taskId)

@@ -14,7 +14,7 @@ import { certificateFingerprint } from '../ca/issuing/fingerprint.ts'
 import { issuingAuthorityPartsOf, systemCrypto } from '../ca/root/local-issuer.ts'
 import { createRootCa } from '../ca/root/new-root.ts'
 import type { ManagerIdentity } from '../keys/manager-keys.ts'
-import { prepareJoinToken } from '../nodes/tokens.ts'
+import { prepareJoinToken } from '../nodes/create-token.ts'
 import type { NewClusterAuthority, NewRoot } from '../ports/root-signer.ts'
 import type { ClusterCommand } from '../state/cluster-state.ts'
 

@@ -12,7 +12,7 @@ import {
 } from '@leastwise/contract'
 import { joinBundlesOf, parseZone } from '@leastwise/identity'
 import { listTokens as tokensIn } from '@leastwise/tokens'
-import { prepareJoinToken } from '../nodes/tokens.ts'
+import { prepareJoinToken } from '../nodes/create-token.ts'
 import { requireFoundedAuthority } from '../state/founded-cluster.ts'
 import { buildSetLabelsCommand, labelsFieldOf } from '../state/parts/labels.ts'
 import { defineHandler, type OperationHandler } from './handler.ts'

@@ -1,38 +1,13 @@
-import type { JoinRefusalReason } from '@leastwise/contract'
-import { asError, errorCodeOf } from '@leastwise/contract'
-import {
-  IdentityError,
-  isEvicted,
-  joinBundleAt,
-  joinBundlesOf,
-  type NodeId,
-  nodeOf,
-  parseCsr,
-  parseNodeId,
-  parseZone,
-  verifyCsr,
-} from '@leastwise/identity'
+import { joinBundleAt, joinBundlesOf, nodeOf, parseCsr, verifyCsr } from '@leastwise/identity'
 import { systemVerifier } from '@leastwise/identity/node'
 import { type CertificateStatus, SwarmError, type SwarmManager } from '@leastwise/swarm'
-import {
-  createId,
-  findToken,
-  hashPublicKey,
-  hashTokenSecret,
-  parseJoinToken,
-  redemptionOf,
-  TokenError,
-  trustDigestOf,
-} from '@leastwise/tokens'
-import { systemDigest, systemRandom } from '@leastwise/tokens/node'
+import { hashPublicKey, trustDigestOf } from '@leastwise/tokens'
+import { systemDigest } from '@leastwise/tokens/node'
 import { checkIdentityNotDuplicated } from '../nodes/duplicated-identity.ts'
-import type { JoinRefusalReporter, RefusedJoin } from '../nodes/join-refusals.ts'
-import { checkEvictionListHasRoom } from '../nodes/temporary/departure.ts'
-import type { ManagerComponents } from '../ports/components.ts'
+import { type RedemptionParts, redeemToken } from '../nodes/redeem-token.ts'
 import type { ClusterState } from '../state/cluster-state.ts'
 import { requireFoundedAuthority } from '../state/founded-cluster.ts'
 import { joinRuleNodeOf } from '../state/parts/identity/join-rules.ts'
-import { buildSetLabelsCommand, labelsOf } from '../state/parts/labels.ts'
 
 const encodeUtf8 = (text: string): Uint8Array => new TextEncoder().encode(text)
 const decodeUtf8 = (bytes: Uint8Array): string => new TextDecoder('utf-8').decode(bytes)
@@ -51,97 +26,11 @@ function certificateStatusOf(state: ClusterState, nodeId: string): CertificateSt
   }
 }
 
-const REFUSAL_REASON_BY_CODE: Readonly<Record<string, JoinRefusalReason>> = {
-  MEMBERSHIP_FULL: 'cluster-full',
-  NODE_EVICTED: 'banned',
-  ROLE_NOT_GRANTED: 'token-role',
-  TOKEN_EXHAUSTED: 'token-used-up',
-  TOKEN_EXPIRED: 'token-expired',
-  TOKEN_MALFORMED: 'token-unknown',
-  TOKEN_REVOKED: 'token-revoked',
-  TOKEN_UNKNOWN: 'token-unknown',
-  TOKEN_UNSUPPORTED_VERSION: 'token-unknown',
-}
-
-/** Describes the refusal of a join token for operators. Returns null for any other error. */
-function describeTokenRefusal(error: unknown): RefusedJoin | null {
-  const reason = REFUSAL_REASON_BY_CODE[errorCodeOf(error) ?? '']
-  if (reason === undefined) return null
-  // All unknown tokens get the same message, so that strangers cause one event in each interval.
-  const message = reason === 'token-unknown' ? 'the cluster does not know this join token' : asError(error).message
-  const tokenId = error instanceof TokenError ? error.tokenId : null
-  return { rule: null, reason, message, ...(tokenId == null ? {} : { tokenId }) }
-}
-
 /** The calls of the node protocol with which a node joins and renews its certificate. */
-export function createCertificateCalls({
-  store,
-  issuing,
-  now,
-  joinRefusals,
-}: Pick<ManagerComponents, 'issuing' | 'now' | 'store'> & {
-  readonly joinRefusals: Pick<JoinRefusalReporter, 'report'>
-}): Pick<SwarmManager, 'certificateStatus' | 'enroll' | 'renew' | 'trustBundle'> {
-  const enroll: SwarmManager['enroll'] = async ({ csr, token, requestedRole, availability }) => {
-    const csrText = decodeUtf8(csr)
-    const request = parseCsr(csrText)
-    await verifyCsr(request, systemVerifier)
-    const parsed = parseJoinToken(token)
-    const digests = joinBundlesOf(requireFoundedAuthority(store.state()), now()).map((pem) =>
-      trustDigestOf(encodeUtf8(pem), systemDigest),
-    )
-    if (!digests.some((digest) => Buffer.compare(digest, parsed.trustDigest) === 0))
-      throw new TokenError('TOKEN_UNKNOWN', 'the join token belongs to another cluster')
-    const secretHash = hashTokenSecret(parsed.secret, systemDigest)
-    const publicKeyHash = hashPublicKey(request.publicKey, systemDigest)
-    const at = now()
-    let nodeId: NodeId = parseNodeId(createId(systemRandom))
-    await store.commit((state) => {
-      const before = redemptionOf(state.tokens, secretHash, publicKeyHash, at)
-      const granted = findToken(state.tokens, secretHash, at)
-      const role = before?.role ?? granted?.role
-      if (requestedRole === 'manager' && role === 'worker') {
-        throw new SwarmError('ROLE_NOT_GRANTED', 'the join token is for workers; a manager needs a manager token')
-      }
-      // A manager's join token is refused for the role `worker`, because a Docker engine never asks for the role
-      // `manager`. With that token, the engine would become a manager and fail to find a Raft service. The engine
-      // would still keep a manager's certificate.
-      if (requestedRole === 'worker' && role === 'manager') {
-        throw new SwarmError('ROLE_NOT_GRANTED', 'the join token is for managers; a worker needs a worker token')
-      }
-      if (before !== null) {
-        nodeId = parseNodeId(before.nodeId)
-        // A token records which nodes have joined with it. A node that was evicted since then must not rejoin by
-        // repeating its request.
-        if (isEvicted(state.membership, nodeId))
-          throw new IdentityError('NODE_EVICTED', 'this node was removed from the cluster')
-        return []
-      }
-      if (granted?.removeAfterMs !== undefined) checkEvictionListHasRoom(state)
-      return [
-        { part: 'tokens', command: { type: 'redeem', secretHash, publicKeyHash, nodeId, now: at } },
-        {
-          part: 'membership',
-          command: {
-            type: 'admit',
-            nodeId,
-            role: role ?? 'worker',
-            csr: csrText,
-            publicKeyHash,
-            availability,
-            ...(granted?.zone === undefined ? {} : { zone: parseZone(granted.zone) }),
-            ...(granted === null ? {} : { tokenId: granted.id }),
-            ...(granted?.removeAfterMs === undefined ? {} : { removeAfterMs: granted.removeAfterMs }),
-            now: at,
-          },
-        },
-        buildSetLabelsCommand('nodes', nodeId, labelsOf(state.labels, 'tokens', granted?.id ?? '')),
-      ]
-    })
-    await issuing.issueOrRetry(nodeId, request)
-    return { nodeId }
-  }
-
+export function createCertificateCalls(
+  parts: RedemptionParts,
+): Pick<SwarmManager, 'certificateStatus' | 'enroll' | 'renew' | 'trustBundle'> {
+  const { store, issuing, now } = parts
   return {
     trustBundle: (wanted) => {
       const authority = requireFoundedAuthority(store.state())
@@ -150,13 +39,7 @@ export function createCertificateCalls({
       return own ?? encodeUtf8(joinBundleAt(authority, now()))
     },
 
-    enroll: async (request, options) =>
-      await enroll(request, options).catch((error: unknown) => {
-        // A request without a token is no join. It is the renewal of a node whose certificate was not accepted.
-        const refusal = request.token === '' ? null : describeTokenRefusal(error)
-        if (refusal !== null) joinRefusals.report(refusal)
-        throw error
-      }),
+    enroll: async (request) => await redeemToken(parts, request),
 
     renew: async ({ caller, csr }) => {
       const csrText = decodeUtf8(csr)
