@@ -11,8 +11,14 @@ import {
   toPublicError,
   toTerminalSafeJson,
 } from '@leastwise/contract'
-import type { RemoteManager } from '@leastwise/operator'
-import { callManager, listFromManager, RefusedError, retryWhileStarting, streamFromManager } from '@leastwise/operator'
+import {
+  callManager,
+  listFromManager,
+  RefusedError,
+  type RemoteManager,
+  retryWhileStarting,
+  streamFromManager,
+} from '@leastwise/operator'
 import { overviewCommand } from './commands/overview-command.ts'
 import { describeUsageProblem, type OperatorCommand, type ParsedArguments } from './flags/command.ts'
 import { readStandardInput } from './flags/standard-input.ts'

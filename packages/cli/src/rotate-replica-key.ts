@@ -1,7 +1,17 @@
-import type { AutolockAnswer } from '@leastwise/contract'
-import { ClusterError, encodeRequest, extractCredential, rotateAutolock } from '@leastwise/contract'
-import type { ReplicaLog } from '@leastwise/manager'
-import { deriveReplicaKey, type ReplicaKey, readClusterClaim, readUnlockKeyRow } from '@leastwise/manager'
+import {
+  type AutolockAnswer,
+  ClusterError,
+  encodeRequest,
+  extractCredential,
+  rotateAutolock,
+} from '@leastwise/contract'
+import {
+  deriveReplicaKey,
+  type ReplicaKey,
+  type ReplicaLog,
+  readClusterClaim,
+  readUnlockKeyRow,
+} from '@leastwise/manager'
 import { callManager } from '@leastwise/operator'
 import type { ClientSideCall, ParsedArguments } from './flags/command.ts'
 import { readPostgresFlags } from './flags/postgres-flags.ts'

@@ -1,5 +1,4 @@
 import { resolve } from 'node:path'
-import type { SecretAnswer } from '@leastwise/contract'
 import {
   ClusterError,
   createSecret,
@@ -7,6 +6,7 @@ import {
   inspectSecret,
   readSecretVersions,
   retireSecretVersion,
+  type SecretAnswer,
   translateFileSystemError,
   updateSecret,
 } from '@leastwise/contract'

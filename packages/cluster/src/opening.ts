@@ -1,6 +1,11 @@
 import type { NodeOptions } from '@leastwise/agent'
-import type { ReceiptsCheck } from '@leastwise/contract'
-import { checkArgument, openWithRuntimeChecks, refuseUndefinedOptions, validateOptions } from '@leastwise/contract'
+import {
+  checkArgument,
+  openWithRuntimeChecks,
+  type ReceiptsCheck,
+  refuseUndefinedOptions,
+  validateOptions,
+} from '@leastwise/contract'
 import type { AnyDecider, Deciders, ManagerOptions } from '@leastwise/manager'
 import type { Manager } from '@leastwise/manager/open-manager'
 import type { Restored, RestoreOptions } from '@leastwise/manager/restore'

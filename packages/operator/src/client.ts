@@ -3,13 +3,13 @@ import type { RequestOptions } from 'node:https'
 import { setTimeout as pause } from 'node:timers/promises'
 import { USER_AGENT_HEADER } from '@leastwise/base'
 import { socketAddress } from '@leastwise/base/node'
-import type { ListPage } from '@leastwise/contract'
 import {
   asError,
   ClusterError,
   checkArgument,
   errorCodeOf,
   isUrl,
+  type ListPage,
   MAX_BODY_BYTES,
   type OperatorCall,
   operatorSocketPath,

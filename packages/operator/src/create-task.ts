@@ -1,10 +1,14 @@
 import { type Clock, createBackoff, createDeadline, createNotifier, joinSignals, type Notifier } from '@leastwise/base'
-import type { NewTask, OperationCaller, Place, SecretFile, TaskAnswer } from '@leastwise/contract'
 import {
   checkArgument,
   errorCodeOf,
   hasExpectedType,
+  type NewTask,
+  type OperationCaller,
+  type Place,
   runTask,
+  type SecretFile,
+  type TaskAnswer,
   type TaskMethods,
   type TaskRequest,
   validateOptions,

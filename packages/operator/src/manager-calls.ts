@@ -1,5 +1,4 @@
 import type { Clock } from '@leastwise/base'
-import type { OperationCaller, Place } from '@leastwise/contract'
 import {
   applyService,
   type CaMethods,
@@ -21,7 +20,9 @@ import {
   type KeyMethods,
   type NodeMethods,
   type OidcMethods,
+  type OperationCaller,
   type OperatorMethods,
+  type Place,
   type RootMethods,
   type SecretMethods,
   type ServiceMethods,

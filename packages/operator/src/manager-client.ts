@@ -1,15 +1,17 @@
 import { resolve } from 'node:path'
 import { systemClock } from '@leastwise/base/node'
-import type { Abortable, ManagerEvent, StatusAnswer } from '@leastwise/contract'
 import {
+  type Abortable,
   type Address,
   ClusterError,
   checkArgument,
   createSharedAbortController,
   followEvents,
+  type ManagerEvent,
   parseAddress,
   readStatus,
   readUnlockKeyOption,
+  type StatusAnswer,
   unlockManager,
   validateOptions,
 } from '@leastwise/contract'

@@ -1,10 +1,11 @@
 import { createDeadline, joinSignals } from '@leastwise/base'
 import { systemClock } from '@leastwise/base/node'
-import type { OperationDefinition, OperationHandlerInput } from '@leastwise/contract'
 import {
   ClusterError,
   encodeRequest,
   type OperationCaller,
+  type OperationDefinition,
+  type OperationHandlerInput,
   validateListFilter,
   validateMethodInput,
   wipeSecretFields,

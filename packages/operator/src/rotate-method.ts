@@ -1,6 +1,13 @@
 import { type Clock, joinSignals } from '@leastwise/base'
-import type { OperationCaller, Place, RotateSecret, SecretMethods } from '@leastwise/contract'
-import { checkArgument, inspectSecret, validateOptions } from '@leastwise/contract'
+import {
+  checkArgument,
+  inspectSecret,
+  type OperationCaller,
+  type Place,
+  type RotateSecret,
+  type SecretMethods,
+  validateOptions,
+} from '@leastwise/contract'
 import { createId } from '@leastwise/tokens'
 import { systemRandom } from '@leastwise/tokens/node'
 import { createSecretRotationCalls, rotateSecret } from './rotate-secret.ts'

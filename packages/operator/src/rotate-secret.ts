@@ -1,16 +1,18 @@
 import { type Clock, joinSignals } from '@leastwise/base'
-import type { OperationCaller, Place, SealedChange } from '@leastwise/contract'
 import {
   ClusterError,
   findSecretRotationStage,
   findUndoneVersion,
   followSecretRotation,
+  type OperationCaller,
   offerSecretValue,
+  type Place,
   type ReaderAwaitedByRotation,
   type RotationEnd,
   readSecretVersions,
   retireSecretVersion,
   rollBackSecret,
+  type SealedChange,
   type SecretRotation,
   type SecretRotationStage,
   switchSecretValue,

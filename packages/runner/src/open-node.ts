@@ -1,5 +1,10 @@
-import type { NodeOptions, TaskHandler } from '@leastwise/agent'
-import { type Agent, type NodePorts, openAgentWithDependencies } from '@leastwise/agent'
+import {
+  type Agent,
+  type NodeOptions,
+  type NodePorts,
+  openAgentWithDependencies,
+  type TaskHandler,
+} from '@leastwise/agent'
 import { openNodePrograms } from './programs/node-programs.ts'
 
 /**

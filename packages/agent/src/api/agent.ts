@@ -1,10 +1,10 @@
-import type { NodeAnnouncement } from '@leastwise/contract'
 import {
   asError,
   ClusterError,
   createEventStream,
   createSharedAbortController,
   type EventStream,
+  type NodeAnnouncement,
   validateOptions,
 } from '@leastwise/contract'
 import type { HeldEvictions } from '@leastwise/identity'

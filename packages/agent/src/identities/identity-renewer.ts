@@ -1,6 +1,6 @@
 import { type Clock, createBackoff, createDeadline, createNotifier, type Notifier } from '@leastwise/base'
-import type { AnnounceNodeEvent } from '@leastwise/contract'
 import {
+  type AnnounceNodeEvent,
   createSharedAbortController,
   errorCodeOf,
   type IdentityFile,

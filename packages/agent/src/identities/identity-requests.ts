@@ -1,6 +1,5 @@
 import type { Clock } from '@leastwise/base'
-import type { IdentityFile } from '@leastwise/contract'
-import { ClusterError } from '@leastwise/contract'
+import { ClusterError, type IdentityFile } from '@leastwise/contract'
 import { createCsr, parseCertificate } from '@leastwise/identity'
 import { createNodeKey, exportPrivateKey } from '@leastwise/identity/node'
 import { Secret } from '@leastwise/secrets'

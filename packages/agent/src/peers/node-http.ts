@@ -8,12 +8,13 @@ import {
   verifyPeerSync,
 } from '@leastwise/identity'
 import { systemVerifier } from '@leastwise/identity/node'
-import type { CurrentTrustProvider, NodeHttp } from '@leastwise/peer'
 import {
+  type CurrentTrustProvider,
   createRequestVerifier,
   createSignedManagerCheck,
   createSigningHttpClient,
   type InternalRequestVerifier,
+  type NodeHttp,
 } from '@leastwise/peer'
 import type { SignedPolicy } from '@leastwise/peer/node-trust'
 import type { NodeCredentials } from '@leastwise/swarm'

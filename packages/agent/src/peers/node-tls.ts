@@ -1,12 +1,12 @@
 import { parseCertificateChain, parseTrustBundle } from '@leastwise/identity'
 import { createPeerGate, peerOf, type TlsIdentity } from '@leastwise/identity/node'
-import type { NodeHttp } from '@leastwise/peer'
 import {
   type CreateConnectionVerifier,
   createConnectionTrustCheck,
   createServiceTls,
   createSignedManagerCheck,
   type InternalServiceTls,
+  type NodeHttp,
 } from '@leastwise/peer'
 import type { NodeCredentials } from '@leastwise/swarm'
 import { createEvictionCheck, createNodeHttp, type NodeHttpOptions } from './node-http.ts'

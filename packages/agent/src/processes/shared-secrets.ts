@@ -1,6 +1,13 @@
 import { type Clock, createDeadline, createNotifier, joinSignals } from '@leastwise/base'
-import type { Abortable } from '@leastwise/contract'
-import { asError, ClusterError, checkArgument, errorCodeOf, toPublicError, validateOptions } from '@leastwise/contract'
+import {
+  type Abortable,
+  asError,
+  ClusterError,
+  checkArgument,
+  errorCodeOf,
+  toPublicError,
+  validateOptions,
+} from '@leastwise/contract'
 import { parseSecretName, SecretsError } from '@leastwise/secrets'
 import { SwarmError } from '@leastwise/swarm'
 import { validateEnvOptions } from '../secrets/secret-variables.ts'

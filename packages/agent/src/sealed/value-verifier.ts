@@ -1,6 +1,5 @@
 import { type Backoff, createBackoff } from '@leastwise/base'
-import type { NodeAnnouncement } from '@leastwise/contract'
-import { toPublicError } from '@leastwise/contract'
+import { type NodeAnnouncement, toPublicError } from '@leastwise/contract'
 import type { SignedPolicy } from '@leastwise/peer/node-trust'
 import { TrustError } from '@leastwise/trust'
 import type { ReaderKey } from '@leastwise/trust/node'

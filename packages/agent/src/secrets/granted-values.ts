@@ -1,6 +1,11 @@
 import { type Clock, createNotifier, type Notifier } from '@leastwise/base'
-import type { AnnounceNodeEvent } from '@leastwise/contract'
-import { NODE_READER_ID_PREFIX, OLDER_VERSION_REASON, SEALED_LABEL, VERSION_LABEL } from '@leastwise/contract'
+import {
+  type AnnounceNodeEvent,
+  NODE_READER_ID_PREFIX,
+  OLDER_VERSION_REASON,
+  SEALED_LABEL,
+  VERSION_LABEL,
+} from '@leastwise/contract'
 import { Secret, SecretsError } from '@leastwise/secrets'
 import type { AssignedSecret, AssignmentChange, AssignmentSet } from '@leastwise/swarm'
 import type { SecretReporter } from './secret-reports.ts'

@@ -1,6 +1,7 @@
 import { awaitUnlessAborted, type Clock, createDeadline, createNotifier, joinSignals } from '@leastwise/base'
-import type { Abortable, AnnounceNodeEvent } from '@leastwise/contract'
 import {
+  type Abortable,
+  type AnnounceNodeEvent,
   checkArgument,
   createSharedAbortController,
   errorCodeOf,

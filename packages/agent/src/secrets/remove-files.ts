@@ -1,6 +1,5 @@
 import { type Clock, createBackoff } from '@leastwise/base'
-import type { AnnounceNodeEvent } from '@leastwise/contract'
-import { createSharedAbortController, toPublicError } from '@leastwise/contract'
+import { type AnnounceNodeEvent, createSharedAbortController, toPublicError } from '@leastwise/contract'
 import { withdraw } from '@leastwise/secrets'
 import type { TmpfsMount } from '@leastwise/secrets/node'
 

@@ -1,6 +1,5 @@
 import type { Clock } from '@leastwise/base'
-import type { AnnounceNodeEvent } from '@leastwise/contract'
-import { toPublicError } from '@leastwise/contract'
+import { type AnnounceNodeEvent, toPublicError } from '@leastwise/contract'
 import type { DeliveryMount } from './delivery-place.ts'
 
 /** How often a worker checks that the files of its tasks are still there. */

@@ -1,6 +1,5 @@
 import { type Clock, createBackoff } from '@leastwise/base'
-import type { AnnounceNodeEvent } from '@leastwise/contract'
-import { errorCodeOf, toPublicError } from '@leastwise/contract'
+import { type AnnounceNodeEvent, errorCodeOf, toPublicError } from '@leastwise/contract'
 import type { SecretReporter } from './secret-reports.ts'
 import type { SecretUseTracker } from './secret-uptake.ts'
 import type { TaskSecrets, VersionsBySecretId, WipeReplacedFiles } from './task-secrets.ts'

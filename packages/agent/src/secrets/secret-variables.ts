@@ -1,6 +1,6 @@
 import { type Clock, createDeadline, joinSignals, type Notifier } from '@leastwise/base'
-import type { Abortable } from '@leastwise/contract'
 import {
+  type Abortable,
   asError,
   ClusterError,
   errorCodeOf,

@@ -1,5 +1,4 @@
-import type { NodeEvent } from '@leastwise/contract'
-import { validateOptions } from '@leastwise/contract'
+import { type NodeEvent, validateOptions } from '@leastwise/contract'
 import { parseOrigins } from '@leastwise/peer'
 import { describeInvalidTrustOption, type NodeTrust } from '@leastwise/peer/node-trust'
 import type { TunnelOptions } from '@leastwise/swarm/node'

@@ -2,8 +2,13 @@ import type { Socket } from 'node:net'
 import { resolve } from 'node:path'
 import type { Writable } from 'node:stream'
 import type { Clock } from '@leastwise/base'
-import type { AnnounceNodeEvent } from '@leastwise/contract'
-import { type Address, formatAddress, parseAddress, parseTunnelOptions } from '@leastwise/contract'
+import {
+  type Address,
+  type AnnounceNodeEvent,
+  formatAddress,
+  parseAddress,
+  parseTunnelOptions,
+} from '@leastwise/contract'
 import type { ClockSkew, EvictionView, HeldEvictions } from '@leastwise/identity'
 import type { ManagerMetadataSourceOptions, MetadataVerifiedMarker, NodeHttp, ServiceTls } from '@leastwise/peer'
 import type { NodeTrust, SignedPolicy } from '@leastwise/peer/node-trust'

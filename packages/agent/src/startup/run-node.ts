@@ -1,8 +1,13 @@
 import { hostname } from 'node:os'
 import { joinSignals } from '@leastwise/base'
 import { systemClock } from '@leastwise/base/node'
-import type { NodeAnnouncement } from '@leastwise/contract'
-import { ClusterError, certificateSerialOf, formatAddress, translateFileSystemError } from '@leastwise/contract'
+import {
+  ClusterError,
+  certificateSerialOf,
+  formatAddress,
+  type NodeAnnouncement,
+  translateFileSystemError,
+} from '@leastwise/contract'
 import { checkUnusedJoinToken, createTrustRefreshTracker, parseOrigins, serveIdentityEndpoint } from '@leastwise/peer'
 import { type NodeTrust, openTrustPolicy } from '@leastwise/peer/node-trust'
 import { type AgentEvent, type NodeCredentials, type NodeDescription, SwarmError } from '@leastwise/swarm'

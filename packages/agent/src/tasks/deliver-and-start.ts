@@ -1,8 +1,14 @@
 import { join } from 'node:path'
 import type { Writable } from 'node:stream'
 import type { Clock } from '@leastwise/base'
-import type { AnnounceNodeEvent } from '@leastwise/contract'
-import { allowShellValues, ClusterError, parseSignal, SECRET_SIGNAL_LABEL, SPEC_LABEL } from '@leastwise/contract'
+import {
+  type AnnounceNodeEvent,
+  allowShellValues,
+  ClusterError,
+  parseSignal,
+  SECRET_SIGNAL_LABEL,
+  SPEC_LABEL,
+} from '@leastwise/contract'
 import { filesOf, type SecretReader } from '@leastwise/secrets'
 import type { RunningTask } from '@leastwise/secrets/node'
 import type { Task } from '@leastwise/swarm'

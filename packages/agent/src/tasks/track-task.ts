@@ -1,7 +1,6 @@
 import { isDeepStrictEqual } from 'node:util'
 import type { Clock } from '@leastwise/base'
-import type { AnnounceNodeEvent } from '@leastwise/contract'
-import { stopGracefully } from '@leastwise/contract'
+import { type AnnounceNodeEvent, stopGracefully } from '@leastwise/contract'
 import type { IsolationLevel, RunningTask } from '@leastwise/secrets/node'
 import type { SecretReporter } from '../secrets/secret-reports.ts'
 import { createSecretUpdater } from '../secrets/secret-updates.ts'

@@ -1,5 +1,6 @@
-import type { AutolockAnswer, CaAnswer } from '@leastwise/contract'
 import {
+  type AutolockAnswer,
+  type CaAnswer,
   ClusterError,
   formatDuration,
   listIssuers,

@@ -1,9 +1,9 @@
-import type { JoinRuleAnswer } from '@leastwise/contract'
 import {
   ClusterError,
   createJoinRule,
   decodeText,
   formatLabels,
+  type JoinRuleAnswer,
   listJoinRules,
   removeJoinRule,
 } from '@leastwise/contract'

@@ -1,4 +1,3 @@
-import type { NodeLossAnswer, RoleAnswer, UnpinningAnswer } from '@leastwise/contract'
 import {
   demoteNode,
   drainNode,
@@ -7,10 +6,13 @@ import {
   inspectNode,
   labelNode,
   listNodes,
+  type NodeLossAnswer,
   pinManagerKey,
   promoteNode,
+  type RoleAnswer,
   readEvictions,
   renewNode,
+  type UnpinningAnswer,
   undrainNode,
 } from '@leastwise/contract'
 import type { OperatorCommand } from '../flags/command.ts'

@@ -1,6 +1,13 @@
 import { dirname, join } from 'node:path'
-import type { NoFields, OidcDocuments } from '@leastwise/contract'
-import { ClusterError, errorCodeOf, readOidcDocuments, readTaskCa, rotateTaskKeys } from '@leastwise/contract'
+import {
+  ClusterError,
+  errorCodeOf,
+  type NoFields,
+  type OidcDocuments,
+  readOidcDocuments,
+  readTaskCa,
+  rotateTaskKeys,
+} from '@leastwise/contract'
 import type { ClientSideCall, OperatorCommand } from '../flags/command.ts'
 import { defineCommand } from './define-command.ts'
 

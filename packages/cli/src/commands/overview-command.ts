@@ -1,5 +1,13 @@
-import type { ManagerStatus, OverviewAnswer, RootAnswer, StatusAnswer, Warning } from '@leastwise/contract'
-import { formatDuration, NODE_STATES, readStatus } from '@leastwise/contract'
+import {
+  formatDuration,
+  type ManagerStatus,
+  NODE_STATES,
+  type OverviewAnswer,
+  type RootAnswer,
+  readStatus,
+  type StatusAnswer,
+  type Warning,
+} from '@leastwise/contract'
 import type { OperatorCommand, OutputStyle } from '../flags/command.ts'
 import { describeHealthCondition, describeUnreachableLog } from '../output/condition-in-words.ts'
 import { describeRootRotation } from '../output/root-in-words.ts'

@@ -1,5 +1,4 @@
-import type { SecretReader } from '@leastwise/contract'
-import { explainSecret, findBlastRadius } from '@leastwise/contract'
+import { explainSecret, findBlastRadius, type SecretReader } from '@leastwise/contract'
 import type { OperatorCommand } from '../flags/command.ts'
 import { defineCommand } from './define-command.ts'
 

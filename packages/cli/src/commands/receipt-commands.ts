@@ -1,12 +1,16 @@
-import type {
-  CaAnswer,
-  NoFields,
-  Receipt,
-  ReceiptsCheck,
-  ReceiptsFileHeader,
-  ReceiptsFileSignature,
+import {
+  type CaAnswer,
+  ClusterError,
+  decodeText,
+  encodeRequest,
+  type NoFields,
+  type Receipt,
+  type ReceiptsCheck,
+  type ReceiptsFileHeader,
+  type ReceiptsFileSignature,
+  readCa,
+  signReceipts,
 } from '@leastwise/contract'
-import { ClusterError, decodeText, encodeRequest, readCa, signReceipts } from '@leastwise/contract'
 import { callManager, streamFromManager } from '@leastwise/operator'
 import {
   type ClientSideCall,

@@ -1,5 +1,11 @@
-import type { ClusterSettingsAnswer } from '@leastwise/contract'
-import { approveNode, formatDuration, listWaitingNodes, readSettings, updateSettings } from '@leastwise/contract'
+import {
+  approveNode,
+  type ClusterSettingsAnswer,
+  formatDuration,
+  listWaitingNodes,
+  readSettings,
+  updateSettings,
+} from '@leastwise/contract'
 import type { OperatorCommand } from '../flags/command.ts'
 import { defineCommand } from './define-command.ts'
 

@@ -1,5 +1,4 @@
-import type { RootAnswer } from '@leastwise/contract'
-import { abortRootRotation, formatDuration, readRootStatus, rotateRoot } from '@leastwise/contract'
+import { abortRootRotation, formatDuration, type RootAnswer, readRootStatus, rotateRoot } from '@leastwise/contract'
 import type { OperatorCommand, OutputStyle } from '../flags/command.ts'
 import { describeRootRotation } from '../output/root-in-words.ts'
 import { formatTable } from '../output/table.ts'

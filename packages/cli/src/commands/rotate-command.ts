@@ -1,6 +1,5 @@
 import { systemClock } from '@leastwise/base/node'
-import type { RotationEnd, SecretRotation } from '@leastwise/contract'
-import { ClusterError, followSecretRotation } from '@leastwise/contract'
+import { ClusterError, followSecretRotation, type RotationEnd, type SecretRotation } from '@leastwise/contract'
 import type { RotateSecretOptions } from '@leastwise/operator/rotate-secret'
 import { type ClientSideCall, type OperatorCommand, type ParsedArguments, readStringOption } from '../flags/command.ts'
 import { defineCommand } from './define-command.ts'

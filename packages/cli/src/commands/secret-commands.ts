@@ -1,4 +1,3 @@
-import type { SecretAnswer, VersionHolders } from '@leastwise/contract'
 import {
   ClusterError,
   createSecret,
@@ -11,8 +10,10 @@ import {
   retireSecretVersion,
   revokeSecret,
   rollBackSecret,
+  type SecretAnswer,
   type SecretImport,
   updateSecret,
+  type VersionHolders,
 } from '@leastwise/contract'
 import type { Reach } from '@leastwise/secrets'
 import { type OperatorCommand, type ParsedArguments, readListOption } from '../flags/command.ts'

@@ -1,4 +1,3 @@
-import type { TaskDetails, TaskLine, TaskProgress, TaskWithNodeState } from '@leastwise/contract'
 import {
   ClusterError,
   formatDuration,
@@ -9,7 +8,11 @@ import {
   removeTask,
   runTask,
   runTaskToCompletion,
+  type TaskDetails,
+  type TaskLine,
+  type TaskProgress,
   type TaskRequest,
+  type TaskWithNodeState,
   TIME_LIMIT_ERROR_TEXT,
   WORKER_STOPPED_ERROR_TEXT,
 } from '@leastwise/contract'

@@ -1,5 +1,13 @@
-import type { NewTokenAnswer, TokenAnswer } from '@leastwise/contract'
-import { createToken, formatDuration, formatLabels, listTokens, revokeToken, rotateToken } from '@leastwise/contract'
+import {
+  createToken,
+  formatDuration,
+  formatLabels,
+  listTokens,
+  type NewTokenAnswer,
+  revokeToken,
+  rotateToken,
+  type TokenAnswer,
+} from '@leastwise/contract'
 import type { OperatorCommand, OutputStyle } from '../flags/command.ts'
 import { defineCommand } from './define-command.ts'
 

@@ -1,6 +1,5 @@
 import type { ParseArgsConfig } from 'node:util'
-import type { OperatorCall } from '@leastwise/contract'
-import { ClusterError } from '@leastwise/contract'
+import { ClusterError, type OperatorCall } from '@leastwise/contract'
 import type { ListCall, RemoteManager, StreamingCall } from '@leastwise/operator'
 import type { CommandProfile } from '../profile.ts'
 

@@ -1,7 +1,7 @@
-import type { FieldKind } from '@leastwise/contract'
 import {
   type AnyOperation,
   ClusterError,
+  type FieldKind,
   listOperationFields,
   type OperationField,
   parseDuration,

@@ -1,5 +1,4 @@
-import type { IssueFrom } from '@leastwise/contract'
-import { ClusterError } from '@leastwise/contract'
+import { ClusterError, type IssueFrom } from '@leastwise/contract'
 import { parseTrustDomain, type TrustDomain } from '@leastwise/identity'
 import { type ParsedArguments, readStringOption } from './command.ts'
 

@@ -1,8 +1,7 @@
 import { statSync } from 'node:fs'
 import { ClusterError } from '@leastwise/contract'
 import { readSecretLine } from '@leastwise/contract/read-file'
-import type { ReplicaLog } from '@leastwise/manager'
-import { isSchemaName, postgresLog } from '@leastwise/manager'
+import { isSchemaName, postgresLog, type ReplicaLog } from '@leastwise/manager'
 import { readAcceptedRollbackEpoch } from './anchor-flags.ts'
 import type { ParsedArguments } from './command.ts'
 

@@ -1,8 +1,14 @@
 import { ClusterError } from '@leastwise/contract'
 import { readLimitedFile } from '@leastwise/contract/read-file'
 import { pemInFile } from '@leastwise/identity'
-import type { SecretSource } from '@leastwise/manager'
-import { ageSource, checkSources, directorySource, type SourcesByName, vaultSource } from '@leastwise/manager'
+import {
+  ageSource,
+  checkSources,
+  directorySource,
+  type SecretSource,
+  type SourcesByName,
+  vaultSource,
+} from '@leastwise/manager'
 import { type ParsedArguments, readListOption } from './command.ts'
 
 const SECRET_SOURCE_FLAG = 'secret-source'

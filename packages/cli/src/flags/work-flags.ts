@@ -1,6 +1,12 @@
 import { basename } from 'node:path'
-import type { TaskDefinitionRequest, TaskIdentity, TemplateSource } from '@leastwise/contract'
-import { ClusterError, decodeText, parseDuration } from '@leastwise/contract'
+import {
+  ClusterError,
+  decodeText,
+  parseDuration,
+  type TaskDefinitionRequest,
+  type TaskIdentity,
+  type TemplateSource,
+} from '@leastwise/contract'
 import { type ParsedArguments, readListOption, readStringOption } from './command.ts'
 import { splitNameAndValue, toRecordWithoutDuplicates } from './field-flags.ts'
 

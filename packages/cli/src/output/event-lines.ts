@@ -1,5 +1,4 @@
-import type { Announcement } from '@leastwise/contract'
-import { escapeToOneLine, formatDuration, toTerminalSafeJson as inJson } from '@leastwise/contract'
+import { type Announcement, escapeToOneLine, formatDuration, toTerminalSafeJson as inJson } from '@leastwise/contract'
 import type { CommandProfile } from '../profile.ts'
 
 const formatEventField = (value: unknown): string => {

@@ -1,5 +1,4 @@
-import type { NodeAnswer, NodeDetails } from '@leastwise/contract'
-import { formatLabels } from '@leastwise/contract'
+import { formatLabels, type NodeAnswer, type NodeDetails } from '@leastwise/contract'
 import type { OutputStyle } from '../flags/command.ts'
 import { formatFieldList, formatHostName, formatTable, truncateMiddle } from './table.ts'
 

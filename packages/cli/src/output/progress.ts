@@ -1,7 +1,6 @@
 import { setTimeout as pause } from 'node:timers/promises'
 import { escapeAnswerStrings } from '@leastwise/contract'
-import type { RemoteManager } from '@leastwise/operator'
-import { sendCall } from '@leastwise/operator'
+import { type RemoteManager, sendCall } from '@leastwise/operator'
 import type { CommandProgress } from '../flags/command.ts'
 
 const PROGRESS_INTERVAL_MS = 1000

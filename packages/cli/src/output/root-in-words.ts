@@ -1,5 +1,4 @@
-import type { RootAnswer } from '@leastwise/contract'
-import { formatDuration } from '@leastwise/contract'
+import { formatDuration, type RootAnswer } from '@leastwise/contract'
 import type { OutputStyle } from '../flags/command.ts'
 
 type RotationBlocker = RootAnswer['blockers'][number]

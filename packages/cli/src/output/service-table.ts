@@ -1,5 +1,4 @@
-import type { ServiceAnswer, ServiceDetails } from '@leastwise/contract'
-import { formatDuration, formatLabels } from '@leastwise/contract'
+import { formatDuration, formatLabels, type ServiceAnswer, type ServiceDetails } from '@leastwise/contract'
 import type { OutputStyle } from '../flags/command.ts'
 import { formatFieldList, truncateEnd } from './table.ts'
 import { formatCommandOrSpec, formatTaskIdentity } from './task-in-words.ts'

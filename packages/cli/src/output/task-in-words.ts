@@ -1,6 +1,11 @@
 import { constants } from 'node:os'
-import type { TaskAnswer, TaskWithNodeState } from '@leastwise/contract'
-import { listIdentityFiles, type TaskIdentity, WORKER_STOPPING_MESSAGE } from '@leastwise/contract'
+import {
+  listIdentityFiles,
+  type TaskAnswer,
+  type TaskIdentity,
+  type TaskWithNodeState,
+  WORKER_STOPPING_MESSAGE,
+} from '@leastwise/contract'
 
 /**
  * The exit codes with which a shell or the task launcher reports that a command could not run, or that a signal ended

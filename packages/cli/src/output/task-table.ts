@@ -1,5 +1,4 @@
-import type { ListedTask } from '@leastwise/contract'
-import { WORKER_STOPPING_MESSAGE } from '@leastwise/contract'
+import { type ListedTask, WORKER_STOPPING_MESSAGE } from '@leastwise/contract'
 import type { OutputStyle } from '../flags/command.ts'
 import { formatHostName, formatTable, truncateEnd } from './table.ts'
 import { describeTaskState, formatCommandOrSpec } from './task-in-words.ts'

@@ -1,6 +1,5 @@
 import { evictedError, resolveNodeOptions, runNode } from '@leastwise/agent'
-import type { NodeAnnouncement } from '@leastwise/contract'
-import { ClusterError, createEventStream, parseHostAndPort } from '@leastwise/contract'
+import { ClusterError, createEventStream, type NodeAnnouncement, parseHostAndPort } from '@leastwise/contract'
 import { openNodePrograms } from '@leastwise/runner'
 import { describeUsageProblem, type ParsedArguments, readStringOption } from '../flags/command.ts'
 import { readContainerFlags } from '../flags/container-flags.ts'

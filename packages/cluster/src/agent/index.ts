@@ -1,2 +1,1 @@
-export type { Agent, AgentOptions, AgentTask, AgentTaskHandler } from '@leastwise/agent'
-export { openAgent } from '@leastwise/agent'
+export { type Agent, type AgentOptions, type AgentTask, type AgentTaskHandler, openAgent } from '@leastwise/agent'

@@ -1,2 +1,7 @@
-export type { PostgresPool, ReplicaLog } from '@leastwise/manager'
-export { POSTGRES_SCHEMA, type PostgresLogOptions, postgresLog } from '@leastwise/manager'
+export {
+  POSTGRES_SCHEMA,
+  type PostgresLogOptions,
+  type PostgresPool,
+  postgresLog,
+  type ReplicaLog,
+} from '@leastwise/manager'

@@ -1,2 +1,1 @@
-export type { ExternalRootOptions, HsmSettings } from '@leastwise/manager'
-export { externalRoot, fileRoot, hsmRoot } from '@leastwise/manager'
+export { type ExternalRootOptions, externalRoot, fileRoot, type HsmSettings, hsmRoot } from '@leastwise/manager'

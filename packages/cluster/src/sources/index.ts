@@ -1,8 +1,12 @@
-export type { Lease, LeasingSource, ReadingSource, SecretSource, SourceOffers } from '@leastwise/manager'
 export {
   type AgeSourceOptions,
   ageSource,
   directorySource,
+  type Lease,
+  type LeasingSource,
+  type ReadingSource,
+  type SecretSource,
+  type SourceOffers,
   type VaultSourceOptions,
   vaultSource,
 } from '@leastwise/manager'

@@ -1,11 +1,12 @@
 import { clearWrapper, type Files, openKeyFile } from '@leastwise/identity/node'
-import type { LastSeenFile, LogEngine } from '@leastwise/manager'
 import {
   createFileEngine,
   createManagerKeys,
   createNewCluster,
   createWrapperFromUnlockKeyInput,
   decryptKeyFileEntries,
+  type LastSeenFile,
+  type LogEngine,
   listNodeIdsAwaitingSigning,
   type ManagerKeys,
   type NewClusterOptions,

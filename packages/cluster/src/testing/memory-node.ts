@@ -1,18 +1,16 @@
 import { existsSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import type {
-  NodeSettings,
-  NodeStorage,
-  OpenTrustPolicy,
-  RuleJoinRecord,
-  SecretDeliveryLocation,
-} from '@leastwise/agent'
 import {
   formatManagerAddresses,
   type IdentityStore,
   joinAgain,
   loadIdentityOrJoin,
+  type NodeSettings,
+  type NodeStorage,
+  type OpenTrustPolicy,
+  type RuleJoinRecord,
+  type SecretDeliveryLocation,
   type TaskEnd,
   type TaskHistory,
   UNKNOWN_TASK_END,

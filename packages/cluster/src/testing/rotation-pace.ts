@@ -1,6 +1,5 @@
 import { setTimeout as pause } from 'node:timers/promises'
-import type { ClusterStore } from '@leastwise/manager'
-import { requireFoundedAuthority, sleepBetweenRotationSteps } from '@leastwise/manager'
+import { type ClusterStore, requireFoundedAuthority, sleepBetweenRotationSteps } from '@leastwise/manager'
 
 /**
  * How long `advance` waits for a root rotation that makes no progress, as a number of 1 ms pauses. The wait is limited

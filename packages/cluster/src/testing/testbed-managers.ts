@@ -1,15 +1,17 @@
 import { resolve } from 'node:path'
 import type { Clock } from '@leastwise/base'
 import { retryUntilDirectoryFree } from '@leastwise/base/node'
-import type { ManagerAnnouncement } from '@leastwise/contract'
-import { asError, createEventStream, errorCodeOf } from '@leastwise/contract'
-import type { Deciders, ExternalRootKeyAccess, LocalRootSigner, ServingManager } from '@leastwise/manager'
+import { asError, createEventStream, errorCodeOf, type ManagerAnnouncement } from '@leastwise/contract'
 import {
   createMetadataPort,
+  type Deciders,
+  type ExternalRootKeyAccess,
+  type LocalRootSigner,
   type ManagerOptions,
   type ManagerSettings,
   openNewClusterAuthority,
   resolveManagerOptions,
+  type ServingManager,
   serveCluster,
   validateDeciders,
   validateManagerOptions,

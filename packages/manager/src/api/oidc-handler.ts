@@ -1,6 +1,5 @@
 import { EventEmitter } from 'node:events'
-import type { OidcDocuments } from '@leastwise/contract'
-import { errorCodeOf } from '@leastwise/contract'
+import { errorCodeOf, type OidcDocuments } from '@leastwise/contract'
 
 /**
  * Serves the OIDC discovery documents. Use the handler as a listener for a server's `request` event, or as Express

@@ -1,5 +1,10 @@
-import type { EventStream, ManagerAnnouncement } from '@leastwise/contract'
-import { ClusterError, createSharedAbortController, errorCodeOf } from '@leastwise/contract'
+import {
+  ClusterError,
+  createSharedAbortController,
+  type EventStream,
+  errorCodeOf,
+  type ManagerAnnouncement,
+} from '@leastwise/contract'
 import { trustBundleOf } from '@leastwise/identity'
 import { createManagerMethods, type ManagerCalls } from '@leastwise/operator'
 import type { ServiceTls } from '@leastwise/peer'

@@ -1,5 +1,4 @@
-import type { JoinRefusalReason } from '@leastwise/contract'
-import { asError, errorCodeOf } from '@leastwise/contract'
+import { asError, errorCodeOf, type JoinRefusalReason } from '@leastwise/contract'
 import {
   IdentityError,
   isEvicted,

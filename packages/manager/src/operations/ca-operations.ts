@@ -1,5 +1,4 @@
-import type { CaAnswer } from '@leastwise/contract'
-import { ClusterError, listIssuers, readBundle, readCa, signCrl } from '@leastwise/contract'
+import { type CaAnswer, ClusterError, listIssuers, readBundle, readCa, signCrl } from '@leastwise/contract'
 import {
   createCrl,
   evictionsIn,

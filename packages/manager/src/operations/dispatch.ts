@@ -1,8 +1,9 @@
 import { joinSignals } from '@leastwise/base'
-import type { AnyOperation, OperationDefinition } from '@leastwise/contract'
 import {
+  type AnyOperation,
   decodeRequest,
   type OperationCaller,
+  type OperationDefinition,
   type RequestResponder,
   type StreamedAnswer,
   validateListFilter,

@@ -1,5 +1,4 @@
-import type { StatusAnswer } from '@leastwise/contract'
-import { readMetrics, readOverview, readStatus } from '@leastwise/contract'
+import { readMetrics, readOverview, readStatus, type StatusAnswer } from '@leastwise/contract'
 import { VERSION } from '@leastwise/contract/version'
 import { defineHandler, type OperationHandler, withoutReadingLogFirst } from './handler.ts'
 import { formatMetrics } from './health/metrics.ts'

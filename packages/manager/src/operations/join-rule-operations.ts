@@ -1,6 +1,12 @@
 import { isDeepStrictEqual } from 'node:util'
-import type { JoinRuleAnswer } from '@leastwise/contract'
-import { ClusterError, createJoinRule, listJoinRules, type NewJoinRule, removeJoinRule } from '@leastwise/contract'
+import {
+  ClusterError,
+  createJoinRule,
+  type JoinRuleAnswer,
+  listJoinRules,
+  type NewJoinRule,
+  removeJoinRule,
+} from '@leastwise/contract'
 import { nodeOf } from '@leastwise/identity'
 import { joinAudienceOf } from '@leastwise/peer'
 import { buildJoinRule } from '../nodes/join-rules/define-rule.ts'

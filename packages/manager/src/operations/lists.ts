@@ -1,5 +1,4 @@
-import type { ListInput, ListPage } from '@leastwise/contract'
-import { ClusterError } from '@leastwise/contract'
+import { ClusterError, type ListInput, type ListPage } from '@leastwise/contract'
 
 /** The size of a page in characters. A page exceeds it by at most one item. */
 const PAGE_SIZE_CHARS = 4 * 1024 * 1024

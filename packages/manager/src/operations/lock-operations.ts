@@ -1,5 +1,4 @@
-import type { AutolockAnswer } from '@leastwise/contract'
-import { ClusterError, rotateAutolock, startAutolock, stopAutolock } from '@leastwise/contract'
+import { type AutolockAnswer, ClusterError, rotateAutolock, startAutolock, stopAutolock } from '@leastwise/contract'
 import type { KeyWrapper } from '@leastwise/raftlog'
 import { createUnlockKey, formatUnlockKey, parseUnlockKey } from '@leastwise/tokens'
 import { systemRandom } from '@leastwise/tokens/node'

@@ -1,5 +1,4 @@
-import type { RadiusStep, RoleAnswer } from '@leastwise/contract'
-import { ClusterError, demoteNode, promoteNode } from '@leastwise/contract'
+import { ClusterError, demoteNode, promoteNode, type RadiusStep, type RoleAnswer } from '@leastwise/contract'
 import { listNodes, type Role } from '@leastwise/identity'
 import { findNode } from '../nodes/find-node.ts'
 import type { ClusterCommand, ClusterState } from '../state/cluster-state.ts'

@@ -1,5 +1,11 @@
-import type { RootAnswer } from '@leastwise/contract'
-import { abortRootRotation, awaitRootRotation, ClusterError, readRootStatus, rotateRoot } from '@leastwise/contract'
+import {
+  abortRootRotation,
+  awaitRootRotation,
+  ClusterError,
+  type RootAnswer,
+  readRootStatus,
+  rotateRoot,
+} from '@leastwise/contract'
 import { DEFAULT_ROTATION_POLICY, planRotation } from '@leastwise/identity'
 import { listMembersWithReachability } from '../ca/root/rotation-driver.ts'
 import { startRootRotation } from '../ca/root/start-rotation.ts'

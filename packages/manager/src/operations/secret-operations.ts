@@ -1,4 +1,3 @@
-import type { SealedChange, SecretAnswer } from '@leastwise/contract'
 import {
   ClusterError,
   createSecret,
@@ -12,6 +11,8 @@ import {
   retireSecretVersion,
   revokeSecret,
   rollBackSecret,
+  type SealedChange,
+  type SecretAnswer,
   signReceipts,
   updateSecret,
 } from '@leastwise/contract'

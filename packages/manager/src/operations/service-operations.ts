@@ -1,5 +1,4 @@
 import { createDeadline } from '@leastwise/base'
-import type { ServiceAnswer, ServiceDetails } from '@leastwise/contract'
 import {
   applyService,
   awaitService,
@@ -11,6 +10,8 @@ import {
   removeService,
   restartService,
   rollBackService,
+  type ServiceAnswer,
+  type ServiceDetails,
   type ServiceRequest,
   updateService,
 } from '@leastwise/contract'

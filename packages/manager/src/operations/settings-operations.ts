@@ -1,5 +1,4 @@
-import type { ClusterSettingsAnswer } from '@leastwise/contract'
-import { ClusterError, readSettings, updateSettings } from '@leastwise/contract'
+import { ClusterError, type ClusterSettingsAnswer, readSettings, updateSettings } from '@leastwise/contract'
 import { MAX_RECOVERY_GRACE_MS, overlongNodes } from '@leastwise/identity'
 import type { ClusterCommand } from '../state/cluster-state.ts'
 import { requireFoundedAuthority } from '../state/founded-cluster.ts'

@@ -1,5 +1,4 @@
-import type { TaskKeysAnswer } from '@leastwise/contract'
-import { readOidcDocuments, readTaskCa, rotateTaskKeys } from '@leastwise/contract'
+import { readOidcDocuments, readTaskCa, rotateTaskKeys, type TaskKeysAnswer } from '@leastwise/contract'
 import { listTaskKeySets, type TaskKeyRing } from '../state/parts/identity/task-keys.ts'
 import { ensureTaskKeys, rotateTaskKeyRing } from '../tasks/identities/change-task-keys.ts'
 import { formatOidcDocuments } from '../tasks/identities/discovery.ts'

@@ -1,8 +1,8 @@
-import type { ListedTask, TaskWithNodeState } from '@leastwise/contract'
 import {
   awaitTask,
   ClusterError,
   inspectTask,
+  type ListedTask,
   listTasks,
   parseNodeLabels,
   readTaskOutput,
@@ -10,6 +10,7 @@ import {
   runTask,
   runTaskToCompletion,
   type TaskRequest,
+  type TaskWithNodeState,
 } from '@leastwise/contract'
 import { nodeOf, parseZone } from '@leastwise/identity'
 import { createId } from '@leastwise/tokens'

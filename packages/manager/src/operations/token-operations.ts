@@ -1,4 +1,3 @@
-import type { NewTokenAnswer } from '@leastwise/contract'
 import {
   ClusterError,
   createToken,
@@ -6,6 +5,7 @@ import {
   MAX_REMOVE_AFTER_MS,
   MIN_REMOVE_AFTER_MS,
   type NewToken,
+  type NewTokenAnswer,
   parseNodeLabels,
   revokeToken,
   rotateToken,

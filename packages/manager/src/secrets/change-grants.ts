@@ -1,5 +1,4 @@
-import type { Grantee } from '@leastwise/contract'
-import { ClusterError } from '@leastwise/contract'
+import { ClusterError, type Grantee } from '@leastwise/contract'
 import { type NodeRecord, parseZone } from '@leastwise/identity'
 import { type Reach, type SecretSummary, SecretsError } from '@leastwise/secrets'
 import { type FindNodeOptions, findNode } from '../nodes/find-node.ts'

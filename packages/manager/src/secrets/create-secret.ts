@@ -1,6 +1,11 @@
 import { isDeepStrictEqual } from 'node:util'
-import type { NewSecret, OperationHandlerInput, SealedChange } from '@leastwise/contract'
-import { ClusterError, errorCodeOf } from '@leastwise/contract'
+import {
+  ClusterError,
+  errorCodeOf,
+  type NewSecret,
+  type OperationHandlerInput,
+  type SealedChange,
+} from '@leastwise/contract'
 import { parseZone } from '@leastwise/identity'
 import { checkReach, type Reach, reachOf, secretByName, secretHasValue } from '@leastwise/secrets'
 import { createId } from '@leastwise/tokens'

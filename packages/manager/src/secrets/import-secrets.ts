@@ -1,6 +1,12 @@
 import { isDeepStrictEqual } from 'node:util'
-import type { Grantee, ImportedSecrets, OperationHandlerInput, SecretImport } from '@leastwise/contract'
-import { ClusterError, warnOnce } from '@leastwise/contract'
+import {
+  ClusterError,
+  type Grantee,
+  type ImportedSecrets,
+  type OperationHandlerInput,
+  type SecretImport,
+  warnOnce,
+} from '@leastwise/contract'
 import { nodeOf } from '@leastwise/identity'
 import {
   checkReach,

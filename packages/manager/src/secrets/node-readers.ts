@@ -1,8 +1,8 @@
-import type { NodeAbilities } from '@leastwise/contract'
 import {
   errorCodeOf,
   MAX_SECRETS_READ_WITHOUT_TASK,
   NODE_READER_ID_PREFIX,
+  type NodeAbilities,
   valueIdForNodeReader,
 } from '@leastwise/contract'
 import { nodeOf } from '@leastwise/identity'

@@ -1,9 +1,9 @@
-import type { VersionHolders } from '@leastwise/contract'
 import {
   findFirstVersionWithSameValue,
   findSecretRotationStage,
   type ReaderAwaitedByRotation,
   type SecretRotation,
+  type VersionHolders,
 } from '@leastwise/contract'
 import { grantOf, inspectSecret, type SecretVersion, secretVersions } from '@leastwise/secrets'
 import type { ClusterState } from '../state/cluster-state.ts'

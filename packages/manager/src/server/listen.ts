@@ -1,6 +1,5 @@
 import { type AddressInfo, createServer, type Server } from 'node:net'
-import type { Address } from '@leastwise/contract'
-import { asError, ClusterError, errorCodeOf } from '@leastwise/contract'
+import { type Address, asError, ClusterError, errorCodeOf } from '@leastwise/contract'
 import { guardAddress } from '@leastwise/identity/node'
 
 /** Resolves the host name to an IP address. Throws if a manager may not listen on that address. */

@@ -1,9 +1,12 @@
 import type { Clock } from '@leastwise/base'
-import type { AnnounceManagerEvent } from '@leastwise/contract'
-import { errorCodeOf } from '@leastwise/contract'
+import { type AnnounceManagerEvent, errorCodeOf } from '@leastwise/contract'
 import { type Certificate, changedNodes, IdentityError, nodeOf, type PeerIdentity } from '@leastwise/identity'
-import type { CurrentTrustProvider } from '@leastwise/peer'
-import { createRequestVerifier, type InternalRequestVerifier, MAX_UPLOAD_AGE_MS } from '@leastwise/peer'
+import {
+  type CurrentTrustProvider,
+  createRequestVerifier,
+  type InternalRequestVerifier,
+  MAX_UPLOAD_AGE_MS,
+} from '@leastwise/peer'
 import type { LogLagMonitor } from '../nodes/eviction/log-lag.ts'
 import type { PeerIdentifier } from '../nodes/identify.ts'
 import type { PeerAuthorization } from '../nodes/peer-authorization.ts'

@@ -1,12 +1,12 @@
 import { NO_LABELS } from '@leastwise/contract'
 import { type Membership, nodeOf } from '@leastwise/identity'
-import type { NodeHttp } from '@leastwise/peer'
 import {
   type CreateConnectionVerifier,
   createConnectionTrustCheck,
   createServiceTls,
   createSigningHttpClient,
   type InternalServiceTls,
+  type NodeHttp,
   type Peer,
 } from '@leastwise/peer'
 import { toTlsIdentity } from '../keys/identity-views.ts'

@@ -1,7 +1,12 @@
 import { type Server, TLSSocket } from 'node:tls'
 import { joinSignals } from '@leastwise/base'
-import type { AnnounceManagerEvent } from '@leastwise/contract'
-import { awaitRootRotation, ClusterError, isStreamedAnswer, type RequestResponder } from '@leastwise/contract'
+import {
+  type AnnounceManagerEvent,
+  awaitRootRotation,
+  ClusterError,
+  isStreamedAnswer,
+  type RequestResponder,
+} from '@leastwise/contract'
 import { activeOperator, IdentityError, type OperatorIdentity } from '@leastwise/identity'
 import { type HotTls, type OperatorTrust, operatorOf, operatorServerOptions } from '@leastwise/identity/node'
 import type { ClusterState } from '../state/cluster-state.ts'

@@ -1,6 +1,5 @@
 import { isDeepStrictEqual } from 'node:util'
-import type { ServiceRequest } from '@leastwise/contract'
-import { ClusterError, parseNodeLabels } from '@leastwise/contract'
+import { ClusterError, parseNodeLabels, type ServiceRequest } from '@leastwise/contract'
 import { nodeOf, parseZone } from '@leastwise/identity'
 import { checkPlace, grantOf, inspectSecret, MAX_REFERENCES, SecretsError, secretVersions } from '@leastwise/secrets'
 import { findSecret } from '../secrets/find-secret.ts'

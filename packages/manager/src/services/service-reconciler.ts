@@ -1,6 +1,5 @@
 import { type Backoff, createBackoff, createNotifier, type Notifier } from '@leastwise/base'
-import type { Condition, Job, SteadyClock } from '@leastwise/contract'
-import { toPublicError } from '@leastwise/contract'
+import { type Condition, type Job, type SteadyClock, toPublicError } from '@leastwise/contract'
 import type { ManagerComponents } from '../ports/components.ts'
 import { findService, type ServiceRecord } from '../state/parts/service-list.ts'
 import { advanceService } from './advance-service.ts'

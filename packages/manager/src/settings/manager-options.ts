@@ -1,5 +1,4 @@
-import type { IssueFrom, ManagerEvent } from '@leastwise/contract'
-import { checkHasProperty, validateOptions } from '@leastwise/contract'
+import { checkHasProperty, type IssueFrom, type ManagerEvent, validateOptions } from '@leastwise/contract'
 import type { dangerouslyExposeManagerToTheInternet } from '@leastwise/identity/node'
 import { parseOrigins } from '@leastwise/peer'
 import type { Anchoring } from '@leastwise/raftlog'

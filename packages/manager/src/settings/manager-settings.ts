@@ -1,8 +1,9 @@
-import type { IssueFrom, NewTokenAnswer } from '@leastwise/contract'
 import {
   type Address,
   ClusterError,
   extractCredential,
+  type IssueFrom,
+  type NewTokenAnswer,
   parseAddress,
   parseHostAndPort,
   parseManagerUrl,

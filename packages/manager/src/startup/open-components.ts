@@ -1,7 +1,6 @@
 import { hostname } from 'node:os'
 import type { Clock } from '@leastwise/base'
-import type { AnnounceManagerEvent } from '@leastwise/contract'
-import { errorCodeOf } from '@leastwise/contract'
+import { type AnnounceManagerEvent, errorCodeOf } from '@leastwise/contract'
 import { nodeOf, parseClusterId } from '@leastwise/identity'
 import { createCertificateIssuing } from '../ca/issuing/issuing.ts'
 import { createManagerIssuer } from '../ca/issuing/own-issuer.ts'

@@ -1,7 +1,6 @@
 import { rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { acquireSocketLock, resolveDataDirectory } from '@leastwise/base/node'
-import type { RadiusStep } from '@leastwise/contract'
 import {
   ClusterError,
   checkHasProperty,
@@ -9,6 +8,7 @@ import {
   extractCredential,
   operatorSocketPath,
   prepareDataDirectory,
+  type RadiusStep,
   refuseUndefinedOptions,
   validateOptions,
 } from '@leastwise/contract'

@@ -1,5 +1,12 @@
-import type { EventStream, ManagerAnnouncement, RequestResponder } from '@leastwise/contract'
-import { ClusterError, followEvents, readStatus, unlockManager } from '@leastwise/contract'
+import {
+  ClusterError,
+  type EventStream,
+  followEvents,
+  type ManagerAnnouncement,
+  type RequestResponder,
+  readStatus,
+  unlockManager,
+} from '@leastwise/contract'
 import { VERSION } from '@leastwise/contract/version'
 import { createDispatcher } from '../operations/dispatch.ts'
 import { defineHandler } from '../operations/handler.ts'

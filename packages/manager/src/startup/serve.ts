@@ -1,6 +1,11 @@
 import { setMaxListeners } from 'node:events'
-import type { EventStream, ManagerAnnouncement, RequestResponder } from '@leastwise/contract'
-import { ClusterError, formatAddress } from '@leastwise/contract'
+import {
+  ClusterError,
+  type EventStream,
+  formatAddress,
+  type ManagerAnnouncement,
+  type RequestResponder,
+} from '@leastwise/contract'
 import type { OperatorTrust } from '@leastwise/identity/node'
 import { createOperations } from '../operations/all-operations.ts'
 import { createHealthConditionTracker } from '../operations/health/condition-tracker.ts'

@@ -1,12 +1,12 @@
 import { rmSync } from 'node:fs'
 import { resolve } from 'node:path'
 import { resolveDataDirectory, retryUntilDirectoryFree } from '@leastwise/base/node'
-import type { ManagerAnnouncement } from '@leastwise/contract'
 import {
   asError,
   createEventStream,
   errorCodeOf,
   formatAddress,
+  type ManagerAnnouncement,
   operatorSocketPath,
   prepareDataDirectory,
   translateFileSystemError,

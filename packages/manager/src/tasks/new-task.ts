@@ -1,4 +1,3 @@
-import type { TaskRequest } from '@leastwise/contract'
 import {
   ClusterError,
   HANDLER_NAME_RULE,
@@ -9,6 +8,7 @@ import {
   parseTaskIdentity,
   parseTaskTemplates,
   secretInContainerEnvVarError,
+  type TaskRequest,
 } from '@leastwise/contract'
 import { checkFiles, DEFAULT_FILE_MODE, filesOf, parseService } from '@leastwise/secrets'
 import { findSecret } from '../secrets/find-secret.ts'

@@ -1,6 +1,5 @@
 import { createHash } from 'node:crypto'
-import type { TaskRequest } from '@leastwise/contract'
-import { ClusterError, parseNodeLabels } from '@leastwise/contract'
+import { ClusterError, parseNodeLabels, type TaskRequest } from '@leastwise/contract'
 import { taskKeyInUseError } from '../state/parts/decide-tasks.ts'
 import { findTaskByKey, type TaskIdempotencyKey, type TaskList, type TaskRecord } from '../state/parts/task-list.ts'
 import type { ParsedTask } from './new-task.ts'

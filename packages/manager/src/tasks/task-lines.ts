@@ -1,7 +1,6 @@
 import { setTimeout as pause } from 'node:timers/promises'
 import { joinSignals } from '@leastwise/base'
-import type { TaskLine } from '@leastwise/contract'
-import { ClusterError } from '@leastwise/contract'
+import { ClusterError, type TaskLine } from '@leastwise/contract'
 import { isEvicted } from '@leastwise/identity'
 import { type LogBroker, SwarmError, type TaskOutput } from '@leastwise/swarm'
 import { findTask, hasTaskEnded, hasTaskStarted, type TaskRecord } from '../state/parts/task-list.ts'

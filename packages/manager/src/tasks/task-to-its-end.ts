@@ -1,6 +1,11 @@
 import { setTimeout as pause } from 'node:timers/promises'
-import type { TaskLine, TaskProgress, TaskWithNodeState } from '@leastwise/contract'
-import { ClusterError, errorCodeOf } from '@leastwise/contract'
+import {
+  ClusterError,
+  errorCodeOf,
+  type TaskLine,
+  type TaskProgress,
+  type TaskWithNodeState,
+} from '@leastwise/contract'
 import { hasTaskEnded, hasTaskStarted, type TaskRecord } from '../state/parts/task-list.ts'
 import {
   followOutputUntilTaskEnds,

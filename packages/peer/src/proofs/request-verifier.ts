@@ -1,11 +1,11 @@
 import { awaitUnlessAborted, type Clock } from '@leastwise/base'
-import type { PeerRefusedEvent } from '@leastwise/contract'
 import {
   asError,
   ClusterError,
   callListener,
   createSharedAbortController,
   errorCodeOf,
+  type PeerRefusedEvent,
   validateOptions,
 } from '@leastwise/contract'
 import type { PeerIdentity } from '@leastwise/identity'

@@ -1,7 +1,14 @@
 import { type SecureContext, Server, TLSSocket, type TlsOptions } from 'node:tls'
 import { isError } from '@leastwise/base'
-import type { PeerRefusedEvent } from '@leastwise/contract'
-import { asError, ClusterError, callListener, checkArgument, errorCodeOf, validateOptions } from '@leastwise/contract'
+import {
+  asError,
+  ClusterError,
+  callListener,
+  checkArgument,
+  errorCodeOf,
+  type PeerRefusedEvent,
+  validateOptions,
+} from '@leastwise/contract'
 import { type AlpnProtocol, contextSettingsOf, type HotTls, type TlsIdentity } from '@leastwise/identity/node'
 import { createServiceClients } from './service-clients.ts'
 import {

@@ -1,7 +1,6 @@
 import type { ServerResponse } from 'node:http'
 import { createServer } from 'node:https'
-import type { AnnounceNodeEvent } from '@leastwise/contract'
-import { type Address, formatAddress } from '@leastwise/contract'
+import { type Address, type AnnounceNodeEvent, formatAddress } from '@leastwise/contract'
 import { guardedListen } from '@leastwise/identity/node'
 import { shareConnections } from '@leastwise/swarm/node'
 import type { ServiceTls } from './service-types.ts'

@@ -1,9 +1,7 @@
 import { join } from 'node:path'
-import type { DeliveryMount } from '@leastwise/agent'
-import { type ContainerOptions, type EngineReporter, type RegistryLogin } from '@leastwise/agent'
+import { type ContainerOptions, type DeliveryMount, type EngineReporter, type RegistryLogin } from '@leastwise/agent'
 import type { Clock } from '@leastwise/base'
-import type { AnnounceNodeEvent } from '@leastwise/contract'
-import { ClusterError, createSharedAbortController, toPublicError } from '@leastwise/contract'
+import { type AnnounceNodeEvent, ClusterError, createSharedAbortController, toPublicError } from '@leastwise/contract'
 import type { Task } from '@leastwise/swarm'
 import { parseImage } from '@leastwise/trust'
 import {

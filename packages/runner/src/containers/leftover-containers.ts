@@ -1,6 +1,5 @@
 import type { Clock } from '@leastwise/base'
-import type { AnnounceNodeEvent } from '@leastwise/contract'
-import { toPublicError, warnOnce } from '@leastwise/contract'
+import { type AnnounceNodeEvent, toPublicError, warnOnce } from '@leastwise/contract'
 import { startCleanupContainer } from './cleanup-container.ts'
 import { startContainerCleanupProcess } from './cleanup-process.ts'
 import type { ContainerOwner } from './container-config.ts'

@@ -2,8 +2,7 @@ import { randomBytes } from 'node:crypto'
 import { readFileSync, statSync } from 'node:fs'
 import { dirname } from 'node:path'
 import { type Clock, createBackoff } from '@leastwise/base'
-import type { AnnounceNodeEvent } from '@leastwise/contract'
-import { toPublicError } from '@leastwise/contract'
+import { type AnnounceNodeEvent, toPublicError } from '@leastwise/contract'
 import { CONTAINER_OWNER_LABELS, type ContainerOwner, containerNameOf } from './container-config.ts'
 import {
   type EngineApi,

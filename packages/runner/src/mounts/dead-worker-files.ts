@@ -1,5 +1,4 @@
-import type { AnnounceNodeEvent } from '@leastwise/contract'
-import { toPublicError } from '@leastwise/contract'
+import { type AnnounceNodeEvent, toPublicError } from '@leastwise/contract'
 import { wipeAbandonedRoots } from '@leastwise/secrets/node'
 
 /**

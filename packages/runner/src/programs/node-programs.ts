@@ -1,6 +1,11 @@
 import { resolve } from 'node:path'
-import type { NodePrograms, NodeSettings, SecretDeliveryLocation } from '@leastwise/agent'
-import { dangerouslyWriteSecretsToDisk, listJwtDirectoriesToHide } from '@leastwise/agent'
+import {
+  dangerouslyWriteSecretsToDisk,
+  listJwtDirectoriesToHide,
+  type NodePrograms,
+  type NodeSettings,
+  type SecretDeliveryLocation,
+} from '@leastwise/agent'
 import { systemClock } from '@leastwise/base/node'
 import { connectEngineIfConfigured } from '../containers/prepare-container.ts'
 import { openDeliveryLocation, openSecretsTmpfs } from '../mounts/mount.ts'

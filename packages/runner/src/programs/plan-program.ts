@@ -1,7 +1,11 @@
 import { realpathSync, statSync } from 'node:fs'
 import { resolve } from 'node:path'
-import type { DeliveryMount } from '@leastwise/agent'
-import { checkJwtFileIsPrivate, listJwtDirectoriesToHide, rewriteSecretPaths } from '@leastwise/agent'
+import {
+  checkJwtFileIsPrivate,
+  type DeliveryMount,
+  listJwtDirectoriesToHide,
+  rewriteSecretPaths,
+} from '@leastwise/agent'
 import { ClusterError } from '@leastwise/contract'
 import { type IsolationCapabilities, type IsolationPlan, planIsolation } from '@leastwise/secrets/node'
 import { readerKeyExposedError } from './program-obstacle.ts'

@@ -1,5 +1,4 @@
-import type { ProgramRuntime, StartTaskProcess } from '@leastwise/agent'
-import { buildEnvironment } from '@leastwise/agent'
+import { buildEnvironment, type ProgramRuntime, type StartTaskProcess } from '@leastwise/agent'
 import { formatImageMessage } from '@leastwise/contract'
 import { type IsolationPlan, startTask } from '@leastwise/secrets/node'
 import type { ContainerRuntime, PreparedContainer } from '../containers/container-runtime.ts'

@@ -1,5 +1,4 @@
-import type { UnpinningAnswer } from '@leastwise/contract'
-import { keyFingerprint } from '@leastwise/contract'
+import { keyFingerprint, type UnpinningAnswer } from '@leastwise/contract'
 import { type LocalSigner, openSigner } from '@leastwise/identity/node'
 import type { ManagerKeys } from '../../keys/manager-keys.ts'
 

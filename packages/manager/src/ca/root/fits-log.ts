@@ -1,5 +1,4 @@
-import type { IssueFrom } from '@leastwise/contract'
-import { ClusterError } from '@leastwise/contract'
+import { ClusterError, type IssueFrom } from '@leastwise/contract'
 import { type FoundedAuthority, parseCertificate } from '@leastwise/identity'
 import type { ExternalRootKeyAccess } from '../../ports/root-signer.ts'
 

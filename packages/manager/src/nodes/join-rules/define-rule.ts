@@ -1,7 +1,6 @@
 import { createPublicKey, type JsonWebKey } from 'node:crypto'
 import { isAbsolute } from 'node:path'
-import type { NewJoinRule } from '@leastwise/contract'
-import { ClusterError, parseNodeLabels } from '@leastwise/contract'
+import { ClusterError, type NewJoinRule, parseNodeLabels } from '@leastwise/contract'
 import { MAX_NODES, parseZone } from '@leastwise/identity'
 import { JOIN_RULE_NAME_PATTERN } from '@leastwise/peer'
 import type { JoinRule } from '../../state/parts/identity/join-rules.ts'

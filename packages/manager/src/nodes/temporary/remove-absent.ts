@@ -1,5 +1,4 @@
-import type { Job } from '@leastwise/contract'
-import { type SteadyClock, sleepAndMeasure } from '@leastwise/contract'
+import { type Job, type SteadyClock, sleepAndMeasure } from '@leastwise/contract'
 import { nodeOf } from '@leastwise/identity'
 import type { ManagerComponents } from '../../ports/components.ts'
 import { watchMembers } from '../watch-members.ts'

@@ -1,6 +1,5 @@
 import { awaitUnlessAborted, createDeadline } from '@leastwise/base'
-import type { Condition } from '@leastwise/contract'
-import { errorCodeOf } from '@leastwise/contract'
+import { type Condition, errorCodeOf } from '@leastwise/contract'
 import type { ManagerComponents } from '../../ports/components.ts'
 
 /**

@@ -1,5 +1,4 @@
-import type { NodeAnswer } from '@leastwise/contract'
-import { CONDITION_KINDS, type Condition } from '@leastwise/contract'
+import { CONDITION_KINDS, type Condition, type NodeAnswer } from '@leastwise/contract'
 import { listNodes } from '@leastwise/identity'
 import type { TaskState } from '@leastwise/swarm'
 import { certificateValidityOf } from '../../keys/identity-views.ts'

@@ -1,5 +1,9 @@
-import type { NodeAnswer, OverviewAnswer, Warning } from '@leastwise/contract'
-import { JOIN_RULE_CERTIFICATE_LIFETIME_MS } from '@leastwise/contract'
+import {
+  JOIN_RULE_CERTIFICATE_LIFETIME_MS,
+  type NodeAnswer,
+  type OverviewAnswer,
+  type Warning,
+} from '@leastwise/contract'
 import { VERSION } from '@leastwise/contract/version'
 import { listNodes, listRecoveryClaims, type NodeRecord } from '@leastwise/identity'
 import { listSecrets, secretVersions } from '@leastwise/secrets'

@@ -1,5 +1,4 @@
-import type { TaskIdentity } from '@leastwise/contract'
-import { WORKER_STOPPING_MESSAGE } from '@leastwise/contract'
+import { type TaskIdentity, WORKER_STOPPING_MESSAGE } from '@leastwise/contract'
 import type { GrantReference, Template } from '@leastwise/secrets'
 import type { TaskState } from '@leastwise/swarm'
 import {

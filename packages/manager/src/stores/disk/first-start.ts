@@ -1,5 +1,4 @@
-import type { NewTokenAnswer } from '@leastwise/contract'
-import { ClusterError, formatAddress } from '@leastwise/contract'
+import { ClusterError, formatAddress, type NewTokenAnswer } from '@leastwise/contract'
 import { DEFAULT_LIFETIME_MS } from '@leastwise/identity'
 import { clearWrapper, type KeyWrapper } from '@leastwise/raftlog'
 import { openExternalCaForNewCluster } from '../../ca/root/external-ca.ts'

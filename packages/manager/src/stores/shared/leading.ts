@@ -1,7 +1,6 @@
 import { joinSignals } from '@leastwise/base'
 import { systemClock } from '@leastwise/base/node'
-import type { AnnounceManagerEvent } from '@leastwise/contract'
-import { createJob, type JobName } from '@leastwise/contract'
+import { type AnnounceManagerEvent, createJob, type JobName } from '@leastwise/contract'
 import { EtcdLogError, type Leadership, type SharedLog } from '@leastwise/raftlog-etcd'
 import { listNodeIdsAwaitingSigning } from '../../ca/issuing/awaiting-signing.ts'
 import type { LeaderJobDependencies } from '../../ports/engine.ts'

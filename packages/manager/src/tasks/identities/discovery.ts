@@ -1,5 +1,4 @@
-import type { OidcDocuments } from '@leastwise/contract'
-import { ClusterError } from '@leastwise/contract'
+import { ClusterError, type OidcDocuments } from '@leastwise/contract'
 import type { ClusterState } from '../../state/cluster-state.ts'
 import { listTaskKeySets } from '../../state/parts/identity/task-keys.ts'
 import { requireJwtIssuer } from './task-names.ts'
