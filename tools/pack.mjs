@@ -50,7 +50,7 @@ function manifestAlone(name) {
     typesVersions: { '*': { 'dist/*': ['./dist/*'], '*': [`./dist/${name}/*/index.d.ts`] } },
     exports: { ...Object.fromEntries(exports), './package.json': './package.json' },
     bin: Object.fromEntries(Object.entries(whole.bin).filter(([, path]) => isOwn(path))),
-    files: [`dist/${name}`, 'dist/base', 'docs', 'packages/*/README.md', 'CHANGELOG.md'],
+    files: [`dist/${name}`, 'dist/base', 'docs', 'packages/README.md', 'packages/*/README.md', 'CHANGELOG.md'],
     dependencies: without(own.dependencies, '@leastwise/base'),
   }
 }

@@ -1,6 +1,7 @@
 import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { basename, dirname, join, resolve } from 'node:path'
 import { describe, expect, it } from 'vitest'
+import { ROLES } from '../architecture/repository.ts'
 import { type Block, blocks } from './blocks.ts'
 import { EXECUTED, EXECUTED_WITH_PEERS, RUN_IN_ORDER } from './executed.ts'
 import { fileNameOf } from './page-steps.ts'
@@ -11,7 +12,15 @@ const foldersIn = (folder: string): readonly string[] =>
     .filter((entry) => entry.isDirectory())
     .map(({ name }) => `${folder}/${name}`)
 const packages = foldersIn('packages')
-const FOLDERS = ['.', 'docs', ...foldersIn('docs'), ...foldersIn('docs/api'), ...foldersIn('examples'), ...packages]
+const FOLDERS = [
+  '.',
+  'docs',
+  ...foldersIn('docs'),
+  ...foldersIn('docs/api'),
+  ...foldersIn('examples'),
+  'packages',
+  ...packages,
+]
 const pages: ReadonlyMap<string, string> = new Map(
   FOLDERS.flatMap((folder) => readdirSync(join(ROOT, folder)).map((name) => join(folder, name)))
     .filter((path) => path.endsWith('.md'))
@@ -93,7 +102,11 @@ describe('the manual', () => {
     const listedIn = (indexes: readonly string[]): ReadonlySet<string> =>
       new Set(indexes.flatMap((index) => linksOf(index, pages.get(index)!).map(({ target }) => target)))
     const contents = listedIn(['docs/README.md'])
-    const folders = { 'docs/api/': listedIn(entryPoints), 'docs/decisions/': listedIn(['docs/decisions/README.md']) }
+    const folders = {
+      'docs/api/': listedIn(entryPoints),
+      'docs/decisions/': listedIn(['docs/decisions/README.md']),
+      'packages/': listedIn(['packages/README.md']),
+    }
     const isListed = (page: string): boolean =>
       contents.has(page) ||
       Object.entries(folders).some(([folder, listed]) => page.startsWith(folder) && listed.has(page))
@@ -138,17 +151,21 @@ describe('the manual', () => {
     expect(forUsers.filter(([, text]) => /doc comment/i.test(visible(text))).map(([page]) => page)).toEqual([])
   })
 
-  it('names only files and folders of cluster that exist in the architecture', () => {
+  it('names only files and folders that exist in the architecture', () => {
     const paths = [...pages.get('docs/architecture.md')!.matchAll(/`((?:[a-z-]+\/)+(?:[a-z-]+\.ts)?)`/g)]
-    const missing = paths
-      .map(([, path]) => path!)
-      .filter((path) => !existsSync(join(ROOT, 'packages/cluster/src', path)))
+    const missing = paths.map(([, path]) => path!).filter((path) => !existsSync(join(ROOT, 'packages', path)))
     expect(paths.length).toBeGreaterThan(20)
     expect(missing).toEqual([])
   })
 
-  it('shows the imports between packages as they are', () => {
-    const edges = packages.flatMap((folder) => {
+  it('has every package in the map of the packages', () => {
+    const linked = linksOf('packages/README.md', pages.get('packages/README.md')!).map(({ target }) => dirname(target))
+    expect(linked).toEqual(expect.arrayContaining([...packages]))
+  })
+
+  it('shows the imports between the lower packages as they are', () => {
+    const lower = packages.filter((folder) => !['cluster', ...ROLES].includes(basename(folder)))
+    const edges = lower.flatMap((folder) => {
       const { dependencies = {} } = JSON.parse(readFileSync(join(ROOT, folder, 'package.json'), 'utf8')) as Manifest
       return Object.keys(dependencies)
         .filter((name) => name.startsWith('@leastwise/'))
