@@ -63,11 +63,13 @@ const STORES = 'packages/manager/src/stores/'
 const STORE_ARROWS = { etcd: ['disk', 'shared'], postgres: ['disk', 'shared'], disk: ['shared'], shared: [] }
 
 /** The files that the manifests offer, as sources and as built files. */
-const ENTRY_POINTS = readdirSync(join(__dirname, 'packages')).flatMap((name) =>
-  Object.values(JSON.parse(readFileSync(join(__dirname, 'packages', name, 'package.json'), 'utf8')).exports)
-    .flatMap((target) => (typeof target === 'string' ? [] : Object.values(target)))
-    .map((file) => posix.join('packages', name, file)),
-)
+const ENTRY_POINTS = readdirSync(join(__dirname, 'packages'))
+  .filter((name) => name !== 'README.md')
+  .flatMap((name) =>
+    Object.values(JSON.parse(readFileSync(join(__dirname, 'packages', name, 'package.json'), 'utf8')).exports)
+      .flatMap((target) => (typeof target === 'string' ? [] : Object.values(target)))
+      .map((file) => posix.join('packages', name, file)),
+  )
 
 /** One rule for each folder. It forbids all but the allowed folders, so a folder without a row cannot be imported. */
 const layers = Object.entries(LAYERS).flatMap(([name, order]) => {

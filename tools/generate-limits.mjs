@@ -1,6 +1,8 @@
 // Writes docs/reference/limits.md from the lines `// Limit (SECTION): WHAT | HOW MUCH | ABOVE IT` before constants, where $ is the constant. With --check it writes nothing and fails when the page is not current.
+
 import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { PACKAGES } from './packages.mjs'
 import { root, show, table, writePage } from './page.mjs'
 
 const SECTIONS = [
@@ -18,7 +20,7 @@ const SECTIONS = [
 ]
 
 /** The files of each package. */
-const packages = readdirSync(join(root, 'packages')).map((name) => {
+const packages = PACKAGES.map((name) => {
   const folder = join(root, 'packages', name, 'src')
   const files = readdirSync(folder, { recursive: true }).filter((file) => file.endsWith('.ts'))
   return files.sort().map((file) => readFileSync(join(folder, file), 'utf8'))

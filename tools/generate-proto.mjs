@@ -1,15 +1,17 @@
 // Generates src/gen from proto in every package that has a proto folder. With --check it writes nothing and fails when the
 // committed output is not what would be generated. Uses the plugins in node_modules only.
+
 import { spawnSync } from 'node:child_process'
 import { cpSync, existsSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { delimiter, dirname, join, relative } from 'node:path'
 import { fileURLToPath } from 'node:url'
+import { PACKAGES } from './packages.mjs'
 
 const root = dirname(dirname(fileURLToPath(import.meta.url)))
 const bin = join(root, 'node_modules/.bin')
 
-const packages = readdirSync(join(root, 'packages')).filter((name) => existsSync(join(root, 'packages', name, 'proto')))
+const packages = PACKAGES.filter((name) => existsSync(join(root, 'packages', name, 'proto')))
 
 const filesOf = (dir) =>
   existsSync(dir)

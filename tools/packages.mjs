@@ -2,7 +2,7 @@
 import { readdirSync } from 'node:fs'
 import { join } from 'node:path'
 
-export const PACKAGES = readdirSync(join(import.meta.dirname, '..', 'packages'))
+export const PACKAGES = readdirSync(join(import.meta.dirname, '..', 'packages')).filter((name) => name !== 'README.md')
 
 /** Has the entry points of `leastwise`. Its JavaScript contains the roles. */
 export const TOP = 'cluster'

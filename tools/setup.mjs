@@ -3,6 +3,7 @@
 //
 //   node tools/setup.mjs                 install and build everything
 //   node tools/setup.mjs examples bench  install, and build only these projects and what they refer to
+
 import { spawnSync } from 'node:child_process'
 import { createHash } from 'node:crypto'
 import {
@@ -20,6 +21,7 @@ import {
 } from 'node:fs'
 import { homedir } from 'node:os'
 import { dirname, join, relative, resolve } from 'node:path'
+import { PACKAGES } from './packages.mjs'
 
 const root = resolve(import.meta.dirname, '..')
 const state = join(root, '.leastwise')
@@ -152,7 +154,7 @@ function* walk(dir, skip) {
 
 /** Each project with an output directory: where its sources start, where its output lies, what `tsc` makes of every source. */
 function outputs() {
-  const packages = readdirSync(join(root, 'packages')).map((name) => join(root, 'packages', name))
+  const packages = PACKAGES.map((name) => join(root, 'packages', name))
   return [
     // Their JavaScript is bundled, and the bundling itself leaves nothing over.
     ...packages.map((dir) => ({ from: join(dir, 'src'), to: join(dir, 'dist'), gives: ['.d.ts'] })),

@@ -22,7 +22,7 @@ function place(files) {
   const own = [...new Set(files)].filter((file) => !placed.has(file))
   for (const file of own) placed.add(file)
   return own.map((file) => {
-    const isIndex = /^docs\/(api|decisions)\/[^/]+$/.test(relative(root, file))
+    const isIndex = /^(docs\/(api|decisions)|packages)\/[^/]+$/.test(relative(root, file))
     const below = isIndex ? linksIn(file, read(file)).filter((each) => each.startsWith(dirname(file))) : []
     return { file, children: place(below) }
   })

@@ -7,7 +7,7 @@ import { acceptRolledBackLog } from '@leastwise/raftlog'
 import { allowClearText } from '@leastwise/raftlog-etcd/node'
 import ts from 'typescript'
 import { describe, expect, it } from 'vitest'
-import { readText } from './repository.ts'
+import { PACKAGES, readText } from './repository.ts'
 
 describe('the package leastwise', () => {
   it('has the types of each entry point for "moduleResolution": "node", which ignores exports', () => {
@@ -29,7 +29,7 @@ describe('the package leastwise', () => {
 
   it('does not use import.meta, which Jest cannot convert to CommonJS', () => {
     const packages = join(import.meta.dirname, '..', '..', 'packages')
-    const sources = readdirSync(packages).flatMap((name) =>
+    const sources = PACKAGES.flatMap((name) =>
       readdirSync(join(packages, name, 'src'), { recursive: true, encoding: 'utf8' })
         .filter((path) => path.endsWith('.ts'))
         .map((path) => join('packages', name, 'src', path)),

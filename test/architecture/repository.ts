@@ -23,7 +23,9 @@ export const readManifest = (...path: readonly string[]): Manifest =>
   JSON.parse(readText(...path, 'package.json')) as Manifest
 
 /** The folder names of the published packages. */
-export const PACKAGES: readonly string[] = readdirSync(join(ROOT, 'packages')).toSorted()
+export const PACKAGES: readonly string[] = readdirSync(join(ROOT, 'packages'))
+  .filter((name) => name !== 'README.md')
+  .toSorted()
 
 /** The internal packages whose code is in the bundle of `cluster`. */
 export const ROLES: readonly string[] = ['agent', 'cli', 'contract', 'manager', 'operator', 'peer', 'runner']

@@ -5,6 +5,7 @@ import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { promisify } from 'node:util'
 import { describe, expect, it, onTestFinished } from 'vitest'
+import { PACKAGES as NAMES } from '../architecture/repository.ts'
 
 const PACKAGES = join(import.meta.dirname, '../../packages')
 const MB = 2 ** 20
@@ -73,7 +74,7 @@ it('importing the code of a node does not import the code for signed work', asyn
 })
 
 it('builds only files that V8 keeps with one byte for each character', () => {
-  const files = readdirSync(PACKAGES).flatMap((name) =>
+  const files = NAMES.flatMap((name) =>
     readdirSync(join(PACKAGES, name, 'dist'), { recursive: true, encoding: 'utf8' })
       .filter((path) => path.endsWith('.js'))
       .map((path) => join(PACKAGES, name, 'dist', path)),

@@ -4,6 +4,7 @@ import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+import { PACKAGES } from '../architecture/repository.ts'
 import { type Block, blocks } from './blocks.ts'
 import { EXECUTED } from './executed.ts'
 
@@ -57,12 +58,11 @@ function withCluster(text: string): string {
 }
 
 const SOURCE = 'packages'
-const inComments: readonly Example[] = readdirSync(join(ROOT, SOURCE))
-  .flatMap((name) =>
-    readdirSync(join(ROOT, SOURCE, name, 'src'), { recursive: true, encoding: 'utf8' }).map(
-      (file) => `${name}/src/${file}`,
-    ),
-  )
+const inComments: readonly Example[] = PACKAGES.flatMap((name) =>
+  readdirSync(join(ROOT, SOURCE, name, 'src'), { recursive: true, encoding: 'utf8' }).map(
+    (file) => `${name}/src/${file}`,
+  ),
+)
   .filter((name) => name.endsWith('.ts'))
   .flatMap((name) => {
     const source = readFileSync(join(ROOT, SOURCE, name), 'utf8')
