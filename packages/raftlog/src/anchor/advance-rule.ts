@@ -2,8 +2,8 @@ import { RaftLogError } from '../errors.ts'
 import { type AnchorHead, isSameHead } from './anchor-head.ts'
 
 /**
- * Decides whether an anchor that stores the head `stored` must write the new `head`. It need not if both are equal. All
- * anchors use this rule.
+ * Decides whether an anchor that stores the head `stored` must write the new `head`. No write is needed if both heads
+ * are equal. All anchors use this rule.
  *
  * @throws {@link RaftLogError} `ANCHOR_CONFLICT` if another process has advanced the anchor since the head `after`,
  *   `LOG_FOREIGN` if the anchor belongs to another log.

@@ -19,7 +19,7 @@ export interface AnchorGuard {
   readonly saved: (ring: Uint8Array) => Promise<void>
   /** Advances the anchor to `at`, the end of the log, when the log is opened or created. */
   readonly begin: (at: ChainPlace) => Promise<void>
-  /** Call this after each group commit. It advances the anchor if that is due, and calls `at` only then. */
+  /** Call this after each group commit. It advances the anchor if an update is due, and calls `at` only then. */
   readonly moved: (at: () => ChainPlace) => Promise<void>
   /** Advances the anchor to this position, unless it is there already. */
   readonly settle: (at: () => ChainPlace) => Promise<void>
@@ -36,8 +36,8 @@ export interface AnchorGuardParts {
   readonly use: 'create' | 'open'
 }
 
-// Each opening skips this many counts. That is far more than the failed advances of one process, so two openings never
-// give the same count to different heads.
+// Each opening of the log skips this many counts. One process has far fewer failed advances than this number. So two
+// openings never give the same count to different heads.
 const OPENING_STEP = 1n << 16n
 
 const placeOf = ({ sequence, offset, index, term }: RollbackPlace): RollbackPlace => ({ sequence, offset, index, term })
@@ -103,7 +103,7 @@ export async function openAnchorGuard({
       ),
     )
   }
-  // An empty directory is the oldest copy of all.
+  // The anchor already knows a log. So the empty directory counts as a rollback to the start of that log.
   if (anchored !== null && anchored.sequence > 0n && use === 'create') refuse(rolledBack('older', anchored, null))
 
   let confirmed = anchored
@@ -116,7 +116,7 @@ export async function openAnchorGuard({
   let waiting = 0
   let lastMs = 0
 
-  /** Learns what became of an advance that failed. */
+  /** Reads the anchor to find out whether a failed advance has stored its head. */
   const resolveAttempt = async (tried: AnchorHead): Promise<void> => {
     const stored = await anchor.read()
     if (isSameHead(stored, tried)) confirmed = tried
@@ -146,7 +146,8 @@ export async function openAnchorGuard({
       count: lastCount,
     }
     const stands = confirmed !== null && isSameHead({ ...head, count: confirmed.count }, confirmed)
-    // Each opening advances the anchor, so that a process which still writes another copy is detected.
+    // Each opening advances the anchor, even if the position is unchanged. This detects another process that still
+    // writes to a copy of the log.
     if (!(stands && hasBegun)) {
       attempted = head
       await anchor.advance(head, confirmed)

@@ -65,7 +65,7 @@ function encode(mark: number, kind: number, nonce: Uint8Array, fields: readonly 
   return concatBytes([u32(mark), u8(VERSION), u8(kind), nonce, ...fields])
 }
 
-/** length(2) head, of length 0 if there is none */
+/** Encodes an optional head as length(2) ‖ head. A null head has the length 0. */
 const headField = (head: AnchorHead | null): Uint8Array => {
   const bytes = head === null ? new Uint8Array(0) : encodeAnchorHead(head)
   return concatBytes([u16(bytes.length), bytes])

@@ -27,19 +27,22 @@ export function anchoredSegments(segments: Segments, guard: AnchorGuard): Segmen
     },
     roll: async () => {
       const begun = await segments.roll()
-      // A snapshot names this segment; what lies before it is not walked when the log is opened.
+      // A snapshot will name this segment as its base. Opening the log may then skip the earlier segments, so the
+      // anchor must not point into them.
       await settle()
       return begun
     },
     restart: async (from, state, keep) => {
-      // The new segment names the last tag of the one before, and after a crash nothing else does.
+      // Anchor the end of the log first. The new segment's header records that last tag. After a crash, the header may
+      // be the only place where opening finds the tag.
       await settle()
       const gone = await segments.restart(from, state, keep)
       await settle()
       return gone
     },
     reseal: async (key, snapshot, from) => {
-      // The first segment under the next key names the last tag of those before, and after a crash nothing else does.
+      // Anchor the end of the log first. The first segment under the new key records that last tag. After a crash, its
+      // header may be the only place where opening finds the tag.
       await settle()
       const refused = await segments.reseal(key, snapshot, from)
       await settle()

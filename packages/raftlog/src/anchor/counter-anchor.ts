@@ -70,7 +70,7 @@ export function counterAnchor({ counter, file, key, suite }: CounterAnchorParts)
   const malformed = (what: string): RaftLogError =>
     new RaftLogError('ANCHOR_MALFORMED', `head beside the counter ${what}; give the file that belongs to the counter`)
 
-  /** count(8) ‖ head ‖ proof(32) */
+  /** Reads and authenticates the file. Its format is count(8) ‖ head ‖ MAC(32). */
   const load = async (): Promise<{ readonly count: bigint; readonly head: AnchorHead } | null> => {
     const bytes = await file.load()
     if (bytes === null) return null
@@ -104,7 +104,7 @@ export function counterAnchor({ counter, file, key, suite }: CounterAnchorParts)
     read: async (options) => await inOrder(async () => (await current(options)).head),
     advance: async (head, after, options) => {
       await inOrder(async () => {
-        // Finishes an earlier advance first: no value of the counter may stand for two heads.
+        // `current` first finishes an interrupted advance. Otherwise two heads could get the same counter value.
         const { at, head: stored } = await current(options)
         if (!planAdvance(stored, head, after).write) return
         const counted = concatBytes([u64(at + 1n), encodeAnchorHead(head)])

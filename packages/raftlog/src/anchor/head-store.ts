@@ -79,7 +79,7 @@ function mayAdvance(stored: AnchorHead | null, head: AnchorHead, after: AnchorHe
     return true
   } catch (error) {
     if (error instanceof RaftLogError && error.code === 'ANCHOR_CONFLICT') return false
-    // A pair of heads that no log of ours sends.
+    // `head` is not a valid successor of `after`. A correct client never sends such a request.
     if (error instanceof RangeError) {
       throw new RaftLogError('ANCHOR_MALFORMED', 'heads do not follow each other; let both sides speak one version', {
         cause: error,

@@ -15,7 +15,7 @@ export function memoryAnchor(): RollbackAnchor {
     },
     advance: async (head, after, options) => {
       options?.signal?.throwIfAborted()
-      // Through its form, so that nothing which the caller may change is kept.
+      // Encoding and decoding makes a deep copy, so the caller cannot change the stored head later.
       if (planAdvance(stored, head, after).write) stored = decodeAnchorHead(encodeAnchorHead(head))
       await Promise.resolve()
     },

@@ -11,7 +11,10 @@ export interface QuorumAnchorOptions {
   readonly quorum?: number
 }
 
-/** Resolves with the first `wanted` results, or with all outcomes once there cannot be so many any more. */
+/**
+ * Waits until `wanted` promises have succeeded, or until so many have failed that this is impossible. Returns the
+ * results and failures up to then.
+ */
 async function gather<T>(
   asked: readonly Promise<T>[],
   wanted: number,

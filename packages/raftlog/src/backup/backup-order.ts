@@ -13,7 +13,7 @@ import { PART, type PartHead } from './backup-part.ts'
 const malformed = (what: string): RaftLogError =>
   new RaftLogError('BACKUP_MALFORMED', `the backup ${what}; use another backup`)
 
-// A length byte, a name, the file itself.
+// The maximum body of a companion's part: one length byte, a name of up to 64 bytes, and the file.
 const MAX_COMPANION_BODY = MAX_COMPANION_BYTES + 65
 
 /** Checks that the parts of a backup have the order and number that its header requires. It needs no key. */

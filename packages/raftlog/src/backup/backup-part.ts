@@ -75,7 +75,8 @@ export function decodePartHead(bytes: Uint8Array, suite: CipherSuite): PartHead 
 }
 
 /**
- * zero(3) ‖ 1 for the last part, else 0 (1) ‖ number of the part(8), as in the STREAM construction (Hoang et al., 2015)
+ * Returns the nonce of a part, as in the STREAM construction (Hoang et al., 2015): zero(3) ‖ last-part flag(1) ‖ number
+ * of the part(8). The flag is 1 in the last part, and 0 in the others.
  */
 const partNonce = (number: number, isLast: boolean): Uint8Array<ArrayBuffer> =>
   concatBytes([u32(isLast ? 1 : 0), u64(BigInt(number))])

@@ -54,7 +54,7 @@ export interface BackupReceipt {
 
 const KEY_BYTES = 32
 const PIECE_BYTES = 1024 * 1024
-// A part costs its own tag and checksum; at this size neither is felt.
+// Entries are collected into parts of about this size. The tag and checksum of each part then add little overhead.
 const GATHERED_BYTES = 256 * 1024
 
 function checkOptions({ clusterId, logId, wrapper, now, upTo, companions = [] }: BackupOptions): void {
@@ -84,7 +84,7 @@ async function lockedRing(keys: KeyStore | undefined): Promise<Uint8Array<ArrayB
   return ring === null || isClear(decodeKeyring(ring).wrapperId) ? null : new Uint8Array(ring)
 }
 
-/** The state up to this index: what is committed behind it is not in the backup. */
+/** Lowers the commit index of a hard state to at most `last`, because the backup has no later entries. */
 const stateUpTo = (state: HardState | null, last: bigint): HardState | null =>
   state === null || state.commit <= last ? state : { ...state, commit: last }
 
@@ -119,7 +119,7 @@ interface Sealable {
   readonly body: Uint8Array
 }
 
-/** What a backup holds, part by part. */
+/** Yields the unencrypted parts of a backup in order, except for the end part. */
 async function* contents(
   about: Uint8Array,
   companions: readonly BackupCompanion[],
@@ -163,7 +163,7 @@ export async function* createBackup(
   signal?.throwIfAborted()
   const ring = await lockedRing(options.keys)
   const snapshot = await log.loadSnapshot()
-  // From here to the reading nothing waits: this is the point in time that the backup shows.
+  // Do not await between here and `log.batches`. The backup must show the log at one point in time.
   const index = options.upTo ?? log.lastIndex
   const from = (snapshot?.index ?? 0n) + 1n
   if (index > log.lastIndex || index < from - 1n) {

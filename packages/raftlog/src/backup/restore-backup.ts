@@ -42,14 +42,17 @@ export interface RestoredBackup {
   readonly digest: Uint8Array<ArrayBuffer>
 }
 
-// Enough to keep the disk busy, and not more than a few parts in memory.
+// The maximum number of pending appends. It keeps the disk busy, and holds only a few parts in memory.
 const MAX_WAITING = 4
 
-/** Makes room: an empty directory, or one that an earlier restore has marked as its own. */
+/**
+ * Checks that the directory is empty, or has the marker of an interrupted restore. In the second case, it removes the
+ * log files of that restore.
+ */
 async function prepare(files: LogFiles): Promise<void> {
   const names = await files.list()
   const isOurs = names.includes(RESTORE_MARK_NAME)
-  // The lock of this very process stands in the directory.
+  // Ignore the lock files, because this process has already locked the directory.
   const others = names.filter((name) => !/^LOCK(?:\.|$)/.test(name))
   if (!isOurs && others.length > 0) {
     throw new RaftLogError('LOG_EXISTS', 'the directory to restore into is not empty; give one that is')
@@ -57,14 +60,16 @@ async function prepare(files: LogFiles): Promise<void> {
   for (const name of others) if (parseFileName(name) !== null) await files.remove(name)
 }
 
-/** The files as the log that is being made sees them: held already, and without the mark. */
+/**
+ * Wraps the files for the new log. `lock` does nothing, because the restore holds the lock. `list` hides the marker.
+ */
 const inside = (files: LogFiles): LogFiles => ({
   ...files,
   lock: () => Promise.resolve(() => Promise.resolve()),
   list: async () => (await files.list()).filter((name) => name !== RESTORE_MARK_NAME),
 })
 
-/** Appends of one term each, as large as an append may be. */
+/** Splits entries into groups for `append`. Each group has one term, and stays within the limits of an append. */
 function runsOf(entries: readonly Entry[]): readonly (readonly Entry[])[] {
   const runs: Entry[][] = []
   let size = 0
@@ -103,7 +108,7 @@ function importer(log: SealedLog, { snapshot }: BackupHeader) {
           run.map(({ data }) => data),
           { term: run[0]?.term ?? 1n },
         )
-        // Waited for below; a failure must not count as unheard until then.
+        // `settle` awaits this promise later. Until then, a failure must not be an unhandled rejection.
         appended.catch(() => undefined)
         waiting.push(appended)
       }

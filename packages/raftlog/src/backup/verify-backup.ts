@@ -47,7 +47,7 @@ export async function verifyBackup(
   let header: BackupHeader | null = null
   let digest: Uint8Array<ArrayBuffer> | null = null
   const names: string[] = []
-  // The last part has no step of its own with the key.
+  // With the key, `walkBackup` yields no step for the end part, so count that part here.
   let parts = wrapper === undefined ? 0 : 1
   for await (const step of walkBackup(source, { suite, wrapper: wrapper ?? null, signal })) {
     if (step.kind === 'header') header = step.header

@@ -43,7 +43,7 @@ const malformed = (what: string): RaftLogError =>
 const notAuthentic = (what: string): RaftLogError =>
   new RaftLogError('BACKUP_NOT_AUTHENTIC', `the backup ${what}; use another backup`)
 
-/** Opens the key of a backup. */
+/** Unwraps the key of a backup, and derives the key that decrypts its parts. */
 async function openKey(
   header: BackupHeader,
   bytes: Uint8Array,
@@ -62,7 +62,7 @@ async function openKey(
   return aead
 }
 
-/** count × (term(8) ‖ length(4) ‖ data) */
+/** Decodes the body of a part with entries: `count` × (term(8) ‖ length(4) ‖ data). */
 function decodeEntries(head: PartHead, body: Uint8Array<ArrayBuffer>): readonly Entry[] {
   const view = new DataView(body.buffer, body.byteOffset, body.byteLength)
   const entries: Entry[] = []
@@ -100,7 +100,7 @@ function decodePart(head: PartHead, body: Uint8Array<ArrayBuffer>): BackupStep |
   }
 }
 
-/** Refuses terms that fall, or do not lead to the one that the header names. */
+/** Checks that the terms of the entries never decrease, and that the last term is the term in the header. */
 function termOrder({ snapshot, last }: BackupHeader): {
   readonly next: (entries: readonly Entry[]) => void
   readonly end: () => void
