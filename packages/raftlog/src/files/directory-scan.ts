@@ -27,7 +27,7 @@ import { tailAt } from './torn-tail.ts'
 //   same way when they are read.
 // - 6 | In the last segment only, bytes that are no good frame can be zeros ahead, the rest of an older file, or [an
 //   unfinished write](#unfinished-write-or-damage). Cut them off and sync.
-// - 7 | Only now remove what no longer counts: temporary files, older snapshots, segments before a missing number.
+// - 7 | Only now remove the obsolete files: temporary files, older snapshots, segments before a missing number.
 // - recovery | After a failed flush, or when the process was killed, a writer copies the last segment to a new file and
 //   flushes that. Linux reports a failed flush only once.
 

@@ -81,8 +81,8 @@ export async function createSealedFile(
   const { suite, files, clusterId, logId } = log
   const keyIdText = log.keys.writeKeyId()
   const salt = log.random.bytes(SALT_BYTES)
-  // The salt determines the generation that distinguishes new frames from the old content. Once in millions of times
-  // that generation is unusable. The spare file is then emptied instead of overwritten.
+  // The generation number distinguishes new frames from the old content, and comes from the salt. About one salt in
+  // millions gives an unusable generation. The spare file is then emptied instead of overwritten.
   const below = spare !== null && hasNewGeneration({ salt }, spare.life) ? spare : null
   const over = below?.life ?? null
   const keyId = Uint8Array.from(keyIdText.match(/../g) ?? [], (pair) => Number.parseInt(pair, 16))

@@ -153,7 +153,9 @@ export function openSegments(log: LogContext, start: SegmentsStart, segmentBytes
     }
   }
   const positionAt = (index: bigint): Position => ({ index, term: terms.at(index) ?? 0n })
-  /** Removes the files that were written for a data key that was not saved. Any that remain are never used. */
+  /**
+   * Removes the files that were written for a data key that was not saved. If a file remains, the log never uses it.
+   */
   const forget = async (files: readonly SealedFile[], snapshot: Snapshot | null): Promise<void> => {
     for (const file of files) await file.discard()
     for (const { name } of files) await log.files.remove(nextName(name))

@@ -8,7 +8,8 @@ import { brokenFrame, frameWalk } from './frame-walk.ts'
 import { type LogContext, type LogWriter, openProven } from './log-context.ts'
 import { createSealedFile, type SealedFile } from './sealed-file.ts'
 
-// Each chunk has its own checksum and tag. At this size they cost little, and damage is still located closely.
+// Each chunk has its own checksum and tag. At this size their overhead is small, and an error still gives a useful
+// position of the damage.
 const CHUNK_BYTES = 1024 * 1024
 
 /**

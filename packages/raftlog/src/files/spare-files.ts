@@ -44,7 +44,7 @@ export interface SpareFiles {
 }
 
 export function spareFiles({ files, keys }: LogContext): SpareFiles {
-  // Largest first.
+  // Sorted by size, with the largest file first.
   let spares: readonly SpareFile[] = []
   let readers = 0
 

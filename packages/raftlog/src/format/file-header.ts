@@ -82,7 +82,7 @@ export interface DecodedHeader extends FileHeader {
 
 const MAGIC = 0x4c574c47 // "LWLG"
 const ID = /^[\x21-\x7e]{1,64}$/
-// Frames count from 1, so the header's nonce is used once.
+// The nonce of the header is all zeros. Counted frame nonces start at 1, so no frame repeats this nonce.
 const HEADER_NONCE = new Uint8Array(12)
 const NOTHING = new Uint8Array(0)
 
@@ -135,7 +135,7 @@ export const fileKeyContext = (header: FileHeader, suite: CipherSuite): FileKeyC
 // - | 1 + n | length and bytes of the log id
 // - | 16 | tag: GCM of nothing, with everything before as associated data
 // - | 4 | CRC-32 (IEEE 802.3) of everything before
-/** All that the tag covers. */
+/** Encodes the header without its tag and checksum. The tag authenticates these bytes. */
 function encodeUnsealed(header: FileHeader): Uint8Array<ArrayBuffer> {
   const { over, kind, sequence, index, term, keyId, salt, previous } = header
   const numbers = [sequence, index, term].map(u64)

@@ -1,4 +1,4 @@
-/** Twenty digits hold every number of 64 bits, so names sort as their numbers do. */
+/** Every 64-bit number fits in twenty digits. So the padded names sort in numeric order. */
 const DIGITS = 20
 const NAME = /^(\d{20})\.(log|snap)$/
 const TEMPORARY = /^\d{20}\.(?:log|snap)\.(?:tmp|next)$/
@@ -8,7 +8,7 @@ const NEXT = '.next'
 // - 20 digits `.log` | a segment; the digits are its sequence, from 1
 // - 20 digits `.snap` | a snapshot; the digits are the last index that it covers
 // - either with `.tmp` | an unfinished or a spare file; removed on opening
-// - `LOCK`, `LOCK.*` | who holds the directory
+// - `LOCK`, `LOCK.*` | the lock of the directory
 // - anything else | not part of the log, left alone
 /** A parsed file name in a log's directory. Null for a file that does not belong to the log. */
 export type LogFileName =

@@ -108,15 +108,17 @@ const NUMBER_AT = 32
 const HEAD_AT = NUMBER_AT + 8
 const PREVIOUS_AT = HEAD_AT + FRAME_HEAD_BYTES
 const ASSOCIATED_BYTES = PREVIOUS_AT + TAG_BYTES
-// Behind it stand the hash of the body and the nonce key, so that all a nonce is made from is one piece, and then the
-// nonce.
+// In the shared buffer, the associated data is followed by hash of the body(32) ‖ nonce key(32) ‖ nonce(12). So all
+// inputs of the nonce are contiguous, and can be hashed in one call.
 const HASH_BYTES = 32
 const NONCE_KEY_AT = ASSOCIATED_BYTES + HASH_BYTES
 const NONCE_AT = NONCE_KEY_AT + HASH_BYTES
 
-// Fresh memory for each frame costs as much as sealing a small one, so all share this. It is filled and used within one
-// synchronous call. It is one block because an array of its own for the nonce would be too small to lie outside of the
-// JavaScript heap, and to move it there is what makes fresh nonces dear.
+// All frames share this buffer, because an allocation costs as much time as the encryption of a small frame. The buffer
+// is filled and used within one synchronous call.
+//
+// The nonce is a part of this buffer too. A separate array of 12 bytes would be allocated in the JavaScript heap.
+// Moving that array out of the heap for the cipher would be slow.
 const shared = new Uint8Array(NONCE_AT + NONCE_BYTES)
 const fields = new DataView(shared.buffer)
 const associated = shared.subarray(0, ASSOCIATED_BYTES)
@@ -133,12 +135,12 @@ export const nonceKeyOf = (key: Aead): Uint8Array =>
   new Uint8Array(key.seal(NONCE_KEY_NONCE, NOTHING, new Uint8Array(HASH_BYTES)).body)
 
 /**
- * Header hash(32) ‖ number(8) ‖ head(40) ‖ previous tag(16), the head yet to be set; and the counted nonce, zero(4) ‖
- * number + 1 (8).
+ * Writes the header hash, the frame number and the previous tag into the associated data. The caller adds the head. It
+ * also sets the counter nonce of versions 1 and 2: zero(4) ‖ number + 1 (8).
  */
 function beginFrame({ headerHash }: FrameContext, { number, previous }: FramePlace): void {
   associated.set(headerHash)
-  // At most 2^20 frames are sealed under one key, so the upper half of both stays zero.
+  // A key encrypts at most 2^20 frames. So the upper 32 bits of both 64-bit counters stay zero.
   fields.setUint32(NUMBER_AT + 4, number)
   shared.fill(0, NONCE_AT, NONCE_AT + 8)
   fields.setUint32(NONCE_AT + 8, number + 1)
@@ -169,7 +171,7 @@ function makeNonce(nonceKey: Uint8Array, body: Uint8Array, suite: CipherSuite): 
 // - 40 | 12 | nonce, counted in the length of the body; not in versions 1 and 2 of release 0.1
 // - | n | body, encrypted
 // - | 16 | tag
-/** Writes the head into its place in the associated data, whose previous tag must be set. */
+/** Writes the frame's head into the associated data. The previous tag must already be set there. */
 function writeHead(head: FrameHead, life: number, suite: CipherSuite): void {
   fields.setUint32(HEAD_AT, MARK)
   fields.setUint32(HEAD_AT + 4, head.type * 0x1000000 + life)
@@ -262,7 +264,7 @@ export function openFrame(context: FrameContext, place: FramePlace, frame: Uint8
     : context.key.open(nonce, associated, frame.subarray(bodyAt, tagAt), frame.subarray(tagAt))
 }
 
-/** Sets nonce and associated data for a frame that is there, and gives the place of its sealed body. */
+/** Sets the nonce and the associated data from a stored frame. Returns the offset of its encrypted body. */
 function takeNonce(context: FrameContext, place: FramePlace, frame: Uint8Array): number {
   beginFrame(context, place)
   associated.set(frame.subarray(0, FRAME_HEAD_BYTES), HEAD_AT)

@@ -25,7 +25,7 @@ interface Wrapping {
 // Table (key wrappers):
 // - any of several | `any-of-` and 16 hex digits: the first 8 bytes of H(`leastwise any of keepers id v1`, their ids in
 //   ascending order, with LF between them) | `LWKA` ‖ version(1) ‖ number(1), 1 to 8 ‖ for each length(1) id ‖
-//   length(2) what it wrapped
+//   length(2) wrapped key
 function encode(wrappings: readonly Wrapping[]): Uint8Array<ArrayBuffer> {
   const parts = wrappings.flatMap(({ id, wrapped }) => [shortText(id), u16(wrapped.length), wrapped])
   const bytes = concatBytes([u32(MARK), u8(VERSION), u8(wrappings.length), ...parts])
@@ -38,7 +38,7 @@ function encode(wrappings: readonly Wrapping[]): Uint8Array<ArrayBuffer> {
   return bytes
 }
 
-/** The wrappings, or null if the bytes are not exactly what {@link encode} writes. */
+/** Decodes a result of {@link encode}. Returns null for other bytes. */
 function decode(bytes: Uint8Array): readonly Wrapping[] | null {
   if (bytes.length > MAX_WRAPPED_BYTES) return null
   return readFields(bytes, (cursor) => {
@@ -114,7 +114,7 @@ export function anyOf(wrappers: readonly KeyWrapper[]): KeyWrapper {
   )
   return {
     id: `${ANY_OF_PREFIX}${formatHex(labelledHash(ID_LABEL, [ids], ID_BYTES))}`,
-    // A key that any one wrapper opens is trusted. So if one wrapper is public, the combination is public.
+    // `unwrap` trusts a key that any single wrapper decrypts. So one public wrapper makes the combination public.
     ...(all.some(({ isPublic }) => isPublic) ? { isPublic: true } : {}),
     wrap: async (key) => {
       const wrappings: Wrapping[] = []

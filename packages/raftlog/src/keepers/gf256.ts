@@ -1,5 +1,5 @@
-// GF(2^8) with the polynomial x^8 + x^4 + x^3 + x + 1 (FIPS 197 section 4.2). Products are computed with shifts and
-// masks: a table would be looked up at secret places, which shows in the caches of the processor.
+// The field is GF(2^8) with the polynomial x^8 + x^4 + x^3 + x + 1 (FIPS 197 section 4.2). Products are computed with
+// shifts and masks. A lookup table would have secret indices, which leak through the timing of the CPU cache.
 
 const POLYNOMIAL = 0x11b
 

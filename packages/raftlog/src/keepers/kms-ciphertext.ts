@@ -1,4 +1,5 @@
-// The bounds that Kubernetes sets for the answer of a KMS v2 plug-in. The size of a wrapped key bounds annotations.
+// The limits that Kubernetes sets for the answer of a KMS v2 plug-in. The size of the annotations is limited by the
+// maximum size of a wrapped key.
 
 /** The answer of a KMS plug-in to `Encrypt`. All fields must be passed to `Decrypt` again. */
 export interface KmsCiphertext {
@@ -19,7 +20,7 @@ export const MAX_KMS_FIELD_BYTES = 1024
 /** The maximum number of annotations of a KMS ciphertext. A plug-in usually needs one or two. */
 export const MAX_KMS_ANNOTATIONS = 16
 
-// RFC 1123 names with at least one dot, as Kubernetes asks for.
+// Kubernetes requires that an annotation key is an RFC 1123 domain name with at least one dot.
 const LABEL = '[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?'
 const DOMAIN = new RegExp(`^(?=.{1,253}$)${LABEL}(\\.${LABEL})+$`)
 

@@ -4,9 +4,9 @@ import { BOX_NONCE_BYTES, BOX_OVERHEAD_BYTES, openBox, sealBox } from '../keys/s
 import { isKmsCiphertext, type KmsCiphertext } from './kms-ciphertext.ts'
 import { labelledHash } from './labelled-hash.ts'
 
-// What the plug-in encrypts is a seed of one use; the key itself is sealed here, under a key of the seed and of all
-// that is stored beside it. So the service never sees a data key, and a changed byte is noticed whatever the service
-// uses.
+// The plug-in encrypts only a random seed, which is used once. This file encrypts the data key, with a key that is
+// derived from the seed and from the stored header. So the service never sees a data key. A changed byte is detected,
+// whichever cipher the service uses.
 
 /** The decoded fields of a key that `kmsWrapper` has wrapped. */
 export interface KmsWrapping {
@@ -29,10 +29,10 @@ const text = new TextEncoder()
 // Table (key wrappers):
 // - key service | `kms-v2`, `kms-v2-NAME` | `LWKM` ‖ version(1) ‖ length(2) key id ‖ length(2) ciphertext ‖ number(1)
 //   of annotations, each length(1) name ‖ length(2) value, in ascending order ‖ nonce(24) ‖ secretbox. Its key is
-//   H(`leastwise raftlog kms key v1`, seed, everything before the nonce), cut to 32 bytes. The ciphertext is what the
-//   service made of the seed, 32 random bytes. Key id and ciphertext have at most 1024 bytes, and there are at most 16
-//   annotations
-/** Everything before the nonce. */
+//   H(`leastwise raftlog kms key v1`, seed, everything before the nonce), cut to 32 bytes. The ciphertext is the
+//   seed (32 random bytes), encrypted by the service. Key id and ciphertext have at most 1024 bytes, and there are at
+//   most 16 annotations
+/** Encodes the header of a wrapped key: all fields before the nonce. */
 function encodeHead({ ciphertext, keyId, annotations }: KmsCiphertext): Uint8Array<ArrayBuffer> {
   const id = text.encode(keyId)
   const shown = annotations.flatMap(({ key, value }) => [shortText(key), u16(value.length), value])
@@ -85,7 +85,7 @@ export function decodeKmsWrapping(wrapped: Uint8Array): KmsWrapping | null {
   })
 }
 
-/** UTF-8, strictly; null for anything else. */
+/** Decodes UTF-8. Returns null if the bytes are not valid UTF-8. */
 function decodeText(bytes: Uint8Array): string | null {
   try {
     return new TextDecoder('utf-8', { fatal: true, ignoreBOM: true }).decode(bytes)

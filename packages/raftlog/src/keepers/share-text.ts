@@ -33,14 +33,14 @@ export const SET_ID_BYTES = 16
 
 const PREFIX = 'LWSHARE'
 const VERSION = '1'
-// ceil(bits / log2(36)): 128 bits, 256 bits, 40 bits.
+// The number of digits in base 36 is ceil(bits / log2(36)). The three fields have 128, 256 and 40 bits.
 const SET_ID_DIGITS = 25
 const VALUE_DIGITS = 50
 const CHECK_DIGITS = 8
-// A typing error stays unseen once in 10^12; against a forger no checksum helps, the set id does.
+// The checksum misses one typing error in 10^12. It cannot detect a forged share; the set id detects that.
 const CHECK_BYTES = 5
 const CHECK_LABEL = 'leastwise unlock share check v1'
-// The longest text in this form has 110 characters; no later version is expected to need ten times as many.
+// The longest share of this version has 110 characters. A later version is unlikely to need ten times as many.
 const MAX_CHARS = 1024
 
 const VERSIONED = /^LWSHARE-(\d{1,4})-/

@@ -25,15 +25,17 @@ export interface SplitOptions {
 }
 
 const SET_LABEL = 'leastwise unlock share set v1'
-// Choices of k shares that are tried to find the wrong ones among too many, and products in the field for all of them.
-// Finding them is a service; these keep it under about a second.
+// Limits for the search for forged shares when more than `k` shares are given. `MAX_TRIES` limits the combinations of
+// `k` shares, and `MAX_PRODUCTS` limits the multiplications in GF(2^8). The search is only a convenience, so the limits
+// keep it under about a second.
 const MAX_TRIES = 256
 const MAX_PRODUCTS = 2 ** 24
 
 /**
- * The id of a set: a hash of the values at 1 to k, which fix the polynomials in every point. It could not be a hash of
- * the key alone: two holders could then change their shares so that the changes cancel out in the key, and others get
- * the blame.
+ * Returns the id of a set of shares: a hash of the shares 1 to `k`, which determine the polynomials completely.
+ *
+ * A hash of only the key would not be enough. Two holders could change their shares so that the changes cancel out in
+ * the key. The valid shares of other holders would then be reported as forged.
  */
 function setIdOf(values: readonly Uint8Array[], { k, n }: { readonly k: number; readonly n: number }): string {
   const bytes = concatBytes(values)
@@ -115,7 +117,7 @@ export function* subsets<T>(items: readonly T[], size: number, limit: number): G
   const places = Array.from({ length: size }, (_, at) => at)
   for (let made = 0; made < limit; made += 1) {
     yield places.flatMap((place) => items.slice(place, place + 1))
-    // The last place that can still move on; those behind it follow it closely.
+    // Find the last position that can still increase. Increase it, and put the later positions directly after it.
     const moving = places.findLastIndex((place, at) => place < items.length - size + at)
     if (moving < 0) return
     const from = (places[moving] ?? 0) + 1
@@ -139,7 +141,7 @@ function combine(shares: readonly Share[]): Uint8Array<ArrayBuffer> {
   throw new RaftLogError('SHARES_WRONG', 'one share or more is not what was made; add a good share to find out which')
 }
 
-/** Whether these are the polynomials that were drawn. */
+/** Whether `valueAt` evaluates the original polynomials of the split. It compares their hash with the set id. */
 function leadsTo(label: ShareLabel, valueAt: (x: number) => Uint8Array<ArrayBuffer>): boolean {
   const values = Array.from({ length: label.k }, (_, at) => valueAt(at + 1))
   const found = setIdOf(values, label) === label.setId
@@ -147,7 +149,7 @@ function leadsTo(label: ShareLabel, valueAt: (x: number) => Uint8Array<ArrayBuff
   return found
 }
 
-/** The label that all shares agree on. */
+/** Checks that the shares belong to one set, are not repeated, and are enough. Returns the label of one share. */
 function oneSet(shares: readonly Share[]): ShareLabel {
   const sets = new Map<string, number[]>()
   shares.forEach(({ label: { setId, k, n } }, at) => {

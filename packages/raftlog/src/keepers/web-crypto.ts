@@ -100,7 +100,8 @@ export function createWebCryptoWrapper<Key>(
         const plain = await decrypt(wrapping.iv, wrapping.sealed)
         if (plain.length === wrapping.sealed.length - TAG_BYTES) return plain
       } catch {
-        // Not authentic, or not reachable: the probe tells them apart.
+        // Either the data is not authentic, or the provider has failed. The test `wrap` below throws in the second
+        // case.
       }
       await wrap(random.bytes(PROBE_BYTES))
       return null

@@ -29,7 +29,8 @@ const NONCE_LABEL = new TextEncoder().encode('leastwise raftlog unlock nonce v1'
  */
 export function derivedKeyWrapper(kek: Uint8Array, random: RandomSource, hash: Hash512 = hash512): DerivedKeyWrapper {
   checkUnlockKey(kek)
-  // A buffer of its own does not lie in the JavaScript heap, where collecting garbage leaves copies behind.
+  // An explicit `ArrayBuffer` is outside the JavaScript heap. In the heap, garbage collection could leave copies of the
+  // key.
   const key = new Uint8Array(new ArrayBuffer(UNLOCK_KEY_BYTES))
   key.set(kek)
   let isForgotten = false
@@ -40,8 +41,8 @@ export function derivedKeyWrapper(kek: Uint8Array, random: RandomSource, hash: H
   return {
     id,
     wrap: (plain) => {
-      // Made from what is wrapped as well: a machine that is set back to a copy of its memory draws the same bytes
-      // again.
+      // The nonce also depends on the plaintext. A machine that is restored from a memory snapshot repeats its random
+      // bytes.
       const bytes = concatBytes([NONCE_LABEL, ownKey, random.bytes(BOX_NONCE_BYTES), plain])
       const nonce = new Uint8Array(hash(bytes).subarray(0, BOX_NONCE_BYTES))
       bytes.fill(0)
@@ -60,7 +61,7 @@ export function derivedKeyWrapper(kek: Uint8Array, random: RandomSource, hash: H
     forget: () => {
       isForgotten = true
       key.fill(0)
-      // Everything that was opened has been wrapped again by now. The earlier salts would be useful only to an
+      // The caller has already wrapped all keys again. So the keys derived from earlier salts would only help an
       // attacker.
       for (const [name, old] of derived) {
         if (old === ownKey) continue

@@ -9,7 +9,7 @@ export const UNLOCK_KEY_BYTES = 32
 
 const CLEAR_ID = 'clear'
 const ID_LABEL = new TextEncoder().encode('leastwise raftlog unlock key id v1')
-// Enough to tell keys apart in a listing; a hash of 32 random bytes tells nothing else about them.
+// Eight bytes distinguish keys in a listing. The unlock key has 32 random bytes, so its hash reveals nothing else.
 const ID_BYTES = 8
 
 /**

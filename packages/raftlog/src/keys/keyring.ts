@@ -70,7 +70,7 @@ const WRAPPER_ID = /^[\x21-\x7e]{1,128}$/
 const malformed = (what: string): RaftLogError =>
   new RaftLogError('KEYS_MALFORMED', `the key ring ${what}; restore it from a backup`)
 
-/** What stands before a data key that is wrapped: a hash of its purpose, its cluster and its log. */
+/** Returns the prefix that is wrapped together with a data key: a hash of its purpose, cluster id and log id. */
 const ownerMark = ({ clusterId, logId }: KeyOwner, suite: CipherSuite): Uint8Array =>
   suite.sha256(concatBytes([OWNER_LABEL, shortText(clusterId), shortText(logId)]))
 
@@ -143,7 +143,7 @@ export async function wrapBoundKey(
   }
 }
 
-/** The data key without its mark, which must be that of the owner. */
+/** Checks that the prefix of an unwrapped key matches `owner`, and returns the data key without the prefix. */
 function unbind(bound: Uint8Array<ArrayBuffer>, owner: KeyOwner | null, suite: CipherSuite): Uint8Array<ArrayBuffer> {
   const dek = bound.slice(OWNER_BYTES)
   const mark = bound.slice(0, OWNER_BYTES)

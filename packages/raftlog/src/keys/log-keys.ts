@@ -113,14 +113,14 @@ export async function openLogKeys({
     return key
   }
 
-  // What a save that failed may have left in its place.
+  // The key ring of a `save` that failed with an unknown outcome. The store may hold this ring.
   let attempted: Uint8Array | null = null
   const isKept = async (...expected: readonly (Uint8Array | null)[]): Promise<boolean> => {
     const kept = await store.load()
     return kept !== null && expected.some((one) => one !== null && equalBytes(kept, one))
   }
 
-  /** Takes the data key over. */
+  /** Prepares `dek` as the next data key. The result owns `dek`, and its `wipe` overwrites that array. */
   const follow = async (dek: Uint8Array<ArrayBuffer>, nextWrapper: KeyWrapper): Promise<NextKey> => {
     if (owner === null) throw new TypeError('keys that are only read are never replaced')
     const id = formatHex(dekId(dek, suite))
@@ -160,7 +160,7 @@ export async function openLogKeys({
     wrapper: () => wrapper,
     writeKeyId: () => formatHex((ring.pending ?? ring.current).id),
     fileKey: async (keyId, at) => {
-      // A late reader would otherwise load keys back into memory that closing has wiped.
+      // Without this check, a read after `close` would load the wiped keys into memory again.
       if (isClosed()) throw closedLog()
       const cached = cache.get(keyId)
       if (cached !== undefined) return derivedAead(cached, at)

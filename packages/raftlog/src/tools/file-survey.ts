@@ -23,12 +23,12 @@ export interface SurveyedFrame {
 /** One item that {@link surveyFile} yields: a valid frame, a damaged range, or the harmless tail of the file. */
 export type FileStep = SurveyedFrame | Exclude<SurveyStep, { readonly kind: 'frame' }>
 
-/** Keeps count of what may follow in a file; says what is wrong with a frame, or null. */
+/** Checks the order of the frames in one file. `check` returns the error code for the next frame, or null. */
 interface Order {
   readonly check: (head: FrameHead) => RaftLogErrorCode | null
-  /** What is missing at the end, or null. */
+  /** Returns an error code if frames are missing at the end of the file, or null. */
   readonly end: () => RaftLogErrorCode | null
-  /** Frames may be missing from here on. */
+  /** Records that frames may be missing before the next frame. */
   readonly hole: () => void
 }
 
@@ -92,7 +92,7 @@ export async function* surveyFile(file: SurveyedFile, options: SurveyOptions): A
   for await (const step of surveyFrames(file, options)) {
     end = step.offset + step.lengthBytes
     if (step.kind !== 'frame') {
-      // A damaged head or tag is part of a frame that is given all the same.
+      // If only a head or tag was damaged and is repaired, its frame still follows. So there is no gap.
       if (step.kind === 'damage' && !step.isMended) {
         order.hole()
       }

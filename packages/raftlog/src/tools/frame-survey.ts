@@ -64,11 +64,11 @@ export interface SurveyOptions {
  * attacker can forge frame headers without the key, and each would cost the decryption of a whole frame. Accidental
  * damage needs only a few frames.
  */
-// Limit (A log of your own): what a search after damage decrypts in vain, in one file | $ | the rest of the file counts as lost
+// Limit (A log of your own): failed decryption per damaged file | $ | the rest of the file counts as lost
 export const SEARCH_BYTES: number = 64 * 1024 * 1024
-// Little, since behind most damage the next frame is near.
+// The search reads small pieces, because the next frame is usually close to the damage.
 const SCAN_BYTES = 64 * 1024
-// What mending a head counts as: it takes about as long as decrypting so much.
+// An attempt to repair a head uses this much of the search budget. Decrypting this many bytes takes about as long.
 const MENDING_BYTES = 64 * 1024
 
 interface Here {
@@ -101,7 +101,7 @@ const bad = (code: RaftLogErrorCode, head: FrameHead | null = null, isDisplaced 
 const view = async (window: ByteWindow, offset: number, length: number): Promise<Uint8Array> =>
   window.peek(offset, length) ?? (await window.load(offset, length))
 
-/** Looks at one place of a file: a good frame that belongs there, or why there is none. */
+/** Reads the frame at one position of a file. Returns the frame if it is valid there, or else the reason why not. */
 async function look(file: SurveyedFile, window: ByteWindow, here: Here, suite: CipherSuite): Promise<Looked> {
   const left = file.handle.sizeBytes - here.offset
   if (left < FRAME_HEAD_BYTES) return bad('RECORD_TRUNCATED')
@@ -119,8 +119,8 @@ async function look(file: SurveyedFile, window: ByteWindow, here: Here, suite: C
 }
 
 /**
- * Searches for the next frame that is good in its place. The frames between are gone, and how many they were is found
- * by trying: the number of a frame is part of what its tag covers.
+ * Searches for the next valid frame after damage. The tag of a frame covers the frame's number, but it is unknown how
+ * many frames were lost. So the search tries each possible number.
  */
 async function search(
   file: SurveyedFile,
@@ -133,7 +133,7 @@ async function search(
   const life = generationOf(file.header)
   for (let start = from.offset + 1; start + FRAME_HEAD_BYTES <= limit; start += SCAN_BYTES) {
     signal?.throwIfAborted()
-    // A copy: looking at a candidate moves the window.
+    // Copy the bytes, because the check of a candidate moves the window.
     const base = Math.max(start - TAG_BYTES, file.header.lengthBytes)
     const until = Math.min(start + SCAN_BYTES + FRAME_HEAD_BYTES - 1, limit)
     const bytes = new Uint8Array(await view(window, base, until - base))
@@ -157,7 +157,7 @@ async function search(
   return null
 }
 
-/** A head of which one byte changed: its checksum says what it may have been, and the tag of the frame what it was. */
+/** Repairs a frame head with one wrong byte. The checksum gives the candidates, and the frame's tag confirms one. */
 async function mendHead(
   file: SurveyedFile,
   window: ByteWindow,
@@ -181,7 +181,10 @@ async function mendHead(
   return null
 }
 
-/** A frame whose tag alone is damaged: what follows names the tag that it must have had, and so vouches for it. */
+/**
+ * Recovers a frame in which only the tag is damaged. It computes the correct tag, and accepts the frame if the next
+ * frame or segment is chained to that tag.
+ */
 async function vouched(
   file: SurveyedFile,
   window: ByteWindow,

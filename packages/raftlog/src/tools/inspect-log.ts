@@ -141,7 +141,12 @@ export async function* inspectLog(parts: InspectParts): AsyncGenerator<Inspected
   }
 }
 
-/** @param isBlind - With keys a missing ring is an error, which follows. Without them it is damage. */
+/**
+ * Yields the item for the key ring, or a damage item.
+ *
+ * @param isBlind - True if no keys are given. A missing ring is then reported as damage. With keys, opening the ring
+ *   throws later.
+ */
 async function* inspectRing({ load }: Pick<KeyStore, 'load'>, isBlind: boolean): AsyncGenerator<Inspected, void, void> {
   try {
     const bytes = await load()
@@ -190,7 +195,7 @@ async function* inspectFile(
     if (handle === null) return
     file = { name, handle, header: null, frames: null }
   } catch (error) {
-    // What is not ours may be anything, also something that cannot be read.
+    // A file that does not belong to the log may be unreadable. That is not damage.
     yield { type: 'file', file: name, kind: kindOf(name, null), sizeBytes: 0, header: null, isProven: false }
     if (isOurs) yield problem(error)
     return
@@ -213,10 +218,10 @@ async function* inspectFile(
     yield { type: 'file', file: name, kind, sizeBytes: handle.sizeBytes, header: describe(header), isProven }
     if (refusal !== null) {
       yield refusal
-      // With the key nothing in a file is good whose header is not.
+      // With the key, skip the frames of a file whose header is not authentic. They cannot be trusted.
       if (log !== null) return
     }
-    // The end of a file that never was finished may lie anywhere.
+    // A temporary file was never finished, so it can end in the middle of a frame.
     const torn = mayBeTorn || kind === 'temporary'
     if (header === null) return
     for await (const step of surveyFile({ name, handle, header, frames }, { suite, mayBeTorn: torn, signal })) {

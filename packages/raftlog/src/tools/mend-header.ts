@@ -4,12 +4,13 @@ import { type DecodedHeader, decodeHeader, MAX_HEADER_BYTES, TAG_BYTES } from '.
 import type { ReadHandle } from '../ports.ts'
 import { oneByteChanges } from './one-byte.ts'
 
-// Where docs/formats/log-format.md puts them; the ids in version 1 and in version 2.
+// Offsets in a file header (see docs/formats/log-format.md). The ids start at 96 in format versions 1 and 3, and at 100
+// in versions 2 and 4.
 const LENGTH_AT = 6
 const IDS_AT = [96, 100] as const
 const MIN_BYTES: number = IDS_AT[0] + 2 + TAG_BYTES + 4
 
-/** The lengths that a header may have: what it says, and what its ids add up to. */
+/** Returns the possible lengths of a damaged header: its length field, and the lengths computed from its ids. */
 function lengths(bytes: Uint8Array): readonly number[] {
   const stated = ((bytes[LENGTH_AT] ?? 0) << 8) | (bytes[LENGTH_AT + 1] ?? 0)
   const summed = IDS_AT.map((at) => {

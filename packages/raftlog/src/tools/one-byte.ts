@@ -2,7 +2,10 @@ import type { CipherSuite } from '../ports.ts'
 
 const CHECKSUM_BYTES = 4
 
-/** Checksums of a single bit set at `at`, without what the length alone adds: these add up as bits do. */
+/**
+ * Returns how the CRC-32 changes if one bit of the byte `at` is flipped, for each of the eight bits. `bytes` must be
+ * all zeros, and `zero` is their checksum. CRC-32 is linear, so the changes for several bits combine with XOR.
+ */
 function effects(bytes: Uint8Array<ArrayBuffer>, at: number, zero: number, suite: CipherSuite): readonly number[] {
   const all = Array.from({ length: 8 }, (_, bit) => {
     bytes[at] = 1 << bit
@@ -26,7 +29,7 @@ export function* oneByteChanges(
   const computed = suite.crc32(damaged.subarray(0, length))
   const wanted = (computed ^ view.getUint32(length)) >>> 0
   if (wanted === 0) return
-  // The checksum itself may be what changed.
+  // The wrong byte may be in the checksum itself.
   const checked = new Uint8Array(damaged)
   new DataView(checked.buffer).setUint32(length, computed)
   yield checked

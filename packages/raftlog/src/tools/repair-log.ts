@@ -88,7 +88,8 @@ export async function repairLog(parts: RepairParts): Promise<RepairReport> {
   for (const files of [parts.target, parts.salvage]) await checkEmpty(files)
   const unlock = await lockForReading(parts.files, parts.lock)
   try {
-    // What was never written can neither be salvaged nor missed.
+    // Refuse an unfinished restore. A repair could neither salvage the entries that were never written, nor report them
+    // as lost.
     checkRestored(await parts.files.list())
     const log = await openForReading(parts, parts.keys, parts)
     try {

@@ -30,11 +30,11 @@ export interface RepairPlan {
   readonly possiblyReplacedFrom: bigint | null
 }
 
-/** A piece, and the index up to which no later segment replaces it. */
+/** A piece (a run of authentic frames), with the index from which a later segment replaces its entries. */
 interface Live {
   readonly segment: GoodSegment
   readonly piece: Piece
-  /** Index after the last entry that counts; at most `first` if none does. */
+  /** The index after the last entry that is not replaced. If all are replaced, it is at most `piece.first`. */
   readonly until: bigint
 }
 
@@ -43,7 +43,7 @@ const max = (one: bigint, other: bigint): bigint => (one > other ? one : other)
 const isRestart = ({ header }: GoodSegment): boolean => header.kind === FILE_KIND.restart
 const isEmpty = ({ pieces }: GoodSegment): boolean => pieces.every(({ first, next }) => first === next)
 
-/** The newest whole snapshot, unless the segment that it names is there and belongs to another history. */
+/** Returns the newest intact snapshot. It skips a snapshot whose base segment exists but is from another history. */
 const chooseSnapshot = ({ snapshots, segments }: RepairSurvey): NamedHeader | null =>
   snapshots.findLast(({ header }) => {
     const anchor = segments.find((segment) => segment.header.sequence === header.sequence)
@@ -52,7 +52,10 @@ const chooseSnapshot = ({ snapshots, segments }: RepairSurvey): NamedHeader | nu
     )
   }) ?? null
 
-/** Segments that count: none before a restart that the snapshot belongs to, and no restart that never was finished. */
+/**
+ * Returns the segments that are part of the log. If the snapshot belongs to a restart segment or comes after one, the
+ * segments before that restart are left out. So is the restart segment of an interrupted snapshot installation.
+ */
 function counting({ segments }: RepairSurvey, snapshot: NamedHeader | null): readonly GoodSegment[] {
   const named = snapshot?.header.sequence ?? 0n
   const isUnfinished = (segment: GoodSegment): boolean =>
@@ -73,7 +76,7 @@ function livePieces(segments: readonly GoodSegment[]): readonly Live[] {
   return all.reverse()
 }
 
-/** Whether a piece is proven to go on where another one ends. */
+/** Whether the piece `next` is verified as the direct continuation of the piece `before`. */
 const isNext = (before: Live, next: Live): boolean =>
   before.piece.atEnd &&
   next.piece.atStart &&
@@ -82,7 +85,10 @@ const isNext = (before: Live, next: Live): boolean =>
   next.segment.header.index <= before.piece.next &&
   equalBytes(next.segment.header.previous, before.piece.endTag)
 
-/** The row of pieces, each proven to go on from the one before, in which the entry `wanted` is or will be. */
+/**
+ * Returns the chain of pieces that contains the entry `wanted`, or to which that entry would be appended. Each piece in
+ * the chain is a verified continuation of the previous piece.
+ */
 function rowAround(all: readonly Live[], wanted: bigint): readonly Live[] {
   const choices = [
     ({ piece, until }: Live) => piece.first <= wanted && wanted < until,
@@ -106,7 +112,7 @@ function rowAround(all: readonly Live[], wanted: bigint): readonly Live[] {
   return all.slice(from, to + 1)
 }
 
-/** The stretches of a row, from an index on, as long as they follow each other. */
+/** Returns the ranges of entries in a chain of pieces, from the index `from` up to the first gap. */
 function contiguous(
   row: readonly Live[],
   from: bigint,
@@ -129,7 +135,7 @@ function planLog(
   const covered: Position = snapshot?.header ?? { index: 0n, term: 0n }
   const row = rowAround(all, covered.index + 1n)
   const [bottom] = row
-  // Entries before the snapshot stay where they stand only if the term before them is known.
+  // Entries before the snapshot stay in the log only if the term of the entry before them is known.
   const isRooted = bottom?.piece.atStart === true && bottom.segment.header.index <= covered.index
   const before = isRooted
     ? { index: bottom.segment.header.index - 1n, term: bottom.segment.header.term }
@@ -140,13 +146,13 @@ function planLog(
   return { snapshot, before: covered, stretches: [], lastIndex: covered.index }
 }
 
-/** A log in which nothing was written yet, and of which nothing is missing. */
+/** Returns the plan for an intact log that has no entries yet. Returns null if a part of the log is missing. */
 function planEmpty(all: readonly Live[]): Omit<NonNullable<RepairPlan['log']>, 'state'> | null {
   const isWhole = all.length > 0 && rowAround(all, 1n).length === all.length
   return isWhole ? { snapshot: null, before: { index: 0n, term: 0n }, stretches: [], lastIndex: 0n } : null
 }
 
-/** What is live and not in the log. */
+/** Returns the ranges of entries that are neither replaced by a later segment, nor part of the repaired log. */
 function planSalvage(all: readonly Live[], log: readonly Stretch[]): readonly Stretch[] {
   return all.flatMap(({ segment, piece, until }): readonly Stretch[] => {
     const kept = log.find((stretch) => stretch.segment === segment && piece.first <= stretch.to && stretch.from < until)
@@ -177,7 +183,7 @@ export function planRepair(survey: RepairSurvey): RepairPlan {
   }
   const last = segments.at(-1)
   const isEndKnown = last?.header.sequence === survey.lastSequence && last.pieces.at(-1)?.atEnd === true
-  // A frame without entries (the end of a segment, a hard state) or a snapshot tells how far the log had come as well.
+  // A snapshot, or a frame without entries (end of a segment, hard state), also shows which index the log reached.
   const known = [last?.pieces.at(-1)?.next ?? 0n, survey.lastSnapshot + 1n].reduce(max)
   if (last !== undefined && known > next) {
     lost.push({ from: next, to: known - 1n })
@@ -198,7 +204,7 @@ export function planRepair(survey: RepairSurvey): RepairPlan {
   }
 }
 
-/** Whether the last segment was left out because it never was finished. */
+/** Whether the last segment was left out because it belongs to an interrupted snapshot installation. */
 const isUnfinishedEnd = ({ segments, lastSequence }: RepairSurvey, counted: readonly GoodSegment[]): boolean => {
   const last = segments.at(-1)
   return (
@@ -207,8 +213,8 @@ const isUnfinishedEnd = ({ segments, lastSequence }: RepairSurvey, counted: read
 }
 
 /**
- * Whether a segment is unreadable or missing that was written after the log's last one, and may have replaced its
- * entries.
+ * Whether a segment after the repaired log's last segment is missing or unreadable. Such a segment may have replaced
+ * entries of the repaired log.
  */
 function isSegmentLostBehind(
   { segments, lastSequence }: RepairSurvey,

@@ -64,7 +64,7 @@ export interface NamedHeader {
   readonly mended: Uint8Array | null
 }
 
-/** Proves a header, or what it was before one byte of it changed. */
+/** Authenticates the header of a file. If one byte of the header is wrong, it repairs the header first. */
 async function readNamed(
   log: LogContext,
   handle: ReadHandle,
@@ -83,7 +83,7 @@ async function readNamed(
   }
 }
 
-/** Proves headers. A file counts as what its header says: swapped names lose nothing. */
+/** Authenticates the headers of files. A file is identified by its header, so swapped file names lose no data. */
 async function proveHeaders(
   log: LogContext,
   names: readonly string[],
@@ -178,13 +178,13 @@ export async function* stepsOf(
   }
 }
 
-/** Gathers frames into pieces. */
+/** Groups the frames of one segment into pieces, which are runs of consecutive frames. */
 function pieceRow(header: DecodedHeader, room: number) {
   const pieces: Piece[] = [{ first: header.index, next: header.index, endTag: header.tag, atStart: true, atEnd: true }]
   let isOpen = true
   return {
     pieces,
-    /** Gives false if there is no room for another piece. */
+    /** Adds a frame. Returns false if the frame needs a new piece, and the limit `room` is reached. */
     add: ({ head, tag }: SurveyedFrame): boolean => {
       const last = isOpen ? pieces.at(-1) : undefined
       if (last === undefined && pieces.length >= room) return false
@@ -194,7 +194,7 @@ function pieceRow(header: DecodedHeader, room: number) {
       isOpen = true
       return true
     },
-    /** Something is missing here. */
+    /** Records a gap: the current piece ends, and the next frame starts a new piece. */
     hole: (): void => {
       const last = pieces.at(-1)
       if (last !== undefined) pieces[pieces.length - 1] = { ...last, atEnd: false }

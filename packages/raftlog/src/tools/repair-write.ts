@@ -14,7 +14,7 @@ import type { RepairPlan, Stretch } from './repair-plan.ts'
 import { type NamedHeader, stepsOf } from './repair-survey.ts'
 import { salvageName } from './salvage-name.ts'
 
-/** The entries of a stretch, read and proven once more. */
+/** Reads and authenticates the entries of a range again. Throws `LOG_FAILED` if an entry is now missing. */
 async function* entriesOf(
   log: LogContext,
   { segment, from, to }: Stretch,
@@ -70,12 +70,12 @@ export async function writeRepaired(
     const covered = snapshot?.header.index ?? 0n
     await put((stretch) => (stretch.to <= covered ? stretch : { ...stretch, to: covered }))
     if (snapshot !== null) {
-      // As in a log that lives: the segment that a snapshot names begins behind it.
+      // The base segment of a snapshot must start after the snapshot, as in a normal log.
       const anchor = await segments.roll()
       await writeSnapshot(log, await readWhole(source, snapshot, options.signal), anchor)
     }
     await put((stretch) => (stretch.from > covered ? stretch : { ...stretch, from: covered + 1n }))
-    // Without an entry and without a snapshot, a segment alone says that there is a log.
+    // Write an empty segment. Without entries or a snapshot, only that segment shows that the log exists.
     if (stretches.length === 0) await segments.roll()
     await segments.end()
   } finally {
@@ -103,7 +103,7 @@ export async function writeSalvage(
     kind: FILE_KIND.segment,
     sequence: BigInt(options.number),
     index: from,
-    // The term before a hole is unknown.
+    // The term of the entry before the gap is unknown.
     term: 0n,
     previous: new Uint8Array(TAG_BYTES),
   }

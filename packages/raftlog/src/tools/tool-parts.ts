@@ -77,8 +77,10 @@ const sealedStore = ({ load }: Pick<KeyStore, 'load'>): KeyStore => ({
 })
 
 /**
- * The ids that files name which were sealed under a key of the ring. If there are none, the ids that a file claims:
- * under another ring nothing is proven, and the key is what is wrong with every file.
+ * Returns the cluster id and log id of the first file that a key of the ring authenticates.
+ *
+ * If no file is authentic, it returns the unverified ids of the first readable header. With a wrong key ring, each file
+ * is then reported for its unknown key, and not as a file of another log.
  */
 async function provenIdentity(
   log: LogContext,

@@ -99,7 +99,7 @@ export async function verifyLog(parts: VerifyParts): Promise<Verification> {
   }
 }
 
-/** Collects findings, each place once. */
+/** Collects findings. It ignores a second finding of the same kind at the same position. */
 function collector() {
   const findings: Finding[] = []
   const places = new Set<string>()
@@ -138,7 +138,7 @@ async function verify(parts: VerifyParts, log: LogContext): Promise<Verification
   const opened = await open(log, parts.signal, (finding) => {
     add(finding)
   })
-  // What opening removes does not count any more: leftovers, and a last frame that it takes for a torn one.
+  // Damage does not count in a file that opening cleans up: an obsolete file, or a segment with a torn last frame.
   const removed = new Set(findings.filter(({ kind }) => kind === 'leftover' || kind === 'torn').map(({ file }) => file))
   const isDamaged = findings.some(({ kind, file }) => kind === 'damage' && !(opened !== null && removed.has(file)))
   const isTorn = findings.some(({ kind }) => kind === 'torn')
@@ -189,7 +189,7 @@ const readOnlyFiles = (
   syncDirectory: nothing,
 })
 
-/** What opening the log and reading it from end to end gives; null, and a finding, if that is refused. */
+/** Opens the log read-only and reads all entries. If that fails, it adds a finding and returns null. */
 async function open(
   log: LogContext,
   signal: AbortSignal | undefined,
