@@ -13,7 +13,7 @@ const asBytes = (buffer: Buffer): Uint8Array<ArrayBuffer> =>
     ? new Uint8Array(buffer.buffer, buffer.byteOffset, buffer.byteLength)
     : new Uint8Array(buffer)
 
-// Giving memory back takes about 6 µs, which less memory than this does not gain.
+// Freeing a buffer takes about 6 µs. For a buffer below this size, that is more time than it saves.
 const LEAST_BYTES = 64 * 1024
 
 let nowhere: MessagePort | null = null
@@ -76,6 +76,6 @@ export const nodeCipherSuite: CipherSuite = {
   aead,
   hkdf: (key, salt, info, length) => new Uint8Array(hkdfSync('sha256', key, salt, info, length)),
   sha256: (data) => asBytes(hash('sha256', data, 'buffer')),
-  // zlib starts over when it is given no bytes.
+  // For empty input, zlib can return its initial value instead of `seed`.
   crc32: (data, seed = 0) => (data.length === 0 ? seed : crc32(data, seed)),
 }

@@ -19,13 +19,13 @@ const isCount = (value: number): boolean => Number.isSafeInteger(value) && value
  * @throws RangeError if `maxKeys` or `maxAgeMs` is not a whole number of at least 1.
  */
 export function dataKeyCache({ maxKeys, maxAgeMs, clock }: DataKeyCacheOptions): DataKeyCache {
-  // To the cache below, 0 and NaN mean "without an end".
+  // `LRUCache` would treat 0 and NaN as "no limit".
   if (!isCount(maxKeys)) throw new RangeError('maxKeys must be a whole number of at least 1')
   if (!isCount(maxAgeMs)) throw new RangeError('maxAgeMs (keyMaxAgeMs of a log) must be a whole number of at least 1')
   const cache = new LRUCache<string, Uint8Array>({
     max: maxKeys,
     ttl: maxAgeMs,
-    // Each look at an entry asks the given clock: no timer of the cache's own may keep an old instant.
+    // Read the injected clock at each access. Otherwise `LRUCache` would cache the time, with a real timer.
     ttlResolution: 0,
     perf: { now: clock.now },
     dispose: (key) => {

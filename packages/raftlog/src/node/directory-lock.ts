@@ -25,8 +25,13 @@ export interface DirectoryLock {
 }
 
 /**
- * pid, the process's start in clock ticks, the machine's boot, the name of its socket (a text of this one lock where it
- * has none), and the PID namespace.
+ * The content of a lock file. `text` has these fields, separated by spaces:
+ *
+ * - the process id
+ * - the start time of the process, in clock ticks
+ * - the boot id of the machine
+ * - the name of the holder's socket, or a random id of this lock if there is no socket
+ * - the PID namespace
  */
 interface Holder {
   readonly pid: number
@@ -35,10 +40,14 @@ interface Holder {
 
 const PRIVATE_FILE = 0o600
 const MAX_HOLDER_BYTES = 1024
-// Each level needs a process that died within the few calls of a breaker.
+// The maximum nesting of breaker locks (see `take`). Each further level is needed only if a process died during the few
+// system calls for which it held a breaker lock.
 const LEVELS = 4
 
-/** Fields 3 and 22 of /proc/PID/stat; the name before them may hold anything, but ends with the last parenthesis. */
+/**
+ * Reads the state and the start time of a process: fields 3 and 22 of /proc/PID/stat. The command name before these
+ * fields can contain any character, but it ends at the last parenthesis.
+ */
 async function seenOf(pid: number): Promise<{ readonly state: string; readonly start: string }> {
   const stat = await readFile(`/proc/${pid}/stat`, 'utf8').catch(() => '')
   const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ')
@@ -46,8 +55,8 @@ async function seenOf(pid: number): Promise<{ readonly state: string; readonly s
 }
 
 /**
- * Whether nothing is left of a process that ended but its number, which its parent has not taken note of; a thread of
- * it may still be writing.
+ * Whether a process has ended completely, but its parent has not reaped it yet. The state alone does not show this:
+ * another thread of a zombie process may still be writing.
  */
 async function isOver(pid: number, state: string): Promise<boolean> {
   if (state !== 'Z' && state !== 'X') return false
@@ -58,7 +67,7 @@ async function isOver(pid: number, state: string): Promise<boolean> {
 const bootId = async (): Promise<string> =>
   (await readFile('/proc/sys/kernel/random/boot_id', 'utf8').catch(() => '')).trim()
 
-/** A container sees other process numbers than the machine does. */
+/** Returns the id of this process's PID namespace. Process ids in a container differ from those on the host. */
 const pidNamespace = async (): Promise<string> => await readlink('/proc/self/ns/pid').catch(() => '')
 
 async function describeMyself(mark: string): Promise<string> {
@@ -69,8 +78,8 @@ async function describeMyself(mark: string): Promise<string> {
 const SOCKET_NAME = /^LOCK\.[0-9a-f]{16}\.sock$/
 
 /**
- * Name of the socket that a holder listens on as long as it lives; null where its file system has none, and for earlier
- * releases.
+ * Returns the name of the socket on which the holder listens while it runs. Returns null if the file system does not
+ * support sockets, or if an earlier release wrote the lock.
  */
 function socketOf({ text }: Holder): string | null {
   const [, , , mark = ''] = text.split(' ')
@@ -106,8 +115,9 @@ const isOfThisBoot = async ({ text }: Holder): Promise<boolean> => {
 }
 
 /**
- * Whether the holder still runs. Its socket tells it in every container of this machine. Without one, it is a live
- * process of that number and not the rest of one, with the same start, in the same boot.
+ * Whether the holder of a lock is still running. If the holder has a socket, a connection to that socket decides. This
+ * works from every container of the machine. Otherwise a process with the holder's pid must exist, must not be a
+ * zombie, and must have the same start time and boot id.
  */
 async function isAlive(directory: string, holder: Holder): Promise<boolean> {
   const { pid, text } = holder
@@ -142,7 +152,7 @@ async function claim(own: string, path: string): Promise<boolean> {
   }
 }
 
-/** Puts `own` in the place of `path` in one step: the name is never free meanwhile. */
+/** Replaces `path` with a link to `own` atomically, so that the name is never free for another process. */
 async function replace(own: string, path: string): Promise<void> {
   const again = `${own}.again`
   await link(own, again)
@@ -153,9 +163,9 @@ async function replace(own: string, path: string): Promise<void> {
  * Takes the lock name `path`. Returns `free` if it was unused, `left` if its holder had died, and null if it is not
  * available.
  *
- * Only the process that holds the breaker's name may replace the file of a dead holder. Otherwise, if two processes
- * both saw a dead holder, the slower would remove the file of the faster. A dead breaker is removed in the same way,
- * one level up.
+ * To replace the file of a dead holder, a process must first take a second lock: the breaker lock `NAME.break`.
+ * Otherwise two processes could both see the dead holder, and the slower process would remove the new lock of the
+ * faster process. If the holder of a breaker lock has died, a recursive call replaces that lock in the same way.
  */
 async function take(directory: string, own: string, name: string, levels: number): Promise<'free' | 'left' | null> {
   const path = join(directory, name)
@@ -193,7 +203,8 @@ export async function lockDirectory(directory: string): Promise<DirectoryLock> {
   const release: DirectoryLock['release'] = async (how = 'in-order') => {
     if ((await readHolder(path))?.text === mine) {
       if (how === 'in-order') await unlink(path)
-      // Without a socket it would go on naming a process that lives.
+      // Leave the file, so that the next holder inherits the lock. Without a socket, empty the file: its pid would
+      // still show a running holder.
       else if (stopListening === null) await truncate(path)
     }
     await stopListening?.()

@@ -6,7 +6,7 @@ import type { KeyStore } from '../ports.ts'
 import { readSmallFile, replaceFile } from './small-file.ts'
 
 const OTHERS = 0o077
-// Two wrapped keys of the largest size, and their ids; anything longer is no key ring.
+// Large enough for a key ring with two wrapped keys of the maximum size, and their ids.
 const MAX_KEY_FILE_BYTES = 16 * 1024
 
 function check(found: Stats): void {

@@ -4,13 +4,13 @@ import { promisify } from 'node:util'
 
 const datasync = promisify(fdatasync)
 
-/** The longest that the event loop may be held up by a flush. */
+/** Flushes may run synchronously, and block the event loop, only while they take at most this long. */
 const MAX_BLOCK_MS = 1
-// A disk that was once slow must be quick as often in a row before it is trusted again.
+// After a slow flush, this many flushes in a row must be fast before a flush is synchronous again.
 const QUICK_IN_A_ROW = 8
-// Of so many flushes one goes to another thread, to see what the event loop does meanwhile.
+// At least one of this many flushes runs in the thread pool, to measure how busy the event loop is.
 const FLUSHES_A_LOOK = 16
-// How much of a flush the loop may have been busy with something else for it to count as idle.
+// The event loop counts as idle if it was busy for at most this fraction of an asynchronous flush.
 const MAX_BUSY_SHARE = 0.2
 
 /** The time sources of {@link flusher}, which tests replace. */

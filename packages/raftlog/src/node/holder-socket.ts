@@ -6,11 +6,12 @@ import { isFileLocked, isWindows, lockFile } from '@leastwise/base/node'
 import { codeOf } from './system-error.ts'
 
 const PRIVATE_FILE = 0o600
-// What every system takes for the path of a socket.
+// The longest path of a Unix socket that all systems accept.
 const MAX_PATH_BYTES = 103
 
 /**
- * Calls `use` with the path of a socket in a directory; if that is too long, with a short one that leads there as well.
+ * Calls `use` with the path of a socket in a directory. If that path is too long, it passes a shorter path to the same
+ * socket, through /proc/self/fd.
  */
 async function withSocketPath<T>(directory: string, name: string, use: (path: string) => Promise<T>): Promise<T> {
   const path = join(directory, name)

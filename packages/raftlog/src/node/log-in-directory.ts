@@ -16,7 +16,7 @@ import type { SealedLog } from '../sealed-log.ts'
 import { fileKeyStore } from './file-key-store.ts'
 import { createLog, type LogOptions, openLog } from './open-log.ts'
 
-/** What a directory holds. The kind is also the id of the log, so one kind never opens as the other. */
+/** The kind of log in a directory. It is also the log's id, so a log of one kind never opens as the other kind. */
 type LogKind = 'journal' | 'raft-storage'
 
 /** Options of {@link openLogInDirectory}. */

@@ -12,19 +12,21 @@ import { readAhead, type SpareBuffer } from './read-ahead.ts'
 import { guarded, ifThere, isAbsent, isPresent, systemError } from './system-error.ts'
 
 const PRIVATE_FILE = 0o600
-// Above this the copy into the page cache would hold up the event loop longer than a trip through the thread pool.
+// Writes up to this size are synchronous. For a larger write, the copy into the page cache would block the event loop
+// for longer than the overhead of the thread pool.
 const SYNC_WRITE_BYTES = 2 * 1024 * 1024
 
-// A flush of 1 KiB that finds its blocks written already takes about three quarters of the time. 256 KiB serve some 240
-// of these, and holding up the event loop for a copy of so much takes less than the flush that follows.
+// The zeros for one step of preallocation. A flush of 1 KiB into preallocated blocks takes about three quarters of the
+// usual time. 256 KiB have room for about 240 such flushes. Writing the zeros blocks the event loop for less time than
+// the next flush takes.
 const ZEROS: Uint8Array = new Uint8Array(256 * 1024)
 
-// What file systems commonly write at least.
+// The smallest unit that common file systems write.
 const BLOCK_BYTES = 4096
 
 const datasync = promisify(fdatasync)
 
-/** Writes all parts in one call; a system that takes only some of them gets the rest in further ones. */
+/** Writes all parts with one system call. After a short write, it writes the rest with further calls. */
 async function writeAll(handle: FileHandle, parts: readonly Uint8Array[], total: number, at: number): Promise<void> {
   let rest = parts.filter((part) => part.length > 0)
   for (let written = 0; written < total; ) {
@@ -179,7 +181,9 @@ const unsafe = (what: string): RaftLogError => new RaftLogError('DIRECTORY_UNSAF
 
 const PIECE_BYTES = 1024 * 1024
 
-/** Reads a file in pieces that all use one buffer. It then closes the file, since Windows replaces no open file. */
+/**
+ * Reads a file in pieces that all use one buffer. It then closes the file, because Windows cannot replace an open file.
+ */
 async function* readPieces(file: FileHandle): AsyncGenerator<Uint8Array, void, void> {
   const piece = new Uint8Array(PIECE_BYTES)
   for (;;) {
@@ -213,7 +217,7 @@ async function writeAnew(path: string, temporary: string): Promise<void> {
 export function nodeFiles(directory: string): LogFiles {
   const flush = flusher()
   const left: SpareBuffer = { buffer: null }
-  // Whether what was written last may be in the page cache alone: the system reports a failed flush only once.
+  // Whether the last writes may exist only in the page cache. The system reports a failed flush only once.
   let isInDoubt = false
   const doubt = (): void => {
     isInDoubt = true

@@ -16,14 +16,14 @@ export interface LogOptions
   /** Storage to use instead of `directory`, for tests or other media. */
   readonly files?: LogFiles
   /**
-   * How long the decrypted data key is cached before it is unwrapped again, in milliseconds. The value must be at least
-   * 1. Default: 10 minutes.
+   * How long the decrypted data key is cached before it is unwrapped again, in milliseconds. The minimum is 1, and the
+   * default is 10 minutes.
    */
   readonly keyMaxAgeMs?: number
 }
 
 const KEY_MAX_AGE_MS = 10 * 60 * 1000
-// The current key, the pending one, and no other.
+// The cache needs room only for the current data key and the pending data key.
 const MAX_KEYS = 2
 
 /** Resolves in the next turn of the event loop, after the callbacks that are ready now have run. */

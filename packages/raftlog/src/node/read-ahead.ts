@@ -5,10 +5,10 @@ export type FillFrom = (into: Uint8Array, offset: number) => Promise<number>
 
 /** The number of bytes to read ahead. It equals the size of one read while a log is replayed. */
 export const AHEAD_BYTES: number = 1024 * 1024
-// Room in front of it, for the rest of the read before: a frame is seldom larger.
+// Free space at the start of the buffer, for the unused rest of the previous read. A frame is rarely larger.
 const ROOM_BYTES = AHEAD_BYTES
 
-/** A stretch of the file in memory: `length` bytes from `offset`, which stand `at` in the buffer. */
+/** A range of the file in memory. It has `length` bytes, and starts at `offset` in the file and at `at` in `buffer`. */
 interface Stretch {
   readonly buffer: Uint8Array<ArrayBuffer>
   readonly at: number
@@ -42,7 +42,8 @@ export function readAhead(
   let held: Stretch = { buffer: new Uint8Array(0), at: 0, offset: 0, length: 0 }
   let spare = new Uint8Array(0)
   let lastLength = 0
-  // Null if the read failed. The reader that needs these bytes reads again, and gets the error.
+  // The running prefetch. It resolves with null if it fails. The next `read` of these bytes tries again, and reports
+  // the error.
   let ahead: Promise<Stretch | null> | null = null
 
   const sized = (buffer: Uint8Array<ArrayBuffer>, length: number): Uint8Array<ArrayBuffer> => {
@@ -65,7 +66,7 @@ export function readAhead(
     )
   }
 
-  /** Takes what was read ahead, with the rest of what is held in front of it. */
+  /** Switches to the prefetched buffer. The held bytes from `offset` on are copied in front of the prefetched bytes. */
   const join = (next: Stretch, offset: number): void => {
     const rest = end(held) - offset
     const from = held.at + offset - held.offset
@@ -83,7 +84,7 @@ export function readAhead(
       join(next, offset)
       return
     }
-    // Where what is read ahead will stand, so that the same memory serves for it.
+    // Use the same layout as a prefetch, so that a later prefetch can reuse this buffer.
     const at = length === AHEAD_BYTES ? ROOM_BYTES : 0
     const buffer = sized(spare, at + length)
     spare = new Uint8Array(0)

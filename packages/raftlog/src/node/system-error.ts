@@ -1,7 +1,7 @@
 import { isError } from '@leastwise/base'
 import { RaftLogError, type RaftLogErrorCode } from '../errors.ts'
 
-/** What the system's codes mean for a log; CODE stands for the code itself. */
+/** Maps the codes of system errors to the errors of a log. In a message, CODE is replaced by the system's code. */
 const MEANINGS: readonly (readonly [codes: readonly string[], code: RaftLogErrorCode, message: string])[] = [
   [['ENOSPC', 'EDQUOT'], 'DISK_FULL', 'the disk is full; make room and open the log again'],
   [

@@ -27,7 +27,7 @@ export function fileAnchor(path: string): RollbackAnchor {
     advance: async (head, after, options) => {
       options?.signal?.throwIfAborted()
       await inOrder(async () => {
-        // Always from the file: another process may have advanced it.
+        // Read the file each time, because another process may have advanced the anchor.
         if (planAdvance(await load(), head, after).write) await file.save(encodeAnchorHead(head))
       })
     },

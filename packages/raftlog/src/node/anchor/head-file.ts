@@ -5,7 +5,7 @@ import { RaftLogError } from '../../errors.ts'
 import { readSmallFile, replaceFile } from '../small-file.ts'
 
 const OTHERS_WRITE = 0o022
-// What counts the value that vouches for a head beside a counter, and the proof.
+// Large enough for the file of `counterAnchor`: the counter value, the head and the MAC.
 const MAX_FILE_BYTES = 1024
 
 /**

@@ -15,9 +15,9 @@ export interface TpmCounterOptions {
 }
 
 const COUNTER_BYTES = 8
-// A chip takes some tens of milliseconds; one that is asked by many at once some seconds.
+// A TPM answers in some tens of milliseconds. With many concurrent callers, it can take several seconds.
 const TIMEOUT_MS = 10_000
-// NV indices that their owner may define (TCG registry of reserved handles).
+// The range of NV indices that the TPM's owner may define (TCG registry of reserved handles).
 const FIRST_HANDLE = 0x01000000
 const LAST_HANDLE = 0x01ffffff
 

@@ -34,10 +34,10 @@ export interface AgeWrapperOptions {
   readonly load?: () => Promise<AgeLibrary>
 }
 
-// Hidden from the compiler, so that users without the library do not need its types.
+// The name is computed so that the compiler does not resolve it. Users without the library then need no types for it.
 const LIBRARY = ['age', 'encryption'].join('-')
 
-// Recipients of ML-KEM, alone or with a P-256 key in hardware.
+// Matches post-quantum recipients: ML-KEM, alone or combined with a P-256 key in hardware.
 const POST_QUANTUM = /^age1(?:tag)?pq1/
 
 const refused = (message: string): RaftLogError => new RaftLogError('KEEPER_REFUSED', message)
@@ -100,7 +100,7 @@ export function ageWrapper(options: AgeWrapperOptions): KeyWrapper {
       try {
         for (const recipient of recipients) encrypter.addRecipient(recipient)
       } catch {
-        // What the library says may repeat what it was given.
+        // Do not pass on the library's error, because it may quote the input.
         throw refused('a recipient is not one that age knows; give it as it was printed')
       }
       return new Uint8Array(await encrypter.encrypt(key))
@@ -116,7 +116,7 @@ export function ageWrapper(options: AgeWrapperOptions): KeyWrapper {
       try {
         return new Uint8Array(await decrypter.decrypt(wrapped))
       } catch {
-        // The library has one kind of error for what is not its own and for what is damaged.
+        // The library throws the same kind of error for a wrong identity and for damaged data.
         return null
       }
     },

@@ -25,7 +25,7 @@ export async function writeBackupFile(
   const temporary = `${path}.part`
   try {
     const handle = await guarded(async () => {
-      // Taken for good before anything is written: two backups must not fill one file.
+      // Create the temporary file exclusively, so that two backups cannot write to the same file.
       const flags = constants.O_WRONLY | constants.O_CREAT | constants.O_EXCL | constants.O_NOFOLLOW
       const found = await ifThere(open(path, constants.O_RDONLY | constants.O_NOFOLLOW))
       await found?.close()

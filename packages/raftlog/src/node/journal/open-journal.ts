@@ -86,10 +86,10 @@ export async function openJournal<State, Command, Event>(
     let settled = own.liveAt('openJournal', store.state())
     let pendingAppends = 0
     let isDeciding = false
-    /** Stores the events that `eventsAt` gives for the newest history, and returns the state after them. */
+    /** Stores the events that `eventsAt` returns for the newest history, and returns the state after those events. */
     const write = async (call: string, eventsAt: (history: StateHistory) => readonly unknown[]): Promise<unknown> => {
-      // An event that `evolve` appends follows the event that is being applied. If a stored event is being applied
-      // again, the journal already has the event that follows it.
+      // `evolve` may itself append an event. That event is stored after the event that is being applied. When a stored
+      // event is replayed, the journal already contains the appended event, so nothing is written.
       if (own.evolving === 'stored event') return settled
       if (own.evolving === 'new event' || isDeciding) await Promise.resolve()
       let next: unknown

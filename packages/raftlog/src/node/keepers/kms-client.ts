@@ -1,4 +1,4 @@
-// Loaded with the first call to a key service, because it imports Connect.
+// This file imports Connect, so it is loaded only at the first call to a key service.
 
 import { connect } from 'node:net'
 import { type Client, ConnectError, createClient } from '@connectrpc/connect'
@@ -27,7 +27,7 @@ export interface KmsClientOptions {
   readonly signal: AbortSignal
 }
 
-// The largest answer that could be stored has less than half of this.
+// The largest answer that fits into a key ring has less than half of this size.
 const MAX_ANSWER_BYTES = 16 * 1024
 const MAX_HEADER_BYTES = 16 * 1024
 const BASE_URL = 'http://localhost'
@@ -52,20 +52,21 @@ class KmsSession extends ClientSession {
     ...[method, path, headers, options]: Parameters<ClientSession['request']>
   ): ReturnType<ClientSession['request']> {
     const stream = await super.request(method, path, { ...headers, ':authority': 'localhost' }, options)
-    // Connect would go on waiting for a stream that closes with neither an error nor an answer.
+    // Report a stream that closes without an error or an answer. Otherwise Connect would wait forever.
     const fail = (): boolean => stream.emit('error', new Error('the stream closed before the answer'))
     return stream.once('close', fail).once('response', () => stream.off('close', fail))
   }
 }
 
 /**
- * Reads each answer whole, and reports its gRPC status. Connect gives the same codes to a broken connection, a
- * malformed answer and a refusal, and a keeper must tell them apart.
+ * Wraps an HTTP client so that it reads each answer completely, and passes the gRPC status to `onStatus`. Connect uses
+ * the same codes for a broken connection, a malformed answer and a refusal. The key wrapper must distinguish these
+ * cases.
  */
 const observed =
   (send: UniversalClientFn, timeoutMs: number, onStatus: (status: number) => void): UniversalClientFn =>
   async (request) => {
-    // The injected clock keeps the deadline, so Connect is not told of it.
+    // The injected clock enforces the deadline. So Connect gets no timeout, and the header is set here.
     request.header.set('grpc-timeout', `${timeoutMs}m`)
     request.header.set('content-type', 'application/grpc')
     try {
@@ -91,8 +92,8 @@ const observed =
   }
 
 /**
- * Opens one connection over a unix socket, lets `use` make calls on it, and closes it. Each call has the whole of
- * `timeoutMs`; the first call also connects in that time.
+ * Opens one connection over a Unix socket, lets `use` make calls on it, and closes it. The limit `timeoutMs` applies to
+ * each call separately. For the first call, it includes the time to connect.
  */
 export async function withKmsClient<T>(options: KmsClientOptions, use: (call: KmsCall) => Promise<T>): Promise<T> {
   const { socketPath, timeoutMs, clock, signal } = options

@@ -35,13 +35,13 @@ export interface KmsWrapperOptions {
 
 const DEFAULT_TIMEOUT_MS = 3000
 const MAX_TIMEOUT_MS = 60_000
-// The shortest of what systems allow for the address of a unix socket; longer ones are cut silently by some.
+// The longest path of a Unix socket that all systems accept. Some systems silently truncate a longer path.
 const MAX_SOCKET_PATH_BYTES = 103
 const NAME = /^[a-z0-9-]{1,63}$/
 const UID_BYTES = 16
 const VERSIONS: readonly string[] = ['v2', 'v2beta1']
 
-// gRPC status codes. The API gives them no meaning, so only those count that leave no doubt.
+// gRPC status codes. The KMS API does not define their meaning, so only the unambiguous codes are interpreted.
 const INVALID_ARGUMENT = 3
 const DEADLINE_EXCEEDED = 4
 const NOT_FOUND = 5
@@ -171,7 +171,7 @@ export function kmsWrapper(options: KmsWrapperOptions): KeyWrapper {
       let to = from
       const seed = await withCalls(async (call) => {
         const opened = await decrypt(call, wrapping.sealed)
-        // What is opened counts also when the service does not say which key it has now.
+        // The decrypted seed is still used if the service fails to report its current key id.
         if (opened !== null && onKeyChange !== undefined) {
           const keyId = (await statusOf(call).catch(() => null))?.keyId ?? ''
           if (keyId !== '') to = keyId

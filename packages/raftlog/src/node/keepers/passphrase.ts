@@ -38,13 +38,16 @@ export interface PassphraseWrapperOptions {
   readonly [allowWeakScryptCost]?: true
 }
 
-// No typed passphrase is longer. A longer one is a file that was passed by mistake.
+// No person types a longer passphrase. Longer input is probably a file that was passed by mistake.
 const MAX_PASSPHRASE_BYTES = 1024
 const KEY_BYTES = 32
 const LONE_SURROGATE = /\p{Surrogate}/u
 const KEY_INFO = new TextEncoder().encode('leastwise raftlog passphrase key v1')
 
-/** RFC 8265 section 4.2.2, as far as one text may be typed in two ways: normal form C. */
+/**
+ * Validates a passphrase, and encodes it as UTF-8 in Unicode normal form C (from RFC 8265 section 4.2.2). So different
+ * ways to type the same text give the same bytes.
+ */
 function bytesOf(passphrase: string): Uint8Array<ArrayBuffer> {
   if (typeof passphrase !== 'string') throw new TypeError('passphrase must be a string')
   if (LONE_SURROGATE.test(passphrase)) throw new RangeError('passphrase must be well-formed Unicode')
@@ -55,11 +58,14 @@ function bytesOf(passphrase: string): Uint8Array<ArrayBuffer> {
   return bytes
 }
 
-/** scrypt off the main thread, then HKDF with the whole head, so that each form of the head has a key of its own. */
+/**
+ * Derives a key from the passphrase: scrypt in the thread pool, and then HKDF. The info of HKDF includes the whole
+ * header, so different headers give different keys.
+ */
 async function stretch(secret: Uint8Array, { cost, salt }: Stretch): Promise<Uint8Array<ArrayBuffer>> {
   const { logN, r, p } = cost
   const N = 2 ** logN
-  // What the algorithm needs, exactly, and a few blocks: OpenSSL counts a little more than RFC 7914.
+  // `maxmem` is the memory that scrypt needs, plus a few blocks. OpenSSL counts a little more than RFC 7914.
   const limits = { N, r, p, maxmem: 128 * r * (N + p + 8) }
   const stretched = await new Promise<Uint8Array>((resolve, reject) => {
     scrypt(secret, salt, KEY_BYTES, limits, (error, key) => {
@@ -125,7 +131,8 @@ export function passphraseWrapper(passphrase: string, options: PassphraseWrapper
       const at = decodeStretch(wrapped, bounds)
       if (at === null) return null
       const plain = openStretched(wrapped, await keyOf(at))
-      // One salt for one passphrase, as long as the cost is the wanted one: the next wrap need not stretch again.
+      // If the stored cost is the configured cost, reuse the stored salt. The next `wrap` then need not run scrypt
+      // again.
       if (plain !== null && formatHex(encodeStretch({ cost, salt: at.salt })) === formatHex(encodeStretch(at)))
         current ??= at
       return plain

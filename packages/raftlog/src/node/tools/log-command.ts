@@ -87,7 +87,7 @@ export async function runLogCommand(
     await world.out(`${USAGE}\n`)
     return 0
   }
-  // Nothing of the arguments is repeated: one of them may be a key that was pasted into the wrong place.
+  // The messages never quote an argument, because it could be a key that was pasted in the wrong place.
   if (read === null) return complain('an option is unknown or given twice; see --help')
   const [job, directory, ...more] = read.positionals
   if (!isJob(job) || directory === undefined || more.length > 0) {
@@ -161,14 +161,14 @@ function readArguments(args: readonly string[]) {
 const MAX_KEYS = 2
 const KEY_MAX_AGE_MS = 60 * 60 * 1000
 
-/** The secret that was given, as one of several keepers if the ring has several. */
+/** Returns the key wrapper for the given secret. If the ring was locked with `anyOf`, the result uses `anyOf` too. */
 async function wrapperFor(store: Pick<KeyStore, 'load'>, { secret, world }: Asked): Promise<KeyWrapper> {
   const wrapper = await openSecret(secret, world.input)
   const bytes = isClear(wrapper.id) ? null : await store.load()
   return bytes !== null && isAnyOf(decodeKeyring(bytes).wrapperId) ? anyOf([wrapper]) : wrapper
 }
 
-/** A ring that is only read may be behind a link. */
+/** The tools only read the key ring, so its path may be a symbolic link. */
 const keyStore = async (path: string): Promise<KeyStore> => fileKeyStore(await realpath(path).catch(() => path))
 
 async function toolKeys(asked: Asked): Promise<ToolKeys> {
@@ -181,7 +181,7 @@ async function toolKeys(asked: Asked): Promise<ToolKeys> {
   }
 }
 
-/** Whether the ring needs a secret or is damaged. A missing ring is neither: opening it says that it is not there. */
+/** Whether the key ring needs a secret, or is damaged. Returns false for a missing ring, which is reported later. */
 async function isLocked({ load }: Pick<KeyStore, 'load'>): Promise<boolean> {
   try {
     const bytes = await load()
@@ -195,7 +195,7 @@ async function isLocked({ load }: Pick<KeyStore, 'load'>): Promise<boolean> {
 async function inspect(asked: Asked): Promise<LogExitCode> {
   const { directory, world, content, clusterId, logId, signal } = asked
   const ring = asked.keys === undefined ? null : await keyStore(asked.keys)
-  // Without the secret of a locked ring there is still something to see.
+  // If the ring is locked and no secret is given, the unencrypted headers can still be shown.
   const isBlind = ring === null || (asked.secret.kind === 'none' && (await isLocked(ring)))
   const keys = isBlind ? {} : { keys: await toolKeys(asked) }
   const parts = { files: nodeFiles(directory), suite: nodeCipherSuite, content, clusterId, logId, signal }

@@ -9,11 +9,11 @@ export const formatJson = (value: unknown): string =>
     return field instanceof Uint8Array ? Buffer.from(field).toString('base64') : field
   })
 
-/** A file may have a name that forges a line of a report or commands the terminal. */
+/** Escapes control characters. Otherwise a file name could forge a line of the report, or control the terminal. */
 const harmless = (name: string): string =>
   name.replace(/[\p{Cc}\p{Cf}\p{Zl}\p{Zp}]/gu, (sign) => `\\u{${(sign.codePointAt(0) ?? 0).toString(16)}}`)
 
-/** Text as a JSON string, which hides no control character; anything else in base64. */
+/** Formats UTF-8 text as a JSON string, with all control characters escaped. Formats other bytes as base64. */
 function shown(bytes: Uint8Array): string {
   try {
     return harmless(JSON.stringify(new TextDecoder('utf-8', { fatal: true }).decode(bytes)))

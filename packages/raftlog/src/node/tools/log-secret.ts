@@ -14,7 +14,7 @@ export type SecretSource =
   | { readonly kind: 'unlock-key' | 'passphrase'; readonly path: string }
 
 const OTHERS = 0o077
-// Ten shares or a passphrase are far shorter; what is longer is another file.
+// Ten shares or a passphrase are much shorter. A longer file is the wrong file.
 // Limit (A log of your own): file with a secret for `leastwise-log` | $ | it is refused
 const MAX_SECRET_BYTES = 8192
 const UNLOCK_KEY = /^SWMKEY-1-([A-Za-z0-9+/]{43})$/
@@ -46,7 +46,7 @@ const tooLong = (): RaftLogError => wrong(`secret has more than ${MAX_SECRET_BYT
 function decode(bytes: Uint8Array): string {
   if (bytes.length > MAX_SECRET_BYTES) throw tooLong()
   try {
-    // As PowerShell writes a file.
+    // PowerShell writes files as UTF-16 with a byte order mark.
     const encoding = bytes[0] === 0xff && bytes[1] === 0xfe ? 'utf-16le' : 'utf-8'
     return new TextDecoder(encoding, { fatal: true }).decode(bytes).replace(/\r?\n$/, '')
   } catch {
@@ -54,7 +54,7 @@ function decode(bytes: Uint8Array): string {
   }
 }
 
-/** `SWMKEY-1-…`, or enough shares of it, one a line; blanks around them do not count. */
+/** Parses `SWMKEY-1-…`, or enough shares of a key with one share on each line. Spaces around a line are ignored. */
 function unlockKey(text: string): Uint8Array<ArrayBuffer> {
   const lines = text.split('\n').flatMap((line) => line.trim() || [])
   if (lines.some((line) => line.startsWith('LWSHARE-'))) return combineShares(lines)

@@ -19,7 +19,7 @@ export interface RepairDirectoryOptions extends Omit<RepairParts, 'files' | 'tar
   readonly salvage: string
 }
 
-/** Where a path leads to, also if its last part is not there yet. */
+/** Resolves the symbolic links in a path, even if the last parts of the path do not exist yet. */
 async function realPath(path: string): Promise<string> {
   const whole = resolve(path)
   try {
@@ -30,7 +30,7 @@ async function realPath(path: string): Promise<string> {
   }
 }
 
-/** A directory that gets its name when all of it is there. */
+/** A temporary directory that gets its final name when its content is complete. */
 interface Unfinished {
   readonly files: LogFiles
   readonly publish: () => Promise<void>
@@ -90,7 +90,7 @@ export async function repairDirectory(options: RepairDirectoryOptions): Promise<
     if (report.log !== null) await target.publish()
     return report
   } finally {
-    // Nothing is there any more under these names once it is published.
+    // For a published directory, `discard` does nothing, because the temporary name no longer exists.
     await target.discard()
     await rest.discard()
   }
