@@ -90,7 +90,7 @@ export function checkState(state: HardState, before: HardState | null, last: big
   }
 }
 
-/** Checks that a snapshot from another node is newer than the own snapshot, and covers all committed entries. */
+/** Checks that a snapshot from another node is newer than the local snapshot, and covers all committed entries. */
 export function checkInstalled(snapshot: Snapshot, newest: bigint, commit: bigint): void {
   checkSnapshot(snapshot, newest + 1n, MAX_INDEX - 1n, MAX_INDEX)
   if (snapshot.index < commit) throw new RangeError('a snapshot from elsewhere must reach as far as what is committed')

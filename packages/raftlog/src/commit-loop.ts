@@ -59,7 +59,8 @@ interface OpenCommit {
   buffer: Uint8Array
   view: DataView
   state: HardState | null
-  // One for all that wait: a promise and what settles it, for each of 256 clients, cost as much as sealing their frame.
+  // All appends of the frame share this promise. With 256 clients, a promise for each append costs as much time as the
+  // encryption of the frame.
   readonly durable: Promise<void>
   readonly resolve: () => void
   readonly reject: (reason: unknown) => void
@@ -73,7 +74,7 @@ interface Task {
 
 const FIRST_BUFFER_BYTES = 64 * 1024
 const KEPT_BUFFER_BYTES = 2 * GROUP_COMMIT_BYTES
-// Two are enough: one is being written while the next is being filled.
+// Two buffers are enough: one is written to disk while the other is filled.
 const KEPT_BUFFERS = 2
 
 const NOTHING_MORE = {} as const
@@ -163,7 +164,7 @@ export function commitLoop(parts: CommitLoopParts): CommitLoop {
       nextIndex = first
       const job = openCommit(term, entries.length, size, mayJoin)
       if (job.used + size > job.buffer.length) grow(job, job.used + size)
-      // Copied here and now, so that the caller may do with its bytes what it likes.
+      // Copy the entries now, so that the caller can change its buffers after the call.
       for (const data of entries) {
         job.view.setUint32(job.used, data.length)
         job.buffer.set(data, job.used + ENTRY_OVERHEAD_BYTES)

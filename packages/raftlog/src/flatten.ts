@@ -17,7 +17,7 @@ export function flatten<T>(batches: AsyncGenerator<readonly T[], void, void>): A
     return { done: false, value: batch[at++] as T }
   }
 
-  // Calls that do not wait for each other are served in their order.
+  // Concurrent calls of `next` get their items in the order of the calls.
   const queued = async (): Promise<IteratorResult<T, void>> => {
     const mine: Promise<IteratorResult<T, void>> = (pulling ?? Promise.resolve()).then(pull)
     const settled = mine.catch(() => undefined)
@@ -30,7 +30,7 @@ export function flatten<T>(batches: AsyncGenerator<readonly T[], void, void>): A
   }
 
   return {
-    // Not an async function: for most items that would cost more than the rest of their way.
+    // Not an async function: for most items, its overhead would exceed all other work on the item.
     next: () =>
       pulling === null && at < batch.length ? Promise.resolve({ done: false, value: batch[at++] as T }) : queued(),
     return: async () => {

@@ -47,7 +47,7 @@ export const keyChange =
   ): Promise<void> => {
     checkWritable()
     signal?.throwIfAborted()
-    // What a Raft host has not committed may still be replaced, so no snapshot may hold it.
+    // Raft may still replace uncommitted entries, so the snapshot must not include them.
     const atLeast = await loop.exclusive(() =>
       Promise.resolve(settledIndex(segments.last(), segments.state(), kept()?.at ?? null)),
     )
@@ -63,7 +63,7 @@ export const keyChange =
       if (made !== null) cover(made.index)
       const refused = await loop.exclusive(async () => {
         try {
-          // What was queued before may have replaced entries.
+          // Check again, because an append that was queued earlier may have replaced entries.
           checkMade()
         } catch (refusal) {
           return { refusal }

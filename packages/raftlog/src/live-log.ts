@@ -38,10 +38,10 @@ export function liveLog({ log, segments, snapshot: found, repair, turn, unlock }
   const maintain = createSerialQueue()
   const loop = commitLoop({ nextIndex: segments.last().index + 1n, turn, commit: segments.commit })
   let kept = found
-  // What the log will be once everything that is queued is durable.
+  // The terms and the hard state that the log will have when all queued writes are durable.
   const queued = segments.terms.copy()
   let queuedState = segments.state()
-  // A snapshot that is being written covers its entries already.
+  // The last index that a snapshot covers. A snapshot that is still being written counts too.
   let covered = found?.at.index ?? 0n
   let installing: Promise<unknown> | null = null
   let closing: Promise<void> | null = null
@@ -55,7 +55,7 @@ export function liveLog({ log, segments, snapshot: found, repair, turn, unlock }
     const failure = loop.failure()
     if (failure !== null) throw failure
   }
-  // What is queued while a snapshot is being installed would bear an index of before.
+  // Waits until no snapshot is being installed. A write that is queued earlier would get an outdated index.
   const installed = async (): Promise<void> => {
     while (installing !== null) await installing
     checkWritable()
@@ -70,11 +70,11 @@ export function liveLog({ log, segments, snapshot: found, repair, turn, unlock }
     const anchor = await loop.exclusive(segments.roll)
     let file: SealedFile
     try {
-      // What was queued before may have replaced entries.
+      // Check again, because an append that was queued earlier may have replaced entries.
       checkIt()
       file = await sealSnapshot(log, snapshot, anchor)
     } catch (error) {
-      // Nothing bears its name yet, so the log goes on as if it had not been asked.
+      // The snapshot file does not have its final name yet. So the log continues as if there had been no call.
       covered = kept?.at.index ?? 0n
       throw error
     }
@@ -82,7 +82,7 @@ export function liveLog({ log, segments, snapshot: found, repair, turn, unlock }
       await publishSnapshot(file)
       const older = kept
       kept = { at: { index: snapshot.index, term: snapshot.term }, anchor: anchor.sequence }
-      // Not synced: if a crash brings it back, an opening removes it.
+      // The removal is not synced. If a crash brings the old snapshot back, the next opening of the log removes it.
       if (older !== null && older.at.index !== snapshot.index) await log.files.remove(snapshotName(older.at.index))
     }
     // Runs between two frames, so that a failure stops the log. After a failure it is unknown which snapshots the
@@ -133,7 +133,7 @@ export function liveLog({ log, segments, snapshot: found, repair, turn, unlock }
       if (atLeast === 0n) return null
       const made = await snapshot(atLeast)
       const last = segments.last()
-      // An earlier snapshot would leave any number of entries after it to be resealed.
+      // Refuse a snapshot before `atLeast`. It would leave an unlimited number of entries to encrypt again.
       checkSnapshot(made, atLeast, last.index, last.term)
       return made
     }
@@ -145,7 +145,7 @@ export function liveLog({ log, segments, snapshot: found, repair, turn, unlock }
       await maintain(loop.drained)
       if (loop.failure() === null)
         await segments.end().catch((error: unknown) => {
-          // A program may remove the directory first, and then close the log. No entry is lost by that call.
+          // A program may remove the directory before it closes the log. `close` loses no entry then, so it succeeds.
           if (!(error instanceof RaftLogError && error.code === 'LOG_MISSING')) throw error
         })
     } finally {
@@ -229,7 +229,8 @@ export function liveLog({ log, segments, snapshot: found, repair, turn, unlock }
     },
     loadSnapshot: async () => {
       check()
-      // Not in a turn of its own: the host may load it to make the snapshot that a rotation waits for.
+      // This call bypasses the `maintain` queue. A running rotation may wait for a snapshot from the application, and
+      // the application may call `loadSnapshot` to make that snapshot.
       return await readNewest(log, () => kept?.at ?? null)
     },
     compact: async (upTo) => {
@@ -244,7 +245,8 @@ export function liveLog({ log, segments, snapshot: found, repair, turn, unlock }
     },
     rotateDek: async (options) => {
       checkWritable()
-      // The one that is still waiting serves this caller as well; the one that runs may be past its snapshot.
+      // Share a rotation that has not started yet. A running rotation cannot be shared, because it may already have
+      // taken its snapshot.
       nextRotation ??= maintain(async () => {
         nextRotation = null
         await rotate(options)

@@ -23,7 +23,7 @@ export function memoryLog(): SealedLog {
   let entries: Entry[] = []
   let newest: Snapshot | null = null
   let state: HardState | null = null
-  // Position of the last entry that is gone.
+  // The position of the last entry that was removed by compaction or by an installed snapshot.
   let dropped = { index: 0n, term: 0n }
   let closed = false
   const check = (): void => {

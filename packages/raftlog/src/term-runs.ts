@@ -23,7 +23,7 @@ export function termRuns(base: Position, last: bigint = base.index, known: reado
     },
     last: () => ({ index: end, term: runs.at(-1)?.term ?? 0n }),
     put: (index, term, count) => {
-      // No run begins behind the end.
+      // An append after the last entry replaces no run, so the filter can be skipped.
       if (index <= end) runs = runs.filter((run) => run.index < index)
       if (runs.at(-1)?.term !== term) runs.push({ index, term })
       end = index + count - 1n
