@@ -74,7 +74,10 @@ const sameReference = (a: GrantReference, b: GrantReference | undefined): boolea
   a.mode === b.mode &&
   a.version === b.version
 
-/** Proves that a task in this place may have the secrets, and that their files can lie in one directory. */
+/**
+ * Checks that a task in this zone and service may have the secrets, and that their files are valid and have different
+ * names.
+ */
 function checkReferences(parts: CatalogueParts, { references, now, ...place }: CommandOf<'grant'>): void {
   if (references.length > MAX_REFERENCES) {
     throw new SecretsError(
@@ -122,7 +125,7 @@ function grant(parts: CatalogueParts, command: CommandOf<'grant'>): readonly Sec
   }))
   const before = parts.tasks.get(taskId)
   if (before === undefined) return [{ type: 'task-granted', taskId, nodeId, references }]
-  // Asking again for the same thing is what a host does that lost the answer.
+  // A caller that has lost the answer repeats the command. So an identical grant is not an error.
   const same =
     before.nodeId === nodeId &&
     before.references.length === references.length &&

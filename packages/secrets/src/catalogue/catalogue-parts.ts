@@ -35,7 +35,7 @@ export interface SecretCatalogueState {
 /** The internal fields of the catalogue's state. They may change between releases, whereas the events must not. */
 export interface CatalogueParts {
   readonly secrets: PersistentMap<CataloguedSecret>
-  /** The versions of only those secrets whose value has ever changed. */
+  /** The versions of each secret whose value has ever changed. Other secrets are not in this map. */
   readonly updated: PersistentMap<SecretValues>
   readonly idsByName: PersistentMap<string>
   readonly tasks: PersistentMap<GrantedTask>

@@ -70,7 +70,7 @@ export function inspectSecret(state: SecretCatalogueState, id: string): SecretDe
   const tasks = tasksBySecret.get(id)
   return {
     ...summaryOf(secret),
-    // A getter, so that a plain lookup does not pay for ten thousand tasks that use the secret.
+    // A getter, so that a lookup sorts the tasks only on demand. Ten thousand tasks may use one secret.
     get users() {
       return sortedTasks(tasks).map((task) => ({ taskId: task.id, nodeId: task.nodeId }))
     },
@@ -117,8 +117,8 @@ export function grantOf(state: SecretCatalogueState, taskId: string): GrantedTas
 }
 
 /**
- * What a task gets of a secret: the version that it asked for alone, under an id of its own, or the current one and,
- * during a rotation, the other valid one.
+ * Returns the values of a secret that a task gets. A task that is pinned to a version gets only that version, under the
+ * id `SECRET.TASK`. Other tasks get the current version, and during a rotation also the second valid version.
  */
 function assignedTo(
   taskId: string,

@@ -15,7 +15,7 @@ import {
   withUpdate,
 } from './secret-values.ts'
 
-/** The parts of the states that a journal has read from a snapshot. Each is rebuilt at its first use. */
+/** Caches the parts of each state that a journal has read from a snapshot. They are rebuilt at the first use. */
 const rebuilt = new WeakMap<object, CatalogueParts>()
 
 export function partsOf(state: SecretCatalogueState): CatalogueParts {
@@ -101,7 +101,7 @@ function created(parts: CatalogueParts, event: EventOf<'secret-created'>): Catal
   }
 }
 
-/** The secret with other values; its current one is never erased. */
+/** Replaces the versions of a secret, and updates its current value. The current version is never erased. */
 function valued(parts: CatalogueParts, secret: CataloguedSecret, values: SecretValues, at: number): CatalogueParts {
   const value = versionOf(values, values.current)?.value ?? secret.value
   const next = Object.freeze({ ...secret, value, valueVersion: values.current, values, updatedAt: at })
@@ -165,7 +165,7 @@ export function evolve(state: SecretCatalogueState, event: SecretCatalogueEvent)
       })
     }
     case 'secret-removed': {
-      // The value is left to the garbage collector: an older state may still be in use.
+      // Do not wipe the value, because an older state may still be in use. The garbage collector frees it.
       const secret = parts.secrets.get(event.id)
       if (secret === undefined) return state
       return stateOf({

@@ -17,7 +17,7 @@ import {
 type CommandOf<Type> = SecretCatalogueCommand & { readonly type: Type }
 type Events = readonly SecretCatalogueEvent[]
 
-/** How many tasks a message names; the error's `taskIds` has all of them. */
+/** The maximum number of tasks that an error message names. The error's field `taskIds` lists all tasks. */
 const NAMED_TASKS = 3
 
 export function neededBy(tasks: readonly string[], what: string): SecretsError {
@@ -51,7 +51,7 @@ export function checkExpiry(version: ValueVersion, now: number): void {
     throw new SecretsError('SECRET_EXPIRED', 'the value of the secret has expired; update it')
 }
 
-/** The tasks that are to have one version and no other, by its number. */
+/** Returns the ids of the tasks that are pinned to a version of a secret, grouped by version number. */
 function pinsOf(parts: CatalogueParts, secretId: string): ReadonlyMap<number, readonly string[]> {
   const pins = new Map<number, string[]>()
   for (const [taskId, { references }] of parts.tasksBySecret.get(secretId)?.entries() ?? []) {
@@ -62,8 +62,8 @@ function pinsOf(parts: CatalogueParts, secretId: string): ReadonlyMap<number, re
 }
 
 /**
- * The versions whose value a rollback has given to a newer one as well, then the others: nothing is lost with the
- * first.
+ * Orders versions for erasing. A version comes first if a rollback has copied its value to a newer version, because
+ * erasing it loses no value.
  */
 function repeatedFirst(values: SecretValues, kept: readonly ValueVersion[]): readonly ValueVersion[] {
   const isRepeated = ({ valueVersion }: ValueVersion): boolean =>
@@ -76,7 +76,7 @@ function repeatedFirst(values: SecretValues, kept: readonly ValueVersion[]): rea
   return [...kept.filter(isRepeated), ...kept.filter((one) => !isRepeated(one))]
 }
 
-/** Former values that have expired or are more than are kept, except those that a task is to have. */
+/** Returns the events that erase former values which have expired or exceed `keep`. Pinned versions stay. */
 function outlived(parts: CatalogueParts, id: string, values: SecretValues, now: number): Events {
   const { current, next, previous, keep, versions } = values
   const former = versions.filter(
@@ -125,7 +125,7 @@ export function update(parts: CatalogueParts, secret: CataloguedSecret, command:
   if (keep !== undefined && !(Number.isInteger(keep) && keep >= 0 && keep <= MAX_KEPT_VALUES))
     throw new RangeError(`expected 0 to ${MAX_KEPT_VALUES} former values to keep`)
   const { id, values } = secret
-  // Asking again for the same thing is what a host does that lost the answer.
+  // A caller that has lost the answer repeats the command. So an identical update causes no event.
   const before = versionOf(values, next ? (values.next ?? values.current) : values.current)
   using given = Secret.copyOf(value)
   const isSame = before?.value?.equals(given) === true && before.expiresAt === expiresAt
@@ -133,7 +133,7 @@ export function update(parts: CatalogueParts, secret: CataloguedSecret, command:
   const needsNumber = !isRotating && newestVersion(values) < (command.minVersion ?? 0)
   if (isSame && !needsNumber && (!next || values.next !== null) && (keep ?? values.keep) === values.keep) return []
   if (isRotating) throw rotating()
-  // Neither of two equal values could be erased at the end of the rotation.
+  // A rotation needs two different values. If both were equal, neither could be erased at its end.
   if (next && before?.value?.equals(given) === true)
     throw new SecretsError('SECRET_IN_USE', 'tasks have this value now; rotate the secret to another one')
   return withUpdated(parts, secret, {
@@ -149,8 +149,8 @@ export function update(parts: CatalogueParts, secret: CataloguedSecret, command:
 }
 
 /**
- * The version with the value that tasks had before the current one. An older value never stands in for an erased one:
- * its source may have ended it long ago.
+ * Returns the version with the value that tasks had before the current value. If that value was erased, it throws, and
+ * does not choose an older value. The source of the secret may have revoked the older value long ago.
  */
 function versionBefore({ values, value }: CataloguedSecret): number {
   const origin = originOf(values, values.current)
@@ -158,7 +158,7 @@ function versionBefore({ values, value }: CataloguedSecret): number {
     if (valueVersion >= values.current || withdrawn === true) continue
     const holder = holderOf(values, valueVersion)
     if (holder?.value?.equals(value) === false) return holder.valueVersion
-    // An erased version after the origin was undone by the rollback that made the current one.
+    // Skip an erased version that is newer than `origin`. The rollback to `origin` has already undone it.
     if (holder === null && valueVersion < origin)
       throw new SecretsError(
         'SECRET_VERSION_UNKNOWN',
@@ -181,7 +181,7 @@ export function rollback(parts: CatalogueParts, secret: CataloguedSecret, comman
   if (values.next !== null && command.to === undefined) throw rotating()
   const to = command.to ?? values.previous ?? versionBefore(secret)
   const source = heldVersion(values, to)
-  // Tasks have the former value of a rotation already: it may become the current one again.
+  // During a rotation, only the version `previous` may become current again. Tasks already have that value.
   if (values.next !== null || (values.previous !== null && values.previous !== to)) throw rotating()
   if (to === values.previous && isExpired(source, command.now))
     throw new SecretsError('SECRET_EXPIRED', 'the former value has expired; continue the rotation instead')
@@ -219,7 +219,7 @@ export function retire(parts: CatalogueParts, secret: CataloguedSecret, command:
       'this is the value that tasks get now; update the secret or roll it back first',
     )
   }
-  // A value is gone when no version has it any more.
+  // Erase all versions with this value. Otherwise the value would still be stored.
   const going = values.versions.filter((one) => one.value?.equals(value) === true)
   const pins = pinsOf(parts, id)
   const taskIds = going.flatMap((one) => pins.get(one.valueVersion) ?? [])

@@ -12,7 +12,7 @@ export function valueOfEvent(value: Uint8Array): Secret {
   return Secret.copyOf(value)
 }
 
-/** So many former values stay unless an update says otherwise. */
+/** The number of former values that a secret keeps, unless an update sets `keep`. */
 const DEFAULT_KEPT_VALUES = 2
 
 /** One version of a secret's value, as the catalogue holds it in memory. */
@@ -24,7 +24,7 @@ export interface ValueVersion extends Omit<KeptVersion, 'value'> {
 /** All versions of one secret's value, oldest first, and the numbers of the valid ones. */
 export interface SecretValues {
   readonly current: number
-  /** The second valid version during a rotation, before the switch. After the switch, that version is `previous`. */
+  /** During a rotation, the second valid version is `next` before the switch, and `previous` after it. */
   readonly next: number | null
   readonly previous: number | null
   /** How many former values are kept. */
@@ -67,7 +67,7 @@ export const firstValue = (value: Secret, at: number): SecretValues => ({
   versions: [{ valueVersion: 1, value, sizeBytes: value.sizeBytes, at }],
 })
 
-/** Room for one more row: the oldest that was erased goes. */
+/** Makes room for one more version. If the list is full, it drops the oldest erased version. */
 function withRoom(versions: readonly ValueVersion[]): readonly ValueVersion[] {
   if (versions.length < MAX_VERSIONS) return versions
   const oldest = versions.findIndex(({ value }) => value === null)
@@ -88,7 +88,7 @@ export function withUpdate(values: SecretValues, event: ValueUpdated): SecretVal
   }
   const versions = [...withRoom(values.versions), row]
   if (event.next === true) return { ...values, keep, versions, next: valueVersion }
-  // After the switch of a rotation two values stay valid, also when the former one is taken back.
+  // After the switch of a rotation, two values stay valid. So a rollback keeps the replaced version as `previous`.
   const previous = values.previous === null ? null : values.current
   return { ...values, keep, versions, current: valueVersion, previous }
 }

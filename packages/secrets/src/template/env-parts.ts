@@ -11,11 +11,11 @@ export interface Mark {
 }
 
 const VARIABLE = /\$[{A-Za-z_]/
-/** More than one assignment, or a command after one. */
+/** Matches a line with several assignments, or with a command next to an assignment. */
 const SHELL_SYNTAX = /^\s*export\s.*\s\w+=|[;&]\s*export\s/
 const COMMAND = /^#!|^\s*[a-z.[][\w-]*(?=\s|\(\)|$)/
 
-/** Without the blanks that make some versions of Node misread the name of this variable, or of the next one. */
+/** Returns a statement without the spaces that make some versions of Node misread this variable's name, or the next. */
 function withoutBlanks({ text, head }: Statement): string {
   if (head === null) return text.replace(/^[ \t]+/, '')
   const value = text.slice(head.length)
@@ -23,11 +23,14 @@ function withoutBlanks({ text, head }: Statement): string {
     .replace(/[ \t]+/g, ' ')
     .replace(' =', '=')
     .trimStart()
-  // A comment needs the blank before it.
+  // Keep the space before `#`, which makes it a comment.
   return (value.startsWith('#') ? short : short.trimEnd()) + value
 }
 
-/** A variable alone does not count: files for Node, dotenv and Compose have variables, too. */
+/**
+ * Whether a statement has syntax that only a shell understands. A variable alone does not count, because files for
+ * Node, dotenv and Compose have variables too.
+ */
 function hasShellSyntax(statement: Statement, marks: readonly Mark[]): boolean {
   const { from, text, head, word } = statement
   if (head !== null) {
@@ -38,7 +41,7 @@ function hasShellSyntax(statement: Statement, marks: readonly Mark[]): boolean {
   return command !== undefined && marks.every(({ mark }) => mark >= from + command.length)
 }
 
-/** A fixed value in one pair of single quotes. Each of the two quotes is a part of its own. */
+/** Returns the parts of a fixed value, enclosed in one pair of single quotes. Each quote is a separate part. */
 function quotedParts({ from, head, word }: Statement, places: ReadonlyMap<number, Placeholder>): Template {
   const parts: (string | Placeholder)[] = []
   let literal = ''
@@ -132,7 +135,7 @@ export function envParts(
           'Node and dotenv do not read it there; write NAME="VALUE", or give the format shell if a shell reads the file',
           one.line,
         )
-      // Without its quotes the value would go on with the name of a variable.
+      // Without quotes around it, the secret would be read as part of the variable's name before it.
       const isAfterName = /\$\w+$/.test(text.slice(at, one.mark))
       if (isAfterName && !isForShell)
         throw refuse(

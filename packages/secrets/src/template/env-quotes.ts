@@ -3,11 +3,14 @@ import { ESCAPES } from './escapes.ts'
 import type { Placeholder, Template } from './placeholder.ts'
 
 const encoder = new TextEncoder()
-/** No reader gives these a meaning, with quotes around them or without. */
+/** These characters have no special meaning for Node, dotenv or a shell, with or without quotes. */
 const PLAIN = new Set(encoder.encode('ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789%+,-./:=@_'))
 const [CARRIAGE_RETURN, APOSTROPHE, BACKSLASH, TILDE] = [0x0d, 0x27, 0x5c, 0x7e]
 const SPECIAL_IN_DOUBLE_QUOTES = new Set(encoder.encode('"$\\`'))
-/** After a backslash, dotenv looks for a later closing quote. It finds this one, which cannot be it, and turns back. */
+/**
+ * Closes a value that ends with a backslash. dotenv reads `\'` as an escaped quote, and searches for a later closing
+ * quote. The quote in this comment cannot close a value, so dotenv backtracks to the first quote.
+ */
 const AFTER_BACKSLASH = "' # for dotenv: ' ends the value"
 
 const WAY_OUT = 'or give the format shell if only a shell reads the file'
@@ -39,7 +42,7 @@ export function forEnvReaders(
   const parts = [...template]
   const check = (part: Part, test: (bytes: Uint8Array) => boolean): boolean => {
     if (typeof part === 'string') return test(encoder.encode(part))
-    // Of the characters that matter here, the URL form of a value can only have a tilde.
+    // The tilde is the only special character that URL encoding leaves in a value.
     const isUrl = part.as === 'url'
     return (
       secrets.get(part.file)?.expose((bytes) => test(isUrl ? bytes.filter((one) => one === TILDE) : bytes)) ?? false
@@ -50,7 +53,10 @@ export function forEnvReaders(
       ? part.replaceAll("'\\''", "'")
       : { file: part.file, as: part.as === 'url' ? 'url' : 'none' }
 
-  /** Gives the reason why the parts stay as they are, for a shell; null when they were changed. */
+  /**
+   * Removes the shell quotes around a secret that is only a part of a value. Returns null on success. Otherwise the
+   * quotes stay, and it returns the reason with the index of the placeholder.
+   */
   const writePart = (place: Placeholder, at: number): readonly [string, number] | null => {
     const isUnfit = (bytes: Uint8Array): boolean =>
       place.env === 'quoted' ? isNoText(bytes) || isSpecial(bytes) : !bytes.every((byte) => PLAIN.has(byte))

@@ -12,12 +12,12 @@ export interface Statement {
 
 const HEAD = /[ \t]*(?:export[ \t]+)?[\w.-]+[ \t]*=[ \t]*/y
 const PIECE = /'[^']*'|"(?:[^"\\$`]|\\["\\$`])*"|[^\s'"\\$`#;~<>|()&]|&(?=\w)/y
-/** What may follow a value. */
+/** The text that may follow a value: spaces or a comment, up to the end of the line. */
 const TAIL = /(?:[ \t]+#.*|[ \t]*)\r?(?=\n|$)/y
 const OTHER_VALUE = /(?:'[^']*'|"[^"]*")?[^\n]*/y
-/** As much of a value as Node and dotenv read. */
+/** Matches the part of a value that Node and dotenv read. */
 const READ_BY_NODE = /^(?:'[^']*'|"[^"]*"|[^#\n]*)/
-/** A bare value with variables, which a shell reads alike in double quotes. */
+/** Matches an unquoted value with variables, if double quotes around it do not change its meaning for a shell. */
 const WITH_VARIABLES = /^(?:[^\s'"\\$`#;~<>|()&]|&(?=\w)|\$(?=\w|\{\w+\}))+$/
 
 function matchAt(pattern: RegExp, text: string, at: number): string | null {
@@ -59,7 +59,10 @@ export function statementsOf(text: string): readonly Statement[] {
 export const readByNode = ({ text, head }: Statement): string =>
   head === null ? '' : (READ_BY_NODE.exec(text.slice(head.length))?.[0] ?? '')
 
-/** An assignment with quotes around its bare value, if they keep the value and make all readers agree. */
+/**
+ * Returns an assignment with quotes added around its unquoted value. It adds them only if the value stays the same, and
+ * all readers then agree on it.
+ */
 function withQuotes(statement: Statement, hasSecret: boolean): string {
   const { text, head, word } = statement
   const value = readByNode(statement).trimEnd()

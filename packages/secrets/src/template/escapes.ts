@@ -1,12 +1,12 @@
 /**
- * Writes a value so that a reader of the format gets the value back, and nothing of it is taken for anything else.
+ * Escapes a value so that a parser of the format reads exactly that value, and never takes a part of it for syntax.
  *
- * @returns What the value has that the format cannot hold, with the way out; `null` when all of it was written.
+ * @returns `null` on success. Otherwise a text that names the content which the format cannot hold, and the remedy.
  */
 type Escaper = (value: Uint8Array, write: (bytes: Uint8Array) => void) => string | null
 
 /**
- * For a character its form in the file; `null` for one that cannot be there, and nothing for one that stays as it is.
+ * Returns the escaped form of a character, `null` if the format cannot hold it, or `undefined` if it needs no escape.
  */
 type Form = (character: number) => string | null | undefined
 
@@ -14,13 +14,13 @@ const encoder = new TextEncoder()
 
 const hex = (number: number, digits: number): string => number.toString(16).toUpperCase().padStart(digits, '0')
 
-/** How many bytes the character in UTF-8 has that begins with this one; 0 if none does. */
+/** Returns the length of the UTF-8 sequence that starts with this byte, or 0 if no sequence starts with it. */
 const lengthBy = (lead: number): number =>
   lead < 0x80 ? 1 : lead < 0xc2 ? 0 : lead < 0xe0 ? 2 : lead < 0xf0 ? 3 : lead < 0xf5 ? 4 : 0
 
 /**
- * The character that begins at `at`, and where the next one does; `null` if it is none in UTF-8. Without a text, which
- * could not be wiped.
+ * Decodes the UTF-8 character at `at`, and returns it with the offset of the next character. Returns `null` for invalid
+ * UTF-8. It creates no string, because a string cannot be wiped.
  */
 function characterAt(bytes: Uint8Array, at: number): { readonly character: number; readonly next: number } | null {
   const lead = bytes[at] ?? 0
@@ -39,7 +39,7 @@ const byteAt = (bytes: Uint8Array, at: number): { readonly character: number; re
   next: at + 1,
 })
 
-/** An escaper that writes one character after the other. */
+/** Creates an escaper that applies `form` to each character. `unfit` is its result if `form` returns `null`. */
 function by(form: Form, unfit: string, readAt: typeof characterAt = characterAt): Escaper {
   return (value, write) => {
     let kept = 0
@@ -62,14 +62,14 @@ function by(form: Form, unfit: string, readAt: typeof characterAt = characterAt)
 
 const [QUOTE, APOSTROPHE, BACKSLASH, BLANK, DELETE] = [0x22, 0x27, 0x5c, 0x20, 0x7f]
 const isControl = (character: number): boolean => character < BLANK || character === DELETE
-/** Of U+0080 to U+009F and of these two, some readers take the one or the other for the end of a line. */
+/** Matches U+0080 to U+009F, U+2028 and U+2029. Some parsers treat some of these characters as line breaks. */
 const isBreak = (character: number): boolean =>
   (character > DELETE && character < 0xa0) || character === 0x2028 || character === 0x2029
 const quoted: Form = (character) => (character === QUOTE ? '\\"' : character === BACKSLASH ? '\\\\' : undefined)
 const unicode = (character: number): string =>
   character > 0xffff ? `\\U${hex(character, 8)}` : `\\u${hex(character, 4)}`
 
-/** What some reader of INI files takes for a comment, a quote or an escape. */
+/** Characters that at least one INI parser treats as a comment, a quote or an escape. */
 const SPECIAL_IN_INI = new Set(encoder.encode('"\'\\;#'))
 const UNRESERVED = new Set(encoder.encode('ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-._~'))
 
@@ -116,7 +116,7 @@ export const ESCAPES: Readonly<Record<Escape, Escaper>> = {
    * in which of them are line breaks.
    */
   yaml: (value, write) => {
-    // A reader drops the blanks around a line break of the template.
+    // Escape a space at either end, because a YAML parser drops the spaces around a line break of the template.
     const from = value[0] === BLANK ? 1 : 0
     const to = value.length > from && value.at(-1) === BLANK ? value.length - 1 : value.length
     if (from > 0) write(encoder.encode(unicode(BLANK)))
@@ -146,7 +146,7 @@ export const ESCAPES: Readonly<Record<Escape, Escaper>> = {
   ),
   /** Percent-encodes a value for any part of a URL. The result needs no further escaping in the other formats. */
   url: by((byte) => (UNRESERVED.has(byte) ? undefined : `%${hex(byte, 2)}`), '', byteAt),
-  /** No escaping. The author of the value then controls what the file says. */
+  /** No escaping. Anyone who can set the value can then add any content to the file. */
   none: (value, write) => {
     write(value)
     return null

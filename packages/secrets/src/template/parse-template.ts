@@ -27,7 +27,7 @@ const FINDERS: Readonly<Record<Exclude<TemplateFormat, 'env' | 'yaml'>, FindPlac
 
 /** `{{ FILE }}`, `{{ FILE | url }}`, and `{{ "{{" }}` for the braces themselves. */
 const GAP = /\{\{\s*(?:"\{\{"|(?<file>[^\s{}|"](?:[^{}|"\n]*[^\s{}|"])?)\s*(?<url>\|\s*url)?)\s*\}\}/g
-/** What stands for a value while the text around it is looked at. */
+/** The letter that replaces each placeholder while the text around it is parsed. */
 const MARK = 'z'
 
 const refuse = (why: string, line?: number): SecretsError =>
@@ -65,12 +65,15 @@ function takeGaps(text: string): { readonly rest: string; readonly gaps: readonl
   return { rest, gaps }
 }
 
-/** Most programs write no YAML, and do without its parser. */
+/** Loads the YAML parser only on demand, because most programs use no YAML template. */
 async function finderFor(format: Exclude<TemplateFormat, 'env'>): Promise<FindPlaces> {
   return format === 'yaml' ? inYaml(await import('yaml')) : FINDERS[format]
 }
 
-/** Python's `configparser` may read a file of the format `ini`, unless its values have quotes. */
+/**
+ * Returns how to write a percent sign. Python's `configparser` may also read the format `ini`, unless the values have
+ * quotes.
+ */
 function percentIn(format: TemplateFormat, as: Escape): Pick<Placeholder, 'percent'> {
   if (format === 'configparser') return { percent: 'doubled' }
   return format === 'ini' && as === 'ini' ? { percent: 'refused' } : {}

@@ -18,7 +18,10 @@ interface Region {
   readonly text: string
 }
 
-/** What a pattern finds around a mark; null if the mark is in nothing of that. */
+/**
+ * Returns a function that finds the match of `pattern` that contains a mark. That function returns null if there is
+ * none.
+ */
 function regionsOf(text: string, pattern: RegExp): (mark: number) => Region | null {
   const regions = [...text.matchAll(pattern)].map((match): Region => ({ from: match.index, text: match[0] }))
   return (mark) => regions.find(({ from, text: inside }) => from <= mark && mark < from + inside.length) ?? null
@@ -41,7 +44,11 @@ export const inJson: FindPlaces = (text, marks) => {
   return isJson(text.replace(/z/g, (letter, at: number) => (isBare.has(at) ? 'null' : letter))) ? places : null
 }
 
-/** @param placeAfter - Gets the text between the equals sign and the secret, and the whole line. */
+/**
+ * Creates a {@link FindPlaces} for INI files, where a placeholder must be in a value.
+ *
+ * @param placeAfter - Gets the text between the equals sign and the secret, and the whole line.
+ */
 const inIniValues =
   (placeAfter: (before: string, line: string) => Place | string): FindPlaces =>
   (text, marks) => {
@@ -71,7 +78,8 @@ export const inConfigparser: FindPlaces = inIniValues((before, line) => {
 })
 
 /**
- * What a shell reads otherwise than letter by letter: escapes, texts, comments; and what could begin a text in a text.
+ * Matches the parts of shell text that are not literal: escapes, quoted strings and comments. It also matches an
+ * unclosed quote, and the start of a nested construct such as `$(` or a here-document.
  */
 const SHELL = /\\[^]|'[^']*'|"(?:\\[^]|[^"\\])*"|(?<![^\s;&|()])#[^\n]*|['"`]|\$['"(]|\$\{(?!\w+\})|<</g
 const NESTED = /`|\$\(|\$\{(?!\w+\})/

@@ -7,14 +7,14 @@ import type { Placeholder, Template } from './placeholder.ts'
 
 const encoder = new TextEncoder()
 
-/** Most files fit. A buffer of the largest size takes longer to allocate than a file takes to render. */
+/** Most files fit into this size. Allocating a buffer of the maximum size takes longer than rendering a file. */
 const FIRST_BUFFER_BYTES = 4096
 
 const PERCENT = 0x25
 const UNDOUBLED_PERCENT =
   "a percent sign, which Python's configparser reads differently than other programs; give the format configparser for Python, or cnf for the others"
 
-/** Writes one value. Gives the reason if the place cannot hold it. */
+/** Escapes and writes one value. Returns the reason if the format cannot hold the value, and otherwise null. */
 function writeValue(
   { as, percent }: Placeholder,
   value: Uint8Array,

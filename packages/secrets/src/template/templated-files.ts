@@ -29,7 +29,7 @@ export function readTemplates(json: string): ReadonlyMap<string, Template> {
     if (templates.every((one): one is [string, Template] => Array.isArray(one[1]) && one[1].every(isPart)))
       return new Map(templates)
   } catch {
-    // The refusal below says it.
+    // Invalid JSON gets the same error, which is thrown below.
   }
   throw new SecretsError(
     'TEMPLATE_INVALID',
@@ -42,7 +42,7 @@ export function readTemplates(json: string): ReadonlyMap<string, Template> {
  * with the current values. It can throw the errors of {@link renderTemplate}.
  */
 export function withTemplates({ references, reader }: TaskFiles, templates: ReadonlyMap<string, Template>): TaskFiles {
-  // No secret of a cluster has such an id.
+  // These ids cannot collide with the ids that a cluster gives to its secrets.
   const made = new Map([...templates].map(([target, template], at) => [`template-${at}`, { target, template }]))
   const idOf = new Map(references.map(({ target, secretId }) => [target, secretId]))
   const read = async (template: Template, options: { readonly signal: AbortSignal }): Promise<Secret> => {

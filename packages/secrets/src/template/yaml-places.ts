@@ -8,13 +8,13 @@ const NOT_ALONE: Readonly<Record<string, string>> = {
 }
 const IN_BLOCK = 'a block of text cannot hold every value; write it as the value itself, without | or >'
 
-/** What is used of the parser. */
+/** The functions of the package `yaml` that this file uses. */
 interface Yaml {
   readonly parseAllDocuments: typeof parseAllDocuments
   readonly visit: typeof visit
 }
 
-/** All texts and numbers but keys; `null` if it is no YAML. */
+/** Returns all scalars of a YAML text except the keys, or `null` if the text is not valid YAML. */
 function valuesIn(yaml: Yaml, text: string): readonly Scalar[] | null {
   const values: Scalar[] = []
   try {
@@ -28,7 +28,7 @@ function valuesIn(yaml: Yaml, text: string): readonly Scalar[] | null {
     }
     return values
   } catch {
-    // Nested so deep that its parser gives up.
+    // The parser throws if the text is nested too deeply.
     return null
   }
 }
