@@ -3,7 +3,7 @@ import { dirname } from 'node:path'
 import { hasProcFile } from '@leastwise/base/node'
 import { SecretsError } from '../errors.ts'
 
-/** The directory of this process's open files. It is found at the first use, so that an import reads no file. */
+/** The path `/proc/PID/fd` of this process. It is resolved at the first use, so that an import reads no file. */
 let descriptors: string | null | undefined
 
 /**
@@ -11,7 +11,7 @@ let descriptors: string | null | undefined
  * systems other than Linux, it returns `path`.
  */
 export function anchorOf(descriptor: number, path: string): string {
-  // The kernel resolves the number of the process faster than the link `self`.
+  // The kernel resolves a path with the pid faster than a path with the link `self`.
   descriptors ??= hasProcFile('/proc/self/fd') ? `/proc/${readlinkSync('/proc/self')}/fd` : null
   return descriptors === null ? path : `${descriptors}/${descriptor}`
 }

@@ -40,13 +40,13 @@ export function cachedReader(reader: SecretReader, { ttlMs, maxBytes, clock }: C
   }
   let open = true
   let latest = 0
-  /** Reads that are under way and whose value may be kept. */
+  /** The running reads whose result may be cached. `forget` removes a read from this set. */
   const reading = new Set<{ readonly id: string }>()
   const kept = new LRUCache<string, Secret>({
     maxSize: maxBytes,
     sizeCalculation: (secret) => Math.max(1, secret.sizeBytes),
     ttl: ttlMs,
-    // The cache would otherwise remember "now" with a timer of its own, and takes 0 for "no time given".
+    // Without this, `LRUCache` would cache the time with a real timer. It treats the time 0 as unset, so add 1.
     ttlResolution: 0,
     perf: { now: () => clock.now() + 1 },
     dispose: (secret) => {
@@ -61,7 +61,7 @@ export function cachedReader(reader: SecretReader, { ttlMs, maxBytes, clock }: C
     read: async (id, options) => {
       options.signal.throwIfAborted()
       const now = clock.now()
-      // A clock that was set back cannot tell how old a value is.
+      // After the clock was set back, the age of the cached values is unknown.
       if (now < latest) kept.clear()
       latest = now
       const hit = kept.get(id)
@@ -70,7 +70,7 @@ export function cachedReader(reader: SecretReader, { ttlMs, maxBytes, clock }: C
       reading.add(own)
       try {
         const secret = await reader.read(id, options)
-        // Its time starts with the question: the value may have changed since.
+        // The age counts from the start of the read, because the source may have changed the value since then.
         if (reading.has(own) && open && secret.sizeBytes <= maxBytes) kept.set(id, secret.clone(), { start: now + 1 })
         return secret
       } finally {

@@ -1,8 +1,8 @@
 import { setImmediate as nextTurn } from 'node:timers/promises'
 
-/** What making or removing a file costs, in bytes that are written meanwhile. */
+/** Creating or removing a file takes about as long as writing this many bytes. */
 const FILE_BYTES = 8192
-/** So much is done at a time. It takes one to four milliseconds. */
+/** The size of one batch of synchronous work. A batch takes one to four milliseconds. */
 const TURN_BYTES = 512 * 1024
 
 /**

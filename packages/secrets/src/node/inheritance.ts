@@ -25,7 +25,7 @@ function openToChildren(): readonly number[] {
           /^flags:\s*([0-7]+)$/m.exec(readFileSync(`/proc/self/fdinfo/${descriptor}`, 'utf8')) ?? []
         return (Number.parseInt(flags, 8) & CLOSED_ON_EXEC) === 0
       } catch {
-        // Closed again: it was the one that listed the others.
+        // The descriptor is already closed. `readdirSync` used it to list the directory.
         return false
       }
     })
@@ -55,7 +55,7 @@ export function withoutInheritedFiles<Result>(given: StdioOptions, start: (stdio
   }
 }
 
-/** Numbers of keyctl(2), by the names that Node has for processors. */
+/** The system call number of keyctl(2), for each value of `process.arch`. */
 const KEYCTL: Readonly<Partial<Record<string, number>>> = {
   arm: 311,
   arm64: 219,
@@ -67,8 +67,9 @@ const KEYCTL: Readonly<Partial<Record<string, number>>> = {
   x64: 250,
 }
 /**
- * Joins a new, empty session keyring. EPERM and ENOSYS come where keys are forbidden, to the task as well. No program
- * that every machine has does this, and Perl is on more of them than keyctl(1).
+ * A Perl script that joins a new, empty session keyring, and then executes the task. It ignores EPERM and ENOSYS: they
+ * mean that keyrings are forbidden, and then the task cannot use them either. No program that is on every machine can
+ * do this, and Perl is more common than keyctl(1).
  */
 const FRESH_KEYRING =
   'my $call = shift; syscall($call, 1, 0) < 0 && $! != 1 && $! != 38 && die "no keyring for the task: $!\\n"; exec { $ARGV[0] } @ARGV; exit 127'
@@ -78,7 +79,7 @@ function freshKeyring(): readonly string[] {
   return perl === null || call === undefined ? [] : [perl, '-e', FRESH_KEYRING, '--', String(call)]
 }
 
-/** As execvp(3) looks for it, so that a command which is not there is refused before anything is started. */
+/** Searches for the command as execvp(3) does, so that a missing command fails before any process is started. */
 function checkCommand({ command, cwd, env }: IsolationPlan): void {
   const directories = command.includes('/') ? [cwd] : (env['PATH'] ?? '/bin:/usr/bin').split(':')
   let fault: unknown

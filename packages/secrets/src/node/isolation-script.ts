@@ -1,13 +1,15 @@
 /**
- * These scripts run as the first process of a task's own namespaces, before any privilege is dropped. All input comes
- * as positional arguments or through fixed names in the environment: nothing that a user wrote is ever part of a
- * script.
+ * These scripts run as the first process in a task's namespaces, before any privilege is dropped. They get all input as
+ * positional arguments, or in environment variables with fixed names. User input is never part of a script's text.
  */
 
 /**
- * Starts what is left of the arguments: the command that drops privileges and starts the task. The shell stays as
- * process 1: it reaps orphans, lets the task have the default reactions to signals, and its end takes every process of
- * the task with it.
+ * Runs the remaining arguments: the command that drops privileges and starts the task. The shell stays as process 1,
+ * for three reasons:
+ *
+ * - It reaps orphaned processes.
+ * - The task keeps the default actions for signals, which process 1 does not have.
+ * - When the shell ends, the kernel kills all processes of the task.
  */
 const RUN = `cd "$cwd"
 trap : HUP INT QUIT TERM USR1 USR2
@@ -21,11 +23,12 @@ while :; do
 done`
 
 /**
- * The machine's own files without some directories, for a task that has a user of its own.
+ * Sets up the mounts for a task that has its own user, or that has no option `share`. The task sees the machine's
+ * files, except for the hidden directories. Descriptor 3 keeps the task's directory reachable while its parent is
+ * hidden.
  *
- * Arguments: the mount program, the task's directory, where the task is to see it, the working directory, the number of
- * hidden directories, and these. The descriptor keeps the task's own directory in reach while the place where it lies
- * is hidden.
+ * Arguments: the mount program, the task's directory, the path at which the task sees that directory, the working
+ * directory, the number of hidden directories, and the hidden directories.
  */
 const OPEN = `set -eu
 mount=$1 place=$3 cwd=$4 hidden=$5
@@ -62,13 +65,13 @@ export const SYSTEM_DIRECTORIES: readonly string[] = [
 ]
 
 /**
- * The system's programs, libraries and settings, an empty place for temporary files, and what was named, for a task
- * that has the user of its worker: whatever else that user may read stays out of the task's reach, such as settings
- * below `/etc` that are closed to others. `find` ends with 1 for a directory that it may not list, and the task may
- * neither.
+ * Sets up the mounts for a task that runs as the worker's user, and has the option `share`. The task sees only the
+ * system's programs, libraries and settings, empty temporary directories, and the shared directories. All other files
+ * that the worker's user can read are hidden, including files in `/etc` that are not world-readable.
  *
- * Arguments: the mount program, lines in the form of fstab(5) for what is particular to the task, and the working
- * directory.
+ * `find` exits with 1 if it cannot list a directory. That is accepted, because the task cannot list it either.
+ *
+ * Arguments: the mount program, the task's own mounts as lines of fstab(5), and the working directory.
  */
 const CLOSED = `set -eu
 mount=$1 own=$2 cwd=$3

@@ -130,10 +130,10 @@ export async function placeSecrets(secrets: SecretsByName, options: PlaceSecrets
       await place(root, files, directoryOwner)
       return
     }
-    // A program that watches the files must not reload at each poll of its worker.
+    // Leave unchanged files alone. Otherwise a program that watches them would reload at each poll of its worker.
     if (await holdsExactly(join(directory, CURRENT_SET), files)) return
     const removeFormer = await mount.exchange(id, files, { signal })
-    // A program that reads a former file right now must not get zeros.
+    // Only unlink the former files, so that a program that is reading one of them does not get zeros.
     await removeFormer({ unlinkOnly: true })
   }
   const close = async (): Promise<void> => {

@@ -4,9 +4,9 @@ import { join } from 'node:path'
 import { equalBytes } from '@leastwise/base'
 import type { SecretFile } from '../secret-file.ts'
 
-// Compares what is on the tmpfs with what should be there. A task or a cleaner of the system may have changed it.
+// Compares the files on the tmpfs with the expected files. A task or a system clean-up job may have changed them.
 
-/** Whether the path is a directory of this process's user. Another user can take a path after it was removed. */
+/** Whether the path is a directory that this process's user owns. Another user can create a removed path again. */
 export function isOwnDirectory(path: string): boolean {
   try {
     const found = lstatSync(path)

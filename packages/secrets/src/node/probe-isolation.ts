@@ -16,7 +16,7 @@ export interface ProbeIsolationOptions {
   readonly signal: AbortSignal
 }
 
-/** The probe of a level succeeds only if the task read its own file and could not read the other's. */
+/** A level passes the probe only if the task can read its own file, and cannot read the file of the other task. */
 const PROBE = 'test "$(cat "$LEASTWISE_SECRETS_DIR/own")" = own || exit 1; cat "$1" >/dev/null 2>&1 && exit 2; exit 0'
 
 const probeUser = (): { readonly uid: number; readonly gid: number } => {
@@ -24,13 +24,13 @@ const probeUser = (): { readonly uid: number; readonly gid: number } => {
   return { uid: id, gid: id }
 }
 
-/** What says that a level does not work here, and not that the mount is broken. */
+/** Whether an error means that a level is unavailable on this machine. Other errors mean that the mount is broken. */
 const isRefusal = (error: unknown): boolean =>
   error instanceof SecretsError
     ? error.code === 'OWNER_REFUSED' || error.code === 'ISOLATION_UNAVAILABLE'
     : isError(error) && 'syscall' in error
 
-/** Two tasks with a file each: one is started, the other is what it must not reach. */
+/** Tests one level. It places a file for each of two tasks, and starts the first task, which tries to read both. */
 async function attempt(
   mount: TmpfsMount,
   capabilities: IsolationCapabilities,
@@ -59,7 +59,7 @@ async function attempt(
       args: ['-c', PROBE, 'sh', `${mount.root}/${other}/own`],
       env: { PATH: PROGRAM_DIRECTORIES.join(':') },
       level,
-      // The more demanding of the two views; what allows it allows the other.
+      // `share` selects the restricted view of the file system. If that view works, the open view works too.
       share: [],
       ...(root ? { user: first } : {}),
     }

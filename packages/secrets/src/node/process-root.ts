@@ -31,9 +31,11 @@ export interface ProcessRootOptions {
 const MAX_SOCKET_PATH_BYTES = 107
 
 /**
- * Waits until it is told to end, or until this process is gone. In the second case, it empties and removes the files
- * in its working directory. It uses the root's path only for `rmdir` and for the socket, because another user can take
- * that path once the root is removed. The socket stays while a file is left, so that the next process finds the root.
+ * This script exits when it reads a line. If its input closes instead, this process has ended. The script then empties
+ * and removes the files in its working directory, which is the root.
+ *
+ * It uses the root's path only for `rmdir` and for the socket, because another user can create that path again after
+ * the root is removed. The socket stays while a file is left, so that the next process finds the root.
  */
 const WIPE_SCRIPT = `trap '' HUP INT TERM
 read -r over && exit 0
@@ -48,7 +50,7 @@ function rootIn(tmpfs: string, name: string): string {
   try {
     parent = realpathSync(parent)
   } catch {
-    // Opening the root says what is wrong with the path.
+    // `chooseTmpfs` reports the problem with the path later.
   }
   const root = join(parent, `leastwise-${name}`)
   const excess = Buffer.byteLength(root + SOCKET_SUFFIX) - MAX_SOCKET_PATH_BYTES
@@ -59,10 +61,10 @@ function rootIn(tmpfs: string, name: string): string {
   )
 }
 
-/** Has a root wiped when this process is gone. Returns a function that cancels this. */
+/** Arranges that a root is wiped when this process ends. Returns a function that cancels the wiping. */
 async function wipeAfterExit(root: string): Promise<() => void> {
   const unmark = await wipeAbandonedRoots(root, () => undefined)
-  // Without a shell, only the next process wipes the files of this one.
+  // Without a shell, the files stay until the next process wipes the abandoned roots.
   const sh = findProgram('sh')
   const keeper = sh === null ? null : startKeeper(sh, ['-c', WIPE_SCRIPT, 'sh', root], root)
   return () => {
@@ -83,14 +85,14 @@ async function openRoot({ tmpfs, reach }: ProcessRootOptions): Promise<ProcessRo
     let cancelWiping: (() => void) | null = await wipeAfterExit(mount.root)
     const restore = async (): Promise<void> => {
       if (cancelWiping !== null && existsSync(mount.root)) return
-      // The former shell works in the removed directory, so it would not find the new files.
+      // Start a new shell. The working directory of the old shell was removed, so it would not find the new files.
       cancelWiping?.()
       cancelWiping = null
       openTmpfsMount(mount.root, { reach })[Symbol.dispose]()
       cancelWiping = await wipeAfterExit(mount.root)
     }
     const release = async (): Promise<void> => {
-      // If this fails, the mark and the shell stay. So the files are wiped again when this process ends.
+      // If this fails, the socket and the shell stay. So the shell wipes the files when this process ends.
       await mount.remove()
       cancelWiping?.()
     }

@@ -26,7 +26,7 @@ export interface TaskProcess {
 
 const SHELL = /^-?(?:a|ba|da|k|mk|z)?sh$/
 const PACKAGE_MANAGER = /^(?:corepack|np[mx]|pnp[mx]|yarn)(?:-cli|-[\d.]+)?(?:\.[cm]?js)?$/
-/** Processes that lie deeper are not looked at. They end with their task. */
+/** Processes at a greater depth in the tree are ignored. They end together with their task. */
 const MAX_DEPTH = 64
 
 function kindOf([first = '', second = '']: readonly string[]): TaskProcess['kind'] {
@@ -38,7 +38,7 @@ function kindOf([first = '', second = '']: readonly string[]): TaskProcess['kind
   return isRunner ? 'package-manager' : 'program'
 }
 
-/** The kernel lists a child under the thread that has started it. */
+/** Returns the children of all threads. The kernel lists a child only under the thread that started it. */
 function childrenOfAllThreads(processes: Processes, pid: number): readonly number[] {
   try {
     return readdirSync(`/proc/${pid}/task`).flatMap((thread) => childrenOf(processes, pid, Number(thread)))
@@ -50,9 +50,10 @@ function childrenOfAllThreads(processes: Processes, pid: number): readonly numbe
 
 function treesOf(processes: Processes, pids: readonly number[], depth: number): readonly TaskProcess[] {
   return pids.flatMap((pid) => {
-    // The children come first. So a shell never seems to lack a trap that a child has inherited.
+    // Read the children before the status. Otherwise a shell could seem to lack a trap that its child has inherited.
     const childPids = depth < MAX_DEPTH ? childrenOfAllThreads(processes, pid) : []
-    // In this order, a process that executes a program meanwhile never shows the new name with its former handlers.
+    // Read the command line before the status. Otherwise a process that calls exec in between could show its new name
+    // with its old signal handlers.
     const [line, status] = [processes.read(pid, 'cmdline'), processes.read(pid, 'status')]
     if (status === null || line === null || /^State:\s+[ZX]/m.test(status)) return []
     const words = line.split('\0')
@@ -71,7 +72,8 @@ export function programsOf(processes: Processes, { pid, level }: TaskRoot): read
   const trees = treesOf(processes, [pid], 0)
   if (level !== 'namespace') return trees
   const first = trees[0]?.children[0]
-  // The first process sets its traps after the mounts. Its child has the same traps and command line until it executes.
+  // The first process of the namespace sets its traps when the mounts are done. Until its child calls exec, that child
+  // has the same traps and the same command line.
   if (first?.handles('SIGUSR2') !== true) return []
   return first.children.filter(({ words }) => words.join('\0') !== first.words.join('\0'))
 }

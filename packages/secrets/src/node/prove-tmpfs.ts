@@ -17,7 +17,7 @@ import { mountOf, parseMountInfo } from '../proc-text.ts'
 import { canHibernate, swapActive } from './swap.ts'
 import { systemCode } from './system-error.ts'
 
-/** `TMPFS_MAGIC` and `RAMFS_MAGIC` of statfs(2): the two file systems of Linux that are memory and nothing else. */
+/** `TMPFS_MAGIC` and `RAMFS_MAGIC` of statfs(2): the two Linux file systems that store their files only in memory. */
 const MEMORY_FILE_SYSTEMS: ReadonlyMap<number, 'tmpfs' | 'ramfs'> = new Map([
   [0x01021994, 'tmpfs'],
   [0x858458f6, 'ramfs'],
@@ -42,7 +42,7 @@ export interface ProvenDirectory {
 
 const unsafe = (message: string): SecretsError => new SecretsError('MOUNT_UNSAFE', message)
 
-/** Checks that only this user and root can replace a directory above ours. */
+/** Checks that only this user and root can replace a parent directory of `path`, at any level. */
 function checkAncestors(path: string, uid: number): void {
   for (let at = dirname(path); ; at = dirname(at)) {
     const stat = lstatSync(at)
@@ -68,7 +68,7 @@ function openDirectory(path: string): number {
   }
 }
 
-/** A directory that was made here and then refused must not stay. */
+/** Removes a directory that `proveTmpfs` has created and then refused. */
 function takeBack(path: string): void {
   try {
     rmdirSync(path)
@@ -77,7 +77,7 @@ function takeBack(path: string): void {
   }
 }
 
-/** Looks at what was opened, not at what has the name now. */
+/** Verifies the directory through its open descriptor, because the path may lead to another directory by now. */
 function examine(descriptor: number, path: string, mode: RootMode, uid: number): ProvenDirectory {
   const anchor = `/proc/self/fd/${descriptor}`
   if (readlinkSync(anchor) !== path)

@@ -5,14 +5,14 @@ import { type Processes, sendSignal } from './task-processes.ts'
 
 const namesIn = (text: string): ReadonlySet<string> => new Set(text.split(/\s+/))
 
-/** These start a command. Many catch a signal only to pass it on, or to end the command. */
+/** Programs that start another command. Many of them catch a signal only to forward it, or to end the command. */
 const LAUNCHERS = namesIn(`bwrap catatonit chronic concurrently cross-env doas docker-init dotenv dotenvx dumb-init
   flock gtimeout npm-run-all run-p run-s runuser script setsid strace su sudo time timeout tini tini-static tsx unshare
   uv uvx watch xargs`)
-/** These wait, or pass text on. They reload nothing. */
+/** Programs that only wait, or pass text on. They have nothing to reload. */
 const HELPERS = namesIn(`awk cat cronolog cut egrep gawk grep gzip head inotifywait jq logger mawk multilog pv
   rotatelogs s6-log sed sleep sort svlogd systemd-cat tail tee tr ts uniq wc xz yes zstd`)
-/** The other shells catch signals without a trap, too. */
+/** These shells catch a signal only if a script sets a trap. Other shells also catch signals without a trap. */
 const CATCHES_ONLY_FOR_TRAPS = /^-?(?:a|ba|da)?sh$/
 
 function nameOf({ words: [first = '', second = ''] }: TaskProcess): string {
@@ -21,13 +21,13 @@ function nameOf({ words: [first = '', second = ''] }: TaskProcess): string {
   return isInterpreter ? basename(second) : name
 }
 
-/** Whether a process may hold a secret for its own use. */
+/** Whether a process may use a secret itself: it is a program, and not a launcher or a helper. */
 const isReader = (process: TaskProcess): boolean =>
   process.kind === 'program' && !LAUNCHERS.has(nameOf(process)) && !HELPERS.has(nameOf(process))
 
 /**
- * Whether a process reloads on a signal. Many shells handle it together with SIGTERM, only to clean up before they end.
- * Bash does so for every signal once it has a trap on EXIT.
+ * Whether a process reloads on a signal. A handler in a shell does not prove that. Many shells handle the signal
+ * together with SIGTERM, only to clean up before they end. Bash catches every signal once it has a trap on EXIT.
  */
 function reloads(process: TaskProcess, signal: NodeJS.Signals): boolean {
   if (!process.handles(signal)) return false
@@ -37,7 +37,10 @@ function reloads(process: TaskProcess, signal: NodeJS.Signals): boolean {
   return trap === 'reload'
 }
 
-/** Whether a shell gets the signal if no process below it does. The shell has a trap that is not known to clean up. */
+/**
+ * Whether a shell should get the signal if none of its descendants handles it. That is the case if the shell has a trap
+ * for the signal, and the trap is not known to be a clean-up.
+ */
 function isLastResort(process: TaskProcess, signal: NodeJS.Signals): boolean {
   if (process.kind !== 'shell' || !process.handles(signal)) return false
   const trap = trapOf(process, signal)
@@ -48,9 +51,9 @@ function isLastResort(process: TaskProcess, signal: NodeJS.Signals): boolean {
 }
 
 interface Audience {
-  /** The uppermost processes that reload on the signal. Each answers for the processes below it. */
+  /** The topmost processes that reload on the signal. Each is responsible for the reload of its descendants. */
   readonly receivers: readonly TaskProcess[]
-  /** The programs that do not handle the signal, and have no receiver above or below them. */
+  /** The programs that do not handle the signal, and have no receiver among their ancestors or descendants. */
   readonly unreached: readonly TaskProcess[]
 }
 
@@ -58,7 +61,7 @@ function audienceOf(trees: readonly TaskProcess[], signal: NodeJS.Signals): Audi
   const parts = trees.map((process): Audience => {
     if (reloads(process, signal)) return { receivers: [process], unreached: [] }
     const below = audienceOf(process.children, signal)
-    // A shell starts each command as a copy of itself, which has the same handlers until it executes the command.
+    // A shell forks for each command. Until the child calls exec, it has the same handlers as the shell.
     const hasOnlyCopies = below.receivers.every(({ words }) => words.join('\0') === process.words.join('\0'))
     if (hasOnlyCopies && isLastResort(process, signal)) return { receivers: [process], unreached: [] }
     const isUnreached = below.receivers.length === 0 && isReader(process)
@@ -81,18 +84,22 @@ export function tellPrograms(processes: Processes, trees: readonly TaskProcess[]
   return receivers.length > 0
 }
 
-/** Whether dash or ash is in its `wait`, which a signal interrupts. Bash looks the same there as during a command. */
+/**
+ * Whether dash or ash is in the built-in `wait`, which a signal interrupts. For bash, `wchan` does not distinguish
+ * `wait` from a foreground command.
+ */
 const isInWait = (processes: Processes, shell: TaskProcess): boolean =>
   CATCHES_ONLY_FOR_TRAPS.test(nameOf(shell)) && processes.read(shell.pid, 'wchan')?.includes('sigsuspend') === true
 
 /**
- * Follows a shell that has just got a signal. It runs its trap only after the command in the foreground has ended.
+ * Records the children of a shell that has just got a signal. A shell runs its trap only after its foreground command
+ * has ended.
  *
- * @returns A test of whether the same shell, at a later time, still waits for that command.
+ * @returns A function that checks whether the same shell, at a later time, still waits for that command.
  */
 function deferralOf(shell: TaskProcess): (later: TaskProcess) => boolean {
   const known = new Set(shell.children.map(({ pid }) => pid))
-  // The command in the foreground is younger than every child in the background.
+  // The foreground command was started after all background children.
   const from = shell.children.findLastIndex((child) => isInBackground(shell, child)) + 1
   const awaited = new Set(shell.children.slice(from).map(({ pid }) => pid))
   return ({ children }) => children.every(({ pid }) => known.has(pid)) && children.some(({ pid }) => awaited.has(pid))
@@ -111,7 +118,7 @@ export function createReload(
 ): () => string | null {
   const told = new Set<number>()
   const deferrals = new Map<number, (later: TaskProcess) => boolean>()
-  /** A process that starts later finds the new files. */
+  /** The processes that were running at the first call. A process that starts later reads the new files anyway. */
   let earlier: ReadonlySet<number> = new Set()
   return () => {
     const trees = look()
@@ -121,7 +128,7 @@ export function createReload(
       sendSignal(processes, pid, signal)
       told.add(pid)
     }
-    // A shell may have started its next command just before the signal came, so it is looked at again.
+    // Read the process tree again, because a shell may have started its next command just before the signal arrived.
     const shells = receivers.some(({ kind }) => kind === 'shell')
       ? flatten(look()).filter(({ pid, kind }) => kind === 'shell' && told.has(pid))
       : []

@@ -2,12 +2,12 @@ import { closeSync, constants, fstatSync, openSync, readSync } from 'node:fs'
 import { basename } from 'node:path'
 import { flatten, type TaskProcess } from './process-tree.ts'
 
-/** Only so much of a script is read. */
+/** Only this many bytes of a script are read. */
 const MAX_SCRIPT_BYTES = 65_536
-/** The descriptors under which bash and dash keep their script open. */
+/** The file descriptors on which bash (255) and dash (10) keep their script open. */
 const SCRIPT_DESCRIPTORS = [255, 10]
 const TRAP = /\btrap +(?:-- +)?('[^']*'|"[^"]*"|[^\s'";]+)([ \t\w]*)("?\$)?/g
-/** A trap for one of these runs when the shell ends. */
+/** A trap with one of these names runs when the shell exits. */
 const EXIT_NAMES = ['0', 'EXIT']
 /** These signals ask the shell to end. */
 const STOP_NAMES = ['2', '15', 'INT', 'TERM']
@@ -31,17 +31,17 @@ function readScript(pid: number, descriptor: number): string {
   }
 }
 
-/** The arguments and the script file of a shell, without comment lines. */
+/** Returns the arguments of a shell and the text of its script file, without comment lines. */
 const scriptOf = ({ pid, words }: TaskProcess): string =>
   [...words, ...SCRIPT_DESCRIPTORS.map((descriptor) => readScript(pid, descriptor))]
     .join('\n')
     .replace(/^[ \t]*#.*/gm, '')
 
-/** The traps in the script of a shell, without those that it hands to a subshell or to another shell. */
+/** Returns the traps in a shell's script, except for the traps that belong to a subshell or to a child shell. */
 function ownTraps(shell: TaskProcess): readonly RegExpMatchArray[] {
   const script = scriptOf(shell)
   const traps = [...script.matchAll(TRAP)]
-  // The kernel shows that any other shell has a trap of its own.
+  // A shell that does not catch SIGTERM does not catch all signals. So its handler already proves that it has a trap.
   if (!shell.handles('SIGTERM')) return traps
   const lines = flatten(shell.children).map(({ words }) => words.join('\n'))
   const handed = lines.filter((line) => line !== shell.words.join('\n')).join('\n')
@@ -54,7 +54,7 @@ function ownTraps(shell: TaskProcess): readonly RegExpMatchArray[] {
 function cleansUp(shell: TaskProcess, action: string): boolean {
   const isFunction = /^\w+$/.test(action) && !['exit', 'true'].includes(action)
   const definition = isFunction ? new RegExp(`\\b${action}\\s*(?:\\(\\))?\\s*\\{[^]*?[;\\s]\\}`) : null
-  // A function that the script does not show is assumed to clean up.
+  // If the script does not contain the function's definition, assume that the function cleans up.
   const body = definition === null ? action : (definition.exec(scriptOf(shell))?.[0] ?? 'exit')
   return /\bexit\b|\bkill\b(?! +-(?:s +)?(?:SIG)?(?:HUP|USR|1\b))/.test(body)
 }
@@ -87,7 +87,7 @@ export function trapOf(shell: TaskProcess, signal: NodeJS.Signals): 'end' | 'may
 
 const wordsOf = (text: string): readonly string[] => text.split(/[\s"':]+/).map((word) => basename(word))
 
-/** Whether the script of a shell has `wait`, and its commands show that it has started a child with `&`. */
+/** Whether the script of a shell uses `wait`, and shows that the shell has started this child with `&`. */
 function showsBackground(shell: TaskProcess, child: TaskProcess): boolean {
   const script = scriptOf(shell).replace(/\\\n|&&|\|\||[<>]&|&>/g, ' ')
   const commands = script.split(/(?<=[\n;&])/).filter((one) => !shell.words.includes(one.trim()))
@@ -97,7 +97,7 @@ function showsBackground(shell: TaskProcess, child: TaskProcess): boolean {
   const names = isSubshell ? [] : wordsOf(child.words.slice(0, 2).join(' ')).filter((word) => /^\w/.test(word))
   const naming = background.filter((one) => names.length > 0 && names.every((name) => wordsOf(one).includes(name)))
   if (naming.length >= shell.children.filter(({ words }) => words[0] === child.words[0]).length) return true
-  // The child may have another name than its command. Then no command in the foreground may fit it.
+  // The child's name may differ from its command. It then counts as background only if no foreground command matches.
   const mayFit = (one: string): boolean => /^\s*"?\$/.test(one) || wordsOf(one).some((word) => names.includes(word))
   return (
     shell.children.length <= background.join('|').split('|').length &&
@@ -107,9 +107,9 @@ function showsBackground(shell: TaskProcess, child: TaskProcess): boolean {
 
 /** Whether a shell has started a child with `&`. False if that is not known. */
 export function isInBackground(shell: TaskProcess, child: TaskProcess): boolean {
-  // A shell starts such a child with these two signals ignored.
+  // A shell starts a background child with SIGINT and SIGQUIT ignored.
   if ((['SIGINT', 'SIGQUIT'] as const).some((signal) => child.ignores(signal) && !shell.ignores(signal))) return true
-  // That shows nothing if the shell ignores them itself, as in a namespace, or if the program resets them, as Node
-  // does.
+  // That test fails if the shell ignores these signals too, as it does in a namespace. It also fails if the program
+  // resets them, as Node does. In these cases, read the script.
   return (shell.ignores('SIGINT') || child.handles('SIGINT')) && showsBackground(shell, child)
 }

@@ -58,15 +58,16 @@ export interface RunningTask {
   readonly reload: (name: NodeJS.Signals) => () => string | null
 }
 
-/** A shell reports a signal as this plus the number of the signal. */
+/** For a child that a signal has killed, a shell reports this number plus the number of the signal. */
 const SIGNALLED = 128
 
 const isByTerm = ({ code, signal }: TaskExit): boolean =>
   signal === 'SIGTERM' || code === SIGNALLED + constants.signals.SIGTERM
 
 /**
- * The kernel sends it at the end of the thread that has started the task. The first one is ours; what follows may be
- * the task's.
+ * Turns off the parent-death signal in the arguments of `setpriv`. The kernel would send that signal when the thread
+ * that started the task ends. Only the first `--pdeathsig` is changed, because a later one may be an argument of the
+ * task.
  */
 function withoutDeathSignal(args: readonly string[]): string[] {
   const at = args.indexOf('--pdeathsig')
@@ -135,15 +136,15 @@ export async function startTask(plan: IsolationPlan, options?: StartTaskOptions)
       void terminate(systemProcesses, { pid: child.pid, level: plan.level }, { isOver: () => ended, onExit })
       return
     }
-    // The first process of a namespace is over only when all others in it are. Its parent, which would wait for it, is
-    // killed with it.
+    // Process 1 of a namespace ends only after all other processes in it. SIGKILL also kills its parent, which would
+    // have waited for it. So wait for process 1 here.
     if (name === 'SIGKILL' && plan.level === 'namespace' && child.exitCode === null && child.signalCode === null)
       childrenAreOver = watchChildren(systemProcesses, child.pid)
     sendSignal(systemProcesses, child.pid, name, 'group')
   }
   const exited = new Promise<TaskExit>((resolve) => {
     child.once('exit', (code, name) => {
-      // What the main process left in its group must not outlive it.
+      // Kill the processes that the main process has left in its process group.
       signal('SIGKILL')
       ended = true
       over?.()

@@ -25,7 +25,7 @@ export function canHibernate(): boolean {
     try {
       return readFileSync(path, 'utf8')
     } catch {
-      // A kernel or a container without it.
+      // This kernel or container does not have the file.
       return ''
     }
   }

@@ -13,7 +13,7 @@ export function findProgram(name: string): string | null {
       accessSync(`${directory}/${name}`, constants.X_OK)
       return `${directory}/${name}`
     } catch {
-      // Not here: the next one.
+      // The program is not in this directory. Try the next directory.
     }
   }
   return null

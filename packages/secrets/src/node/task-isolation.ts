@@ -22,9 +22,9 @@ const variableFor = (place: string, { exchangeable = false }: IsolationRequest):
   [SECRETS_DIR_VARIABLE]: exchangeable ? `${place}/${CURRENT_SET}` : place,
 })
 
-/** Where Docker Swarm shows a task its secrets, and level `namespace` does too where it can. */
+/** The path at which Docker Swarm shows a task its secrets. Level `namespace` uses the same path if it can. */
 const RUN_SECRETS = '/run/secrets'
-// A shell exports these and no others.
+// The variable names that a shell can export.
 const VARIABLE = /^[A-Za-z_][A-Za-z0-9_]*$/
 
 /** Describes a task to start, and how to isolate it. It is the input of {@link planIsolation}. */
@@ -92,7 +92,7 @@ export interface IsolationPlan {
   readonly secretsDirectory: string
 }
 
-/** Refuses what cannot be meant, and picks the level. */
+/** Validates the request, and chooses the isolation level. */
 function chooseLevel({ root, levels }: IsolationCapabilities, request: IsolationRequest): IsolationLevel {
   checkString('taskId', request.taskId)
   checkArray('args', request.args)
@@ -100,7 +100,7 @@ function chooseLevel({ root, levels }: IsolationCapabilities, request: Isolation
   for (const path of [request.deliveryRoot, request.cwd ?? '/', ...(request.hide ?? []), ...(request.share ?? [])]) {
     if (!isAbsolute(path)) throw new TypeError('expected absolute paths in the request of a task')
   }
-  // Node's own error would quote the string, which may be a secret, with escapes that no mask knows.
+  // Node's own error would quote the string, which may be a secret. Its escapes would defeat the masking of secrets.
   if ([request.command, ...request.args, request.cwd].some((word: unknown) => String(word).includes('\0')))
     throw new TypeError('expected a program, arguments and a directory without a zero byte')
   if (request.share?.some((path) => resolve(path) === '/') === true)
@@ -130,23 +130,23 @@ function chooseLevel({ root, levels }: IsolationCapabilities, request: Isolation
   return level
 }
 
-/** One line of fstab(5), which separates its fields by white space. */
+/** Formats one line of fstab(5). White space separates the fields, so it is escaped inside a field. */
 const mountLine = (source: string, target: string, type: string, options: string): string =>
   [source, target, type, options]
     .map((field) => field.replace(/[\s\\#]/g, (one) => `\\${one.charCodeAt(0).toString(8).padStart(3, '0')}`))
     .join(' ')
 
-/** Everything but some directories. */
+/** Returns the shell arguments for a task that sees the whole file system, except for the hidden directories. */
 function openView(request: IsolationRequest, source: string, place: string, mount: string): readonly string[] {
   const hidden = [request.deliveryRoot, ...(request.hide ?? [])]
   return [OPEN_VIEW, 'sh', mount, source, place, request.cwd ?? '/', String(hidden.length), ...hidden]
 }
 
-/** Whether a path is one of some directories, or lies in it. */
+/** Whether a path is one of `directories`, or is inside one of them. */
 const isWithin = (path: string, directories: readonly string[]): boolean =>
   directories.some((directory) => path === directory || path.startsWith(`${directory}/`))
 
-/** Nothing but the system and some directories. */
+/** Returns the shell arguments for a task that sees only the system directories and the shared directories. */
 function closedView(request: IsolationRequest, source: string, place: string, mount: string): readonly string[] {
   const { deliveryRoot, command, cwd = '/', hide = [], share = [] } = request
   const shared = [...share, cwd].map((path) => resolve(path)).filter((path) => path !== '/')
@@ -156,7 +156,7 @@ function closedView(request: IsolationRequest, source: string, place: string, mo
     )
   const lines = [
     mountLine(source, VIEW_ROOT + place, 'none', `bind,ro,nosuid,nodev,noexec,${MADE}`),
-    // On the machine itself, so that a shared directory above them shows nothing either.
+    // Hide these at their original paths, so that they are also hidden inside a shared parent directory.
     ...[deliveryRoot, ...hide].map((path) => mountLine('hidden', path, 'tmpfs', 'size=64k,mode=0755')),
     ...shared.map((path) => mountLine(path, VIEW_ROOT + path, 'none', `rbind,${MADE}`)),
   ]
@@ -174,7 +174,7 @@ function planNamespace(capabilities: IsolationCapabilities, request: IsolationRe
   const place = capabilities.runSecrets ? RUN_SECRETS : source
   const env = carried({ ...request.env, ...variableFor(place, request) })
   const enter = ['--mount', '--propagation', 'private', '--ipc', '--pid', '--fork', '--kill-child']
-  // Without root the same rights come from a user namespace, in which the task's user keeps its number.
+  // Without root, a user namespace provides the right to mount. The task keeps its uid in that namespace.
   const asUser = user === undefined ? ['--user', '--map-current-user', '--keep-caps'] : []
   const drop =
     user === undefined ? ['--ambient-caps=-all'] : [`--reuid=${user.uid}`, `--regid=${user.gid}`, '--clear-groups']
@@ -188,7 +188,7 @@ function planNamespace(capabilities: IsolationCapabilities, request: IsolationRe
     args: [
       ...['--pdeathsig', 'KILL', program('unshare'), ...asUser, ...enter, ...processes],
       ...[program('sh'), '-c', ...view(request, source, place, program('mount'))],
-      // No capability is left to undo a mount with, and none can be regained, not even by a task that is uid 0.
+      // Drop all capabilities for good, so that the task cannot undo a mount, even if it runs as uid 0.
       ...[program('setpriv'), ...drop, '--inh-caps=-all', '--bounding-set=-all', '--no-new-privs'],
       ...[program('sh'), '-c', launchScript(Object.keys(env).length), 'sh', request.command, ...request.args],
     ],

@@ -19,7 +19,7 @@ export interface Processes {
   readonly pause: (ms: number) => Promise<void>
 }
 
-/** Hands on what a call returns, and `null` when it found no process. */
+/** Returns the result of `call`, or `null` if the call fails because the process does not exist. */
 function orGone<Result>(call: () => Result): Result | null {
   try {
     return call()
@@ -63,7 +63,7 @@ export async function until(processes: Processes, isOver: () => boolean): Promis
     try {
       if (isOver()) return
     } catch {
-      // Looked at again.
+      // Try again after the pause.
     }
     await processes.pause(backoff.next())
   }

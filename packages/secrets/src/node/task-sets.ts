@@ -12,7 +12,7 @@ import { giveTo, makeDirectory, writeFiles, writeSecretFile } from './write-secr
  * links to the directory of one complete set. A reader that opens it once keeps that set.
  */
 export const CURRENT_SET = '..data'
-/** A file or link has this name before it takes the place of another one. */
+/** The temporary names of a new file and a new link, before they are renamed over the old ones. */
 const COMING_FILE = '..file'
 const COMING_LINK = '..link'
 const FIRST_SET = '..1'
@@ -28,8 +28,8 @@ export interface TaskSets {
   names: ReadonlySet<string>
   current: string
   /**
-   * Former sets without values. Their files link to the current ones. They are reused, so that a reader that still has
-   * one open finds all files in it.
+   * Former sets whose values are wiped. Their files are links to the current files. These directories are reused and
+   * not removed, so that a reader that still has one open finds all files in it.
    */
   readonly free: string[]
   /** Former sets whose files link to the current ones, and whose old values still exist under reserved names. */
@@ -38,7 +38,7 @@ export interface TaskSets {
   count: number
 }
 
-/** Removes a file or a link if it is there. `rmSync` leaves a link that leads nowhere. */
+/** Removes a file or a link if it exists. `rmSync` would not remove a dangling link. */
 function remove(path: string): void {
   try {
     unlinkSync(path)
@@ -63,7 +63,8 @@ export function checkSetNames(files: readonly SecretFile[]): void {
 }
 
 /**
- * Lets this process change a directory that it may only read. It stays the same directory whatever becomes of its name.
+ * Makes a read-only directory writable while `change` runs. `change` gets a path through the open descriptor, so it
+ * works on the same directory even if that is renamed.
  */
 async function changing(path: string, owner: FileOwner, change: (anchor: string) => Promise<void>): Promise<void> {
   const descriptor = openInside(path)
@@ -98,7 +99,7 @@ export async function makeSets(
   return { owner, names: namesOf(files), current: FIRST_SET, free: [], redirected: new Set(), count: 1 }
 }
 
-/** Writes a set that no link points to yet. */
+/** Writes the files of a set that is not the current set yet. */
 async function fill(path: string, owner: FileOwner, files: readonly SecretFile[], mayGoOn: () => void): Promise<void> {
   await changing(path, owner, async (set) => {
     await inTurns(files, mayGoOn, (file) => {
@@ -111,13 +112,16 @@ async function fill(path: string, owner: FileOwner, files: readonly SecretFile[]
   })
 }
 
-/** Puts a link to the current file of this name in the place of a file of a former set, in one step. */
+/** Atomically replaces a file of a former set with a link to the current file of the same name. */
 function leadToCurrent(set: string, name: string): void {
   symlinkSync(`../${CURRENT_SET}/${name}`, `${set}/${COMING_LINK}`)
   renameSync(`${set}/${COMING_LINK}`, `${set}/${name}`)
 }
 
-/** Gives a former set the names of the current one: a program may have it as its working directory. */
+/**
+ * Adds and removes links in a former set, so that it has the same names as the current set. A program may still have
+ * the former set as its working directory.
+ */
 async function followNames(set: string, { names }: TaskSets, mayGoOn: () => void): Promise<void> {
   const entries = readdirSync(set, { withFileTypes: true })
   for (const entry of entries) if (entry.isSymbolicLink() && !names.has(entry.name)) remove(`${set}/${entry.name}`)
@@ -170,7 +174,8 @@ export async function freeSet(
   unlinkOnly = false,
 ): Promise<void> {
   await changing(`${directory}/${name}`, sets.owner, async (set) => {
-    // After a redirection that failed half-way a value has two names, and its own one has to go first.
+    // After a half-finished `redirectSet`, a value has both its own name and a reserved name. Remove its own name
+    // first.
     const values = readdirSync(set, { withFileTypes: true })
       .filter((entry) => entry.isFile())
       .sort((a, b) => Number(RESERVED.test(a.name)) - Number(RESERVED.test(b.name)))
@@ -185,7 +190,7 @@ export async function freeSet(
         try {
           leadToCurrent(set, entry.name)
         } catch {
-          // Without room for a link the file goes all the same.
+          // If there is no room for a link, remove the file anyway.
           remove(link)
           remove(path)
         }
@@ -197,7 +202,7 @@ export async function freeSet(
   })
   sets.redirected.delete(name)
   sets.free.push(name)
-  // The values are gone. The next set that is freed makes up for a link that is missing now.
+  // The values are wiped, so a failure here is ignored. The next call of `freeSet` adds any missing link.
   await followAll(directory, sets, sets.free, mayGoOn).catch(() => undefined)
 }
 
@@ -225,7 +230,7 @@ export async function exchangeSets(
       await fill(`${task}/${next}`, sets.owner, files, mayGoOn)
       const added = [...names].filter((name) => !sets.names.has(name))
       await inTurns(added, mayGoOn, (name) => {
-        // It leads nowhere until the set is the current one.
+        // This link is dangling until the new set becomes the current set.
         symlinkSync(`${CURRENT_SET}/${name}`, `${task}/${name}`)
         links.push(name)
         return 0

@@ -14,8 +14,8 @@ export interface UserRange {
 export const TASK_USER_RANGE: UserRange = { first: 2_000_210_000, count: 65_536 }
 
 /**
- * Numbers of {@link drawTaskUser}: above those of {@link TASK_USER_RANGE} and those that directory services make up,
- * below 2^31 since some programs take a user number for a signed one.
+ * The range of {@link drawTaskUser}. It is above {@link TASK_USER_RANGE}, and above the ids that directory services
+ * generate. It is below 2^31, because some programs treat a user id as a signed number.
  */
 const DRAWN_RANGE: UserRange = { first: 2_000_300_000, count: 147_000_000 }
 

@@ -4,32 +4,38 @@ import { flatten, programsOf, type TaskProcess, type TaskRoot } from './process-
 import { childrenOf, type Processes, sendSignal, startOf, until } from './task-processes.ts'
 
 interface TerminateOptions {
-  /** Whether the task has ended. Its numbers may then be those of other processes. */
+  /** Whether the task has ended. Its pids may then belong to other processes. */
   readonly isOver: () => boolean
-  /** Gets the exit code of a program that has ended behind a wrapper. */
+  /** Called with the exit code of a program that a wrapper, such as a shell, had started. */
   readonly onExit: (code: number) => void
 }
 
-/** The stop of one task. */
+/** The shared state while one task is being stopped. */
 interface Stop extends TerminateOptions {
   readonly processes: Processes
   /** Runs the steps that pause or resume processes one at a time, since a wrapper may be the child of another. */
   readonly inTurn: (step: () => Promise<void> | void) => Promise<void>
 }
 
-/** A wrapper that has not stopped after so many looks is not waited for. */
+/** The maximum number of polls while waiting for a process to pause, or for a wrapper to read its pipe. */
 const MAX_LOOKS = 10
-/** The reader of a program that has ended gets about a second to write the rest, and to end by itself. */
+/**
+ * The number of polls after a program has ended, about a second in all. In that time, a process that reads the
+ * program's output can write the rest and exit.
+ */
 const DRAIN_LOOKS = 16
 const READ_EVERY_MS = 25
 
 const hasHandler = (trees: readonly TaskProcess[]): boolean => flatten(trees).some(({ handles }) => handles('SIGTERM'))
 
-/** Whether SIGTERM would end a process while a program below it stops gracefully. That program would then be killed. */
+/**
+ * Whether SIGTERM would end this process while a descendant is still stopping gracefully. The descendant would then be
+ * killed.
+ */
 const isWrapper = ({ kind, handles, children }: TaskProcess): boolean =>
   (kind !== 'program' || !handles('SIGTERM')) && hasHandler(children)
 
-/** Signals a process only while its number has not passed to another one. */
+/** Returns functions that signal and inspect a process. `send` does nothing once the pid belongs to another process. */
 function handleOf(processes: Processes, pid: number) {
   const startedAt = startOf(processes, pid)
   const stat = (): string => processes.read(pid, 'stat') ?? ''
@@ -47,7 +53,7 @@ function handleOf(processes: Processes, pid: number) {
 
 type Handle = ReturnType<typeof handleOf>
 
-/** Waits for a condition, but only for so many looks. */
+/** Waits for a condition, but polls at most `most` times. */
 async function briefly({ processes, isOver }: Stop, most: number, isDone: () => boolean): Promise<void> {
   let looks = 0
   await until(processes, () => (looks += 1) > most || isOver() || isDone())
@@ -59,8 +65,8 @@ async function pause(stop: Stop, process: Handle): Promise<void> {
 }
 
 /**
- * Lets a paused wrapper empty the pipe from its youngest child. The child is paused meanwhile. So it cannot end, and
- * the wrapper cannot go on to its next command.
+ * Resumes a paused wrapper briefly, so that it can empty the pipe from its newest child. The child is paused meanwhile.
+ * So the child cannot end, and the wrapper cannot start its next command.
  */
 async function letRead(stop: Stop, wrapper: Handle, child: Handle): Promise<void> {
   const wasPaused = child.state() === 'T'
@@ -75,10 +81,15 @@ async function letRead(stop: Stop, wrapper: Handle, child: Handle): Promise<void
   }
 }
 
-/** Shells open the pipe of a command substitution under the lowest free number. They keep their script above these. */
+/**
+ * A shell opens the pipe of a command substitution on the lowest free descriptor. Its script has a higher descriptor.
+ */
 const LOW_DESCRIPTORS = [3, 4, 5, 6, 7, 8, 9]
 
-/** What a descriptor is open on; null if it is closed, or hidden. Root needs `CAP_SYS_PTRACE` to see that of a task. */
+/**
+ * Returns the target of a file descriptor, or null if the descriptor is closed or hidden. Root needs `CAP_SYS_PTRACE`
+ * to see the descriptors of a task.
+ */
 function targetOf(pid: number, descriptor: number): string | null {
   try {
     return readlinkSync(`/proc/${pid}/fd/${descriptor}`)
@@ -97,7 +108,7 @@ const pipesOf = (tree: TaskProcess, descriptors: readonly number[]): readonly st
 const mayCaptureOutput = (pid: number): boolean =>
   LOW_DESCRIPTORS.some((descriptor) => {
     try {
-      // The mode of the link shows how the descriptor was opened, also where its target is hidden.
+      // The mode of the link shows how the descriptor was opened, even if its target is hidden.
       const isReadOnly = (lstatSync(`/proc/${pid}/fd/${descriptor}`).mode & constants.S_IWUSR) === 0
       const target = targetOf(pid, descriptor)
       return isReadOnly && (target === null || isPipe(target))
@@ -123,14 +134,15 @@ async function keepReading(stop: Stop, pid: number, isReleased: () => boolean): 
 }
 
 /**
- * The children of a wrapper that get the signal first: programs that handle it, and the sources of their input. The
- * others may carry the output of these programs, as `tee` does, and a program whose reader has ended dies of SIGPIPE.
+ * Returns the children of a wrapper that get the signal first: the programs that handle it, and the processes that
+ * write their input. The other children must keep running, because they may read the output of these programs, as `tee`
+ * does. A program dies of SIGPIPE if its reader has ended.
  */
 function firstOf(trees: readonly TaskProcess[]): readonly TaskProcess[] {
   const all = trees.map((tree) => ({ tree, reads: pipesOf(tree, [0]), writes: pipesOf(tree, [1, 2]) }))
   const read = new Set(all.flatMap(({ reads }) => reads))
   const needed = new Set<string>()
-  // A shell starts a pipeline from left to right.
+  // A shell starts a pipeline from left to right, so each writer comes before its reader in this list.
   const first = all.filter(({ tree, reads, writes }) => {
     const isReader = reads.some((pipe) => needed.has(pipe))
     if (isReader || hasHandler([tree])) for (const pipe of writes) needed.add(pipe)
@@ -139,7 +151,7 @@ function firstOf(trees: readonly TaskProcess[]): readonly TaskProcess[] {
   return hasHandler(first.map(({ tree }) => tree)) ? first.map(({ tree }) => tree) : trees
 }
 
-/** Stops processes that have one parent, and waits for those that handle the signal. */
+/** Stops the children of one parent, and waits for the children that handle the signal. */
 async function terminateSiblings(stop: Stop, trees: readonly TaskProcess[]): Promise<void> {
   const { processes } = stop
   const handles = new Map(trees.map((tree) => [tree, handleOf(processes, tree.pid)]))
@@ -154,8 +166,8 @@ async function terminateSiblings(stop: Stop, trees: readonly TaskProcess[]): Pro
 }
 
 /**
- * A wrapper is paused until the programs below it have ended. So it neither ends the task early nor starts its next
- * command, and the exit codes of its children can still be read.
+ * Stops a wrapper and its descendants. The wrapper is paused until the programs below it have ended. So it neither ends
+ * the task early nor starts its next command, and the exit codes of its children can still be read.
  */
 async function terminateWrapper(stop: Stop, { pid, kind, children }: TaskProcess): Promise<void> {
   const own = handleOf(stop.processes, pid)
@@ -165,12 +177,12 @@ async function terminateWrapper(stop: Stop, { pid, kind, children }: TaskProcess
       await pause(stop, own)
     })
     const all = children.map((child) => ({ ...handleOf(stop.processes, child.pid), isAwaited: hasHandler([child]) }))
-    // A package manager passes its own output on to the program.
+    // A package manager lets the program inherit its output, so there is no pipe to empty.
     if (kind !== 'package-manager') keepReading(stop, pid, () => isReleased).catch(() => undefined)
     await terminateSiblings(stop, children)
     const codes = all.filter(({ isAwaited }) => isAwaited).map(({ exitCode }) => exitCode())
     const code = Math.max(...codes.map((one) => one ?? Number.NaN))
-    // A helper that ends well says nothing about a program beside it that the signal has ended.
+    // Report code 0 only if all children exited with 0. A helper can exit with 0 while the signal kills the program.
     if (code > 0 || all.every(({ exitCode }) => exitCode() === 0)) stop.onExit(code)
   } finally {
     isReleased = true
@@ -181,7 +193,10 @@ async function terminateWrapper(stop: Stop, { pid, kind, children }: TaskProcess
   }
 }
 
-/** A program that handles the signal stops its own children. Those that outlive it get the signal after its end. */
+/**
+ * Signals a program that handles SIGTERM, and so stops its own children. Children that outlive it are signalled
+ * afterwards.
+ */
 async function terminateProgram(stop: Stop, { pid, children }: TaskProcess): Promise<void> {
   const own = handleOf(stop.processes, pid)
   const left = children.map((tree) => ({ tree, ...handleOf(stop.processes, tree.pid) }))
@@ -192,7 +207,7 @@ async function terminateProgram(stop: Stop, { pid, children }: TaskProcess): Pro
   await terminateSiblings(stop, orphans)
 }
 
-/** A fault in one tree does not keep the signal from the others. */
+/** Stops several process trees concurrently. An error in one tree does not stop the signals to the other trees. */
 async function terminateTrees(stop: Stop, trees: readonly TaskProcess[]): Promise<void> {
   await Promise.allSettled(
     trees.map(async (tree) => {
@@ -219,7 +234,7 @@ export async function terminate(processes: Processes, root: TaskRoot, options: T
     if (processes.read(root.pid, `task/${root.pid}/children`) !== null)
       await until(processes, () => options.isOver() || (trees = programsOf(processes, root)).length > 0)
     if (options.isOver()) return
-    // Without a list of children, as on a Mac, the process group is all that can be reached.
+    // If the system does not list children, as on macOS, only the process group can be signalled.
     if (trees.length === 0) sendSignal(processes, root.pid, 'SIGTERM', 'group')
     let last = Promise.resolve()
     const inTurn: Stop['inTurn'] = async (step) => {
@@ -227,6 +242,6 @@ export async function terminate(processes: Processes, root: TaskRoot, options: T
     }
     await terminateTrees({ ...options, processes, inTurn }, trees)
   } catch {
-    // The caller's SIGKILL follows.
+    // Ignore the error. The caller sends SIGKILL later.
   }
 }

@@ -55,7 +55,7 @@ export interface TmpfsMount extends SecretMount, Disposable {
   readonly remove: () => Promise<void>
 }
 
-/** Before the id of a task: its files are not complete yet, or are being wiped. No id starts with a dot. */
+/** Prefixes for the directory of a task while its files are being written, or wiped. No task id starts with a dot. */
 const ARRIVING = '.arriving-'
 const LEAVING = '.leaving-'
 
@@ -63,19 +63,19 @@ const isThere = (path: string): boolean => lstatSync(path, { throwIfNoEntry: fal
 
 const idOf = (name: string): string => name.replace(/^\.(?:arriving|leaving)-/, '')
 
-/** What is being done with the files of a task. */
+/** A running operation on the files of a task. */
 interface Work {
-  /** Does nothing to what has to be finished. */
+  /** Aborts the operation. It has no effect on an operation that was started without a signal. */
   readonly stop: (reason: Error) => void
-  /** Never rejects. */
+  /** Resolves when the operation has ended. It never rejects. */
   readonly over: Promise<void>
 }
 
-/** How {@link Work} is begun. */
+/** Options for starting a {@link Work}. */
 interface WorkOptions {
-  /** Without it the work goes on to its end. */
+  /** Aborts the operation. Without a signal, the operation always runs to its end. */
   readonly signal?: AbortSignal
-  /** For what is under way; it is waited for otherwise. */
+  /** If given, a running operation on the same task is aborted with this error. It is awaited in either case. */
   readonly stopOthers?: () => Error
 }
 
@@ -84,22 +84,22 @@ async function wipeInTurns(path: string, mayGoOn: () => void): Promise<void> {
 }
 
 /**
- * The files of tasks in a directory of this process's own.
+ * Creates a mount that stores the files of tasks in a directory that only this process uses.
  *
- * @param openRoot - Makes the directory if it is missing, and opens it.
+ * @param openRoot - Creates the directory if it is missing, and opens it.
  */
 function mountAt(
   root: string,
   first: number,
   openRoot: () => number,
 ): ExchangeableMount & Omit<TmpfsMount, 'kind' | 'swappable'> {
-  // Every path starts at the descriptor: a root that is renamed or replaced later is still the one that was proven.
+  // All paths go through the descriptor. So they lead to the verified root, even if it is renamed or replaced later.
   let descriptor = first
   let anchor = anchorOf(descriptor, root)
   const descriptors = [descriptor]
-  /** By task, each of which has one at most. */
+  /** The running operations by task id. A task has at most one. */
   const works = new Map<string, Work>()
-  /** Of the tasks whose files can be exchanged. */
+  /** The sets of files by task id, for the tasks whose files are exchangeable. */
   const setsOf = new Map<string, TaskSets>()
   let open = true
   const checkOpen = (): void => {
@@ -116,7 +116,7 @@ function mountAt(
    */
   const restoreRoot = (): void => {
     if (fstatSync(descriptor).nlink > 0 && (anchor !== root || isThere(root))) return
-    // The former one stays open: deliveries that are under way go by its number.
+    // The old descriptor stays open, because the paths of running deliveries contain its number.
     descriptor = openRoot()
     descriptors.push(descriptor)
     anchor = anchorOf(descriptor, root)
@@ -132,7 +132,7 @@ function mountAt(
     }
     using stopping = joinSignals(signal)
     const mayGoOn = (): void => {
-      // A closed descriptor's number may mean another directory by now.
+      // After `close`, the number of the descriptor may refer to another directory.
       checkOpen()
       if (signal !== undefined) stopping.signal.throwIfAborted()
     }
@@ -214,7 +214,7 @@ function mountAt(
       const act = async (mayGoOn: () => void): Promise<boolean> => {
         setsOf.delete(taskId)
         const leaving = join(anchor, LEAVING + taskId)
-        // Out of sight first, so that all files are gone at once.
+        // Rename the directory first, so that all files disappear at once.
         if (isThere(join(anchor, taskId))) renameSync(join(anchor, taskId), leaving)
         const left = [leaving, arriving].filter(isThere)
         for (const path of left) await wipeInTurns(path, mayGoOn)
@@ -241,7 +241,7 @@ function mountAt(
         const { faults } = sweep(anchor)
         if (faults.length > 0) throw faults[0]
         const [proven, named] = [fstatSync(descriptor), lstatSync(root, { throwIfNoEntry: false })]
-        // Whatever has the name now is none of ours, unless it is the directory that was proven.
+        // Remove the path only if it is still the verified directory. Anything else there belongs to another process.
         if (named?.ino === proven.ino && named.dev === proven.dev) rmdirSync(root)
       } catch (error) {
         throw wipingFault(error)

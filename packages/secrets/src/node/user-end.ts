@@ -4,9 +4,10 @@ import { endProcessesOf, systemProcesses } from './task-processes.ts'
 import { isDrawn } from './task-user.ts'
 
 /**
- * This script waits until it is told to go on, or until this process has gone. It then becomes the task's user, and
- * kills every process that it may signal. The kernel does that in one step, so no process escapes by forking, and the
- * processes of other users are protected. No system user or person has such a high user id.
+ * This script waits until it reads a line, or until this process has ended. It then becomes the task's user, and kills
+ * every process that it may signal. The kernel does that in one step, so no process escapes by forking, and the
+ * processes of other users are protected. The script accepts only user ids from 2,000,000,000 up, which no system
+ * account or person has.
  */
 const SCRIPT = `test "$2" -ge 2000000000 || exit 1
 ${WATCH}

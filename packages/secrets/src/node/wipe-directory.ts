@@ -18,15 +18,18 @@ import { anchorOf, checkDevice, deviceAbove } from './anchor.ts'
 import { systemCode } from './system-error.ts'
 
 const ZEROS = new Uint8Array(65_536)
-/** Of `blocks` in what stat(2) says. */
+/** The unit of the field `blocks` of stat(2). */
 const BLOCK_BYTES = 512
 
-// A link or a pipe that was put in the place of a file must not redirect or block us.
+// If the file was replaced by a link or a pipe, `open` must neither follow the link nor block.
 const OPEN_FOR_WIPING = constants.O_WRONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK
 
 const OPEN_DIRECTORY = constants.O_RDONLY | constants.O_DIRECTORY | constants.O_NOFOLLOW
 
-/** Opens what its own owner may be barred from: a file of 0400, a directory that a task closed. Root passes at once. */
+/**
+ * Opens a path even if its mode denies access to its owner, by changing the mode first. Examples are a file of mode
+ * 0400, and a directory whose permissions a task has removed. Root needs no change of the mode.
+ */
 function openAnyway(path: string, flags: number, mode: 0o600 | 0o700): number {
   try {
     return openSync(path, flags)
@@ -109,7 +112,7 @@ export function* wiping(path: string): Generator<void, void, void> {
   rmdirSync(path)
 }
 
-/** {@link wiping} at one go. */
+/** Runs {@link wiping} to its end, without pauses. */
 function wipeDirectory(path: string): void {
   for (const _ of wiping(path)) continue
 }

@@ -5,7 +5,7 @@ import { anchorOf, openInside } from './anchor.ts'
 import { inTurns } from './in-turns.ts'
 import { systemCode } from './system-error.ts'
 
-/** Leaves an id as it is, to chown(2). */
+/** The id that tells chown(2) to leave the owner or group unchanged. */
 const UNCHANGED = -1
 
 /**
@@ -54,7 +54,7 @@ export function writeSecretFile(directory: string, file: SecretFile, name: strin
   )
   try {
     giveTo(descriptor, file)
-    // Not through the creation mode: that one passes the process's umask.
+    // Set the mode explicitly, because the umask applies to the mode that `open` gets.
     fchmodSync(descriptor, file.mode)
     file.value.expose((bytes) => {
       for (let at = 0; at < bytes.length; ) at += writeSync(descriptor, bytes, at)
