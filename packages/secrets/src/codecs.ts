@@ -14,7 +14,7 @@ import { checkEventTypes } from './catalogue/event-types.ts'
 import { SecretsError } from './errors.ts'
 import { Secret } from './secret.ts'
 
-// Both formats are the object as JSON in UTF-8. The value of a secret is a string in base64 without padding.
+// Events and assignment sets are encoded as JSON in UTF-8. The value of a secret is a base64 string without padding.
 
 type Fields = Readonly<Record<string, unknown>>
 

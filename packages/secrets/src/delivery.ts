@@ -25,7 +25,7 @@ export interface DeliveryPlan {
  */
 export type Consumer = { readonly uid: number; readonly gid: number } | null
 
-/** A directory has more files than its task has references: during a rotation two for each. */
+/** A directory can have more files than its task has references. During a rotation, each reference has two files. */
 const MAX_FILES = 4 * MAX_REFERENCES
 
 /**
@@ -97,7 +97,7 @@ interface Delivery {
   readonly stop: (reason: Error) => void
 }
 
-/** Deliveries that are under way, by mount. */
+/** The running deliveries of each mount. */
 const underWay = new WeakMap<SecretMount, Set<Delivery>>()
 
 function stopDeliveries(mount: SecretMount, isMeant: (taskId: string) => boolean): void {

@@ -10,14 +10,11 @@ interface HeldValue {
   readonly version: number
 }
 
-/**
- * Under which ids a task may find a secret: Docker's manager gives one whose value is for one task alone an id of its
- * own, `SECRET.TASK`.
- */
+/** Returns the id `SECRET.TASK`. Docker's manager uses this id for a value that is meant for only one task. */
 const ownId = (secretId: string, taskId: string): string => `${secretId}.${taskId}`
-/** The other value that is valid during a rotation. */
+/** Returns the ids under which the second valid value of a rotation can arrive. */
 const otherIds = (secretId: string): readonly string[] => [`${secretId}.next`, `${secretId}.previous`]
-/** All ids that a task needs. */
+/** Returns all ids under which a task's secrets can arrive. */
 const idsOf = ({ id, secretIds }: AssignedTask): readonly string[] => [
   ...new Set(secretIds.flatMap((secretId) => [ownId(secretId, id), secretId, ...otherIds(secretId)])),
 ]
@@ -53,15 +50,15 @@ export function createHold<Task extends AssignedTask>(options?: HoldOptions): Ho
   const allocate = options?.allocate ?? ((sizeBytes: number) => new Uint8Array(sizeBytes))
   const values = new Map<string, HeldValue>()
   const tasks = new Map<string, Task>()
-  /** Which tasks need an id. */
+  /** For each id of a value, the ids of the tasks that need the value. */
   const needs = new Map<string, Set<string>>()
   /** Ids of values that no task needs yet. */
   const unneeded = new Set<string>()
-  /** Tasks that ended here while the manager still lists them, with what they needed. */
+  /** The tasks that have ended on this worker but are still listed by the manager, with the ids that they needed. */
   const ended = new Map<string, readonly string[]>()
-  /** Secrets wiped here while the manager believes that they are held. */
+  /** The ids of values that this worker has wiped, although the manager assumes that the worker holds them. */
   const wiped = new Set<string>()
-  /** The versions of values that were removed while a task needed them: no older one takes their place. */
+  /** The last version of each value that was removed while a task needed it. Older versions are refused. */
   const withdrawn = new Map<string, number>()
   let cursor = FRESH_CURSOR
 
@@ -133,7 +130,7 @@ export function createHold<Task extends AssignedTask>(options?: HoldOptions): Ho
   const apply = (set: AssignmentSet<Task>): HoldChange<Task> => {
     checkSet(cursor, set)
     const before = new Set([...tasks.keys(), ...ended.keys()])
-    /** What a complete set does not name again. */
+    /** The values from before a complete set. Those that the set does not list again are wiped below. */
     const former = new Map<string, HeldValue>()
     const loose = new Set<string>()
     const changed = new Set<string>()
@@ -214,7 +211,7 @@ export function createHold<Task extends AssignedTask>(options?: HoldOptions): Ho
     }
   }
 
-  /** What a task finds under an id; `undefined` also for what it may not see. */
+  /** Returns the value that a task gets for an id, or `undefined` if it is missing or not granted to the task. */
   const find = (task: Task, id: string): HeldValue | undefined => {
     if (task.secretIds.includes(id)) return values.get(ownId(id, task.id)) ?? values.get(id)
     // A task with its own value takes no part in the rotation of the shared value.

@@ -33,7 +33,7 @@ export const MAX_REACH = 64
  */
 export const MAX_ID_LENGTH = 128
 
-// A name in a directory, too: no separator, no leading dot.
+// An id is also used as a file name. So it has no slash, and does not start with a dot.
 const ID = /^[a-zA-Z0-9][a-zA-Z0-9._-]*$/
 const BROKEN_TEXT = /[\p{Surrogate}\p{Cc}]/u
 const encoder = new TextEncoder()

@@ -24,7 +24,7 @@ export interface MemoryMount extends SecretMount {
 export function memoryMount(options?: { readonly capacityBytes?: number }): ExchangeableMount & MemoryMount {
   const capacityBytes = options?.capacityBytes ?? Number.POSITIVE_INFINITY
   const directories = new Map<string, ReadonlyMap<string, MemoryFile>>()
-  /** Of each task whose files can be exchanged, those that it had and that are not wiped yet. */
+  /** For each task with exchangeable files, its former sets of files that are not wiped yet. */
   const formers = new Map<string, Set<ReadonlyMap<string, MemoryFile>>>()
   let usedBytes = 0
   const put = (taskId: string, files: readonly SecretFile[]): void => {

@@ -27,7 +27,7 @@ const refuse = (what: string): SecretsError =>
     `the text is not the kernel's list of ${what}; read it from /proc of this machine`,
   )
 
-/** The kernel writes space, tab, newline and backslash as three octal digits. */
+/** The kernel escapes space, tab, newline and backslash as a backslash and three octal digits. */
 const unescape = (text: string): string =>
   text.replace(/\\([0-7]{3})/g, (_, digits: string) => String.fromCharCode(Number.parseInt(digits, 8)))
 
@@ -64,7 +64,7 @@ export function parseMountInfo(text: string): readonly MountEntry[] {
     const mountPoint = fields[4]
     const options = fields[5]
     const fileSystem = fields[dash + 1]
-    // Some file systems write spaces into their own options as they are, such as those of WSL 2.
+    // Some file systems, such as those of WSL 2, do not escape the spaces in their options.
     const superOptions = fields.slice(dash + 3).join(' ')
     if (
       dash < 0 ||

@@ -16,7 +16,7 @@ export interface TaskPlace {
   readonly service?: string
 }
 
-// A label of a DNS name, as zones are.
+// The name of a zone or a service has the form of a DNS label.
 const NAME = /^[a-z](?:[0-9a-z-]{0,38}[0-9a-z])?$/
 
 /**

@@ -58,7 +58,7 @@ const NUMBER = /^(?:0|[1-9][0-9]{0,9})$/
 /** After a restore, a version is a time in milliseconds. A number of 15 digits is still a safe integer. */
 const VERSION = /^[1-9][0-9]{0,14}$/
 const MODE = /^0?[0-7]{3}$/
-// The separators of the text form, so that every target can be written down again.
+// A target may not contain a slash, or the separators of a reference's text. So every target can be formatted.
 const RESERVED = /[/,"]/
 
 const refuse = (message: string): SecretsError => new SecretsError('REFERENCE_INVALID', message)

@@ -14,7 +14,7 @@ export class Secret implements Disposable {
   #wiped = false
 
   static {
-    // Node prints through this well-known key; naming it here needs no import and harms no other runtime.
+    // Node's `util.inspect` calls the method with this symbol. `Symbol.for` needs no import, and works in any runtime.
     Object.defineProperty(Secret.prototype, Symbol.for('nodejs.util.inspect.custom'), {
       value: (): string => REDACTED,
       enumerable: false,
