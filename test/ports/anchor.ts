@@ -32,11 +32,11 @@ export function anchorContract(name: string, setUp: () => AnchorUnderTest): void
       ;({ anchor, again } = setUp())
     })
 
-    it('remembers nothing at first', async () => {
+    it('has no head at first', async () => {
       expect(await anchor.read()).toBeNull()
     })
 
-    it('remembers the whole last head, also after a restart', async () => {
+    it('stores all fields of the last head, also across a restart', async () => {
       const first = headAt(1n)
       const second = headAt(2n, { rings: [new Uint8Array(32).fill(2), new Uint8Array(32).fill(3)] })
       await anchor.advance(first, null)
@@ -45,7 +45,7 @@ export function anchorContract(name: string, setUp: () => AnchorUnderTest): void
       expect(await again().read()).toEqual(second)
     })
 
-    it('keeps nothing that the caller can change', async () => {
+    it('stores a copy of the head, so the caller cannot change it later', async () => {
       const head = headAt(1n)
       await anchor.advance(head, null)
       head.tag.fill(9)
@@ -67,7 +67,7 @@ export function anchorContract(name: string, setUp: () => AnchorUnderTest): void
       expect(await again().read()).toEqual(headAt(9n))
     })
 
-    it('refuses an advance that does not name the last head, and keeps that head', async () => {
+    it('refuses an advance whose previous head is not the stored head, and keeps the stored head', async () => {
       await anchor.advance(headAt(5n), null)
       await anchor.advance(headAt(6n), headAt(5n))
       const refused: readonly (readonly [AnchorHead, AnchorHead | null])[] = [
@@ -83,21 +83,21 @@ export function anchorContract(name: string, setUp: () => AnchorUnderTest): void
       expect(await anchor.read()).toEqual(headAt(6n))
     })
 
-    it('begins a new epoch only after the last head', async () => {
+    it('accepts a new epoch only as the successor of the stored head', async () => {
       await anchor.advance(headAt(5n), null)
       await expect(anchor.advance(headAt(6n, { epoch: 2 }), headAt(4n))).rejects.toThrowCode('ANCHOR_CONFLICT')
       await anchor.advance(headAt(6n, { epoch: 2, sequence: 1n }), headAt(5n))
       expect((await anchor.read())?.epoch).toBe(2)
     })
 
-    it('refuses another log', async () => {
+    it('refuses the head of another log', async () => {
       await anchor.advance(headAt(1n), null)
       const other = headAt(2n, { logId: 'node-2' })
       await expect(anchor.advance(other, headAt(1n, { logId: 'node-2' }))).rejects.toThrowCode('LOG_FOREIGN')
       expect(await anchor.read()).toEqual(headAt(1n))
     })
 
-    it('stops with the reason of its signal', async () => {
+    it('rejects with the reason of an aborted signal', async () => {
       const reason = new Error('enough')
       const signal = AbortSignal.abort(reason)
       await expect(anchor.read({ signal })).rejects.toBe(reason)

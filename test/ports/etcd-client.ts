@@ -38,7 +38,7 @@ export function etcdClientContract(name: string, prepare: () => EtcdUnderTest): 
       expect((await client.range({ ...all, limit: 3 }, call)).more).toBe(false)
     })
 
-    it('gives one revision to a whole transaction, and none to one that changes nothing', async () => {
+    it('gives one revision to a whole transaction, and no new revision if nothing changes', async () => {
       const { client, prefix, call, all, put, run } = setUp()
       const before = await run(put('a', '1'), put('b', '2'))
       const { kvs } = await client.range(all, call)
@@ -52,7 +52,7 @@ export function etcdClientContract(name: string, prepare: () => EtcdUnderTest): 
       expect((await run(put('a', '3'))).revision).toBe(before.revision + 1n)
     })
 
-    it('takes the branch that its conditions choose', async () => {
+    it('runs the success or failure branch of a transaction, according to its conditions', async () => {
       const { client, prefix, call, put, run, read } = setUp()
       const { revision } = await run(put('a', '1'))
       const key = `${prefix}a`
@@ -105,7 +105,7 @@ export function etcdClientContract(name: string, prepare: () => EtcdUnderTest): 
       expect(await read()).toEqual([])
     })
 
-    it('compacts old revisions on request, and no others', async () => {
+    it('compacts only the revisions before the requested revision', async () => {
       const { client, call, put, run, read } = setUp()
       const first = await run(put('a', '1'), put('b', '1'))
       const second = await run(put('a', '2'))

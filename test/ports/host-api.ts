@@ -104,7 +104,7 @@ export function hostApiContract(name: string, create: CreateEngine): void {
   })
 
   describe(`a manager ${name} keeps the contract of the host API`, () => {
-    it('announces each end of a task and each removed node once, and none of them at its next start', async () => {
+    it('announces each ended task and each removed node once, and does not repeat them after a restart', async () => {
       const { open, joinWorker } = await clusterOn(create)
       const { ends, onEvent } = collectEnds()
       const manager = await open('manager', { onEvent })
@@ -163,7 +163,7 @@ export function hostApiContract(name: string, create: CreateEngine): void {
       expect(states.map(({ count }) => count)).toEqual(range(commits))
     })
 
-    it('gives each of several concurrent commits its own length of a list that grows in place', async () => {
+    it('gives each concurrent commit the state after its own command, when evolve grows a list in place', async () => {
       const jobs = {
         initial: ['x'.repeat(10_000)],
         decide: (_jobs: unknown, job: string) => [job],
@@ -188,7 +188,7 @@ export function hostApiContract(name: string, create: CreateEngine): void {
       ])
     })
 
-    it('decides each command as it was at the call, on a state that decide cannot change', async () => {
+    it('decides each command as it was at the call, and ignores changes that decide makes to the state', async () => {
       const queue = {
         initial: ['a', 'b', 'c'],
         decide: (jobs: string[], { by }: { by: string }) => {
@@ -223,7 +223,7 @@ export function hostApiContract(name: string, create: CreateEngine): void {
       expect(await Promise.all(inner)).toEqual([['outer', 'inner']])
     })
 
-    it('keeps a state through a snapshot while it is open without that decider', async () => {
+    it("keeps a state through a snapshot, even if the manager runs without that state's decider", async () => {
       const { open } = await clusterOn(create)
       const first = await open('manager', { state: { kept: counter() } })
       await first.commit('kept', 'drawn')
@@ -259,7 +259,7 @@ export function hostApiContract(name: string, create: CreateEngine): void {
       expect(again.nodes.list().map((one) => one.id)).toContain(node.id)
     })
 
-    it('refuses with the same codes, and refuses every change and sync after its signal has closed it', async () => {
+    it('has the same error codes on every engine, and refuses changes and sync after its signal aborts', async () => {
       const stop = new AbortController()
       const { open } = await clusterOn(create)
       const manager = await open('manager', { state: { tickets: counter() }, signal: stop.signal })
@@ -319,7 +319,7 @@ export function severalManagersContract(
       ])
     })
 
-    it('start each copy of a service once, and keep it running when one of them is gone', async () => {
+    it('start each copy of a service once, and keep the service running when one manager is gone', async () => {
       const { open, joinManager, joinWorker } = await clusterOn(create)
       const first = await open('first')
       const second = await joinManager(first, 'second', {})
@@ -343,7 +343,7 @@ export function severalManagersContract(
       expect(started).toEqual([1, 1, 1, 1, 2, 2, 2, 2, 2])
     })
 
-    it('number the concurrent commits of both without a gap or a repeat', async () => {
+    it('number the concurrent commits of two managers without a gap or a duplicate', async () => {
       const { open, joinManager } = await clusterOn(create)
       const first = await open('first', { state: { tickets: counter(10_000) } })
       const second = await joinManager(first, 'second', { tickets: counter(10_000) })
@@ -358,7 +358,7 @@ export function severalManagersContract(
       expect([first.state('tickets').count, second.state('tickets').count]).toEqual([80, 80])
     })
 
-    it('let a node read at one of them what the other one has just imported and granted', async () => {
+    it('let a node read a secret from one manager just after another manager has imported and granted it', async () => {
       let engine: SharedEngine | undefined
       const { open, joinManager, joinWorker } = await clusterOn(async (directory) => (engine = await create(directory)))
       const first = await open('first')
@@ -373,7 +373,7 @@ export function severalManagersContract(
       expect(second.secrets.inspect('db').versions).toMatchObject([{ granted: [node.id] }])
     })
 
-    it('each see the changes that the other one has acknowledged', async () => {
+    it('each see the changes that the other manager has acknowledged', async () => {
       let engine: SharedEngine | undefined
       const { open, joinManager, joinWorker } = await clusterOn(async (directory) => (engine = await create(directory)))
       const first = await open('first', { state: { tickets: counter() } })
@@ -415,7 +415,7 @@ export function severalManagersContract(
       await expect(second.tasks.create({ handler: 'bill' }, { readyWithinMs: 0 })).rejects.toThrow('drained')
     })
 
-    it('keep the events of a new version through a snapshot by a leader with the old version', async () => {
+    it('keep the events of a new decider version when a leader with the old version makes a snapshot', async () => {
       const old = {
         initial: { jobs: 0 },
         decide: (_state: unknown, type: string) => [type],
@@ -453,7 +453,7 @@ export function severalManagersContract(
       expect((await open('second', { state: { jobs: next } })).state('jobs')).toEqual({ jobs: 2, notes: 5 })
     })
 
-    it('keep working when evolve fails on one of them, and lose no event', async () => {
+    it('keep working when evolve fails on one manager, and lose no event', async () => {
       const strict = {
         ...counter(),
         evolve: (): never => {

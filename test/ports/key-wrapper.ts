@@ -30,7 +30,7 @@ export function keyWrapperContract(name: string, prepare: () => Promise<WrapperU
       expect(tried.create().id).toBe(tried.create().id)
     })
 
-    it('unwraps what it wrapped, also in another process', async () => {
+    it('unwraps its own wrapped key, also in another process', async () => {
       const wrapper = tried.create()
       const wrapped = await wrapper.wrap(KEY)
       expect(await wrapper.unwrap(wrapped)).toEqual(KEY)

@@ -2,13 +2,10 @@ import type { KeyWrapper, SealedLog } from '@leastwise/raftlog'
 import { MAX_ENTRY_BYTES, MAX_FRAME_ENTRIES } from '@leastwise/raftlog'
 import { describe, expect, it } from 'vitest'
 
-/**
- * An optional capability, which an engine without it refuses: storage for one Raft node (hard state, replacing a
- * suffix).
- */
+/** An optional capability of an engine. `raft node` means that it can store a hard state and replace entries. */
 export type Capability = 'raft node'
 
-/** A place that holds one log. `reopen` is absent for an engine that keeps nothing. */
+/** The storage of one log. `reopen` is absent for an engine that persists nothing. */
 export interface LogEngine {
   readonly create: () => Promise<SealedLog>
   readonly reopen?: (wrapper?: KeyWrapper) => Promise<SealedLog>
@@ -150,7 +147,7 @@ export function logEngineContract(name: string, setUp: () => LogEngine, without:
       expect(log.snapshotAt).toEqual({ index: 2n, term: 1n })
     })
 
-    it('compacts what the snapshot covers, and only that', async () => {
+    it('compacts only the entries that the snapshot covers', async () => {
       await using log = await setUp().create()
       await log.append(['a', 'b', 'c'].map(utf8))
       await expect(log.compact(1n)).rejects.toThrow(RangeError)
@@ -199,7 +196,7 @@ export function logEngineContract(name: string, setUp: () => LogEngine, without:
       expect(await read(log)).toEqual(['1/1 a'])
     })
 
-    raftNode('replaces a suffix by entries that begin where it began', async () => {
+    raftNode('replaces all entries from a given index on', async () => {
       await using log = await setUp().create()
       await log.append(['a', 'b', 'c', 'd'].map(utf8))
       expect(await log.append([utf8('C')], { term: 2n, at: 3n })).toEqual({ first: 3n, last: 3n })
@@ -214,7 +211,7 @@ export function logEngineContract(name: string, setUp: () => LogEngine, without:
       await expect(log.append([utf8('x')], { at: 1 as unknown as bigint })).rejects.toThrow(TypeError)
     })
 
-    raftNode('keeps the order of appends and replacements that do not wait for each other', async () => {
+    raftNode('keeps the order of concurrent appends and replacements', async () => {
       await using log = await setUp().create()
       const ranges = await Promise.all([
         log.append(['a', 'b', 'c'].map(utf8)),
@@ -239,7 +236,7 @@ export function logEngineContract(name: string, setUp: () => LogEngine, without:
       expect(await read(log, 2n)).toEqual(['2/1 b', '3/2 C', '4/2 D', '5/2 E'])
     })
 
-    raftNode('never replaces what a snapshot covers or what is committed', async () => {
+    raftNode('never replaces entries that are committed or in a snapshot', async () => {
       await using log = await setUp().create()
       await log.append(['a', 'b', 'c', 'd'].map(utf8))
       const saving = log.saveSnapshot({ index: 2n, term: 1n, data: utf8('ab') })
@@ -285,7 +282,7 @@ export function logEngineContract(name: string, setUp: () => LogEngine, without:
       expect(await read(log)).toEqual(['1/3 a', '2/3 b', '3/3 c'])
     })
 
-    raftNode('refuses a hard state that takes something back', async () => {
+    raftNode('refuses a hard state that is invalid, lowers the term or commit index, or changes the vote', async () => {
       await using log = await setUp().create()
       await log.append([utf8('a')])
       const state = { term: 2n, vote: 'node-1', commit: 1n }
@@ -303,7 +300,7 @@ export function logEngineContract(name: string, setUp: () => LogEngine, without:
       expect(log.lastIndex).toBe(1n)
     })
 
-    raftNode('takes a snapshot from elsewhere in the place of everything', async () => {
+    raftNode('replaces all entries with an installed snapshot', async () => {
       await using log = await setUp().create()
       await log.append(['a', 'b'].map(utf8))
       await log.saveState({ term: 1n, vote: 'node-1', commit: 1n })
@@ -326,7 +323,7 @@ export function logEngineContract(name: string, setUp: () => LogEngine, without:
       expect(log.lastIndex).toBe(8n)
     })
 
-    raftNode('takes a hard state together with a snapshot from elsewhere', async () => {
+    raftNode('stores a hard state together with an installed snapshot', async () => {
       const { create, reopen } = setUp()
       const log = await create()
       await log.saveState({ term: 2n, vote: 'node-1', commit: 0n })
@@ -375,7 +372,7 @@ export function logEngineContract(name: string, setUp: () => LogEngine, without:
       expect(seen).toEqual(['b', 'c', 'd'])
     })
 
-    it('can be read from the function that makes its next snapshot', async () => {
+    it('can be read from the snapshot callback of a key rotation', async () => {
       await using log = await setUp().create()
       await log.append([utf8('a')])
       await log.saveSnapshot({ index: 1n, term: 1n, data: utf8('a') })
@@ -448,7 +445,7 @@ export function logEngineContract(name: string, setUp: () => LogEngine, without:
       expect(again.state).toEqual(state)
     })
 
-    raftNode('holds hard state, replaced entries and an installed snapshot when it is opened again', async () => {
+    raftNode('keeps the hard state, replacements and an installed snapshot when it is reopened', async () => {
       const { create, reopen } = setUp()
       if (reopen === undefined) return
       const first = await create()

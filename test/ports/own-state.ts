@@ -1,14 +1,14 @@
 import type { AnyDecider } from '@leastwise/cluster'
 import { describe, expect, it, vi } from 'vitest'
 
-/** A journal, or one state of a manager whose commands are its events. */
+/** A journal, or one of the host's states in a manager. In the manager, each command is stored as one event. */
 export interface StateUnderTest {
   readonly add: (event: unknown) => Promise<unknown>
   readonly state: () => unknown
   readonly close: () => Promise<void>
 }
 
-/** Opens the same state again each time. */
+/** Opens the state under test. Each call opens the same stored data. */
 export type OpenState = (decider: Omit<AnyDecider, 'decide'>) => Promise<StateUnderTest>
 
 /** More entries than a log accepts before its first snapshot. */
@@ -19,7 +19,7 @@ const addMany = async ({ add }: StateUnderTest, event: unknown): Promise<void> =
   await add(event)
 }
 
-/** Expects the state now, and the same after a restart. */
+/** Checks that the state is `expected`, both now and after a restart. */
 async function expectKept(
   open: OpenState,
   own: StateUnderTest,
@@ -38,7 +38,9 @@ const push = (list: unknown[], event: unknown): unknown[] => {
   return list
 }
 
-/** The live state equals the state after a restart, whatever the host's code does. */
+/**
+ * The contract of a host's own state: the live state equals the state after a restart, whatever the host's code does.
+ */
 export function ownStateContract(name: string, create: () => OpenState | Promise<OpenState>): void {
   describe(`${name} keeps the contract of own state`, () => {
     it('counts each event once when evolve changes its state in place', async () => {
@@ -61,7 +63,7 @@ export function ownStateContract(name: string, create: () => OpenState | Promise
       expect(decider.initial.size).toBe(0)
     })
 
-    it('is not changed through an event, the initial state or a state that it returned', async () => {
+    it('is not affected when the caller later changes an event, the initial state or a returned state', async () => {
       const open = await create()
       const initial: unknown[] = []
       const own = await open({ initial, evolve: push })
@@ -124,7 +126,7 @@ export function ownStateContract(name: string, create: () => OpenState | Promise
     it.each([
       ['small', ''],
       ['large', 'x'.repeat(1_100_000)],
-    ])('calls evolve once for a new event, and keeps a held %s state current', async (_size, padding) => {
+    ])('calls evolve once per new event, and updates a %s state that the caller holds', async (_size, padding) => {
       const open = await create()
       const heard: string[] = []
       const evolve = (state: { names: Set<string> }, name: string): unknown => {
@@ -142,7 +144,7 @@ export function ownStateContract(name: string, create: () => OpenState | Promise
       expect([...names].join('')).toBe('abcd')
     })
 
-    it('gives evolve an event as it is stored', async () => {
+    it('gives evolve each event in its stored form', async () => {
       const open = await create()
       const decider = { initial: [], evolve: push }
       const own = await open(decider)
@@ -192,7 +194,7 @@ export function ownStateContract(name: string, create: () => OpenState | Promise
     it.each([
       ['events', 1],
       ['a snapshot', MANY],
-    ])('migrates %s of the previous version, which then refuses the state', async (_stored, count) => {
+    ])('migrates %s of the previous version; that version then refuses the state', async (_stored, count) => {
       const open = await create()
       const euros = { initial: 0, evolve: (sum: number, amount: number) => sum + amount }
       const cents = {

@@ -67,7 +67,7 @@ export function secretMountContract(name: string, create: () => MountUnderTest):
       expect(await mount.withdraw('t1')).toBe(true)
     })
 
-    it('shows nothing of a task that is withdrawn while its files are placed', async () => {
+    it('leaves no file of a task that is withdrawn while its files are being placed', async () => {
       const { mount, look, count } = create()
       const files = Array.from({ length: 200 }, (_, at) => file(`f${at}`, 'x'))
       const placing = mount.place('t1', OWN, files, options).then(

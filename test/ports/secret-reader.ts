@@ -13,7 +13,7 @@ export function secretReaderContract(name: string, create: () => ReaderUnderTest
   const signal = new AbortController().signal
 
   describe(`${name} keeps the contract of a secret reader`, () => {
-    it('reads what is granted', async () => {
+    it('reads a granted secret', async () => {
       const { reader, id, value } = create()
       using secret = await reader.read(id, { signal })
       expect(secret.expose((bytes) => new Uint8Array(bytes))).toEqual(value)
@@ -29,7 +29,7 @@ export function secretReaderContract(name: string, create: () => ReaderUnderTest
       expect(third.expose((bytes) => new Uint8Array(bytes))).toEqual(value)
     })
 
-    it('refuses what is not granted', async () => {
+    it('refuses a secret that is not granted', async () => {
       const { reader } = create()
       await expect(reader.read('another', { signal })).rejects.toThrowCode('SECRET_NOT_GRANTED')
     })

@@ -49,7 +49,7 @@ export function secretSourceContract(name: string, create: () => Promise<SourceU
       await expect(take(source, path)).rejects.toThrowCode('SECRET_UNKNOWN')
     })
 
-    it('reports that it does not answer, without quoting the request', async () => {
+    it('reports a failure of the source without quoting the path or the value', async () => {
       const { source, path, set, fail } = await create()
       await set('heron')
       await fail()
