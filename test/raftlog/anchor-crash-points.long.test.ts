@@ -30,7 +30,7 @@ const copyOf = (disk: CrashDisk, after: string): Image => ({
 })
 
 interface Life {
-  /** Entries as they must be found, up to the last that was acknowledged. */
+  /** The last index that the log has acknowledged. All entries up to this index must survive a crash. */
   acknowledged: bigint
   wrappers: readonly (typeof first)[]
   readonly images: Image[]
@@ -39,7 +39,7 @@ interface Life {
 
 const unborn = (): Life => ({ acknowledged: 0n, wrappers: [clearWrapper], images: [], finished: false })
 
-/** A log's life with everything in it that an anchor must follow; stops where the disk or the anchor stops. */
+/** Runs every operation of a log that updates its anchor. It stops at the first failure of the disk or the anchor. */
 async function live(disk: CrashDisk, anchor: RollbackAnchor, life: Life = unborn()): Promise<Life> {
   const anchoring: Partial<SealedLogParts> = { anchoring: { anchor }, segmentBytes: 400 }
   let log: SealedLog | undefined
@@ -100,7 +100,7 @@ async function live(disk: CrashDisk, anchor: RollbackAnchor, life: Life = unborn
   return life
 }
 
-/** Opens whatever is left, with its anchor; nothing that a crash leaves may be taken for a rollback. */
+/** Opens the log after a crash, with its anchor. The anchor must never mistake a crash for a rollback. */
 async function checkSurvivor(disk: CrashDisk, anchor: RollbackAnchor, life: Life): Promise<void> {
   let log: SealedLog | null = null
   const codes: string[] = []
@@ -129,7 +129,7 @@ const rotation3 = (log: SealedLog) => ({
   snapshot: (index: bigint) => ({ index, term: log.lastTerm, data: utf8(`state ${index}`) }),
 })
 
-/** Fails at one advance, before or after it took effect. */
+/** Creates an anchor that fails at advance number `at`, either before or after it has stored the head. */
 function failing(
   at: number,
   kind: 'before' | 'after',
@@ -176,14 +176,14 @@ async function wholeLife(): Promise<{
 }
 
 describe('a log with a strict anchor', () => {
-  it('is never refused after a crash at any call, and has all that was acknowledged', async () => {
+  it('is never refused after a crash at any disk call, and keeps all acknowledged entries', async () => {
     const anchor = memoryAnchor()
     const life = unborn()
     const stops = await stopsIn(
       undefined,
       async (disk) => await live(disk, anchor, life),
       async () => ({ life: { ...life }, anchor: await copyOfAnchor(anchor) }),
-      // What was not synced is all there, or gone in one of four ways in turn.
+      // At each call, test the case that all unsynced data survives, and one of the four kinds of loss in turn.
       (at) =>
         [...LOSSES.entries()].flatMap(([nth, loss]) =>
           loss === 'kept' || nth === [0, 2, 3, 4][at % 4] ? [[loss, at * 16 + nth] as const] : [],
@@ -200,7 +200,7 @@ describe('a log with a strict anchor', () => {
     }
   })
 
-  it('is never refused after the anchor failed at any advance, heard or not', async () => {
+  it('is never refused after the anchor failed at any advance, before or after it stored the head', async () => {
     const { asked } = await wholeLife()
     expect(asked).toBeGreaterThan(20)
     for (let at = 1; at <= asked; at += 1) {
@@ -221,7 +221,7 @@ describe('a log with a strict anchor', () => {
     }
   })
 
-  it('is refused from every earlier copy of the disk', async () => {
+  it('is refused when opened from any earlier copy of the disk', async () => {
     const { life, disk, anchor } = await wholeLife()
     expect(life.images.length).toBeGreaterThan(12)
     for (const { after, names, ring } of life.images) {
@@ -240,7 +240,7 @@ describe('a log with a strict anchor', () => {
     const { life, disk, anchor } = await wholeLife()
     const { ring } = life.images.find(({ after }) => after === 'lock')!
     const mixed = crashDisk({ names: disk.contents, ring })
-    // The data key is the same: the old unlock key would open everything.
+    // The data key is unchanged. So without the anchor, the old unlock key opens the whole log.
     await (await openOn(crashDisk({ names: disk.contents, ring }), { wrapper: first })).close()
     const refused = await openOn(mixed, { wrapper: first, anchoring: { anchor } }).catch((error: unknown) => error)
     expect(refused).toMatchObject({ code: 'ROLLED_BACK', rollback: { kind: 'keys' } })

@@ -10,7 +10,7 @@ import { nodeCipherSuite } from '@leastwise/raftlog/node'
 import { seededRandom } from '../support/seeded-random.ts'
 import { CLUSTER, LOG } from './log-support.ts'
 
-/** A counter in memory that can fail before or after it counts. */
+/** A counter in memory that can fail before or after an increment. */
 export interface FakeCounter extends MonotonicCounter {
   fail: 'before' | 'after' | null
   value: bigint
@@ -32,7 +32,7 @@ export function fakeCounter(start = 40n): FakeCounter {
   return counter
 }
 
-/** A file in memory, with all that was ever written to it. */
+/** A file in memory. `history` has every content that was saved. */
 export interface FakeFile extends HeadFile {
   bytes: Uint8Array | null
   readonly history: Uint8Array[]
@@ -56,11 +56,11 @@ export const COUNTER_KEY = new Uint8Array(32).fill(0x5c)
 export const counted = (counter: MonotonicCounter, file: HeadFile): RollbackAnchor =>
   counterAnchor({ counter, file, key: COUNTER_KEY, suite: nodeCipherSuite })
 
-/** A peer in this process, reached over a wire that can be cut. */
+/** A remote anchor and its head store in this process, with a simulated connection that can fail. */
 export interface FakePeer {
   readonly anchor: RollbackAnchor
   readonly keeper: ReturnType<typeof headStore>
-  /** `deaf`: requests are lost. `mute`: they arrive, answers are lost. `slow`: no answer ever. */
+  /** `deaf`: requests are lost. `mute`: requests arrive, but answers are lost. `slow`: the answer never comes. */
   wire: 'up' | 'deaf' | 'mute' | 'slow'
 }
 

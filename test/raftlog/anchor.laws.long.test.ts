@@ -73,8 +73,8 @@ const outcome = (decode: (bytes: Uint8Array) => unknown, encode: (value: unknown
   }
 }
 
-describe.each(codecs)('the form of a %s', (_name, encode, decode, any, limit) => {
-  it('law: reads back what was written, within its limit', () => {
+describe.each(codecs)('the encoding of an anchor %s', (_name, encode, decode, any, limit) => {
+  it('law: round-trips, and stays within its size limit', () => {
     fc.assert(
       fc.property(any, (value) => {
         const encoded = encode(value)
@@ -84,7 +84,7 @@ describe.each(codecs)('the form of a %s', (_name, encode, decode, any, limit) =>
     )
   })
 
-  it('law: changed at any bit, it is another value in its only form, or refused with a code', () => {
+  it('law: with any bit flipped, is the canonical encoding of another value, or is refused with a code', () => {
     fc.assert(
       fc.property(any, fc.nat(), (value, where) => {
         const changed = encode(value).slice()
@@ -97,7 +97,7 @@ describe.each(codecs)('the form of a %s', (_name, encode, decode, any, limit) =>
     )
   })
 
-  it('law: cut anywhere, or with anything behind it, it is refused', () => {
+  it('law: is refused if truncated at any byte, or followed by extra bytes', () => {
     fc.assert(
       fc.property(any, fc.uint8Array({ minLength: 1, maxLength: 8 }), (value, more) => {
         const encoded = encode(value)
@@ -119,8 +119,8 @@ describe.each(codecs)('the form of a %s', (_name, encode, decode, any, limit) =>
   })
 })
 
-describe('heads', () => {
-  it('are not written outside of their bounds', () => {
+describe('the encoders of anchor heads and requests', () => {
+  it('refuse fields that are out of range', () => {
     for (const wrong of [
       { count: 0n },
       { epoch: 0 },
@@ -139,7 +139,7 @@ describe('heads', () => {
 })
 
 describe('a log and its anchor', () => {
-  it('law: after any history every copy of the disk but the last is refused, and the last one is not', async () => {
+  it('law: after any sequence of operations, only the latest copy of the disk opens', async () => {
     const action = fc.constantFrom('append', 'group', 'state', 'snapshot', 'compact', 'replace', 'reopen', 'rotate')
     await fc.assert(
       fc.asyncProperty(fc.array(action, { minLength: 1, maxLength: 12 }), async (actions) => {

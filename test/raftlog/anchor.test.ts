@@ -40,7 +40,7 @@ const refusalOf = async (opening: Promise<SealedLog>): Promise<RaftLogError> => 
   return outcome as RaftLogError
 }
 
-/** A log that was copied after two entries and went on to four. */
+/** Creates a log with four entries. `old` is a copy of its disk after the first two. */
 async function copiedLog(anchor: RollbackAnchor = memoryAnchor()) {
   const disk = crashDisk()
   const anchoring: Anchoring = { anchor }
@@ -52,7 +52,7 @@ async function copiedLog(anchor: RollbackAnchor = memoryAnchor()) {
 }
 
 describe('an older copy of the disk', () => {
-  it('is refused, and the refusal names both places', async () => {
+  it('is refused, and the error names the anchored position and the found position', async () => {
     const { old, log, anchoring } = await copiedLog()
     await log.close()
     const refusal = await refusalOf(openOn(old, { anchoring }))
@@ -68,7 +68,7 @@ describe('an older copy of the disk', () => {
     expect(refusal.message).toContain('beginning epoch 2')
   })
 
-  it('is left as it is by the refusal', async () => {
+  it('is not changed when it is refused', async () => {
     const { old, log, anchoring } = await copiedLog()
     await log.close()
     old.put('00000000000000000009.log.tmp', utf8('half'))
@@ -86,14 +86,14 @@ describe('an older copy of the disk', () => {
     await expect(openOn(torn, { anchoring })).rejects.toThrowCode('ROLLED_BACK')
   })
 
-  it('is refused when a new log is to be created', async () => {
+  it('is refused if it is an empty directory in which a new log is to be created', async () => {
     const { log, anchoring } = await copiedLog()
     await log.close()
     const refusal = await refusalOf(createOn(crashDisk(), { anchoring }))
     expect(refusal).toMatchObject({ code: 'ROLLED_BACK', rollback: { kind: 'older', found: null } })
   })
 
-  it('is opened without the anchor: nothing else can tell', async () => {
+  it('opens without the anchor, because only the anchor can detect a rollback', async () => {
     const { old, log } = await copiedLog()
     await log.close()
     const opened = await openOn(old)
@@ -102,14 +102,14 @@ describe('an older copy of the disk', () => {
   })
 })
 
-describe('a copy that an operator accepts', () => {
-  it('begins an epoch, and the branch that was given up is refused from then on', async () => {
+describe('an older copy that an operator accepts', () => {
+  it('begins a new epoch, and the abandoned copy is refused from then on', async () => {
     const { disk, old, log, anchor, anchoring } = await copiedLog()
     await log.close()
     const accepted = await openOn(old, { anchoring: { anchor, [acceptRolledBackLog]: 2 } })
     expect(await readAll(accepted)).toEqual(['1:1:a', '2:1:b'])
     expect((await anchor.read())?.epoch).toBe(2)
-    // Although nothing was written since: the new branch has a segment of its own.
+    // The abandoned copy is refused before any new write, because the accepted copy has started a new segment.
     const refusal = await refusalOf(openOn(copyOf(disk), { anchoring }))
     expect(refusal).toMatchObject({ code: 'ROLLED_BACK', rollback: { epoch: 2 } })
     await add(accepted, 'other c', 'other d', 'other e')
@@ -118,7 +118,7 @@ describe('a copy that an operator accepts', () => {
     await (await openOn(old, { anchoring })).close()
   })
 
-  it('is accepted once: the same value accepts nothing later', async () => {
+  it('is accepted only once: the same epoch number accepts no later rollback', async () => {
     const { disk, old, log, anchor } = await copiedLog()
     await log.close()
     const option: Anchoring = { anchor, [acceptRolledBackLog]: 2 }
@@ -130,7 +130,7 @@ describe('a copy that an operator accepts', () => {
     await expect(openOn(disk, { anchoring: option })).rejects.toThrowCode('ROLLED_BACK')
   })
 
-  it('is not accepted under any other epoch, nor does a good log begin one', async () => {
+  it('needs exactly the next epoch number, and a current log does not begin a new epoch', async () => {
     const { disk, old, log, anchor } = await copiedLog()
     await log.close()
     for (const epoch of [0, 1, 3]) {
@@ -154,8 +154,8 @@ describe('a copy that an operator accepts', () => {
   })
 })
 
-describe('an anchor that remembers nothing', () => {
-  it('is begun with a new log, before anything is written', async () => {
+describe('an empty anchor', () => {
+  it('gets its first head when a log is created, before the first segment is written', async () => {
     const anchor = memoryAnchor()
     const heads: (AnchorHead | null)[] = []
     const watched: RollbackAnchor = {
@@ -171,7 +171,7 @@ describe('an anchor that remembers nothing', () => {
     await log.close()
   })
 
-  it('is refused for a log that exists, until an operator trusts the disk', async () => {
+  it('refuses an existing log until an operator accepts that log', async () => {
     const disk = crashDisk()
     const log = await createOn(disk)
     await add(log, 'a')
@@ -183,19 +183,19 @@ describe('an anchor that remembers nothing', () => {
     expect(await anchor.read()).toMatchObject({ epoch: 1, index: 1n })
   })
 
-  it('is not what a missing log is told by', async () => {
+  it('does not change the error for a missing log, which stays LOG_MISSING', async () => {
     await expect(openOn(crashDisk(), { anchoring: { anchor: memoryAnchor() } })).rejects.toThrowCode('LOG_MISSING')
   })
 
-  it('does not serve another log', async () => {
+  it('refuses other logs after its first log has used it', async () => {
     const { log, anchoring } = await copiedLog()
     await log.close()
     await expect(createOn(crashDisk(), { anchoring, logId: 'node-2' })).rejects.toThrowCode('LOG_FOREIGN')
   })
 })
 
-describe('two copies of one machine', () => {
-  it('cannot both go on: the older process is stopped', async () => {
+describe('two running copies of one log', () => {
+  it('cannot both write: the process that opened first is stopped', async () => {
     const { disk, log, anchoring } = await copiedLog()
     const clone = await openOn(copyOf(disk), { anchoring })
     await add(clone, 'clone')
@@ -208,7 +208,7 @@ describe('two copies of one machine', () => {
       code: 'ROLLED_BACK',
       rollback: { kind: 'older' },
     })
-    // Without the anchor it can be written on, past the other one; that does not make it the right one.
+    // Without the anchor, the old copy can grow beyond the other copy. The anchor must still refuse it.
     for (let nth = 0; nth < 3; nth += 1) {
       const bare = await openOn(disk)
       await add(bare, 'past')
@@ -222,7 +222,7 @@ describe('two copies of one machine', () => {
 })
 
 describe('a strict anchor', () => {
-  it('stands at each append before it is acknowledged', async () => {
+  it('is advanced to each append before the append is acknowledged', async () => {
     const { log, anchor } = await copiedLog()
     for (let index = 5n; index < 9n; index += 1n) {
       await add(log, 'more')
@@ -231,12 +231,12 @@ describe('a strict anchor', () => {
     await log.saveState({ term: 4n, vote: 'node-2', commit: 3n })
     const before = (await anchor.read())!
     await log.close()
-    // A vote that was given is not taken back either: the frame counts, although no entry came.
+    // A frame with only a hard state is anchored too, so that a vote cannot be rolled back.
     expect(before).toMatchObject({ index: 8n })
     expect((await anchor.read())!.offset).toBeGreaterThan(before.offset)
   })
 
-  it('that cannot be reached stops the log, and what was written is there afterwards', async () => {
+  it('stops the log when it is unreachable, and the written entries are there after reopening', async () => {
     const peer = fakePeer()
     const { disk, log, anchoring } = await copiedLog(peer.anchor)
     peer.wire = 'mute'
@@ -251,7 +251,7 @@ describe('a strict anchor', () => {
     await again.close()
   })
 
-  it('goes on with the keys after a change of them that it could not be told of', async () => {
+  it('lets the log continue after a key change failed because the anchor was unreachable', async () => {
     const peer = fakePeer()
     const { disk, log, anchoring } = await copiedLog(peer.anchor)
     for (const wire of ['deaf', 'mute'] as const) {
@@ -268,7 +268,7 @@ describe('a strict anchor', () => {
 })
 
 describe('a lazy anchor', () => {
-  it('lags by fewer frames than it says, and a copy from within that window is not noticed', async () => {
+  it('lags by fewer than the configured frames, and does not detect a rollback within that lag', async () => {
     const clock = manualClock()
     const anchor = memoryAnchor()
     const disk = crashDisk()
@@ -291,7 +291,7 @@ describe('a lazy anchor', () => {
     expect((await anchor.read())!.index).toBe(10n)
   })
 
-  it('is advanced by the first frame after its time', async () => {
+  it('is advanced by the first frame after everyMs has passed', async () => {
     const clock = manualClock()
     const anchor = memoryAnchor()
     const pace = { kind: 'lazy', frames: 1000, everyMs: 500, clock } as const
@@ -307,7 +307,7 @@ describe('a lazy anchor', () => {
     await log.close()
   })
 
-  it('stands at the end before a snapshot is kept or segments go', async () => {
+  it('is advanced to the end of the log before a snapshot is saved or segments are removed', async () => {
     const clock = manualClock()
     const anchor = memoryAnchor()
     const disk = crashDisk()
@@ -318,14 +318,14 @@ describe('a lazy anchor', () => {
     await log.compact(8n)
     await add(log, 'y')
     expect((await anchor.read())!.index).toBe(12n)
-    // The process dies here: the anchor lags, and is found all the same.
+    // Simulate a crash here. The anchor lags behind, but its position is still in the log.
     const opened = await openOn(copyOf(disk), { anchoring: { anchor } })
     expect(opened.lastIndex).toBe(13n)
     await opened.close()
     await log.close().catch(() => undefined)
   })
 
-  it('refuses a pace that is none', async () => {
+  it('refuses invalid values of frames and everyMs', async () => {
     const clock = manualClock()
     for (const [frames, everyMs] of [
       [0, 1],
@@ -340,7 +340,7 @@ describe('a lazy anchor', () => {
 })
 
 describe('a quorum of anchors', () => {
-  it('goes on while most of them answer, and finds a rollback with any of these', async () => {
+  it('works while a majority answers, and detects a rollback with any majority', async () => {
     const peers = [fakePeer(), fakePeer(), fakePeer()]
     const { disk, old, log, anchoring } = await copiedLog(quorumAnchor(peers.map(({ anchor }) => anchor)))
     peers[0]!.wire = 'slow'
@@ -358,7 +358,7 @@ describe('a quorum of anchors', () => {
     await again.close()
   })
 
-  it('stops when too few answer', async () => {
+  it('stops the log when too few anchors answer', async () => {
     const peers = [fakePeer(), fakePeer(), fakePeer()]
     const { disk, log, anchoring } = await copiedLog(quorumAnchor(peers.map(({ anchor }) => anchor)))
     peers[0]!.wire = 'deaf'
@@ -370,7 +370,7 @@ describe('a quorum of anchors', () => {
     await (await openOn(disk, { anchoring })).close()
   })
 
-  it('finds a rollback although some of them forgot, or tell an old head', async () => {
+  it('detects a rollback although some anchors have lost the head or return an old head', async () => {
     const keepers = Array.from({ length: 5 }, () => headStore())
     const quorumOf = (members: readonly ReturnType<typeof headStore>[]): RollbackAnchor =>
       quorumAnchor(
@@ -381,12 +381,12 @@ describe('a quorum of anchors', () => {
     const oldHeads = keepers[0]!.heads()
     await add(log, 'e')
     await log.close()
-    // 2 x 4 - 5 - 1 = 2 of them may do so.
+    // With a quorum of 4 out of 5, up to 2 * 4 - 5 - 1 = 2 anchors may be wrong.
     const turned = [headStore(), headStore({ heads: oldHeads }), ...keepers.slice(2)]
     await expect(openOn(old, { anchoring: { anchor: quorumOf(turned) } })).rejects.toThrowCode('ROLLED_BACK')
   })
 
-  it('refuses a quorum that two processes could have at once', () => {
+  it('refuses a quorum that is no majority or too large, and an invalid number of anchors', () => {
     const anchors = Array.from({ length: 4 }, memoryAnchor)
     for (const quorum of [0, 2, 5, 2.5]) expect(() => quorumAnchor(anchors, { quorum })).toThrow(RangeError)
     expect(() => quorumAnchor([])).toThrow(RangeError)
@@ -395,7 +395,7 @@ describe('a quorum of anchors', () => {
 })
 
 describe('an anchor on a counter', () => {
-  it('finds the disk put back together with its own file', async () => {
+  it('detects that the disk was rolled back together with the head file', async () => {
     const [counter, file] = [fakeCounter(), fakeFile()]
     const { old, log, anchoring } = await copiedLog(counted(counter, file))
     await log.close()
@@ -405,7 +405,7 @@ describe('an anchor on a counter', () => {
     }
   })
 
-  it('finishes an advance that was cut short before or after it counted', async () => {
+  it('finishes an advance that was interrupted before or after the increment', async () => {
     const [counter, file] = [fakeCounter(), fakeFile()]
     const anchor = counted(counter, file)
     await anchor.advance(headAt(1n), null)
@@ -419,7 +419,7 @@ describe('an anchor on a counter', () => {
     }
   })
 
-  it('gives no value of the counter to two heads', async () => {
+  it('never uses one counter value for two heads', async () => {
     const [counter, file] = [fakeCounter(), fakeFile()]
     const anchor = counted(counter, file)
     counter.fail = 'before'
@@ -429,7 +429,7 @@ describe('an anchor on a counter', () => {
     await expect(anchor.read()).rejects.toThrowCode('ROLLED_BACK')
   })
 
-  it('refuses a changed file, a file of another key, and a counter that was replaced', async () => {
+  it('refuses a changed file, a truncated file, and a replaced counter', async () => {
     const [counter, file] = [fakeCounter(), fakeFile()]
     await counted(counter, file).advance(headAt(1n), null)
     const good = file.bytes!
@@ -445,7 +445,7 @@ describe('an anchor on a counter', () => {
     expect(await counted(counter, file).read()).toEqual(headAt(1n))
   })
 
-  it('shows its key in nothing that is printed', async () => {
+  it('does not reveal its key when the anchor or its error is printed', async () => {
     const [counter, file] = [fakeCounter(), fakeFile()]
     const anchor = counted(counter, file)
     file.bytes = new Uint8Array(200)
@@ -456,8 +456,8 @@ describe('an anchor on a counter', () => {
   })
 })
 
-describe('a peer that keeps heads', () => {
-  it('answers a caller about its own log alone', async () => {
+describe('a head store and its remote anchor', () => {
+  it('answer a caller only about the log of that caller', async () => {
     const keeper = headStore()
     const { encodeAnchorRequest } = await import('@leastwise/raftlog')
     const nonce = new Uint8Array(16)
@@ -468,7 +468,7 @@ describe('a peer that keeps heads', () => {
     expect(keeper.heads()).toEqual([])
   })
 
-  it('writes a head down before it says so, and has it not if that fails', async () => {
+  it('persist a head before they confirm it, and keep the old head if that fails', async () => {
     const kept: AnchorHead[] = []
     let full = false
     const keeper = headStore({
@@ -485,7 +485,7 @@ describe('a peer that keeps heads', () => {
     expect(keeper.heads()).toEqual([headAt(1n)])
   })
 
-  it('keeps a bounded number of them', async () => {
+  it('store the heads of a limited number of logs', async () => {
     const heads = Array.from({ length: 1024 }, (_, nth) => headAt(1n, { logId: `other-${nth}` }))
     const { anchor } = fakePeer(headStore({ heads }))
     await expect(anchor.advance(headAt(1n), null)).rejects.toThrowCode('ANCHOR_UNREACHABLE')
@@ -493,14 +493,14 @@ describe('a peer that keeps heads', () => {
     expect(() => headStore({ heads: [headAt(1n), headAt(2n)] })).toThrow(RangeError)
   })
 
-  it('refuses heads that no log sends', async () => {
+  it('refuse a head that is not a valid successor of the previous head', async () => {
     const { anchor } = fakePeer()
     await expect(anchor.advance(headAt(2n), headAt(2n))).rejects.toThrowCode('ANCHOR_UNREACHABLE')
     await expect(memoryAnchor().advance(headAt(2n), headAt(2n))).rejects.toThrow(RangeError)
     await expect(memoryAnchor().advance(headAt(3n, { epoch: 3 }), headAt(2n))).rejects.toThrow(RangeError)
   })
 
-  it('is not believed with an answer to another question', async () => {
+  it('refuse an answer that belongs to another request', async () => {
     const keeper = headStore()
     const { remoteAnchor } = await import('@leastwise/raftlog')
     const answers: Uint8Array[] = []
@@ -519,7 +519,7 @@ describe('a peer that keeps heads', () => {
 })
 
 describe('an anchor in a file', () => {
-  it('guards a log on a real disk', async () => {
+  it('detects the rollback of a log on a real disk', async () => {
     const [directory, elsewhere] = [tempDir(), tempDir()]
     const options = {
       directory: join(directory, 'log'),
@@ -543,7 +543,7 @@ describe('an anchor in a file', () => {
     await expect(openLog(options)).rejects.toThrowCode('ROLLED_BACK')
   })
 
-  it('refuses a file that is another’s to write, a link, a directory, a pipe, or none of its kind', async () => {
+  it('refuses a file that others can write, a link, a directory, a pipe, and a file that is too large', async () => {
     const directory = tempDir()
     const path = join(directory, 'head')
     await fileAnchor(path).advance(headAt(1n), null)

@@ -16,7 +16,7 @@ import { createOn, openOn, partsOn, readAll, utf8 } from './log-support.ts'
 
 const KEY = new Uint8Array(32).fill(0xa9)
 
-/** At its own cost the library takes seconds for each passphrase. */
+/** Lowers the scrypt cost. At its default cost, the library takes seconds for each passphrase. */
 class QuickEncrypter extends Encrypter {
   constructor() {
     super()
@@ -25,8 +25,8 @@ class QuickEncrypter extends Encrypter {
 }
 const quickly = () => Promise.resolve({ Encrypter: QuickEncrypter, Decrypter })
 
-describe('age recipients', () => {
-  it('restore a backup that the machine which made it cannot open', async () => {
+describe('the age key wrapper', () => {
+  it('lets each recipient restore a backup that the machine which made it cannot decrypt', async () => {
     const [mine, yours] = [await generateX25519Identity(), await generateIdentity()]
     const recipients = [await identityToRecipient(mine), await identityToRecipient(yours)]
     const log = memoryLog()
@@ -46,7 +46,7 @@ describe('age recipients', () => {
     await expect(verifyBackup(inPieces(bytes), { suite, wrapper: stranger })).rejects.toThrowCode('KEYS_WRONG')
   })
 
-  it('allow a forged backup, which only the noted digest distinguishes from the genuine one', async () => {
+  it('accepts a forged backup for public recipients, unless the digest from the receipt is given', async () => {
     const identity = await generateX25519Identity()
     const recipients = [await identityToRecipient(identity)]
     const mine = ageWrapper({ identities: [identity] })
@@ -67,7 +67,7 @@ describe('age recipients', () => {
     expect(await readAll(await openOn(target))).toEqual(['1:1:genuine'])
   })
 
-  it('are all post-quantum or none of them, since the weakest opens what is wrapped', async () => {
+  it('refuses a mix of post-quantum and classic recipients, because the weakest can unwrap the key', async () => {
     const [safe, classic] = [await generateHybridIdentity(), await generateX25519Identity()]
     const recipients = [await identityToRecipient(safe), await identityToRecipient(classic)]
     await expect(ageWrapper({ recipients }).wrap(KEY)).rejects.toThrowCode('KEEPER_REFUSED')
@@ -76,7 +76,7 @@ describe('age recipients', () => {
     expect(await ageWrapper({ identities: [safe, classic] }).unwrap(wrapped)).toEqual(KEY)
   })
 
-  it('give null for garbage, for what was cut, and for what was changed', async () => {
+  it('returns null for garbage, truncated data and changed data', async () => {
     const identity = await generateX25519Identity()
     const wrapper = ageWrapper({ recipients: [await identityToRecipient(identity)], identities: [identity] })
     const wrapped = await wrapper.wrap(KEY)
@@ -92,14 +92,14 @@ describe('age recipients', () => {
     }
   })
 
-  it('may be a passphrase', async () => {
+  it('works with a passphrase instead of recipients', async () => {
     const wrapper = ageWrapper({ passphrase: 'correct horse battery staple', load: quickly })
     const wrapped = await wrapper.wrap(KEY)
     expect(await ageWrapper({ passphrase: 'correct horse battery staple' }).unwrap(wrapped)).toEqual(KEY)
     expect(await ageWrapper({ passphrase: 'wrong horse' }).unwrap(wrapped)).toBeNull()
   })
 
-  it('are refused with a code where they are none, without repeating them', async () => {
+  it('refuses invalid or missing recipients and identities with a code, and does not quote them', async () => {
     for (const [options, way] of [
       [{ recipients: ['MARKED'] }, 'wrap'],
       [{ identities: ['MARKED'] }, 'unwrap'],
@@ -113,7 +113,7 @@ describe('age recipients', () => {
     expect(() => ageWrapper({ recipients: ['age1'], passphrase: 'x' })).toThrow(RangeError)
   })
 
-  it('are refused with a code where the library is not installed', async () => {
+  it('fails with a code if the age library is not installed', async () => {
     const load = () => Promise.reject(new Error('Cannot find package'))
     const wrapper = ageWrapper({ recipients: ['age1'], identities: ['AGE-SECRET-KEY-'], load })
     await expect(wrapper.wrap(KEY)).rejects.toThrowCode('KEEPER_UNREACHABLE')
@@ -127,7 +127,7 @@ describe('a log whose lock is public', () => {
   const unlockKey = (): KeyWrapper => unlockKeyWrapper(KEY, systemRandom)
   const snapshot = (atLeast: bigint) => ({ index: atLeast, term: 1n, data: utf8('state') })
 
-  it('is not made, for recipients alone or among other keepers', async () => {
+  it('cannot be created, neither with age recipients alone nor combined with other wrappers', async () => {
     const identity = await generateX25519Identity()
     const recipients = [await identityToRecipient(identity)]
     const disk = crashDisk()
@@ -142,7 +142,7 @@ describe('a log whose lock is public', () => {
     }
   })
 
-  it('still opens if it was made before, says so, and can be given a better lock', async () => {
+  it('still opens if release 0.1 created it, reports hasPublicLock, and can get a secret lock', async () => {
     const identity = await generateX25519Identity()
     const operator = ageWrapper({ recipients: [await identityToRecipient(identity)], identities: [identity] })
     const disk = crashDisk()
@@ -161,7 +161,7 @@ describe('a log whose lock is public', () => {
     expect(again.hasPublicLock).toBe(false)
   })
 
-  it('may have a passphrase of age, which is a secret', async () => {
+  it('does not include a log with an age passphrase, because a passphrase is secret', async () => {
     const wrapper = ageWrapper({ passphrase: 'correct horse battery staple', load: quickly })
     await using log = await createOn(crashDisk(), { wrapper })
     expect(log.hasPublicLock).toBe(false)

@@ -51,7 +51,7 @@ export async function backupOf(log: BackupSource, more: Partial<BackupOptions> =
   }
 }
 
-/** The bytes in pieces of one length. */
+/** Yields the bytes in pieces of `length` bytes. */
 export async function* inPieces(bytes: Uint8Array, length = 4096): AsyncGenerator<Uint8Array, void, void> {
   for (let at = 0; at < bytes.length; at += length) yield bytes.subarray(at, at + length)
 }

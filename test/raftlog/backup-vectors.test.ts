@@ -26,7 +26,7 @@ function countingRandom(): RandomSource {
 
 const unlockKey = Uint8Array.from({ length: 32 }, (_, at) => 0xe0 + at)
 
-/** What the file records: a backup of a log with a snapshot, a hard state and two terms; and an anchored head. */
+/** Builds the content of the vector file: an anchor head, and a backup with a snapshot, a hard state and two terms. */
 async function record() {
   const log = memoryLog()
   await log.append([utf8('one'), utf8('two')])
@@ -49,13 +49,13 @@ async function record() {
 }
 
 describe('the vectors of backup and anchor', () => {
-  it('are written as they stand', async () => {
+  it('match the bytes that this release writes', async () => {
     const made = `${JSON.stringify(await record(), null, 2)}\n`
     if (process.env['UPDATE_VECTORS'] === '1') writeFileSync(FILE, made)
     expect(JSON.parse(readFileSync(FILE, 'utf8'))).toEqual(JSON.parse(made))
   })
 
-  it('are read as they say', async () => {
+  it('decode to the recorded values', async () => {
     const vector = JSON.parse(readFileSync(FILE, 'utf8')) as Awaited<ReturnType<typeof record>>
     const wrapper = unlockKeyWrapper(unhex(vector.unlockKey), countingRandom())
     const bytes = unhex(vector.backup)

@@ -22,7 +22,7 @@ const known = async (): Promise<Backup> => {
 }
 
 describe('a backup', () => {
-  it('law: whatever the log went through, what is restored is what was there', async () => {
+  it('law: restores the same entries, snapshot and hard state after any sequence of operations', async () => {
     await fc.assert(
       fc.asyncProperty(fc.array(change, { maxLength: 12 }), fc.integer({ min: 1, max: 5000 }), async (changes, cut) => {
         const log = await createOn(crashDisk(), { segmentBytes: 500 })
@@ -57,7 +57,7 @@ describe('a backup', () => {
     )
   })
 
-  it('law: with any bytes changed, cut out or put in, it is refused with a code', async () => {
+  it('law: is refused with a code if any bytes are changed, removed or inserted', async () => {
     const { bytes } = await known()
     await fc.assert(
       fc.asyncProperty(fc.nat(bytes.length), fc.nat(40), fc.uint8Array({ maxLength: 40 }), async (at, out, put) => {
@@ -84,7 +84,7 @@ describe('a backup', () => {
     )
   })
 
-  it('reads no more than it must of what says that it is huge', async () => {
+  it('is refused without reading further if its header states a huge length', async () => {
     const { bytes } = await known()
     let given = 0
     const endless = async function* (): AsyncGenerator<Uint8Array, void, void> {

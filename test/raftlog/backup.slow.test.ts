@@ -33,7 +33,7 @@ import { repairOn, verifyOn } from './tools-support.ts'
 const rotation = { snapshot: (index: bigint) => ({ index, term: 1n, data: utf8(`state ${index}`) }) }
 const lock = unlockKeyWrapper(new Uint8Array(32).fill(7), seededRandom(7))
 
-/** A log with a past: rotated, locked, compacted, in two terms, with a hard state. */
+/** Creates a log that was rotated, locked and compacted, with entries in two terms and a hard state. */
 async function logWithHistory(disk = crashDisk()) {
   const log = await createOn(disk, { segmentBytes: 400 })
   await log.append([utf8('one'), utf8('two')])
@@ -46,7 +46,7 @@ async function logWithHistory(disk = crashDisk()) {
   return { disk, log }
 }
 
-/** All that a log holds; contents as digests, which compare quickly. */
+/** Returns the whole content of a log. Data is replaced by its digest, which is faster to compare. */
 async function everything(log: SealedLog) {
   const digest = (bytes: Uint8Array): string => Buffer.from(suite.sha256(bytes)).toString('hex')
   const snapshot = await log.loadSnapshot()
@@ -59,7 +59,7 @@ async function everything(log: SealedLog) {
 }
 
 describe('a backup', () => {
-  it('gives the same state in another place, under other keys', async () => {
+  it('restores the same content on another disk, under other keys', async () => {
     const { disk, log } = await logWithHistory()
     const companions = [
       { name: 'node.key', bytes: utf8('locked bundle') },
@@ -84,7 +84,7 @@ describe('a backup', () => {
     await log.close()
   })
 
-  it('of an empty log, of one without snapshot, and of one with nothing behind it, is whole as well', async () => {
+  it('restores an empty log, a log without a snapshot, and a log without entries after its snapshot', async () => {
     const grow: readonly ((log: SealedLog) => Promise<unknown>)[] = [
       async () => undefined,
       async (log) => await log.append([utf8('a'), new Uint8Array(0)]),
@@ -131,7 +131,7 @@ describe('a backup', () => {
     await log.close()
   })
 
-  it('ends where the host says, and never commits more than it holds', async () => {
+  it('ends at upTo, and limits the commit index to its last entry', async () => {
     const { log } = await logWithHistory()
     const { bytes, receipt } = await backupOf(log, { upTo: 4n })
     expect(receipt.last).toEqual({ index: 4n, term: 1n })
@@ -145,7 +145,7 @@ describe('a backup', () => {
     await log.close()
   })
 
-  it('says so when the log dropped what was still to be read', async () => {
+  it('fails with a code if the log removes entries that the backup has not read yet', async () => {
     const { log } = await logWithHistory()
     const making = createBackup(log, backupOptions())
     await making.next()
@@ -158,7 +158,7 @@ describe('a backup', () => {
     await log.close()
   })
 
-  it('of a log in memory is possible too', async () => {
+  it('can be made of a log in memory', async () => {
     const log = memoryLog()
     await log.append([utf8('a'), utf8('b')])
     const target = crashDisk()
@@ -182,7 +182,7 @@ describe('a backup', () => {
     const ring = disk.ring()!
     expect(contains(bytes, ring.subarray(-32))).toBe(false)
     const target = crashDisk()
-    // The log has no lock, so its ring would be its data key in the clear: that never goes along.
+    // The log has no lock, so its key ring has the unencrypted data key. Such a ring is never put into a backup.
     expect((await restoreOn(target, bytes)).ring).toBeNull()
     await log.close()
   })
@@ -202,7 +202,7 @@ describe('a backup', () => {
     for (const more of wrong) await expect(backupOf(log, more)).rejects.toThrow(RangeError)
   })
 
-  it('stops with the reason of its signal', async () => {
+  it('rejects with the reason of an aborted signal', async () => {
     const { log } = await logWithHistory()
     const { bytes } = await backupOf(log)
     const controller = new AbortController()
@@ -218,7 +218,7 @@ describe('a backup', () => {
 })
 
 describe('verifying a backup', () => {
-  it('proves all of it with the key, and its structure without', async () => {
+  it('authenticates all content with the key, and checks only the structure without the key', async () => {
     const { log } = await logWithHistory()
     const { bytes, receipt } = await backupOf(log, { companions: [{ name: 'a', bytes: utf8('b') }] })
     const full = await verifyBackup(inPieces(bytes, 1), { suite, wrapper: backupKey })
@@ -237,7 +237,7 @@ describe('verifying a backup', () => {
     await log.close()
   })
 
-  it('finds every cut, with the key and without', async () => {
+  it('detects truncation at any byte, with and without the key', async () => {
     const { log } = await logWithHistory()
     const { bytes } = await backupOf(log)
     for (let length = 0; length < bytes.length; length += 1) {
@@ -254,7 +254,7 @@ describe('verifying a backup', () => {
     await log.close()
   })
 
-  it('finds every changed byte, with the key and without', async () => {
+  it('detects a change of any byte, with and without the key', async () => {
     const { log } = await logWithHistory()
     const { bytes } = await backupOf(log)
     for (let at = 0; at < bytes.length; at += 1) {
@@ -301,16 +301,16 @@ describe('verifying a backup', () => {
     }
   })
 
-  it('names the term that it ends with, and no other', async () => {
+  it('refuses a backup whose last entry does not have the term in its header', async () => {
     const log = memoryLog()
     await log.append([utf8('a')], { term: 2n })
-    // A holder of the key could create such a backup. The restored log would not be the one that it names.
+    // A holder of the key could create such a backup. The restored log would not match the backup's header.
     const { bytes } = await backupOf({ ...log, lastIndex: 1n, state: null, termAt: async () => 3n })
     expect(await codeOf(verifyBackup(inPieces(bytes), { suite, wrapper: backupKey }))).toBe('BACKUP_MALFORMED')
     expect(await codeOf(restoreOn(crashDisk(), bytes))).toBe('BACKUP_MALFORMED')
   })
 
-  it('that was restored by half is no whole log to the tools, and nothing to repair', async () => {
+  it('whose restore was interrupted: verifyLog reports the log as damaged, and repairLog refuses it', async () => {
     const log = memoryLog()
     for (const each of ['a', 'b', 'c']) await log.append([new Uint8Array(600_000), utf8(each)])
     const { bytes } = await backupOf(log)
@@ -319,11 +319,11 @@ describe('verifying a backup', () => {
     const report = await verifyOn(target)
     expect(report.verdict).toBe('damaged')
     expect(report.findings).toContainEqual(expect.objectContaining({ kind: 'damage', code: 'RESTORE_UNFINISHED' }))
-    // A log made out of this would lack entries, and no place in it would tell.
+    // A repaired log would lack entries, and nothing in its files would show that.
     await expect(repairOn(target)).rejects.toThrowCode('RESTORE_UNFINISHED')
   })
 
-  it('tells nothing of what it holds when it refuses', async () => {
+  it('does not reveal content or keys in its errors', async () => {
     const log = memoryLog()
     await log.append([utf8('MARKED-entry')])
     const { bytes } = await backupOf(log, { companions: [{ name: 'MARKED', bytes: utf8('MARKED') }] })
@@ -338,7 +338,7 @@ describe('verifying a backup', () => {
   })
 })
 
-describe('restoring', () => {
+describe('restoring a backup', () => {
   it('changes nothing without the right key or cluster', async () => {
     const { log } = await logWithHistory()
     const { bytes } = await backupOf(log)
@@ -351,7 +351,7 @@ describe('restoring', () => {
     await log.close()
   })
 
-  it('takes an empty directory only', async () => {
+  it('accepts only an empty directory', async () => {
     const { disk, log } = await logWithHistory()
     const { bytes } = await backupOf(log)
     await log.close()
@@ -362,7 +362,7 @@ describe('restoring', () => {
     expect([...strange.contents.keys()]).toEqual(['notes.txt'])
   })
 
-  it('cut short at any call leaves what opens as no log, and can be repeated', async () => {
+  it('never leaves a partial log that opens after a crash at any disk call, and can be repeated', async () => {
     const { log } = await logWithHistory()
     const { bytes } = await backupOf(log)
     const expected = await everything(log)
@@ -393,7 +393,7 @@ describe('restoring', () => {
     }
   })
 
-  it('says what a directory is that was left half-way', async () => {
+  it('leaves a marker file with the backup id and the log id if it is interrupted', async () => {
     const { log } = await logWithHistory()
     const { bytes, receipt } = await backupOf(log)
     const target = crashDisk()
@@ -404,7 +404,7 @@ describe('restoring', () => {
     await log.close()
   })
 
-  it('is refused by the anchor of the log, until an operator accepts it; another log id has an anchor of its own', async () => {
+  it('gives a log that the old anchor refuses until it is accepted; a new log id needs a new anchor', async () => {
     const disk = crashDisk()
     const anchor = memoryAnchor()
     const log = await createOn(disk, { anchoring: { anchor } })
@@ -430,8 +430,8 @@ describe('restoring', () => {
   })
 })
 
-describe('the drill on real disks', () => {
-  it('backs up under load into a file, and restores it in another directory', async () => {
+describe('a backup file on a real disk', () => {
+  it('is written while the log is under load, and restores in another directory', async () => {
     const [home, away] = [tempDir(), tempDir()]
     const keys = fileKeyStore(join(home, 'keys'))
     const options = { directory: join(home, 'log'), clusterId: 'cluster-1', logId: LOG, keys, segmentBytes: 100_000 }
@@ -480,7 +480,7 @@ describe('the drill on real disks', () => {
     )
   })
 
-  it('leaves no file under the name of a backup that failed', async () => {
+  it('does not exist under its name after a failed backup', async () => {
     const directory = tempDir()
     const path = join(directory, 'backup')
     const failing = async function* (): ReturnType<typeof createBackup> {
@@ -498,7 +498,7 @@ describe('the drill on real disks', () => {
     await expect(reading).rejects.toThrowCode('LOG_MISSING')
   })
 
-  it('is no directory', async () => {
+  it('cannot be read if its path is a directory', async () => {
     const reading = readBackupFile(tempDir())[Symbol.asyncIterator]().next()
     await expect(reading).rejects.toThrowCode('DIRECTORY_UNSAFE')
   })

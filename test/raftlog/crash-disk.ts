@@ -4,26 +4,26 @@ import { seededRandom } from '../support/seeded-random.ts'
 
 interface Inode {
   bytes: Uint8Array
-  /** What stable storage holds for sure. */
+  /** The content that is certainly on stable storage. */
   stable: Uint8Array
 }
 
 type NameChange = (names: Map<string, Inode>) => void
 
-/** What a crash does to data that was written and not synced. */
+/** The effect of a crash on data that was written but not synced. */
 export type Loss = 'dropped' | 'kept' | 'cut' | 'zeros' | 'patches'
 
 export const LOSSES: readonly Loss[] = ['dropped', 'kept', 'cut', 'zeros', 'patches']
 
-/** What goes wrong, and at which call that changes something (counted from 1). */
+/** The kind of fault to inject, and the number of the writing call at which it happens (counted from 1). */
 export interface Fault {
   readonly at: number
   readonly kind: 'crash' | 'full' | 'error'
 }
 
 /**
- * A disk in memory that knows what is on stable storage. It dies at a chosen call and then answers nothing any more;
- * `afterCrash` gives a disk as a restarted machine might find it.
+ * A disk in memory that tracks which data is on stable storage. It can crash at a chosen call, and all later writes
+ * then fail. `afterCrash` returns the disk as a restarted machine might find it.
  */
 export interface CrashDisk {
   readonly files: LogFiles
@@ -38,7 +38,7 @@ export interface CrashDisk {
   readonly ring: () => Uint8Array | null
 }
 
-/** What a machine leaves that stops in the middle of a call, and what its user had heard by then. */
+/** The disk after a crash in the middle of a call. `heard` is what had been acknowledged to the caller by then. */
 export interface Stop<Heard> {
   readonly at: number
   readonly loss: Loss
@@ -46,19 +46,22 @@ export interface Stop<Heard> {
   readonly heard: Heard
 }
 
-/** The stops in all calls of one life: it goes on after each of them, as if the machine had not stopped. */
+/**
+ * Runs `live` once, and returns the simulated crashes at each of its writing calls. The run itself continues after each
+ * call, as if there had been no crash.
+ */
 export async function stopsIn<Heard>(
   stepBytes: number | undefined,
   live: (disk: CrashDisk) => Promise<unknown>,
   heard: () => Heard | Promise<Heard>,
-  /** Which losses are looked at after a stop in that call, each with the seed of its dice. */
+  /** Returns the kinds of loss to simulate for a crash at call `at`, each with a random seed. */
   lossesAt: (at: number) => readonly (readonly [Loss, number])[],
 ): Promise<readonly Stop<Heard>[]> {
   const stops: Stop<Heard>[] = []
   const disk = crashDisk({ stepBytes }, null, async () => {
     const at = disk.calls()
     const found = lossesAt(at).map(([loss, seed]) => ({ at, loss, disk: disk.afterCrash(loss, seed) }))
-    // What earlier calls have brought is still heard; this one and those after it have not answered yet.
+    // Let the results of earlier calls reach the caller. This call and later calls have not returned yet.
     await new Promise<void>((done) => setImmediate(done))
     for (const each of found) stops.push({ ...each, heard: await heard() })
   })
@@ -66,11 +69,11 @@ export async function stopsIn<Heard>(
   return stops
 }
 
-/** What is left of a file after a crash; bytes that were flushed are certain, whatever was written over them is not. */
+/** Returns the content of a file after a crash. Flushed bytes are safe, but later writes over them may be lost. */
 function survivor({ bytes, stable }: Inode, loss: Loss, dice: (below: number) => number): Uint8Array {
   if (loss === 'kept') return bytes
   if (loss === 'dropped') return stable
-  // Cut by a truncation that was not synced: the longer form is as good a guess as any.
+  // If a truncation was not synced, either length is possible. Use the longer one.
   const found = new Uint8Array(Math.max(bytes.length, stable.length))
   found.set(stable)
   if (loss === 'zeros') return found
@@ -79,7 +82,7 @@ function survivor({ bytes, stable }: Inode, loss: Loss, dice: (below: number) =>
   if (loss === 'cut') {
     const until = first + dice(bytes.length - first)
     found.set(bytes.subarray(first, until), first)
-    // What was overwritten in place is not cut off, but still what it was.
+    // An unfinished overwrite does not shorten the file. The rest keeps its old bytes.
     return found.subarray(0, Math.max(until, stable.length))
   }
   for (let at = first; at < bytes.length; at += 16) if (dice(2) === 0) found.set(bytes.subarray(at, at + 16), at)
@@ -90,11 +93,11 @@ export function crashDisk(
   start: {
     readonly names?: ReadonlyMap<string, Inode>
     readonly ring?: Uint8Array | null
-    /** How many zeros a file takes ahead; none unless given. Only then are files written over, too. */
+    /** The number of zeros to preallocate. Without it, files are neither preallocated nor reused. */
     readonly stepBytes?: number | undefined
   } = {},
   fault: Fault | null = null,
-  /** Called in the middle of each call that changes something: what a machine that stops right there leaves is what `afterCrash` gives. */
+  /** Called in the middle of each writing call. At that moment, `afterCrash` returns the result of a crash there. */
   inTheMiddle: (() => Promise<void>) | null = null,
 ): CrashDisk {
   const names = new Map(start.names)
@@ -107,7 +110,7 @@ export function crashDisk(
   let dead = false
   let locked = false
 
-  /** Counts a call that changes something; true if the machine stops in the middle of this very call. */
+  /** Counts a writing call. Returns true if the machine crashes in the middle of this call. */
   const step = (): boolean => {
     if (dead) throw new RaftLogError('LOG_FAILED', 'the machine is off')
     calls += 1
@@ -128,7 +131,7 @@ export function crashDisk(
 
   const { stepBytes } = start
 
-  /** Writes from the beginning of a file on, over whatever it holds. */
+  /** Returns a handle that writes from the start of a file, and overwrites its existing content. */
   const writing = (inode: Inode): AppendHandle & { readonly ahead: WriteAhead } => {
     let at = 0
     const write = (added: Uint8Array): void => {

@@ -7,10 +7,10 @@ import { createOn, openOn } from './quick-log.ts'
 
 const locked = unlockKeyWrapper(new Uint8Array(32).fill(7), seededRandom(7))
 
-/** What the entry at an index says; long enough for torn writes to have something to tear. */
+/** The content of the entry at an index. It is long enough that a write can be torn. */
 const said = (index: bigint): string => `entry ${index} ${'x'.repeat(Number(index % 5n) * 40)}`
 
-/** Sizes of the appends of a whole life; an append counts as one. */
+/** The number of entries in each append of `live`. Each append must be atomic. */
 const GROUPS = [1, 2, 1, 3, 1, 1, 2, 1] as const
 
 interface Life {
@@ -18,7 +18,7 @@ interface Life {
   acknowledged: bigint
   /** Last index of a snapshot that was acknowledged. */
   snapshot: bigint
-  /** The lock went on and this was acknowledged. */
+  /** Whether the call that locks the log was acknowledged. */
   lockOn: boolean
   finished: boolean
 }
@@ -27,7 +27,7 @@ const unborn = (): Life => ({ acknowledged: 0n, snapshot: 0n, lockOn: false, fin
 
 const stateAt = (index: bigint): Snapshot => ({ index, term: 1n, data: utf8(`state ${index}`) })
 
-/** A log's life with everything in it that writes; stops where the disk stops. */
+/** Runs every operation of a log that writes to disk. It stops at the first failure of the disk. */
 async function live(disk: CrashDisk, life: Life = unborn()): Promise<Life> {
   let log: SealedLog | undefined
   const add = async (size: number): Promise<void> => {
@@ -70,7 +70,7 @@ async function live(disk: CrashDisk, life: Life = unborn()): Promise<Life> {
 
 const groupEnds = GROUPS.reduce<bigint[]>((ends, size) => [...ends, (ends.at(-1) ?? 0n) + BigInt(size)], [0n])
 
-/** Opens with whichever wrapper fits; exactly one may. */
+/** Opens the log without a lock, or else with the unlock key. Only one of the two can work. */
 async function openWithEither(disk: CrashDisk): Promise<{ log: SealedLog; wrapper: KeyWrapper } | string> {
   try {
     return { log: await openOn(disk, { wrapper: clearWrapper }), wrapper: clearWrapper }
@@ -81,11 +81,11 @@ async function openWithEither(disk: CrashDisk): Promise<{ log: SealedLog; wrappe
   return { log: await openOn(disk, { wrapper: locked }), wrapper: locked }
 }
 
-/** Everything acknowledged is there, nothing is there by halves, and the log goes on. */
+/** Checks that all acknowledged data is there, that no append is partial, and that the log still works. */
 async function checkSurvivor(disk: CrashDisk, life: Life, moreEnds: readonly bigint[] = []): Promise<void> {
   const opened = await openWithEither(disk)
   if (typeof opened === 'string') {
-    // Before the creation was acknowledged there may be no log yet; then creating it again works.
+    // If the creation was not acknowledged, the log may be missing. Creating it again must then work.
     expect(opened).toBe('LOG_MISSING')
     expect(life.acknowledged).toBe(0n)
     await (await createOn(disk)).close()
@@ -122,7 +122,7 @@ async function callsOfAWholeLife(): Promise<number> {
   return disk.calls()
 }
 
-/** The stops in a whole life, with what was acknowledged before each. */
+/** Returns the simulated crashes of one run of `live`, each with the state that was acknowledged before it. */
 async function stopsInLife(
   stepBytes: number | undefined,
   lossesAt: (at: number) => readonly (readonly [Loss, number])[],
@@ -139,9 +139,9 @@ async function stopsInLife(
   return stops
 }
 
-describe.each([undefined, 2048])('a machine that stops, with %s zeros ahead', (stepBytes) => {
+describe.each([undefined, 2048])('a crash of the machine, with %s bytes of preallocation', (stepBytes) => {
   it('at any write, sync, rename or removal loses nothing that was acknowledged', async () => {
-    // The two extremes at every call, the three kinds of tearing in turn.
+    // At every call, test that all unsynced data is dropped or kept. Test the three kinds of tearing in turn.
     const stops = await stopsInLife(stepBytes, (at) =>
       [...LOSSES.entries()].flatMap(([nth, loss]) =>
         nth >= 2 && nth !== 2 + (at % 3) ? [] : [[loss, at * 16 + nth] as const],
@@ -157,7 +157,7 @@ describe.each([undefined, 2048])('a machine that stops, with %s zeros ahead', (s
     }
   })
 
-  it('again while it is being opened after a crash loses nothing either', async () => {
+  it('during the recovery from an earlier crash loses nothing that was acknowledged', async () => {
     const seconds = [1, 2, 3, 4, 5, 6]
     const stops = await stopsInLife(stepBytes, (at) => (at % 7 === 5 ? seconds.map(() => ['cut', at] as const) : []))
     for (const [nth, { disk: found, heard }] of stops.entries()) {
@@ -181,14 +181,14 @@ describe.each([undefined, 2048])('a machine that stops, with %s zeros ahead', (s
 describe.each([
   ['full', 'DISK_FULL'],
   ['error', 'LOG_FAILED'],
-] as const)('a disk that answers %s', (kind, code) => {
-  it('at any call stops the log with a clear code, and opening it again goes on', async () => {
+] as const)('a disk fault of the kind "%s"', (kind, code) => {
+  it('at any call stops the log with a clear code, and the log works after reopening', async () => {
     const calls = await callsOfAWholeLife()
     for (let at = 1; at <= calls; at += 1) {
       const disk = crashDisk({}, { at, kind })
       const life = await live(disk)
       try {
-        // The machine lives on: everything that was written is still there.
+        // The machine has not crashed, so all written data is still there.
         await checkSurvivor(crashDisk({ names: disk.contents, ring: disk.ring() }), life)
       } catch (error) {
         throw new Error(`failed at call ${at}`, { cause: error })
@@ -196,7 +196,7 @@ describe.each([
     }
   })
 
-  it('rejects what waits, refuses what comes after, and keeps what it had', async () => {
+  it('rejects waiting writes, refuses later writes, and keeps the earlier entries', async () => {
     const probe = crashDisk()
     const sized = await createOn(probe)
     const before = probe.calls()

@@ -11,11 +11,11 @@ const FRAME_OVERHEAD = 68
 interface Made {
   readonly disk: CrashDisk
   readonly bytes: Uint8Array
-  /** Where the frames begin, and the end. */
+  /** The offset of each frame, and the offset after the last frame. */
   readonly at: readonly number[]
 }
 
-/** One segment of three frames; `ended` as after a clean close, otherwise as after a crash. */
+/** Creates one segment with three frames. If `ended`, the log is closed. Otherwise it looks as after a crash. */
 async function segment(ended: boolean): Promise<Made> {
   const disk = crashDisk()
   const log = await createOn(disk)
@@ -36,7 +36,7 @@ const copyOf = (made: Made, bytes: Uint8Array): CrashDisk => {
   return disk
 }
 
-/** What opening and reading a copy with other bytes gives: the lines, or a code. */
+/** Opens and reads a copy of the segment with these bytes. Returns the entries, or the error code. */
 async function outcome(
   made: Made,
   bytes: Uint8Array,
@@ -47,7 +47,7 @@ async function outcome(
   try {
     log = await openOn(disk)
   } catch (error) {
-    // A refusal must leave the evidence alone.
+    // A refused file must stay unchanged, so that the damage can be examined.
     expect(Buffer.compare(disk.contents.get(FIRST)!.bytes, bytes)).toBe(0)
     return { code: (error as { code: string }).code }
   }
@@ -63,7 +63,7 @@ async function outcome(
 const ALL = ['1:1:one', '2:1:two', '3:1:three', '4:1:four']
 
 describe('the end of the last segment after a crash', () => {
-  it('cut at every byte of the last frame drops that frame alone, and says how much', async () => {
+  it('loses only the last frame if that is truncated at any byte, and the dropped bytes are reported', async () => {
     const made = await segment(false)
     const [, , last, end] = made.at as [number, number, number, number]
     for (let length = last; length < end; length += 1) {
@@ -75,7 +75,7 @@ describe('the end of the last segment after a crash', () => {
     expect(await outcome(made, made.bytes)).toEqual({ lines: ALL, dropped: 0 })
   })
 
-  it('in zeros, of any length, is what was written ahead: nothing is lost with it', async () => {
+  it('may have any number of preallocated zeros, and nothing is lost', async () => {
     const made = await segment(false)
     for (const zeros of [1, 3, 35, 36, 37, 100, 4096]) {
       const bytes = new Uint8Array(made.bytes.length + zeros)
@@ -84,20 +84,20 @@ describe('the end of the last segment after a crash', () => {
     }
   })
 
-  it('cut at every byte of the last frame, with zeros behind it that were written ahead, drops that frame alone', async () => {
+  it('loses only the last frame if that is truncated at any byte and followed by preallocated zeros', async () => {
     const made = await segment(false)
     const [, , last, end] = made.at as [number, number, number, number]
     for (let length = last; length < end; length += 1) {
       const bytes = new Uint8Array(end + 300)
       bytes.set(made.bytes.subarray(0, length))
       const dropped = length === last ? 0 : bytes.length - last
-      // A tag may end in zeros by itself.
+      // A tag may end in zero bytes by chance. The frame is then complete.
       if (made.bytes.subarray(length, end).every((byte) => byte === 0)) continue
       expect(await outcome(made, bytes), `${length} bytes`).toEqual({ lines: ALL.slice(0, 3), dropped })
     }
   })
 
-  it('in zeros, with anything but zeros behind a broken frame or more of them than a frame has, is refused', async () => {
+  it('may have zeros after a broken frame, but is refused if any other byte follows', async () => {
     const made = await segment(false)
     const last = made.at[2]!
     const bytes = new Uint8Array(made.bytes.length + 300)
@@ -108,7 +108,7 @@ describe('the end of the last segment after a crash', () => {
     expect(await outcome(made, bytes)).toEqual({ code: 'RECORD_NOT_AUTHENTIC' })
   })
 
-  it('in zeros where an earlier frame was, with the later ones behind, is refused', async () => {
+  it('is refused if an earlier frame is zeroed and later frames follow', async () => {
     const made = await segment(false)
     for (const nth of [0, 1]) {
       const bytes = made.bytes.slice()
@@ -117,7 +117,7 @@ describe('the end of the last segment after a crash', () => {
     }
   })
 
-  it('with the head of a frame and nothing of its body is dropped', async () => {
+  it('loses a last frame that has a head and a zeroed body', async () => {
     const made = await segment(false)
     const [, , last, end] = made.at as [number, number, number, number]
     const bytes = made.bytes.slice()
@@ -125,7 +125,7 @@ describe('the end of the last segment after a crash', () => {
     expect(await outcome(made, bytes)).toEqual({ lines: ALL.slice(0, 3), dropped: end - last })
   })
 
-  it('with the body of a frame and nothing of its head is dropped', async () => {
+  it('loses a last frame that has a body and a zeroed head', async () => {
     const made = await segment(false)
     const [, , last, end] = made.at as [number, number, number, number]
     const bytes = made.bytes.slice()
@@ -133,14 +133,14 @@ describe('the end of the last segment after a crash', () => {
     expect(await outcome(made, bytes)).toEqual({ lines: ALL.slice(0, 3), dropped: end - last })
   })
 
-  it('with more bytes than one frame can have is refused', async () => {
+  it('is refused if more bytes follow the last frame than one frame can have', async () => {
     const made = await segment(false)
     const bytes = new Uint8Array(made.bytes.length + 17 * 1024 * 1024)
     bytes.set(made.bytes)
     expect(await outcome(made, bytes)).toEqual({ code: 'RECORD_NOT_AUTHENTIC' })
   })
 
-  it('with garbage behind a broken frame is refused: a crash leaves one frame at most', async () => {
+  it('is refused if garbage follows a broken frame, because a crash leaves at most one broken frame', async () => {
     const made = await segment(false)
     const bytes = new Uint8Array(made.bytes.length + 10).fill(9)
     bytes.set(made.bytes)
@@ -150,7 +150,7 @@ describe('the end of the last segment after a crash', () => {
 })
 
 describe('a flipped bit', () => {
-  it('anywhere after a crash is refused, or costs the last frame at most', async () => {
+  it('anywhere in a segment that was not closed is refused, or loses only the last frame', async () => {
     const made = await segment(false)
     const last = made.at[2]!
     for (let at = 0; at < made.bytes.length; at += 1) {
@@ -181,7 +181,7 @@ describe('a flipped bit', () => {
     }
   })
 
-  it('says the file and the frame', async () => {
+  it('is reported with the file name and the offset of the frame', async () => {
     const made = await segment(false)
     const bytes = made.bytes.slice()
     bytes[made.at[1]! + 40]! ^= 1
@@ -190,7 +190,7 @@ describe('a flipped bit', () => {
 })
 
 describe('a segment that is not the last', () => {
-  it('has nothing behind its frames, not even zeros', async () => {
+  it('may have no bytes after its frames, not even zeros', async () => {
     const disk = crashDisk({ stepBytes: 4096 })
     const log = await createOn(disk, { segmentBytes: 150 })
     const size = (name: string): number => disk.contents.get(name)!.bytes.length
@@ -213,7 +213,7 @@ describe('a segment that is not the last', () => {
     }
   })
 
-  it('must be whole: cut at any byte it is refused, on opening or on reading', async () => {
+  it('is refused if it is truncated at any byte', async () => {
     const disk = crashDisk()
     const log = await createOn(disk, { segmentBytes: 1 })
     for (const each of ['one', 'two', 'three']) await log.append([utf8(each)])
@@ -224,7 +224,7 @@ describe('a segment that is not the last', () => {
     for (let length = 0; length < bytes.length; length += 1) {
       const copy = crashDisk({ names: disk.contents, ring: disk.ring() })
       copy.put(second, bytes.slice(0, length))
-      // With its header alone it is sound in itself, but not what the next segment goes on from.
+      // A segment with only its header is valid by itself, but the next segment does not continue it.
       const code = length === header ? 'RECORD_NOT_AUTHENTIC' : 'RECORD_TRUNCATED'
       await expect(openOn(copy), `${length} bytes`).rejects.toThrowCode(code)
     }

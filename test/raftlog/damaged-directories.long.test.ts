@@ -18,7 +18,7 @@ import {
 const isSlow = process.env['SLOW'] === '1'
 const isLogFile = (name: string): boolean => /^\d{20}\.(?:log|snap)$/.test(name)
 
-/** One damage, and which entries it may cost: those of one file, or of one frame of it. */
+/** One case of damage. `file` and `frame` name the only place whose entries may be lost. */
 interface Damage {
   readonly what: string
   readonly directory: Directory
@@ -26,7 +26,7 @@ interface Damage {
   readonly frame?: number
 }
 
-/** Entries as `index:term:text`, or the code of the refusal; whatever is no coded refusal fails the test. */
+/** Returns the result of `run`, or the code of its `RaftLogError`. Any other error fails the test. */
 async function coded<T>(run: () => Promise<T>): Promise<T | string> {
   try {
     return await run()
@@ -36,7 +36,9 @@ async function coded<T>(run: () => Promise<T>): Promise<T | string> {
   }
 }
 
-/** What opening, reading to the end and loading the snapshot give. */
+/**
+ * Opens the log, reads all entries and loads the snapshot. Returns the entries, and the error code if one step fails.
+ */
 async function readWhole(directory: Directory): Promise<{ lines: readonly string[]; refusal: string | null }> {
   const lines: string[] = []
   const log = await coded(
@@ -54,7 +56,7 @@ async function readWhole(directory: Directory): Promise<{ lines: readonly string
 const isWithin = (lines: readonly string[], known: ReadonlySet<string>): boolean =>
   lines.every((line) => known.has(line))
 
-/** Entries by the file and the frame that holds them; and every line that ever was true. */
+/** `known` has every entry that was ever written. `places` has the file and the frame of each entry. */
 interface Chart {
   readonly known: ReadonlySet<string>
   readonly places: ReadonlyMap<string, { readonly file: string; readonly frame: number }>
@@ -74,13 +76,13 @@ async function chartOf(made: Fixture): Promise<Chart> {
   return { known, places }
 }
 
-/** What holds for every damage, without the tools. */
+/** Checks that reading a damaged log returns only entries that were written. It does not run the tools. */
 async function checkReading(chart: Chart, { directory, what }: Damage): Promise<void> {
   const read = await readWhole(directory)
   expect(isWithin(read.lines, chart.known), `${what}: read`).toBe(true)
 }
 
-/** Everything that holds for every damage. */
+/** Checks reading, verifying, inspecting and repairing for one case of damage. */
 async function check(made: Fixture, chart: Chart, damage: Damage): Promise<void> {
   const { directory, what } = damage
   const { wrapper } = directory
@@ -108,7 +110,7 @@ async function check(made: Fixture, chart: Chart, damage: Damage): Promise<void>
 
   const repaired = await coded(async () => await repairOn(diskOf(directory), wrapper))
   if (typeof repaired === 'string') {
-    // Then there was nothing to keep, or no key for it.
+    // A repair may fail only if nothing can be recovered, or if the key is not available.
     expect(repaired, `${what}: repair`).toMatch(/^KEYS_|^LOG_MISSING$|^RECORD_UNSUPPORTED_VERSION$/)
     return
   }
@@ -129,7 +131,7 @@ async function check(made: Fixture, chart: Chart, damage: Damage): Promise<void>
   }
 }
 
-/** Every byte of header, heads and tags; of the bodies every seventh. */
+/** Flips a bit in every byte of the header, the frame heads and the tags, and in every seventh byte of the bodies. */
 function* flips(made: Fixture): Generator<Damage, void, void> {
   const lastSegment = [...made.files.keys()]
     .filter((name) => name.endsWith('.log'))
@@ -148,7 +150,8 @@ function* flips(made: Fixture): Generator<Damage, void, void> {
       if (!isStructure(at) && at % 7 !== 0) continue
       const copy = bytes.slice()
       copy[at]! ^= 1 << (at & 7)
-      // One byte of a header costs nothing, nor does one of a head, except at the very end, where a crash may have been.
+      // One wrong byte in a header or a frame head loses no entry. The exception is the head of the very last frame,
+      // where the damage looks like a crash.
       const begin = offsets.findLast((offset) => offset <= at) ?? 0
       const isLast = file === lastSegment && offsets.at(-2) === begin
       const isCheap = at < header || (at - begin < 40 && !isLast)
@@ -172,7 +175,7 @@ function* cuts(made: Fixture): Generator<Damage, void, void> {
   }
 }
 
-/** Lengths that a forger without the key can write so that every checksum is right. */
+/** Forges length fields. An attacker without the key can do that, and can also correct the checksum of a frame head. */
 function* lengths(made: Fixture): Generator<Damage, void, void> {
   for (const [file, bytes] of made.files) {
     if (!isLogFile(file)) continue
@@ -204,7 +207,7 @@ function* rings(made: Fixture): Generator<Damage, void, void> {
   yield { what: 'ring gone', directory: { ...made, ring: null }, file: null }
 }
 
-/** Files that are gone, doubled, swapped, or replaced by garbage. */
+/** Removes, duplicates or swaps whole files, or replaces them with garbage. */
 function* entries(made: Fixture): Generator<Damage, void, void> {
   const names = [...made.files.keys()].filter(isLogFile)
   const garbage = Uint8Array.from({ length: 300 }, (_, at) => (at * 7919) & 0xff)
@@ -226,8 +229,8 @@ function* entries(made: Fixture): Generator<Damage, void, void> {
 
 const KINDS = { flips, cuts, lengths, rings, entries } as const
 
-describe('the directories of the corpus', () => {
-  it.each(FIXTURE_NAMES)('%s is whole, or torn, and a repair gives it back', async (name) => {
+describe('the stored sample directories', () => {
+  it.each(FIXTURE_NAMES)('%s opens with all its entries, and a repair keeps them all', async (name) => {
     const made = fixture(name)
     const { lines, refusal } = await readWhole(made)
     expect({ lines, refusal }).toEqual({ lines: made.entries, refusal: null })
@@ -242,7 +245,7 @@ describe.each(FIXTURE_NAMES)('%s, damaged', (name) => {
     let count = 0
     for (const damage of KINDS[kind](made)) {
       count += 1
-      // A log is opened with every damage there is; all the tools get every tenth flip, or every one in a long run.
+      // Every case is opened and read. The tools run on only every tenth bit flip, or on all of them with SLOW=1.
       const isThorough = isSlow || kind !== 'flips' || count % 10 === 0
       await (isThorough ? check(made, chart, damage) : checkReading(chart, damage))
     }
@@ -250,7 +253,7 @@ describe.each(FIXTURE_NAMES)('%s, damaged', (name) => {
   })
 })
 
-it.skipIf(!isSlow)('two damages at once are no worse', async () => {
+it.skipIf(!isSlow)('a log that is damaged twice returns no wrong entry, and can go through a repair', async () => {
   for (const name of FIXTURE_NAMES) {
     const made = fixture(name)
     const chart = await chartOf(made)
@@ -266,7 +269,7 @@ it.skipIf(!isSlow)('two damages at once are no worse', async () => {
 })
 
 describe('the locked directory', () => {
-  it('needs its key for everything but a look from outside', async () => {
+  it('needs its key for all tools, except for an inspection of the unencrypted headers', async () => {
     const { wrapper: _, ...made } = fixture('locked')
     for (const run of [inspectAll, verifyOn, repairOn]) {
       await expect(run(diskOf({ ...made, wrapper: clearWrapper }))).rejects.toThrowCode('KEYS_LOCKED')

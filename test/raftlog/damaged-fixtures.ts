@@ -14,17 +14,17 @@ import { type Directory, directoryOf, diskOf } from './tools-support.ts'
 
 const DIRECTORY = join(import.meta.dirname, '../vectors/raftlog/directories')
 
-/** A directory as it is kept with the vectors; bytes in hexadecimal. */
+/** A log directory as it is stored in test/vectors. Bytes are in hexadecimal. */
 interface Stored {
   readonly unlockKey: string | null
   readonly ring: string
   readonly files: Readonly<Record<string, string>>
-  /** What the log holds, `index:term:text`. */
+  /** The entries of the log, each as `index:term:text`. */
   readonly entries: readonly string[]
   readonly snapshot: string | null
 }
 
-/** A directory to damage, and what is in it. */
+/** A directory to damage, with its expected entries and snapshot. */
 export interface Fixture extends Directory {
   readonly name: string
   readonly entries: readonly string[]
@@ -45,12 +45,12 @@ const wrapperOf = (unlockKey: string | null): KeyWrapper =>
 
 interface Life {
   readonly locked?: true
-  /** Zeros that a file takes ahead; only then are files written over. */
+  /** The number of zeros to preallocate. Files are reused only if this is set. */
   readonly stepBytes?: number
   readonly live: (disk: CrashDisk) => Promise<void>
 }
 
-/** One life for each kind of directory that a log can leave. */
+/** One scenario for each kind of directory that a log can leave. */
 const LIVES: Readonly<Record<string, Life>> = {
   fresh: {
     live: async (disk) => {
@@ -172,7 +172,7 @@ export const IDENTITY = { clusterId: 'c', logId: 'n' } as const
 const create = async (disk: CrashDisk, segmentBytes = 1 << 20) =>
   await createSealedLog(partsOn(disk, { ...IDENTITY, random: countingRandom(), segmentBytes }))
 
-/** Lives a life and writes down what it left. */
+/** Runs a scenario, and returns the resulting directory in its stored form. */
 async function storedOf(name: string): Promise<Stored> {
   const { locked, stepBytes, live } = LIVES[name]!
   const disk = crashDisk({ stepBytes })

@@ -9,7 +9,7 @@ describe('dataKeyCache', () => {
   const key = (fill: number): Uint8Array => new Uint8Array(32).fill(fill)
   const zeros = new Uint8Array(32)
 
-  it('forgets a key by age, and wipes it', async () => {
+  it('removes and wipes a key that is older than maxAgeMs', async () => {
     const clock = manualClock()
     const cache = dataKeyCache({ maxKeys: 2, maxAgeMs: 1000, clock })
     const kept = key(1)
@@ -21,7 +21,7 @@ describe('dataKeyCache', () => {
     expect(kept).toEqual(zeros)
   })
 
-  it('forgets the key that was used longest ago when there are too many, and wipes it', () => {
+  it('removes and wipes the least recently used key when it is full', () => {
     const cache = dataKeyCache({ maxKeys: 2, maxAgeMs: 1000, clock: manualClock() })
     const [a, b, c] = [key(1), key(2), key(3)]
     cache.set('a', a)
@@ -36,7 +36,7 @@ describe('dataKeyCache', () => {
     expect(c).toEqual(zeros)
   })
 
-  it.each([0, -1, 1.5, Number.NaN, Number.POSITIVE_INFINITY])('takes %s for no bound', (bound) => {
+  it.each([0, -1, 1.5, Number.NaN, Number.POSITIVE_INFINITY])('refuses %s as a limit', (bound) => {
     const clock = manualClock()
     expect(() => dataKeyCache({ maxKeys: bound, maxAgeMs: 1000, clock })).toThrow(RangeError)
     expect(() => dataKeyCache({ maxKeys: 2, maxAgeMs: bound, clock })).toThrow(RangeError)
@@ -44,7 +44,7 @@ describe('dataKeyCache', () => {
 })
 
 describe('a log that is closed', () => {
-  it('unwraps no key for those who still read it', async () => {
+  it('unwraps no key for readers that were started before close', async () => {
     const disk = crashDisk()
     const cache = dataKeyCache({ maxKeys: 2, maxAgeMs: 1000, clock: manualClock() })
     const kept: string[] = []
@@ -68,8 +68,8 @@ describe('a log that is closed', () => {
   })
 })
 
-describe('a log whose keys have grown old in memory', () => {
-  it('unwraps them again when it needs them, and not before', async () => {
+describe('a log whose cached data key has expired', () => {
+  it('unwraps the key again only when it needs the key', async () => {
     const clock = manualClock()
     let unwrapped = 0
     const wrapper: KeyWrapper = {

@@ -8,8 +8,8 @@ const KEK = seededRandom(21).bytes(32)
 const PLAIN = seededRandom(22).bytes(64)
 const derived = (seed = 1) => derivedKeyWrapper(KEK, seededRandom(seed))
 
-describe('a wrapper that can forget its unlock key', () => {
-  it('opens what the unlock key wrapped, and the other way round, with the same id', async () => {
+describe('derivedKeyWrapper', () => {
+  it('has the same id as unlockKeyWrapper, and each unwraps the keys of the other', async () => {
     const whole = unlockKeyWrapper(KEK, seededRandom(3))
     expect(derived().id).toBe(whole.id)
     expect(await derived().unwrap(await whole.wrap(PLAIN))).toEqual(PLAIN)
@@ -26,7 +26,7 @@ describe('a wrapper that can forget its unlock key', () => {
     }
   })
 
-  it('opens its own afterwards, and nothing else that is under the unlock key', async () => {
+  it('unwraps only its own wrapped keys after forget', async () => {
     const wrapper = derived()
     const earlier = [await unlockKeyWrapper(KEK, seededRandom(3)).wrap(PLAIN), await derived(2).wrap(PLAIN)]
     for (const one of earlier) expect(await wrapper.unwrap(one)).toEqual(PLAIN)
@@ -37,13 +37,13 @@ describe('a wrapper that can forget its unlock key', () => {
     expect(await wrapper.unwrap(await wrapper.wrap(PLAIN))).toEqual(PLAIN)
   })
 
-  it('has another nonce for each thing that it wraps, also when it draws the same bytes', async () => {
+  it('uses different nonces for different keys, even if the random bytes repeat', async () => {
     const nonceOf = async (plain: Uint8Array) => (await derived().wrap(plain)).slice(37, 61)
     expect(await nonceOf(PLAIN)).toEqual(await nonceOf(PLAIN))
     expect(await nonceOf(PLAIN)).not.toEqual(await nonceOf(utf8('something else')))
   })
 
-  it('locks a log that goes on without the unlock key, and that the unlock key opens', async () => {
+  it('locks a log and rotates its key after forget, and the unlock key opens that log', async () => {
     const disk = crashDisk()
     const log = await createOn(disk)
     await log.append([utf8('a')])

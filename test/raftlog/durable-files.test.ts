@@ -8,7 +8,7 @@ import { nodeFiles } from '../../packages/raftlog/src/node/node-files.ts'
 import { tempDir } from '../support/temp-dir.ts'
 
 describe('a backup file', () => {
-  it('is on the disk, whole, before it has its name', async () => {
+  it('is flushed completely before it gets its name', async () => {
     const path = join(tempDir(), 'backup')
     const some = await open(join(tempDir(), 'some'), 'w')
     const files = Object.getPrototypeOf(some) as FileHandle
@@ -37,7 +37,7 @@ describe('a backup file', () => {
 })
 
 describe('the lock of a directory', () => {
-  it('that another process holds by now is not released', async () => {
+  it('is not released if another process has taken it since', async () => {
     const directory = tempDir()
     const { release } = await lockDirectory(directory)
     const path = join(directory, 'LOCK')
@@ -52,7 +52,7 @@ describe('the lock of a directory', () => {
     expect(existsSync(path)).toBe(false)
   })
 
-  it('holds against a process of another container, which sees other process numbers, until its holder ends', async () => {
+  it('excludes a process in another PID namespace until the holder releases it', async () => {
     const directory = tempDir()
     const path = join(directory, 'LOCK')
     const { release } = await lockDirectory(directory)
@@ -66,14 +66,14 @@ describe('the lock of a directory', () => {
     expect(readdirSync(directory)).toEqual([])
   })
 
-  it('is never taken from a holder in another container of which nothing can be seen, and says what frees it', async () => {
+  it('is never taken from a holder in another container without a socket, and the error names the remedy', async () => {
     const directory = tempDir()
     const boot = readFileSync('/proc/sys/kernel/random/boot_id', 'utf8').trim()
     writeFileSync(join(directory, 'LOCK'), `999999999 1 ${boot} 0123456789abcdef pid:[1]\n`)
     await expect(lockDirectory(directory)).rejects.toThrow(/another container.*remove the file LOCK/)
   })
 
-  it('holds in a directory whose path is too long for a socket, and where a killed process left its socket', async () => {
+  it("works if the directory's path is too long for a socket, and if a killed process left its socket", async () => {
     const directory = join(tempDir(), 'a'.repeat(120))
     const files = nodeFiles(directory)
     await files.enter({ create: true })
@@ -112,11 +112,11 @@ describe('a segment whose flush failed', () => {
     await handle.append([new TextEncoder().encode('entries')])
     await handle.sync()
     await handle.close()
-    // A flush of what is closed fails as one of a broken disk does.
+    // Flushing a closed file fails in the same way as a flush on a broken disk.
     await expect(handle.sync()).rejects.toThrowCode('LOG_FAILED')
     await unlock()
 
-    // Who only reads leaves it to the next one.
+    // A process that only takes and releases the lock leaves the rewrite to the next process.
     await (await nodeFiles(directory).lock())()
     expect(await isWrittenAnew()).toBe(true)
     expect(await isWrittenAnew()).toBe(false)

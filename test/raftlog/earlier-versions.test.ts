@@ -28,7 +28,7 @@ interface Stored {
 
 const unhex = (digits: string): Uint8Array => new Uint8Array(Buffer.from(digits, 'hex'))
 
-/** What version 0.1 wrote: each directory that opens without a repair. */
+/** The stored directories of release 0.1 that open without an error. */
 const STORED: readonly (readonly [string, Stored])[] = ['directory', 'follower', 'ahead', 'over'].flatMap((name) => {
   const path = join(import.meta.dirname, `../vectors/raftlog/0.1/${name}.json`)
   const stored = JSON.parse(readFileSync(path, 'utf8')) as Stored & { readonly states?: readonly Partial<Stored>[] }
@@ -46,13 +46,13 @@ const diskOf = ({ files }: Stored, ring: Uint8Array): CrashDisk => {
 const lock = unlockKeyWrapper(new Uint8Array(32).fill(0x77), seededRandom(77))
 const snapshot = (atLeast: bigint) => ({ index: atLeast, term: 1n, data: utf8('state') })
 
-describe.each(STORED)('what version 0.1 stored, %s', (_, stored) => {
+describe.each(STORED)('the directory "%s" of release 0.1', (_, stored) => {
   const { clusterId, logId, entries } = stored
   const first = BigInt(entries[0]!.split(':')[0]!)
   const open = async (disk: CrashDisk, wrapper: KeyWrapper = clearWrapper) =>
     await openSealedLog(partsOn(disk, { clusterId, logId, wrapper }))
 
-  it('opens whole and goes on', async () => {
+  it('opens with all its entries, and accepts appends', async () => {
     const disk = diskOf(stored, unhex(stored.clearRing))
     const log = await open(disk)
     expect(await readAll(log, first)).toEqual(entries)
@@ -62,7 +62,7 @@ describe.each(STORED)('what version 0.1 stored, %s', (_, stored) => {
     expect((await readAll(again, first)).slice(0, -1)).toEqual(entries)
   })
 
-  it('becomes a key ring that is bound to its log when the lock goes on, with all its entries', async () => {
+  it('gets a key ring that is bound to its log when it is locked, and keeps all entries', async () => {
     const disk = diskOf(stored, unhex(stored.clearRing))
     expect(decodeKeyring(disk.ring()!).isBound).toBeUndefined()
     const log = await open(disk)
@@ -77,7 +77,7 @@ describe.each(STORED)('what version 0.1 stored, %s', (_, stored) => {
     )
   })
 
-  it('opens with the two keys of an unfinished rotation, which the next one finishes', async () => {
+  it('opens with the two keys of an unfinished rotation, and the next rotation finishes it', async () => {
     const { current } = await openKeyring(decodeKeyring(unhex(stored.clearRing)), clearWrapper, nodeCipherSuite)
     const pending = { id: '', dek: seededRandom(5).bytes(32) }
     const ring = await wrapKeyring({ current, pending }, clearWrapper, nodeCipherSuite)

@@ -9,24 +9,27 @@ import {
 import type { CrashDisk } from './crash-disk.ts'
 
 /**
- * What one call does instead of its work. `error` and `full`: nothing, and says so. `after`: its work, and then it says
- * that it failed. `short`: half of its work, and then that the disk is full; only where there are halves.
+ * How a call fails:
+ *
+ * - `error`, `full`: it does nothing, and throws `LOG_FAILED` or `DISK_FULL`.
+ * - `after`: it does its work, and then throws `LOG_FAILED`.
+ * - `short`: it does half of its work, and then throws `DISK_FULL`. This applies only to the calls in `HALVES`.
  */
 export type FaultKind = 'error' | 'full' | 'after' | 'short'
 
-/** Calls, counted from 1, in the order in which they are made. */
+/** The fault to inject. `at` is the number of the failing call, counted from 1. */
 export interface CallFault {
   readonly at: number
   readonly kind: FaultKind
 }
 
-/** A disk of which a single call fails, of all that there are: also those that only read, lock or close. */
+/** A disk on which exactly one call fails. That can be any call, including those that only read, lock or close. */
 export interface FaultyDisk {
   readonly files: LogFiles
   readonly keys: KeyStore
   /** Names of the calls so far. */
   readonly calls: readonly string[]
-  /** Handles that are open, but for one whose closing failed. */
+  /** Returns the number of open handles. A handle whose `close` failed counts as closed. */
   readonly handles: () => number
   readonly isLocked: () => boolean
 }

@@ -35,7 +35,7 @@ function place(): LogOptions & { readonly keyFile: string } {
 const modeOf = (path: string): number => statSync(path).mode & 0o777
 
 describe('a log in a directory', () => {
-  it('writes a new segment over the file of one that was compacted away, and ends without spare files', async () => {
+  it('reuses the file of a compacted segment for a new segment, and leaves no spare file after close', async () => {
     const options = place()
     const entry = (index: bigint): Uint8Array => utf8(`${index} ${'x'.repeat(9000)}`)
     const log = await createLog(options)
@@ -65,7 +65,7 @@ describe('a log in a directory', () => {
     await again.close()
   })
 
-  it('keeps everything to its owner', async () => {
+  it('makes its directory and all its files accessible only to their owner', async () => {
     const options = place()
     const log = await createLog(options)
     await log.append([utf8('a')])
@@ -85,7 +85,7 @@ describe('a log in a directory', () => {
     expect(readdirSync(options.directory).filter((name) => name.startsWith('LOCK'))).toEqual([])
   })
 
-  it('holds no plain byte of an entry or snapshot, and no data key when locked', async () => {
+  it('stores no entry or snapshot unencrypted, and no unencrypted data key when it is locked', async () => {
     const options = place()
     const wrapper = unlockKeyWrapper(systemRandom.bytes(32), systemRandom)
     const deks: Uint8Array[] = []
@@ -102,7 +102,7 @@ describe('a log in a directory', () => {
     }
   })
 
-  it('is busy while another handle of this process has it', async () => {
+  it('is busy while another handle of this process has it open', async () => {
     const options = place()
     const log = await createLog(options)
     await expect(openLog(options)).rejects.toThrowCode('LOG_BUSY')
@@ -111,7 +111,7 @@ describe('a log in a directory', () => {
     await (await openLog(options)).close()
   })
 
-  it('is busy while another process has it, and free once that one is gone', async () => {
+  it('is busy while another process holds the lock, and free once that process has ended', async () => {
     const options = place()
     await (await createLog(options)).close()
     const lock = join(options.directory, 'LOCK')
@@ -130,7 +130,7 @@ describe('a log in a directory', () => {
     expect(readdirSync(options.directory).filter((name) => name.startsWith('LOCK'))).toEqual([])
   })
 
-  it('is free once its holder was killed, although the parent of that one does not look after it', async () => {
+  it('is free once its holder was killed, even if the holder is still a zombie', async () => {
     const options = place()
     await (await createLog(options)).close()
     const parent = spawn('sh', ['-c', 'sleep 60 & echo $!; exec sleep 60'], { stdio: ['ignore', 'pipe', 'ignore'] })
@@ -150,11 +150,11 @@ describe('a log in a directory', () => {
     await (await openLog(options)).close()
   })
 
-  it('is taken by one of many that try at the same time over the lock of a dead process', async () => {
+  it('is opened by exactly one of many concurrent callers after the holder of its lock has died', async () => {
     const options = place()
     await (await createLog(options)).close()
     writeFileSync(join(options.directory, 'LOCK'), '999999999 1 x y\n')
-    // The breaker of that lock died as well.
+    // The process that was breaking that lock has died too.
     writeFileSync(join(options.directory, 'LOCK.break'), '999999998 1 x y\n')
     const tries = await Promise.allSettled(Array.from({ length: 20 }, async () => await openLog(options)))
     const won = tries.flatMap((result) => (result.status === 'fulfilled' ? [result.value] : []))
@@ -166,7 +166,7 @@ describe('a log in a directory', () => {
     expect(readdirSync(options.directory)).toEqual(['00000000000000000001.log'])
   })
 
-  it('says what is wrong with its directory', async () => {
+  it('reports a missing or unsafe directory with a code', async () => {
     const options = place()
     await expect(openLog(options)).rejects.toThrowCode('LOG_MISSING')
     expect(existsSync(options.directory)).toBe(false)
@@ -195,7 +195,7 @@ describe('a log in a directory', () => {
     await expect(createLog(options)).rejects.toThrowCode('DIRECTORY_UNWRITABLE')
   })
 
-  it('says when there is no directory to create it in', async () => {
+  it('reports that the parent of its directory is missing', async () => {
     const options = place()
     await expect(createLog({ ...options, directory: join(options.directory, 'no', 'where') })).rejects.toThrow(
       expect.objectContaining({
@@ -205,12 +205,12 @@ describe('a log in a directory', () => {
     )
   })
 
-  it.runIf(existsSync('/dev/full'))('says when the disk is full', async () => {
+  it.runIf(existsSync('/dev/full'))('reports a full disk, and then stops', async () => {
     const options = place()
     const log = await createLog(options)
     const { nodeFiles } = await import('@leastwise/raftlog/node')
     await log.close()
-    // A directory whose device has no room: every new file is a way to /dev/full.
+    // Simulate a full disk: every new file is opened as /dev/full.
     const files = nodeFiles(options.directory)
     const full = { ...files, create: async () => await nodeFiles('/dev').create('full') }
     const again = await openLog({ ...options, files: full })
@@ -219,7 +219,7 @@ describe('a log in a directory', () => {
     await again.close()
   })
 
-  it('takes entries of every size up to the largest', async () => {
+  it('accepts entries of all sizes up to the maximum', async () => {
     const options = place()
     const log = await createLog(options)
     const sizes = [0, 1, 65_532, 65_533, 1024 * 1024, 3 * 1024 * 1024, 16 * 1024 * 1024]
@@ -241,7 +241,7 @@ describe('a log in a directory', () => {
 describe('fileKeyStore', () => {
   const keys = Uint8Array.of(1, 2, 3)
 
-  it('has nothing, then what was saved last', async () => {
+  it('loads null at first, and then the bytes that were saved last', async () => {
     const path = join(tempDir(), 'keys')
     const store = fileKeyStore(path)
     expect(await store.load()).toBeNull()
@@ -251,7 +251,7 @@ describe('fileKeyStore', () => {
     expect(readdirSync(join(path, '..'))).toEqual(['keys'])
   })
 
-  it('refuses a file that others can read, that is too large, or that is none', async () => {
+  it('refuses a file that others can read, a file that is too large, and a directory', async () => {
     const path = join(tempDir(), 'keys')
     const store = fileKeyStore(path)
     await store.save(keys, clearWrapper)
@@ -264,7 +264,7 @@ describe('fileKeyStore', () => {
     await expect(fileKeyStore(directory).load()).rejects.toThrowCode('KEYS_MALFORMED')
   })
 
-  it('replaces what a crash left half written', async () => {
+  it('replaces a temporary file that a crash has left', async () => {
     const path = join(tempDir(), 'keys')
     writeFileSync(`${path}.tmp`, 'half', { mode: 0o644 })
     await fileKeyStore(path).save(keys, clearWrapper)
@@ -291,7 +291,7 @@ describe('a process that is killed while it appends', () => {
     setTimeout(() => process.kill(process.pid, 'SIGKILL'), 60 + Math.random() * 60)
   `
 
-  it('loses nothing that it had reported', async () => {
+  it('loses no entry that was acknowledged', async () => {
     const options = place()
     await (await createLog(options)).close()
     let reported = 0n

@@ -5,9 +5,9 @@ import { flusher } from '../../packages/raftlog/src/node/flush.ts'
 import { tempDir } from '../support/temp-dir.ts'
 
 interface Rig {
-  /** Flushes once, with a disk that takes so long; true if the event loop was held up for it. */
+  /** Runs one flush that takes `tookMs`. Resolves with true if the flush blocked the event loop. */
   readonly flush: (tookMs: number) => Promise<boolean>
-  /** The share of each flush on another thread for which the event loop has something else to do. */
+  /** The fraction of each asynchronous flush during which the event loop is busy. */
   busyShare: number
 }
 
@@ -17,7 +17,7 @@ function rig(): Rig {
   let idle = 0
   let tookMs = 0
   let asked = { now: 0, idle: 0 }
-  // Time passes once in each flush: between the first look at the clock and the second.
+  // In each flush, time advances once: between the first and the second reading of the clock.
   const run = flusher({
     now: () => {
       asked.now += 1
@@ -34,7 +34,7 @@ function rig(): Rig {
       tookMs = ms
       asked = { now: 0, idle: 0 }
       const done = run(fd)
-      // One on another thread has looked how idle the loop was, and one that blocks is over already.
+      // Only an asynchronous flush reads the idle time. A synchronous flush has already finished here.
       const blocked = asked.idle === 0
       await done
       now += ms
@@ -52,7 +52,7 @@ const times = async (count: number, flush: () => Promise<boolean>): Promise<numb
 }
 
 describe('a flush', () => {
-  it('blocks once eight in a row were quick and the loop had nothing else to do, but for each sixteenth', async () => {
+  it('is synchronous after eight fast flushes with an idle event loop, except for every sixteenth flush', async () => {
     const on = rig()
     expect(await times(8, async () => await on.flush(0.1))).toBe(0)
     expect(await times(15, async () => await on.flush(0.1))).toBe(15)
@@ -60,7 +60,7 @@ describe('a flush', () => {
     expect(await times(160, async () => await on.flush(0.1))).toBe(150)
   })
 
-  it('never blocks while the loop has more to do than to wait for it, and learns of that within sixteen', async () => {
+  it('is asynchronous while the event loop is busy, and detects that within sixteen flushes', async () => {
     const on = rig()
     await times(20, async () => await on.flush(0.1))
     on.busyShare = 0.3
@@ -71,7 +71,7 @@ describe('a flush', () => {
     expect(await on.flush(0.1)).toBe(true)
   })
 
-  it('goes to another thread again after one that was slow, until eight were quick', async () => {
+  it('is asynchronous again after a slow flush, until eight flushes were fast', async () => {
     const on = rig()
     await times(8, async () => await on.flush(0.1))
     expect(await on.flush(5)).toBe(true)
@@ -84,7 +84,7 @@ describe('a flush', () => {
     expect(await times(50, async () => await on.flush(1.5))).toBe(0)
   })
 
-  it('that fails says so, either way', async () => {
+  it('rejects when it fails, whether it is synchronous or asynchronous', async () => {
     const fd = openSync(join(tempDir(), 'file'), 'w')
     const run = flusher({ now: () => 0, idleMs: () => 0 })
     for (let nth = 0; nth < 9; nth += 1) await run(fd)

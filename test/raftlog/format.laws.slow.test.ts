@@ -43,7 +43,7 @@ const fields = fc.record({
   clusterId: id,
   logId: id,
 })
-/** Of both versions: a snapshot is never written over another file. */
+/** Headers of new files and of reused files. A snapshot never reuses a file. */
 const header: fc.Arbitrary<FileHeader> = fc.oneof(
   fc.tuple(fields, fc.constantFrom(1, 2, 3)).map(([rest, kind]) => ({ ...rest, kind, over: null }) as const),
   fc
@@ -54,7 +54,7 @@ const header: fc.Arbitrary<FileHeader> = fc.oneof(
 const keyOf = (of: FileHeader) => suite.aead(deriveFileKey(dek, of, suite))
 
 describe('a file header', () => {
-  it('law: reads back what was written, proves itself, and encodes to the same bytes', () => {
+  it('law: round-trips, passes authentication, and encodes to the same bytes again', () => {
     fc.assert(
       fc.property(header, fc.uint8Array({ maxLength: 40 }), (wanted, rest) => {
         const { bytes } = encodeHeader(wanted, keyOf(wanted), suite)
@@ -67,7 +67,7 @@ describe('a file header', () => {
     )
   })
 
-  it('law: with any one field changed it is not authentic, even with a right checksum', () => {
+  it('law: fails authentication if any one field is changed, even with a correct checksum', () => {
     fc.assert(
       fc.property(header, header, (one, other) => {
         const { bytes } = encodeHeader(one, keyOf(one), suite)
@@ -90,7 +90,7 @@ describe('a file header', () => {
     }
   })
 
-  it('over a life that cannot be told from its own, or none at all, is refused', () => {
+  it('of a reused file is refused if its generation is invalid, or if the file is a snapshot', () => {
     const [wanted] = fc.sample(fields, { seed: 1, numRuns: 1 }) as [Omit<FileHeader, 'kind' | 'over'>]
     const refused = (salt: readonly number[], over: number, kind: 1 | 2): void => {
       const forged: FileHeader = {
@@ -108,7 +108,7 @@ describe('a file header', () => {
     refused([1, 2, 3], 5, 2)
   })
 
-  it('of another version says so', () => {
+  it('of an unknown version is refused as unsupported', () => {
     const wanted = fc.sample(header, { seed: 1, numRuns: 1 })[0]!
     const { bytes } = encodeHeader(wanted, keyOf(wanted), suite)
     bytes[4] = 5
@@ -132,7 +132,7 @@ describe('a frame', () => {
   const headOf = (bodyBytes: number, index: bigint, term: bigint) => ({ type: 1, count: 1, bodyBytes, index, term })
   const whole = (parts: readonly Uint8Array[]): Uint8Array => new Uint8Array(Buffer.concat(parts))
 
-  it('law: opens in its place, and in no other', () => {
+  it('law: decrypts only in its own file and at its own position', () => {
     fc.assert(
       fc.property(
         fc.uint8Array({ maxLength: 200 }),
@@ -155,7 +155,7 @@ describe('a frame', () => {
     )
   })
 
-  it('law: with a head that says something else it does not open', () => {
+  it('law: does not decrypt if a field of its head is changed', () => {
     fc.assert(
       fc.property(
         fc.uint8Array({ maxLength: 50 }),
@@ -179,7 +179,7 @@ describe('a frame', () => {
     )
   })
 
-  it('head with any bit flipped is no head', () => {
+  it('has a head that does not decode if any bit is flipped', () => {
     const previous = new Uint8Array(16).fill(0xa5)
     const head = encodeFrameHead(found(headOf(7, 3n, 2n)), previous, suite)
     for (let at = 0; at < head.length * 8; at += 1) {
@@ -192,7 +192,7 @@ describe('a frame', () => {
 })
 
 describe('a file name', () => {
-  it('law: reads back, and sorts as its number', () => {
+  it('law: round-trips, and sorts in the order of its number', () => {
     fc.assert(
       fc.property(u63, u63, (one, other) => {
         expect(parseFileName(segmentName(one))).toEqual({ kind: 'segment', number: one })
@@ -203,7 +203,7 @@ describe('a file name', () => {
     )
   })
 
-  it('of anything else is not ours', () => {
+  it('that does not belong to the log parses as null', () => {
     for (const name of ['LOCK', '1.log', 'x.tmp', `${segmentName(1n)}x`, '99999999999999999999.log', '']) {
       expect(parseFileName(name)).toBeNull()
     }
@@ -213,7 +213,7 @@ describe('a file name', () => {
 describe('a hard state', () => {
   const state = fc.record({ term: u63, vote: fc.option(id), commit: u63 })
 
-  it('law: reads back, and is nothing when cut, longer or in other characters', () => {
+  it('law: round-trips, and decodes as null if truncated, extended or with an invalid vote', () => {
     fc.assert(
       fc.property(state, (wanted) => {
         const bytes = encodeHardState(wanted)
@@ -230,7 +230,7 @@ describe('a hard state', () => {
     )
   })
 
-  it('law: bytes that read as one are the bytes that it is written as', () => {
+  it('law: has only one encoding', () => {
     fc.assert(
       fc.property(fc.uint8Array({ minLength: 17, maxLength: 90 }), (bytes) => {
         bytes[16] = bytes.length - 17
@@ -241,8 +241,8 @@ describe('a hard state', () => {
   })
 })
 
-describe('terms by index', () => {
-  it('law: are those of a list of all of them', () => {
+describe('termRuns', () => {
+  it('law: gives the same terms as a plain list with one term for each index', () => {
     const put = fc.record({ back: fc.nat(6), raise: fc.nat(2), count: fc.integer({ min: 1, max: 5 }) })
     fc.assert(
       fc.property(fc.array(put, { maxLength: 20 }), (puts) => {

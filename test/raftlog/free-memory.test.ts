@@ -6,8 +6,8 @@ const LARGE = 256 * 1024
 const nonce = new Uint8Array(12)
 const associated = new Uint8Array(16)
 
-describe('giving memory back', () => {
-  it('takes a large array with all of its memory, and does so again and again', () => {
+describe('freeMemory', () => {
+  it('frees the whole buffer of a large array, also on repeated calls', () => {
     for (let round = 0; round < 3; round += 1) {
       const bytes = new Uint8Array(LARGE)
       const { buffer } = bytes
@@ -17,7 +17,7 @@ describe('giving memory back', () => {
     }
   })
 
-  it('leaves alone what is small, and what shares its memory', () => {
+  it('does not free a small array, a part of a buffer, or shared memory', () => {
     const small = new Uint8Array(1024).fill(7)
     const part = new Uint8Array(2 * LARGE).fill(7).subarray(0, LARGE)
     const shared = new Uint8Array(new SharedArrayBuffer(LARGE)).fill(7)
@@ -29,7 +29,7 @@ describe('giving memory back', () => {
     }
   })
 
-  it('takes the body that a cipher sealed, and neither its tag nor the plain bytes', () => {
+  it('frees the body that a cipher has encrypted, but not its tag or the plaintext', () => {
     const key = nodeCipherSuite.aead(new Uint8Array(32).fill(1))
     const plain = new Uint8Array(LARGE).fill(3)
     const first = key.seal(nonce, associated, plain)
@@ -38,7 +38,7 @@ describe('giving memory back', () => {
     expect(first.body).toHaveLength(0)
     expect(first.tag).toHaveLength(16)
     expect(key.open(nonce, associated, kept, first.tag)).toEqual(plain)
-    // The next body may lie in the same memory.
+    // The next body may reuse the freed memory.
     const second = key.seal(nonce, associated, plain)
     expect(new Uint8Array(second.body)).toEqual(kept)
   })

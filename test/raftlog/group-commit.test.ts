@@ -5,14 +5,14 @@ import { utf8 } from './log-support.ts'
 
 interface Rig {
   readonly commits: { readonly index: bigint; readonly term: bigint; readonly count: number; readonly bytes: number }[]
-  /** Lets the commit that is under way finish. */
+  /** Lets the running commit finish. */
   readonly finish: () => void
   readonly loop: CommitLoop
-  /** Appends, and gives the indices once they are durable. */
+  /** Appends entries, and resolves with their indices when they are durable. */
   readonly append: (entries: readonly Uint8Array[], term: bigint) => Promise<Appended>
 }
 
-/** A loop whose disk answers only when told to. */
+/** Creates a commit loop whose writes finish only when the test calls `finish`. */
 function rig(): Rig {
   const commits: Rig['commits'] = []
   let finish: () => void = () => undefined
@@ -47,7 +47,7 @@ const settle = async (): Promise<void> => {
 }
 
 describe('the commit loop', () => {
-  it('collects what comes while a frame is on its way, without waiting for company', async () => {
+  it('writes a single append at once, and groups the appends that arrive during that write', async () => {
     const { commits, append, finish } = rig()
     const first = append([utf8('a')], 1n)
     await settle()
@@ -76,7 +76,7 @@ describe('the commit loop', () => {
     ])
   })
 
-  it('begins another frame at 1024 entries, at 1 MiB, and at another term, and never splits an append', async () => {
+  it('starts a new frame at 1024 entries, at 1 MiB and at a new term, and never splits an append', async () => {
     const { commits, append, finish } = rig()
     const many = (count: number): Uint8Array[] => Array.from({ length: count }, () => utf8('x'))
     const waiting = [
@@ -102,7 +102,7 @@ describe('the commit loop', () => {
     ])
   })
 
-  it('has one promise for all appends of a frame, and fails them all with what failed', async () => {
+  it('shares one promise among the appends of a frame, and rejects all appends with the write error', async () => {
     const broken = new Error('disk is gone')
     const loop = commitLoop({
       nextIndex: 1n,
@@ -116,7 +116,7 @@ describe('the commit loop', () => {
     expect(() => loop.append([utf8('d')], 2n)).toThrowCode('LOG_FAILED')
   })
 
-  it('runs a task after what was queued before it and before what comes later', async () => {
+  it('runs an exclusive task after earlier appends and before later appends', async () => {
     const { commits, loop, append, finish } = rig()
     const before = append([utf8('a')], 1n)
     const task = loop.exclusive(async () => commits.length)

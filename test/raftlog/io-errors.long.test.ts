@@ -28,28 +28,31 @@ const codeOf = (error: unknown): string => {
 }
 
 interface Outcome {
-  /** Steps that were acknowledged, or null if not even the log was. */
+  /** The number of acknowledged steps, or null if the log could not be created. */
   readonly done: number | null
-  /** What the step that failed said. */
+  /** The error code of the step that failed. */
   readonly code: string | null
-  /** An append after that failure was acknowledged. */
+  /** Whether an append after that failure was acknowledged. */
   readonly wentOn: boolean
 }
 
-/** Ids of the data keys that are kept, and of those that files are sealed under. */
+/** Returns the ids of the data keys in the key ring (`kept`), and of the keys that encrypt files (`used`). */
 function keyIds(disk: CrashDisk): { readonly kept: Set<string>; readonly used: Set<string> } {
   const { current, pending } = decodeKeyring(disk.ring()!)
   const hex = (bytes: Uint8Array): string => Buffer.from(bytes).toString('hex')
   return {
     kept: new Set([current, pending].flatMap((key) => (key === null ? [] : [hex(key.id)]))),
-    // A file that was made and not written to holds nothing under any key.
+    // An empty file has no header, and so uses no key.
     used: new Set(
       [...disk.contents.values()].flatMap(({ bytes }) => (bytes.length === 0 ? [] : [hex(bytes.subarray(32, 48))])),
     ),
   }
 }
 
-/** Lives until a step fails, then tries one more append, and if that goes well `then`, and closes. */
+/**
+ * Runs the steps until one fails, and then tries one more append. If that succeeds, it calls `then`. At the end it
+ * closes the log.
+ */
 async function liveOn(
   disk: FaultyDisk,
   steps: Steps,
@@ -82,7 +85,7 @@ async function liveOn(
     if (wentOn) await then(log)
   }
   await log.close().catch((error: unknown) => {
-    // One call fails in a life; after that there is nothing to fail for.
+    // Only one call fails in each run. So `close` can fail only if no step has failed.
     expect(code).toBeNull()
     code = codeOf(error)
   })
@@ -91,7 +94,10 @@ async function liveOn(
 
 const copyOf = (disk: CrashDisk): CrashDisk => crashDisk({ names: disk.contents, ring: disk.ring() })
 
-/** A log that went on holds one entry more than any sight; it is taken for granted that this one is the last. */
+/**
+ * Checks a log that accepted an append after the failure. Without that last entry, it must match one of the expected
+ * states in `seen`.
+ */
 async function checkWentOn(disk: CrashDisk, done: number, seen: readonly unknown[]): Promise<void> {
   const log = await openWithEither(disk)
   if (log === 'LOG_MISSING') throw new Error('the log is gone')
@@ -111,7 +117,7 @@ describe.each([
 ] as const)('%s log', (_, steps, segmentBytes, stepBytes) => {
   const kinds: readonly FaultKind[] = ['error', 'full', 'after', 'short']
 
-  it.each(kinds)('loses nothing and says why, whichever call answers: %s', async (kind) => {
+  it.each(kinds)('loses nothing and reports a code, whichever disk call fails with: %s', async (kind) => {
     const seen = await sights(steps)
     const whole = faultyDisk(crashDisk({ stepBytes }), null)
     expect(await liveOn(whole, steps, segmentBytes)).toEqual({ done: steps.length, code: null, wentOn: false })
@@ -133,7 +139,7 @@ describe.each([
         })
         if (wentOn) goneOn += 1
         expect(faulty.calls[nth]).toBe(name)
-        // Zeros that find no room are done without.
+        // A full disk during preallocation is ignored.
         if (name === 'fill' && kind !== 'error' && kind !== 'after') expect(code).toBeNull()
         else expect(CODES).toContain(code)
         expect([faulty.handles(), faulty.isLocked()]).toEqual([0, false])
@@ -143,17 +149,17 @@ describe.each([
         throw new Error(`call ${nth + 1}, ${name}`, { cause: error })
       }
     }
-    // If nothing visible was changed, the log need not stop.
+    // The log need not stop after a failure that changed nothing. That must have happened at least once.
     expect(goneOn).toBeGreaterThan(0)
   })
 })
 
-describe('opening', () => {
+describe('opening a log', () => {
   it.each(['error', 'full', 'after'] as const)(
-    'fails with a code and changes nothing that counts, whichever call answers: %s',
+    'fails with a code and loses no data, whichever disk call fails with: %s',
     async (kind) => {
       const made = crashDisk({ stepBytes: 2048 })
-      // Not closed: there are zeros to cut off, older files and temporary ones to remove.
+      // The log is not closed. So opening must truncate zeros, and remove obsolete and temporary files.
       expect(await live(made, follower.slice(0, -1), 600)).not.toBeNull()
       made.put('00000000000000000099.log.tmp', new Uint8Array(10))
       const seen = await look((await openWithEither(copyOf(made))) as SealedLog)

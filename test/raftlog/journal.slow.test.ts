@@ -112,7 +112,7 @@ describe('a journal', () => {
       federationOf(parseTrustDomain('own.example')),
       ['a.example', 'b.example'].map((trustDomain) => ({ type: 'federate', trustDomain, document, now })),
     ],
-  ])('holds %s, in events and in a snapshot', async (name, given, commands) => {
+  ])('stores the state of %s, both as events and as a snapshot', async (name, given, commands) => {
     const decider = given as Decider<unknown, object, unknown>
     const comparable = (state: unknown): unknown =>
       given === secretCatalogue ? [...catalogueHistory(state as SecretCatalogueState)] : state
@@ -173,7 +173,7 @@ describe('a journal', () => {
     expect(again.state).toEqual(['a', 'b'])
   })
 
-  it('is locked from its first moment, and shows no secret on the disk or in a printed state', async () => {
+  it('is locked from its creation, and shows no secret on disk or in a printed state', async () => {
     const options = { directory: newDirectory(), ...secretCatalogue }
     await (await openJournal({ ...options, unlockKey })).close()
     await expect(openJournal(options)).rejects.toMatchObject({ code: 'KEYS_LOCKED' })
@@ -277,10 +277,10 @@ it('encodeEvent keeps what JSON would change, and decodeEvent refuses other byte
   expect(() => decodeEvent(encodeEvent(event).subarray(1))).toThrowCode('JOURNAL_UNREADABLE')
 })
 
-describe('a journal whose operator makes a mistake', () => {
+describe('a journal after a mistake of the operator', () => {
   const counter = { initial: 0, evolve: (count: number) => count + 1 }
 
-  it('acknowledges no event after a backup was restored under it', async () => {
+  it('acknowledges no event after its open directory was replaced with a backup', async () => {
     const [directory, backup] = [newDirectory(), newDirectory()]
     const journal = await openJournal({ directory, ...counter })
     await journal.append('in the backup')
@@ -301,7 +301,7 @@ describe('a journal whose operator makes a mistake', () => {
     await expect(journal.close()).resolves.toBeUndefined()
   })
 
-  it('warns of an unlock key that is undefined, and not of one that is left out', async () => {
+  it('warns if unlockKey is undefined, but not if the option is omitted', async () => {
     using warning = vi.spyOn(process, 'emitWarning').mockReturnValue()
     await (await openJournal({ directory: newDirectory(), ...counter })).close()
     expect(warning).not.toHaveBeenCalled()

@@ -18,7 +18,9 @@ const broken = (id: string, error = new RaftLogError('KEEPER_UNREACHABLE', 'gone
   wrap: async () => await Promise.reject(error),
   unwrap: async () => await Promise.reject(error),
 })
-/** A keeper that keeps the key as it is, with room to spare; it also remembers what it was asked. */
+/**
+ * A key wrapper that does not encrypt, and pads the key to `bytes`. It records the length of each input of `unwrap`.
+ */
 const padded = (id: string, bytes: number): KeyWrapper & { readonly asked: number[] } => {
   const asked: number[] = []
   return {
@@ -32,8 +34,8 @@ const padded = (id: string, bytes: number): KeyWrapper & { readonly asked: numbe
   }
 }
 
-describe('any of several keepers', () => {
-  it('open it, each of them alone', async () => {
+describe('anyOf', () => {
+  it('lets each single wrapper unwrap the key', async () => {
     const keepers = [unlock(1), passphrase('one'), unlock(2)]
     const wrapped = await anyOf(keepers).wrap(KEY)
     for (const keeper of keepers) expect(await anyOf([keeper]).unwrap(wrapped)).toEqual(KEY)
@@ -42,7 +44,7 @@ describe('any of several keepers', () => {
     expect(await unlock(1).unwrap(wrapped)).toBeNull()
   })
 
-  it('are named in what they wrapped, and nowhere else', async () => {
+  it('stores the ids of its wrappers in the wrapped key, and wrapperIdsOf returns null for other keys', async () => {
     const keepers = [passphrase('one'), unlock(2)]
     const wrapped = await anyOf(keepers).wrap(KEY)
     expect(wrapperIdsOf(wrapped)).toEqual(keepers.map(({ id }) => id))
@@ -50,7 +52,7 @@ describe('any of several keepers', () => {
     expect(wrapperIdsOf(new Uint8Array(0))).toBeNull()
   })
 
-  it('may be of one id: two people with a passphrase each', async () => {
+  it('accepts wrappers with the same id, such as two passphrases', async () => {
     const [one, two] = [passphrase('one'), passphrase('two')]
     const wrapped = await anyOf([one, two]).wrap(KEY)
     expect(await anyOf([two]).unwrap(wrapped)).toEqual(KEY)
@@ -58,37 +60,37 @@ describe('any of several keepers', () => {
     expect(await anyOf([passphrase('three')]).unwrap(wrapped)).toBeNull()
   })
 
-  it('have an id of the set, whatever their order', () => {
+  it('has an id that depends on the set of wrappers, and not on their order', () => {
     const [a, b] = [unlock(1), unlock(2)]
     expect(anyOf([a, b]).id).toMatch(/^any-of-[0-9a-f]{16}$/)
     expect(anyOf([a, b]).id).toBe(anyOf([b, a]).id)
     expect(anyOf([a, b]).id).not.toBe(anyOf([a]).id)
   })
 
-  it('are asked in the order given, only for what is theirs, and no longer than needed', async () => {
+  it('tries the wrappers in the given order, each only with its own part, and stops at the first success', async () => {
     const [first, second, stranger] = [padded('first', 40), padded('second', 50), padded('stranger', 60)]
     const wrapped = await anyOf([first, second]).wrap(KEY)
     await anyOf([stranger, second, first]).unwrap(wrapped)
     expect([first.asked, second.asked, stranger.asked]).toEqual([[], [50], []])
   })
 
-  it('do without one that is out of reach', async () => {
+  it('unwraps with another wrapper if one wrapper is unreachable', async () => {
     const wrapped = await anyOf([padded('service', 40), unlock(1)]).wrap(KEY)
     expect(await anyOf([broken('service'), unlock(1)]).unwrap(wrapped)).toEqual(KEY)
   })
 
-  it('say that one is out of reach if no other can open', async () => {
+  it('reports an unreachable wrapper if no other wrapper can unwrap the key', async () => {
     const wrapped = await anyOf([padded('service', 40), unlock(1)]).wrap(KEY)
     await expect(anyOf([broken('service'), unlock(2)]).unwrap(wrapped)).rejects.toThrowCode('KEEPER_UNREACHABLE')
-    // It could not have opened this one.
+    // This unreachable wrapper is not named in the wrapped key, so it is not tried.
     expect(await anyOf([broken('another'), unlock(2)]).unwrap(wrapped)).toBeNull()
   })
 
-  it('all wrap, or none does', async () => {
+  it('fails to wrap if any wrapper fails', async () => {
     await expect(anyOf([unlock(1), broken('service')]).wrap(KEY)).rejects.toThrowCode('KEEPER_UNREACHABLE')
   })
 
-  it('do not fit if one writes too much, or nothing', async () => {
+  it('refuses wrapped keys that are too large together, or empty', async () => {
     await expect(anyOf([padded('a', 2000), padded('b', 2100)]).wrap(KEY)).rejects.toThrowCode(
       'KEEPER_WRAPPING_TOO_LARGE',
     )
@@ -98,7 +100,7 @@ describe('any of several keepers', () => {
     expect(full).toHaveLength(4096)
   })
 
-  it('are one to eight, each with a lock and with an id that can be kept', () => {
+  it('requires one to eight wrappers, each with a lock and a valid id', () => {
     expect(() => anyOf([])).toThrow(RangeError)
     expect(() => anyOf(Array.from({ length: 9 }, (_, at) => unlock(at)))).toThrow(RangeError)
     expect(() => anyOf(Array.from({ length: 8 }, (_, at) => unlock(at)))).not.toThrow()
@@ -106,7 +108,7 @@ describe('any of several keepers', () => {
     for (const id of ['', 'a b', 'é', 'x'.repeat(129)]) expect(() => anyOf([padded(id, 40)])).toThrow(RangeError)
   })
 
-  it('law: whatever the bytes are, they are opened or not mine', async () => {
+  it('law: never throws on arbitrary bytes, and unwraps nothing from a malformed list', async () => {
     const wrapper = anyOf([unlock(1), padded('a', 40)])
     const wrapped = await wrapper.wrap(KEY)
     const changed = fc.tuple(fc.nat(wrapped.length - 1), fc.nat(255)).map(([at, byte]) => wrapped.with(at, byte))
@@ -121,7 +123,7 @@ describe('any of several keepers', () => {
     )
   })
 
-  it('refuse a list that is not in its form', async () => {
+  it('refuses a malformed list of wrapped keys', async () => {
     const wrapped = await anyOf([unlock(1)]).wrap(KEY)
     expect(wrapperIdsOf(wrapped.with(5, 0))).toBeNull()
     expect(wrapperIdsOf(wrapped.with(5, 9))).toBeNull()
@@ -133,8 +135,8 @@ describe('any of several keepers', () => {
   })
 })
 
-describe('a log with several keepers', () => {
-  it('opens with each of them, and tells a wrong key from a service that is away', async () => {
+describe('a log with several key wrappers', () => {
+  it('opens with each wrapper, and distinguishes a wrong key from an unreachable service', async () => {
     const plugIn = await startPlugIn()
     const service = kmsWrapper({ socketPath: plugIn.socketPath })
     const disk = crashDisk()
@@ -154,14 +156,14 @@ describe('a log with several keepers', () => {
     await plugIn.close()
     await expect(openOn(disk, { wrapper: anyOf([service]) })).rejects.toThrowCode('KEEPER_UNREACHABLE')
     const opened = await openOn(disk, { wrapper: anyOf([service, passphrase('one')]) })
-    // Otherwise the service would be dropped unnoticed.
+    // The rewrap must fail. Otherwise the service would silently lose its access.
     await expect(opened.rewrap(anyOf([service, unlock(1)]))).rejects.toThrowCode('KEEPER_UNREACHABLE')
     await opened.close()
     const after = await openOn(disk, { wrapper: anyOf([passphrase('one')]) })
     await after.close()
   })
 
-  it('adds and removes a keeper by rewrapping', async () => {
+  it('adds and removes a wrapper with rewrap', async () => {
     const disk = crashDisk()
     const log = await createOn(disk, { wrapper: anyOf([unlock(1), unlock(2)]) })
     await log.append([utf8('entry')])
@@ -175,7 +177,7 @@ describe('a log with several keepers', () => {
     }
   })
 
-  it('has a socket path on which no plug-in listens', async () => {
+  it('is not created if no KMS plug-in listens on the socket', async () => {
     const service = kmsWrapper({ socketPath: `${tempDir()}/absent.sock` })
     await expect(createOn(crashDisk(), { wrapper: service })).rejects.toThrowCode('KEEPER_UNREACHABLE')
   })

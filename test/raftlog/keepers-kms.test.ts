@@ -35,8 +35,8 @@ async function refusalOf(run: () => unknown): Promise<RaftLogError> {
   throw new Error('nothing was refused')
 }
 
-describe('a plug-in', () => {
-  it('is asked for its health, to encrypt, and to prove that it can decrypt, on one connection', async () => {
+describe('kmsWrapper', () => {
+  it('calls Status, Encrypt and a test Decrypt on one connection', async () => {
     await wrapperOn().wrap(KEY)
     expect(plugIn.calls.map(({ path }) => path)).toEqual([
       '/v2.KeyManagementService/Status',
@@ -56,7 +56,7 @@ describe('a plug-in', () => {
     }
   })
 
-  it('is shown its key id and its annotations again, and another uid each time', async () => {
+  it('sends the key id and the annotations back to the plug-in, with a new uid for each call', async () => {
     const wrapped = await wrapperOn().wrap(KEY)
     await wrapperOn().unwrap(wrapped)
     const asked = plugIn.calls.map(({ message }) => message)
@@ -77,18 +77,18 @@ describe('a plug-in', () => {
     }
   })
 
-  it('never sees the key that is wrapped', async () => {
+  it('never sends the data key to the plug-in', async () => {
     await wrapperOn().unwrap(await wrapperOn().wrap(KEY))
     for (const { message } of plugIn.calls) expect(Buffer.from(message).includes(Buffer.from(KEY))).toBe(false)
   })
 
-  it('may change its key: what the old one encrypted opens as long as it is kept', async () => {
+  it('unwraps an existing key without calling Encrypt', async () => {
     const wrapped = await wrapperOn().wrap(KEY)
     plugIn.methods['Encrypt'] = () => ({ status: 13 })
     expect(await wrapperOn().unwrap(wrapped)).toEqual(KEY)
   })
 
-  it('that encrypts with another key by now is told of whenever something is opened that lies under the old one', async () => {
+  it('calls onKeyChange when it unwraps data that is under an older key of the service', async () => {
     const changes: { readonly from: string; readonly to: string }[] = []
     const listening = wrapperOn({
       onKeyChange: (change) => {
@@ -108,13 +108,13 @@ describe('a plug-in', () => {
     plugIn.methods['Status'] = status('the-next-key')
     expect(await listening.unwrap(wrapped)).toEqual(KEY)
     expect(changes).toEqual([{ from, to: 'the-next-key' }])
-    // What opens counts also where the service does not say which key it has now.
+    // The key is still unwrapped if the service fails to report its current key id.
     plugIn.methods['Status'] = () => ({ status: 13 })
     expect(await listening.unwrap(wrapped)).toEqual(KEY)
     expect(changes).toHaveLength(1)
   })
 
-  it('that changes one byte of a seed, or gives another one, opens nothing', async () => {
+  it('returns null if the plug-in returns a wrong seed', async () => {
     const wrapped = await wrapperOn().wrap(KEY)
     for (const seed of [new Uint8Array(32), new Uint8Array(0), new Uint8Array(31), new Uint8Array(1000)]) {
       plugIn.methods['Decrypt'] = () => writeFields([[1, seed]])
@@ -122,7 +122,7 @@ describe('a plug-in', () => {
     }
   })
 
-  it('that ignores key id and annotations does not make them changeable', async () => {
+  it('detects a changed annotation, even if the plug-in ignores annotations', async () => {
     const wrapped = await wrapperOn().wrap(KEY)
     const real = plugIn.methods['Decrypt']!
     const keyId = valueOf(plugIn.calls[2]!.message, 3)
@@ -138,12 +138,12 @@ describe('a plug-in', () => {
     expect(await wrapperOn().unwrap(wrapped.with(at, 0x48))).toBeNull()
   })
 
-  it('has an id by its name, so that its socket may move', () => {
+  it('derives its id from its name, so that the socket path can change', () => {
     expect(kmsWrapper({ socketPath: '/a' }).id).toBe('kms-v2')
     expect(kmsWrapper({ socketPath: '/b', name: 'cloud-1' }).id).toBe('kms-v2-cloud-1')
   })
 
-  it('is not asked about what is not in its form', async () => {
+  it('does not contact the plug-in for data in another format', async () => {
     expect(await wrapperOn().unwrap(new Uint8Array(200))).toBeNull()
     expect(plugIn.connections()).toBe(0)
   })
@@ -158,12 +158,12 @@ describe('a plug-in', () => {
     { name: '' },
     { name: 'A' },
     { name: 'a'.repeat(64) },
-  ])('is not set up with $socketPath$timeoutMs$name', (options) => {
+  ])('refuses the invalid option $socketPath$timeoutMs$name', (options) => {
     expect(() => wrapperOn(options)).toThrow(RangeError)
   })
 })
 
-describe('what a plug-in says', () => {
+describe('the answer of a KMS plug-in', () => {
   it.each([
     [3, null],
     [5, null],
@@ -268,14 +268,14 @@ describe('what a plug-in says', () => {
     ['Decrypt', { status: 3 }, 'KEEPER_ANSWER_INVALID'],
     ['Decrypt', writeFields([[1, new Uint8Array(32)]]), 'KEEPER_ANSWER_INVALID'],
     ['Decrypt', Uint8Array.of(0x0a, 0x20), 'KEEPER_ANSWER_INVALID'],
-  ] as const)('to %s is judged when wrapping (%#)', async (method, answer, code) => {
+  ] as const)('to %s makes wrap fail if it is a refusal or invalid (%#)', async (method, answer, code) => {
     plugIn.methods[method] = () => answer
     const refusal = await refusalOf(() => wrapperOn().wrap(KEY))
     expect(refusal.code).toBe(code)
     expect(inspect(refusal, { depth: 9, showHidden: true })).not.toContain('marked')
   })
 
-  it('may be v2beta1, hold unknown fields and repeat an annotation', async () => {
+  it('may have the version v2beta1, unknown fields and a repeated annotation', async () => {
     const real = { ...plugIn.methods }
     const unknown = Uint8Array.of(0x78, 0x96, 0x01, 0x79, 1, 2, 3, 4, 5, 6, 7, 8, 0x7d, 1, 2, 3, 4, 0x7a, 1, 0)
     plugIn.methods['Status'] = () =>
@@ -306,7 +306,7 @@ describe('what a plug-in says', () => {
     expect(await wrapperOn().unwrap(wrapped)).toEqual(KEY)
   })
 
-  it('must fit beside the key', async () => {
+  it('is refused if it does not fit into a key ring together with the key', async () => {
     const real = { ...plugIn.methods }
     plugIn.methods['Encrypt'] = (message) =>
       Buffer.concat([
@@ -325,7 +325,7 @@ describe('what a plug-in says', () => {
   })
 })
 
-describe('what is no plug-in', () => {
+describe('a broken KMS plug-in', () => {
   const trailers =
     (fields: Record<string, string>, body: Uint8Array = framed(new Uint8Array(0)), headers: object = GRPC): Misbehave =>
     (stream) => {
@@ -412,7 +412,7 @@ describe('what is no plug-in', () => {
       },
       'KEEPER_UNREACHABLE',
     ],
-  ])('is told by %s', async (_what, misbehave, code) => {
+  ])('gives a coded error for %s', async (_what, misbehave, code) => {
     const wrapped = await wrapperOn().wrap(KEY)
     plugIn.misbehave = misbehave
     for (const run of [() => wrapperOn().wrap(KEY), () => wrapperOn().unwrap(wrapped)]) {
@@ -422,7 +422,7 @@ describe('what is no plug-in', () => {
     }
   })
 
-  it('is told by a socket that is not there, that is a file, or that speaks something else', async () => {
+  it('gives a coded error if its socket is missing, is a file, or speaks another protocol', async () => {
     const wrapped = await wrapperOn().wrap(KEY)
     const directory = tempDir()
     writeFileSync(join(directory, 'file'), 'x')
@@ -445,7 +445,7 @@ describe('what is no plug-in', () => {
 })
 
 describe('waiting for a plug-in', () => {
-  /** Resolves once a call has come in that is never answered. */
+  /** Makes the plug-in stop answering. Resolves when the next call has arrived. */
   const silence = async (): Promise<void> => {
     await new Promise<void>((resolve) => {
       plugIn.misbehave = () => {
@@ -454,7 +454,7 @@ describe('waiting for a plug-in', () => {
     })
   }
 
-  it('ends when its time is over', async () => {
+  it('ends after timeoutMs', async () => {
     const clock = manualClock()
     const called = silence()
     const wrapping = refusalOf(() => wrapperOn({ clock, timeoutMs: 500 }).wrap(KEY))
@@ -493,7 +493,7 @@ describe('waiting for a plug-in', () => {
     expect(plugIn.connections()).toBe(0)
   })
 
-  it('shows no key in any refusal', async () => {
+  it('reveals no key or seed in its errors', async () => {
     const random = seededRandom(3)
     const wrapped = await wrapperOn().wrap(KEY)
     plugIn.misbehave = (stream) => {

@@ -13,35 +13,35 @@ const weak = (passphrase: string, options: PassphraseWrapperOptions = {}): KeyWr
   passphraseWrapper(passphrase, { cost: WEAK, [allowWeakScryptCost]: true, ...options })
 
 describe('a passphrase', () => {
-  it('opens at the default cost, which is 128 MiB', async () => {
+  it('wraps and unwraps at the default cost, which is 128 MiB', async () => {
     const wrapped = await passphraseWrapper(MARK).wrap(KEY)
     expect([...wrapped.subarray(0, 8)]).toEqual([...Buffer.from('LWKP'), 1, 17, 8, 1])
     expect(wrapped).toHaveLength(8 + 32 + 24 + 16 + 32)
     expect(await passphraseWrapper(MARK).unwrap(wrapped)).toEqual(KEY)
   })
 
-  it('is the same in whichever Unicode form it was typed', async () => {
+  it('gives the same key in composed and decomposed Unicode form', async () => {
     const wrapped = await weak('Schl\u00fcssel').wrap(KEY)
     expect(await weak('Schlu\u0308ssel').unwrap(wrapped)).toEqual(KEY)
     expect(await weak('Schlussel').unwrap(wrapped)).toBeNull()
   })
 
-  it('is taken as it is otherwise: white space and case count', async () => {
+  it('is sensitive to white space and letter case', async () => {
     const wrapped = await weak('pass phrase').wrap(KEY)
     for (const other of ['pass phrase ', ' pass phrase', 'Pass phrase', 'pass  phrase']) {
       expect(await weak(other).unwrap(wrapped)).toBeNull()
     }
   })
 
-  it('opens what was wrapped at another cost within the bounds', async () => {
+  it('unwraps a key that was wrapped at another cost within the limits', async () => {
     const wrapped = await weak(MARK, { cost: { logN: 3, r: 8, p: 2 } }).wrap(KEY)
     const wrapper = weak(MARK)
     expect(await wrapper.unwrap(wrapped)).toEqual(KEY)
-    // And goes on with its own.
+    // The next `wrap` uses the wrapper's own cost.
     expect([...(await wrapper.wrap(KEY)).subarray(5, 8)]).toEqual([2, 8, 1])
   })
 
-  it('keeps its salt, so that a rotation stretches it once', async () => {
+  it('reuses its salt, so that a key rotation runs scrypt only once', async () => {
     const random = seededRandom(5)
     const first = weak(MARK, { random })
     const wrapped = [await first.wrap(KEY), await first.wrap(KEY)]
@@ -53,14 +53,14 @@ describe('a passphrase', () => {
     expect(random.draws.map(({ length }) => length)).toEqual([32, 24, 24, 24])
   })
 
-  it('does not take over the salt of what it could not open', async () => {
+  it('does not reuse the salt of a key that it could not unwrap', async () => {
     const wrapped = await weak('another').wrap(KEY)
     const wrapper = weak(MARK)
     expect(await wrapper.unwrap(wrapped)).toBeNull()
     expect((await wrapper.wrap(KEY)).subarray(8, 40)).not.toEqual(wrapped.subarray(8, 40))
   })
 
-  it('opens nothing that was wrapped with a weak cost, unless that is allowed', async () => {
+  it('unwraps no key that was wrapped at a weak cost, unless weak costs are allowed', async () => {
     const wrapped = await weak(MARK).wrap(KEY)
     expect(await passphraseWrapper(MARK).unwrap(wrapped)).toBeNull()
     expect(await weak(MARK).unwrap(wrapped)).toEqual(KEY)
@@ -108,17 +108,17 @@ describe('a passphrase', () => {
     { logN: 19, r: 8, p: 1 },
     { logN: 17, r: 1, p: 1 },
     { logN: 17, r: 8, p: 9 },
-  ])('is not stretched at the cost $logN, $r, $p', (cost) => {
+  ])('is refused with the scrypt cost $logN, $r, $p', (cost) => {
     expect(() => passphraseWrapper(MARK, { cost })).toThrow(RangeError)
   })
 
-  it('may be stretched with less memory and the same work', () => {
+  it('may use a cost with less memory if the work is the same', () => {
     expect(isAcceptedCost({ logN: 16, r: 8, p: 2 }, 'strong')).toBe(true)
     expect(isAcceptedCost({ logN: 15, r: 8, p: 4 }, 'strong')).toBe(true)
     expect(isAcceptedCost({ logN: 15, r: 8, p: 3 }, 'strong')).toBe(false)
   })
 
-  it('is refused when it is empty, too long, or no text', () => {
+  it('is refused if it is empty, too long, or not valid text', () => {
     expect(() => weak('')).toThrow(RangeError)
     expect(() => weak('a'.repeat(1025))).toThrow(RangeError)
     expect(() => weak('a\ud800')).toThrow(RangeError)
@@ -126,11 +126,11 @@ describe('a passphrase', () => {
     expect(() => weak('a'.repeat(1024))).not.toThrow()
   })
 
-  it('wraps keys and not files', async () => {
+  it('refuses to wrap more than 1024 bytes', async () => {
     await expect(weak(MARK).wrap(new Uint8Array(1025))).rejects.toThrow(RangeError)
   })
 
-  it('shows in no error and in no printed form', async () => {
+  it('appears in no error and in no printed form of the wrapper', async () => {
     const wrapper = weak(MARK)
     await wrapper.wrap(KEY)
     const seen = [inspect(wrapper, { depth: 9, showHidden: true, getters: true }), JSON.stringify(wrapper)]
@@ -143,11 +143,11 @@ describe('a passphrase', () => {
       }
     }
     expect(seen.join('\n')).not.toContain('accepted')
-    // The name of the constant is in the stack of no error either.
+    // The passphrase is not in the stack trace of an error either.
     expect(seen.join('\n')).not.toContain(MARK)
   })
 
-  it('has an id that says nothing about it', () => {
+  it('has no influence on the id of the wrapper', () => {
     expect(weak('one').id).toBe(weak('another').id)
   })
 })

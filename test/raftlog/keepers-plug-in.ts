@@ -5,7 +5,7 @@ import type { Socket } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 
-/** Fields of a protobuf message, length-delimited ones alone; enough to stand in for a plug-in. */
+/** Decodes a protobuf message that has only length-delimited fields. That is enough for a fake plug-in. */
 export function readFields(message: Uint8Array): readonly { readonly number: number; readonly value: Uint8Array }[] {
   const fields: { number: number; value: Uint8Array }[] = []
   for (let at = 0; at < message.length; ) {
@@ -23,7 +23,7 @@ export function readFields(message: Uint8Array): readonly { readonly number: num
   return fields
 }
 
-/** Such a message, with values of up to 16,383 bytes. */
+/** Encodes a protobuf message with length-delimited fields of up to 16,383 bytes each. */
 export const writeFields = (fields: readonly (readonly [number, Uint8Array | string])[]): Uint8Array =>
   Buffer.concat(
     fields.flatMap(([number, value]) => {
@@ -39,20 +39,20 @@ export const framed = (message: Uint8Array): Buffer => {
   return Buffer.concat([prefix, message])
 }
 
-/** What a plug-in answers: a message, or a status. */
+/** The answer of a plug-in: a message, or a gRPC status. */
 export type Answer = Uint8Array | { readonly status: number; readonly text?: string }
 
 /** One method of a plug-in, given the message of its request. */
 export type Method = (message: Uint8Array) => Answer
 
-/** Takes a stream instead of answering it properly. */
+/** Handles a stream in a faulty way, in place of the correct answer. */
 export type Misbehave = (stream: ServerHttp2Stream, headers: IncomingHttpHeaders, session: ServerHttp2Session) => void
 
 export interface PlugIn {
   readonly socketPath: string
   /** Paths of the calls so far, and the messages. */
   readonly calls: { readonly path: string; readonly headers: IncomingHttpHeaders; readonly message: Uint8Array }[]
-  /** Methods by name; a test replaces what it likes. */
+  /** The methods by name. A test can replace any of them. */
   readonly methods: Record<string, Method>
   misbehave: Misbehave | null
   readonly connections: () => number

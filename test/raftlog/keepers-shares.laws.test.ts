@@ -17,7 +17,7 @@ const codeOf = (run: () => unknown): string => {
   }
 }
 
-/** Multiplication as the textbook has it: carry-less, then the remainder by the polynomial. */
+/** The textbook multiplication in GF(2^8): a carry-less product, reduced by the field's polynomial. */
 function slowProduct(a: number, b: number): number {
   let product = 0
   for (let bit = 0; bit < 8; bit += 1) if ((b >> bit) % 2 === 1) product ^= a << bit
@@ -25,8 +25,8 @@ function slowProduct(a: number, b: number): number {
   return product
 }
 
-describe('the field', () => {
-  it('multiplies as the textbook says, for every pair', () => {
+describe('the field GF(2^8)', () => {
+  it('gives the same product as the textbook method for every pair', () => {
     let wrong = 0
     for (let a = 0; a < 256; a += 1)
       for (let b = 0; b < 256; b += 1) if (multiply(a, b) !== slowProduct(a, b)) wrong += 1
@@ -39,11 +39,11 @@ describe('the field', () => {
   })
 })
 
-describe('fewer points than needed', () => {
+describe('fewer shares than the threshold', () => {
   /** A random source that gives exactly these bytes. */
   const fixed = (...values: number[]) => ({ bytes: () => Uint8Array.from(values) })
 
-  it('of two: each value of one point stands for each secret exactly once (all 65,536 cases)', () => {
+  it('with k = 2: one share takes each value exactly once for each secret (all 65,536 cases)', () => {
     for (let secret = 0; secret < 256; secret += 1) {
       const seen = new Set<number>()
       for (let drawn = 0; drawn < 256; drawn += 1) {
@@ -53,7 +53,7 @@ describe('fewer points than needed', () => {
     }
   })
 
-  it('of three: each pair of values stands for each of some secrets exactly once (65,536 cases each)', () => {
+  it('with k = 3: two shares take each pair of values exactly once for a secret (65,536 cases each)', () => {
     for (const secret of [0, 1, 0xa7]) {
       const seen = new Uint8Array(65_536)
       for (let drawn = 0; drawn < 65_536; drawn += 1) {
@@ -65,7 +65,7 @@ describe('fewer points than needed', () => {
     }
   })
 
-  it('look alike for two very different keys (chi-square over 20,000 bytes, 255 degrees)', () => {
+  it('are uniform for two very different keys (chi-square over 20,000 bytes, 255 degrees)', () => {
     const random = seededRandom(99)
     for (const fill of [0x00, 0xff]) {
       const counts = new Array<number>(256).fill(0)
@@ -75,7 +75,7 @@ describe('fewer points than needed', () => {
       }
       const expected = 20_000 / 256
       const chi = counts.reduce((sum, count) => sum + (count - expected) ** 2 / expected, 0)
-      // Beyond these once in far more than a million samples.
+      // A uniform sample is outside these limits far less often than once in a million.
       expect(chi).toBeGreaterThan(150)
       expect(chi).toBeLessThan(380)
     }
@@ -107,7 +107,7 @@ describe('shares', () => {
     )
   })
 
-  it('law: one changed byte of any value is noticed, whatever the check says', () => {
+  it('law: one changed byte in the value of a share is detected, even with a correct checksum', () => {
     fc.assert(
       fc.property(
         splits,
@@ -127,7 +127,7 @@ describe('shares', () => {
     )
   })
 
-  it('law: with k good shares exactly the others are named, whatever they agreed on', () => {
+  it('law: with k valid shares, exactly the forged shares are named, even if the forgers cooperate', () => {
     fc.assert(
       fc.property(
         splits,
@@ -172,14 +172,14 @@ describe('shares', () => {
     }
   })
 
-  it('law: each exchange of two neighbours is noticed', () => {
+  it('law: each swap of two adjacent characters is detected', () => {
     for (let at = 0; at + 1 < first!.length; at += 1) {
       const swapped = first!.slice(0, at) + first![at + 1]! + first![at]! + first!.slice(at + 2)
       if (swapped !== first) expect(CODES).toContain(codeOf(() => describeShare(swapped)))
     }
   })
 
-  it('law: each cut is refused, at either end', () => {
+  it('law: a share that is truncated at either end is refused', () => {
     for (let at = 0; at < first!.length; at += 1) {
       expect(CODES).toContain(codeOf(() => describeShare(first!.slice(0, at))))
       if (at > 0) expect(CODES).toContain(codeOf(() => describeShare(first!.slice(at))))
@@ -189,7 +189,7 @@ describe('shares', () => {
     }
   })
 
-  it('law: garbage is refused with a code; what is read is written back alike', () => {
+  it('law: garbage is refused with a code, and a parsed share formats to the same text', () => {
     const near = fc
       .tuple(fc.nat(first!.length - 1), fc.constantFrom('0', 'a', 'z', '-', '1', 'A', '~', '\n', '\u0660'))
       .map(([at, char]) => {
@@ -207,7 +207,7 @@ describe('shares', () => {
   })
 })
 
-describe('the parts', () => {
+describe('the helpers of secret sharing', () => {
   it('law: a polynomial passes through all of its points', () => {
     fc.assert(
       fc.property(fc.uint8Array({ minLength: 3, maxLength: 3 }), fc.integer({ min: 1, max: 9 }), (secret, seed) => {
@@ -220,7 +220,7 @@ describe('the parts', () => {
     )
   })
 
-  it('choices come each once, in order, and never more than asked for', () => {
+  it('subsets yields each combination once, in order, and no more than the limit', () => {
     expect([...subsets([1, 2, 3, 4], 2, 99)]).toEqual([
       [1, 2],
       [1, 3],

@@ -9,7 +9,7 @@ const KEY = Uint8Array.from({ length: 32 }, (_, at) => 255 - at * 7)
 const split = (k: number, n: number, seed = 1): readonly string[] =>
   splitUnlockKey(KEY, { k, n, random: seededRandom(seed) })
 
-/** The same share with one byte of its value changed and a proper check: what a forger would hand in. */
+/** Forges a share: it changes one byte of the value, and corrects the checksum. */
 function forged(text: string, change: (share: Share) => Share = (share) => share): string {
   const share = change(parseShare(text, 1))
   const y = share.point.y.slice()
@@ -28,7 +28,7 @@ function refusalOf(texts: readonly string[]): RaftLogError {
 }
 
 describe('shares of an unlock key', () => {
-  it('look as they are described', () => {
+  it('have the documented text format', () => {
     const shares = split(3, 5)
     expect(shares).toHaveLength(5)
     for (const [at, share] of shares.entries()) {
@@ -49,7 +49,7 @@ describe('shares of an unlock key', () => {
     expect(combineShares(split(3, 5))).toEqual(KEY)
   })
 
-  it('work at the edges of what is allowed', () => {
+  it('work with the smallest and the largest allowed numbers', () => {
     expect(combineShares(split(2, 2))).toEqual(KEY)
     const many = split(2, 255)
     expect(combineShares([many[254]!, many[127]!])).toEqual(KEY)
@@ -68,7 +68,7 @@ describe('shares of an unlock key', () => {
     expect(() => split(k, n)).toThrow(RangeError)
   })
 
-  it('are made of a key of 32 bytes and of enough randomness only', () => {
+  it('need a key of 32 bytes, and a random source that returns enough bytes', () => {
     const random = seededRandom(1)
     expect(() => splitUnlockKey(new Uint8Array(31), { k: 2, n: 2, random })).toThrow(RangeError)
     expect(() => splitUnlockKey('key' as never, { k: 2, n: 2, random })).toThrow(TypeError)
@@ -78,7 +78,7 @@ describe('shares of an unlock key', () => {
     expect(() => splitUnlockKey(KEY, { k: 2, n: 2, random: short(0) })).toThrow(RangeError)
   })
 
-  it('draw all their coefficients', () => {
+  it('take all their coefficients from the random source', () => {
     const random = seededRandom(1)
     splitUnlockKey(KEY, { k: 4, n: 6, random })
     expect(random.draws.map(({ length }) => length)).toEqual([3 * 32])
@@ -92,22 +92,22 @@ describe('shares of an unlock key', () => {
     expect(refusal.message).toContain('got 2 shares, but 3 are needed')
   })
 
-  it('are refused when one is given twice, and it is named', () => {
+  it('are refused if one share is given twice, and the error names it', () => {
     const [first, second, third] = split(3, 5)
     const refusal = refusalOf([first!, second!, first!, third!])
     expect([refusal.code, refusal.shares]).toEqual(['SHARES_REPEATED', [3]])
-    // Another value under the same number is a repetition as well, whichever of the two is right.
+    // A different value with the same index is a repetition too, whichever of the two is right.
     expect(refusalOf([first!, second!, forged(second!)]).code).toBe('SHARES_REPEATED')
   })
 
-  it('of two sets are refused, and those of the smaller one are named', () => {
+  it('of two sets are refused, and the error names the shares of the smaller set', () => {
     const [ours, theirs] = [split(3, 5), split(3, 5, 2)]
     const refusal = refusalOf([theirs[3]!, ours[0]!, ours[1]!])
     expect([refusal.code, refusal.shares]).toEqual(['SHARES_MIXED', [1]])
     expect(refusalOf([ours[0]!, theirs[1]!]).shares).toEqual([2])
   })
 
-  it('whose numbers were rewritten are of another set', () => {
+  it('are refused if their threshold was rewritten', () => {
     const shares = split(3, 5)
     const easier = shares.map((text) => {
       const share = parseShare(text, 1)
@@ -115,17 +115,17 @@ describe('shares of an unlock key', () => {
     })
     expect(refusalOf([shares[0]!, shares[1]!, easier[2]!]).shares).toEqual([3])
     expect(refusalOf(easier.slice(0, 2)).code).toBe('SHARES_WRONG')
-    // The points suffice, and still it is not what was made.
+    // Three points are enough for the key, but the changed threshold does not match the set id.
     expect(refusalOf(easier.slice(0, 3)).code).toBe('SHARES_WRONG')
   })
 
-  it('are refused when one is wrong and none is to spare', () => {
+  it('are refused if one share is forged; without a spare share, the error cannot name it', () => {
     const shares = split(3, 5)
     const refusal = refusalOf([shares[0]!, forged(shares[1]!), shares[2]!])
     expect([refusal.code, refusal.shares]).toEqual(['SHARES_WRONG', []])
   })
 
-  it.each([1, 2, 3, 4])('are refused when share %d is wrong, and it is named as soon as one is to spare', (nth) => {
+  it.each([1, 2, 3, 4])('are refused if share %d is forged; with a spare share, the error names it', (nth) => {
     const shares = split(3, 5)
       .slice(0, 4)
       .map((share, at) => (at + 1 === nth ? forged(share) : share))
@@ -134,18 +134,18 @@ describe('shares of an unlock key', () => {
     expect(combineShares(shares.filter((_, at) => at + 1 !== nth))).toEqual(KEY)
   })
 
-  it('name two wrong ones as well, also when their changes cancel out in the key', () => {
-    // The same change at 1 and 4 does so in a choice with 5: 4·5/(5·4) = 1·5/(5·1) = 1 in this field.
+  it('are refused with two forged shares named, even if their changes cancel out in the key', () => {
+    // Equal changes of the shares 1 and 4 cancel out together with share 5: 4·5/(5·4) = 1·5/(5·1) = 1 in this field.
     const shares = split(3, 5).map((share, at) => (at === 0 || at === 3 ? forged(share) : share))
     expect(refusalOf(shares).shares).toEqual([1, 4])
   })
 
-  it('give up the search for wrong ones after a bounded time', () => {
+  it('are searched for forgeries only for a limited time', () => {
     const shares = split(20, 40).map((share) => forged(share))
     expect(refusalOf(shares)).toMatchObject({ code: 'SHARES_WRONG', shares: [] })
   })
 
-  it('are named by their place when one is malformed or damaged', () => {
+  it('are named by their position in the list if they are malformed or damaged', () => {
     const [first, second] = split(2, 3)
     expect(refusalOf([first!, 'nonsense'])).toMatchObject({ code: 'SHARE_MALFORMED', shares: [2] })
     const damaged = second!.replace(/.(?=.{20}$)/, (char) => (char === 'a' ? 'b' : 'a'))
@@ -157,7 +157,7 @@ describe('shares of an unlock key', () => {
     expect(() => combineShares(new Array<string>(256).fill(first!))).toThrow(RangeError)
   })
 
-  it('with numbers that do not fit together are refused, also with a proper check', () => {
+  it('with inconsistent numbers are refused, even with a correct checksum', () => {
     const share = parseShare(split(2, 3)[0]!, 1)
     const y = share.point.y
     for (const label of [
@@ -173,7 +173,7 @@ describe('shares of an unlock key', () => {
     }
   })
 
-  it('never show themselves or the key in a refusal', () => {
+  it('never appear in an error, and neither does the key', () => {
     const shares = split(3, 5)
     const parts = shares.map((share) => share.split('-').slice(-2)[0]!)
     const wrong = [shares[0]!, forged(shares[1]!), shares[2]!, shares[3]!]

@@ -86,12 +86,12 @@ async function record(): Promise<Vectors> {
 if (process.env['UPDATE_VECTORS'] === '1') writeFileSync(FILE, `${JSON.stringify(await record(), null, 2)}\n`)
 const vectors = JSON.parse(readFileSync(FILE, 'utf8')) as Vectors
 
-describe('what was recorded', () => {
-  it('is what is written today, byte for byte', async () => {
+describe('the stored vectors of key wrappers and shares', () => {
+  it('match the bytes that this release writes', async () => {
     expect(await record()).toEqual(vectors)
   })
 
-  it('opens', async () => {
+  it('unwrap to the recorded keys', async () => {
     const random = countingRandom()
     const plugIn = await startPlugIn(SERVICE)
     onTestFinished(plugIn.close)
@@ -106,11 +106,11 @@ describe('what was recorded', () => {
 })
 
 /** Written from docs/formats/log-format.md alone, with a table of logarithms instead of masks. */
-describe('a second reader', () => {
+describe('an independent reader of the vectors', () => {
   const exp: number[] = []
   for (let power = 1; exp.length < 255; ) {
     exp.push(power)
-    // Times 3, which generates the field.
+    // Multiply by 3, which is a generator of the field.
     const doubled = power << 1
     power ^= doubled > 0xff ? doubled ^ 0x11b : doubled
   }
@@ -127,7 +127,7 @@ describe('a second reader', () => {
       .update(Buffer.concat([Buffer.from(`${label}\0`), ...parts]))
       .digest()
 
-  it('combines the shares, and proves check and set id', () => {
+  it('combines the shares, and verifies their checksums and set id', () => {
     const shares = vectors.shares.texts.map((text) => {
       const [, kOfN = '', index = '', setId = '', value = '', check = ''] =
         /^LWSHARE-1-(\d+of\d+)-(\d+)-(\w+)-(\w+)-(\w+)$/.exec(text) ?? []
@@ -152,7 +152,7 @@ describe('a second reader', () => {
     expect(a.setId).toEqual(labelled('leastwise unlock share set v1', Uint8Array.of(3, 5), ...values).subarray(0, 16))
   })
 
-  it('opens with the passphrase', () => {
+  it('unwraps the key with the passphrase', () => {
     const wrapped = Buffer.from(vectors.passphrase.wrapped, 'hex')
     expect(wrapped.subarray(0, 5)).toEqual(Buffer.from('LWKP\x01'))
     const [N, r, p] = [2 ** wrapped[5]!, wrapped[6]!, wrapped[7]!]
@@ -162,7 +162,7 @@ describe('a second reader', () => {
     expect(hex(openBox(wrapped.subarray(64), wrapped.subarray(40, 64), wrapKey)!)).toBe(vectors.key)
   })
 
-  it('finds the wrapping of each keeper', () => {
+  it('finds the wrapped key of each wrapper of anyOf', () => {
     const wrapped = Buffer.from(vectors.anyOf.wrapped, 'hex')
     expect(wrapped.subarray(0, 6)).toEqual(Buffer.from('LWKA\x01\x02'))
     const found: (readonly [string, Buffer])[] = []
@@ -180,7 +180,7 @@ describe('a second reader', () => {
     expect(vectors.anyOf.id).toBe(`any-of-${hex(labelled('leastwise any of keepers id v1', ids).subarray(0, 8))}`)
   })
 
-  it('opens with the seed that the service gave', () => {
+  it('unwraps the key with the seed that the KMS has encrypted', () => {
     const wrapped = Buffer.from(vectors.kms.wrapped, 'hex')
     expect(wrapped.subarray(0, 5)).toEqual(Buffer.from('LWKM\x01'))
     let at = 7 + wrapped.readUInt16BE(5)

@@ -31,8 +31,8 @@ keyWrapperContract('a key behind web crypto, of any', async () => {
   return { create: () => anyOf([wrapper(mine)]), other: anyOf([wrapper(other)]) }
 })
 
-describe('a key behind web crypto', () => {
-  it('is named by its host, and bound to that name', async () => {
+describe('webCryptoWrapper', () => {
+  it('has an id from its name, and unwraps only keys that were wrapped under that name', async () => {
     const key = await newKey()
     const one = wrapper(key)
     expect(one.id).toBe('web-crypto-one')
@@ -42,7 +42,7 @@ describe('a key behind web crypto', () => {
     expect(wrapper(key, { name: '0'.repeat(63) }).id).toHaveLength(74)
   })
 
-  it('has a fixed form', async () => {
+  it('writes a fixed format', async () => {
     const wrapped = await wrapper(await newKey(), {
       random: { bytes: (length) => new Uint8Array(length).fill(9) },
     }).wrap(KEY)
@@ -52,14 +52,14 @@ describe('a key behind web crypto', () => {
     expect(wrapped).toHaveLength(4 + 1 + 1 + 3 + 12 + 32 + 16)
   })
 
-  it('wraps what fits into a key ring, and no more', async () => {
+  it('refuses a key that would not fit into a key ring', async () => {
     const one = wrapper(await newKey())
     const room = 4096 - 9 - 12 - 16
     expect(await one.wrap(new Uint8Array(room))).toHaveLength(4096)
     await expect(one.wrap(new Uint8Array(room + 1))).rejects.toThrowCode('KEEPER_WRAPPING_TOO_LARGE')
   })
 
-  it('that cannot be reached is told from a wrong one', async () => {
+  it('distinguishes an unreachable provider from data that is not authentic', async () => {
     const key = await newKey()
     const wrapped = await wrapper(key).wrap(KEY)
     const changed = wrapped.map((byte, at) => (at === 30 ? byte ^ 1 : byte))
@@ -75,7 +75,7 @@ describe('a key behind web crypto', () => {
     expect(await wrapper(key).unwrap(changed)).toBeNull()
   })
 
-  it('is read back before it counts', async () => {
+  it('refuses to wrap if its test decryption gives a wrong result', async () => {
     const key = await newKey()
     const lies: readonly Subtle[] = [
       { ...subtle, decrypt: async () => await Promise.resolve(new ArrayBuffer(32)) },
@@ -90,7 +90,7 @@ describe('a key behind web crypto', () => {
       await expect(wrapper(key, { subtle: lie }).wrap(KEY)).rejects.toThrowCode('KEEPER_ANSWER_INVALID')
   })
 
-  it('that answers with another length opens nothing', async () => {
+  it('returns null if the provider decrypts to a wrong length', async () => {
     const key = await newKey()
     const wrapped = await wrapper(key).wrap(KEY)
     let first = true
@@ -106,7 +106,7 @@ describe('a key behind web crypto', () => {
     expect(await wrapper(key, { subtle: short }).unwrap(wrapped)).toBeNull()
   })
 
-  it('stands beside other keepers, each of which opens alone', async () => {
+  it('works in anyOf, where each wrapper can unwrap alone', async () => {
     const key = await newKey()
     const unlock = unlockKeyWrapper(new Uint8Array(32).fill(1), random)
     const wrapped = await anyOf([wrapper(key), unlock]).wrap(KEY)
@@ -119,7 +119,7 @@ describe('a key behind web crypto', () => {
     await expect(anyOf([cut]).unwrap(wrapped)).rejects.toThrowCode('KEEPER_UNREACHABLE')
   })
 
-  it('shows no key in its refusals', async () => {
+  it('reveals no key in its errors', async () => {
     const key = await newKey()
     const gone = async (): Promise<never> => await Promise.reject(new Error('no token'))
     const cut = wrapper(key, { subtle: { encrypt: gone, decrypt: gone } })

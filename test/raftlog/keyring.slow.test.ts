@@ -30,7 +30,7 @@ const freshKeys = (): OpenKeyring => {
 }
 
 describe('unlockKeyWrapper', () => {
-  it('unwraps what it wrapped, and gives null for anything else', () => {
+  it('unwraps its own wrapped key, and returns null for any other data', () => {
     const key = createDek(random)
     const wrapped = wrapper.wrap(key) as Uint8Array
     expect(wrapped.length).toBe(24 + 16 + 32)
@@ -44,7 +44,7 @@ describe('unlockKeyWrapper', () => {
     }
   })
 
-  it('draws a nonce each time', () => {
+  it('uses a new random nonce for each wrap', () => {
     const source = seededRandom(3)
     const one = unlockKeyWrapper(kek, source)
     expect(one.wrap(kek)).not.toEqual(one.wrap(kek))
@@ -58,7 +58,7 @@ describe('unlockKeyWrapper', () => {
     expect(Buffer.from(kek).toString('hex')).not.toContain(wrapper.id.slice(7))
   })
 
-  it('is not changed by what becomes of the array it was made from', () => {
+  it('copies the unlock key, so the caller can wipe its array', () => {
     const mine = kek.slice()
     const made = unlockKeyWrapper(mine, random)
     const wrapped = made.wrap(kek) as Uint8Array
@@ -77,7 +77,7 @@ describe('unlockKeyWrapper', () => {
 })
 
 describe('a key ring', () => {
-  it('reads back, and opens with its wrapper alone', async () => {
+  it('round-trips, and opens only with its own wrapper', async () => {
     const keys = freshKeys()
     for (const each of [keys, { ...keys, pending: null }]) {
       const ring = decodeKeyring(encodeKeyring(await wrapKeyring(each, wrapper, suite)))
@@ -88,7 +88,7 @@ describe('a key ring', () => {
     }
   })
 
-  it('in the clear is refused where a lock is expected, because an attacker may have put it there', async () => {
+  it('without a lock is refused if a lock is expected, because an attacker may have put it there', async () => {
     const ring = await wrapKeyring(freshKeys(), clearWrapper, suite)
     await expect(openKeyring(ring, wrapper, suite)).rejects.toThrowCode('KEYS_WRONG')
     const trusting = { id: 'trusting', wrap: clearWrapper.wrap, unwrap: clearWrapper.unwrap }
@@ -96,7 +96,7 @@ describe('a key ring', () => {
     expect((await openKeyring(ring, clearWrapper, suite)).current.dek.length).toBe(32)
   })
 
-  it('is refused if a key is not the one that it is said to be', async () => {
+  it('is refused if a key does not match its id, or has a wrong length', async () => {
     const ring = await wrapKeyring(freshKeys(), wrapper, suite)
     const swapped: Keyring = {
       ...ring,
@@ -108,7 +108,7 @@ describe('a key ring', () => {
     await expect(openKeyring(short, wrapper, suite)).rejects.toThrowCode('KEYS_MALFORMED')
   })
 
-  it('passes on what a broken key holder throws, untouched', async () => {
+  it('passes on the error of a failing wrapper unchanged', async () => {
     const ring = await wrapKeyring(freshKeys(), wrapper, suite)
     const gone = new Error('no answer')
     const broken = { ...wrapper, unwrap: () => Promise.reject(gone) }
@@ -126,7 +126,7 @@ describe('a key ring', () => {
     expect(() => decodeKeyring(later)).toThrowCode('RECORD_UNSUPPORTED_VERSION')
   })
 
-  it('with any bit flipped never opens as if nothing had happened', async () => {
+  it('with any bit flipped is refused, unless the bit is in the wrapper id', async () => {
     const keys = freshKeys()
     const bytes = encodeKeyring(await wrapKeyring(keys, wrapper, suite))
     for (let at = 0; at < bytes.length; at += 1) {
@@ -136,7 +136,7 @@ describe('a key ring', () => {
         try {
           const ring = decodeKeyring(flipped)
           const opened = await openKeyring(ring, wrapper, suite)
-          // Only the wrapper's name is not proven by anything; it decides nothing but which refusal is given.
+          // Only the wrapper id is not authenticated. It only decides which error is reported.
           expect(opened).toEqual(keys)
           expect(ring.wrapperId).not.toBe(wrapper.id)
         } catch (error) {

@@ -10,7 +10,7 @@ export const LOG = 'node-1'
 
 let seed = 1
 
-/** Everything a log needs, on a disk in memory. Each call draws other random bytes. */
+/** Returns the options of a log on a disk in memory. Each call uses a different random seed. */
 export function partsOn(disk: CrashDisk, overrides: Partial<SealedLogParts> = {}): SealedLogParts {
   seed += 1
   return {

@@ -95,7 +95,7 @@ async function apply(log: SealedLog, each: Step): Promise<void> {
 }
 
 describe('the log on files', () => {
-  it('law: behaves as the one in memory, whatever is done to it', async () => {
+  it('law: behaves like the log in memory, for any sequence of operations', async () => {
     await fc.assert(
       fc.asyncProperty(
         fc.array(step, { maxLength: 15 }),
@@ -126,7 +126,7 @@ describe('the log on files', () => {
               expect(await log.entry(model.lastIndex)).toEqual(await model.entry(model.lastIndex))
             }
             expect(await log.loadSnapshot()).toEqual(await model.loadSnapshot())
-            // Files are dropped whole, so more may be kept than was asked for, never less.
+            // Compaction removes only whole files. So the log may keep more entries than requested, but never fewer.
             expect(log.firstIndex).toBeLessThanOrEqual(model.firstIndex)
             expect(await readAll(log, model.firstIndex)).toEqual(await readAll(model))
           }

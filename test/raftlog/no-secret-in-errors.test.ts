@@ -9,7 +9,7 @@ const MARK = 'MARKED-SECRET'
 const kek = new Uint8Array(32).fill(0x5a)
 const wrapper = unlockKeyWrapper(kek, seededRandom(1))
 
-/** Everything that a person or a log collector may come to see of an error. */
+/** Returns all the text of an error that a person or a log collector could see. */
 function shown(error: unknown): string {
   const chain: string[] = []
   for (let at: unknown = error; at instanceof Error; at = at.cause) chain.push(at.message, String(at.stack))
@@ -26,8 +26,8 @@ async function refusalOf(run: () => Promise<unknown>): Promise<RaftLogError> {
   throw new Error('nothing was refused')
 }
 
-describe('a refusal', () => {
-  it('shows no entry, snapshot, data key or unlock key', async () => {
+describe('the output of a log', () => {
+  it('has no entry, snapshot, data key or unlock key in an error', async () => {
     const disk = crashDisk()
     const log = await createOn(disk, { wrapper })
     await log.append([utf8(`${MARK} entry`)])
@@ -59,7 +59,7 @@ describe('a refusal', () => {
     }
   })
 
-  it('leaves an open log printable without its keys', async () => {
+  it('has no entry or key when the open log is printed', async () => {
     const log = await createOn(crashDisk(), { wrapper })
     await log.append([utf8(MARK)])
     const seen = inspect(log, { depth: 9, showHidden: true, getters: true })

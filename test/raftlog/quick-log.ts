@@ -7,8 +7,8 @@ import * as real from './log-support.ts'
 const digestOf = (...parts: readonly Uint8Array[]): Buffer => hash('sha256', Buffer.concat(parts), 'buffer')
 
 /**
- * For tests that seal and open many thousand times and are not about ciphers. A text gets a tag that belongs to its key
- * and its place, and a change of any of them is noticed, as with the real suite; but it is not encrypted.
+ * A fast cipher suite for tests that encrypt many thousand times, and do not test the cipher. It does not encrypt. Its
+ * tag covers the key, the nonce, the associated data and the body, so it detects changes as the real suite does.
  */
 const suite: CipherSuite = {
   ...nodeCipherSuite,

@@ -12,7 +12,7 @@ describe.each([
   ['a compacting', compacting, 900, 512],
 ] as const)('%s log, %#', (_, steps, segmentBytes, stepBytes) => {
   it.each(['dropped', 'kept', 'torn'] as const)(
-    'is the old one or the new one wherever the machine stops, unsynced data %s',
+    'has the state before or after the interrupted step after any crash, unsynced data %s',
     async (what) => {
       const seen = await sights(steps)
       const whole = crashDisk({ stepBytes })

@@ -7,13 +7,13 @@ import { createOn, openOn } from './quick-log.ts'
 
 export const locked = unlockKeyWrapper(new Uint8Array(32).fill(9), seededRandom(9))
 
-/** Long enough for torn writes to have something to tear. */
+/** Returns entries that are long enough that a write can be torn. */
 export const words = (...each: readonly string[]): Uint8Array[] => each.map((word) => utf8(`${word} ${'x'.repeat(70)}`))
 export const rotation = (log: SealedLog) => ({
   snapshot: (index: bigint) => ({ index, term: log.lastTerm, data: utf8(`state ${index}`) }),
 })
 
-/** Each step is durable as a whole or not at all. */
+/** The steps of a scenario. Each step is atomic: after a crash, it is complete or has no effect. */
 export type Steps = readonly ((log: SealedLog) => Promise<void>)[]
 
 /** A node that rotates its key while little or nothing is committed. */
@@ -50,7 +50,7 @@ export const uncommitted: Steps = [
   },
 ]
 
-/** A follower's life. */
+/** The typical operations of a Raft follower. */
 export const follower: Steps = [
   async (log) => {
     await log.saveState({ term: 1n, vote: 'node-1', commit: 0n })
@@ -127,8 +127,8 @@ export const follower: Steps = [
 ]
 
 /**
- * A host that compacts again and again: old segments are written over, with frames of other sizes than those below. The
- * last life of a file is shorter than the one before, or longer.
+ * A host that compacts repeatedly, so that old segment files are reused. The new frames have other sizes than the old
+ * frames. The new content of a file can be shorter or longer than its old content.
  */
 export const compacting: Steps = [3, 5, 2, 6, 4].flatMap((size, nth) => {
   const term = BigInt(nth + 1)
@@ -149,14 +149,16 @@ export const compacting: Steps = [3, 5, 2, 6, 4].flatMap((size, nth) => {
     async (log: SealedLog) => {
       await log.append(words(`${nth}.y`), { term: term + (nth === 2 ? 1n : 0n) })
     },
-    // Entries that are replaced begin a segment of their own.
+    // An append that replaces entries starts a new segment.
     async (log: SealedLog) => {
       await log.append(words(`${nth}.z`, 'longer '.repeat(nth)), { term: term + 1n, at: log.lastIndex })
     },
   ]
 })
 
-/** All that a host can see: end, hard state, snapshot, and the entries behind it. */
+/**
+ * Returns the visible state of a log: its last position, hard state and snapshot, and the entries after the snapshot.
+ */
 export async function look(log: SealedLog): Promise<unknown> {
   const snapshot = await log.loadSnapshot()
   return {
@@ -168,7 +170,7 @@ export async function look(log: SealedLog): Promise<unknown> {
   }
 }
 
-/** What is seen after each number of steps. */
+/** Returns the expected result of `look` before the first step, and after each step. */
 export async function sights(steps: Steps): Promise<readonly unknown[]> {
   const log = memoryLog()
   const seen = [await look(log)]
@@ -179,7 +181,9 @@ export async function sights(steps: Steps): Promise<readonly unknown[]> {
   return seen
 }
 
-/** Lives until the disk stops; gives the number of steps that were acknowledged, or null if not even a log was. */
+/**
+ * Runs the steps until the disk fails. Returns the number of acknowledged steps, or null if the log was not created.
+ */
 export async function live(
   disk: CrashDisk,
   steps: Steps,
@@ -224,7 +228,7 @@ export async function checkSurvivor(disk: CrashDisk, done: number | null, seen: 
   const sight = await look(log)
   const possible = seen.slice(done ?? 0, (done ?? 0) + 2)
   expect(possible).toContainEqual(sight)
-  // It goes on from there.
+  // The log must still work after the crash.
   const { last } = await log.append(words('after'))
   await log.saveState({ term: 99n, vote: null, commit: last })
   await log.rotateDek(rotation(log))

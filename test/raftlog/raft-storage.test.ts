@@ -33,7 +33,7 @@ const FOLLOWER: readonly RaftUpdate[] = [
 ]
 
 describe('a Raft storage', () => {
-  it('opens the stored directory of release 0.4.0, and writes on', async () => {
+  it('opens the stored directory of release 0.4.0, and accepts further writes', async () => {
     const path = join(import.meta.dirname, '../vectors/raftlog/raft-storage.json')
     if (process.env['UPDATE_VECTORS'] === '1') {
       const [directory, unlockKey] = [tempDir(), generateUnlockKey()]
@@ -91,7 +91,7 @@ describe('a Raft storage', () => {
     expect(look(again)).toEqual(expected)
   })
 
-  it('takes more entries in one update than one append of the log takes', async () => {
+  it('accepts more entries in one update than fit into one append of the log', async () => {
     await using storage = await createRaftStorage(memoryLog())
     const large = [3001, 3002].map((index) => ({ index, term: 1, data: new Uint8Array(MAX_ENTRY_BYTES / 2 + 1) }))
     await storage.save({
@@ -101,7 +101,7 @@ describe('a Raft storage', () => {
     expect([storage.lastIndex, storage.hardState.commit]).toEqual([3002, 3002])
   })
 
-  it('refuses a wrong update as a whole', async () => {
+  it('refuses an invalid update, and stores no part of it', async () => {
     const log = memoryLog()
     await using storage = await createRaftStorage(log)
     await storage.save({ hardState: hard(2, 1, 'a'), entries: entriesFrom(1, 1, 2) })
@@ -124,7 +124,7 @@ describe('a Raft storage', () => {
     expect([look(storage), log.lastIndex, log.state]).toEqual(before)
   })
 
-  it('has a hard state that fits its entries, and all acknowledged updates, wherever the machine stops', async () => {
+  it('keeps all acknowledged updates, and a hard state that fits its entries, after any crash', async () => {
     let done = -1
     const live = async (disk: CrashDisk): Promise<void> => {
       const storage = await createRaftStorage(await createOn(disk))

@@ -11,7 +11,7 @@ interface Call {
   readonly length: number
 }
 
-/** A file in memory that says what was asked of it, and may fail. */
+/** A file in memory that records its reads, and can fail. */
 function file(failsAt: (call: Call) => boolean = () => false): { readonly fill: FillFrom; readonly calls: Call[] } {
   const calls: Call[] = []
   return {
@@ -34,7 +34,7 @@ describe('reading ahead', () => {
   it('gives the bytes that were asked for, whatever the order', async () => {
     const reads = fc.array(
       fc.oneof(
-        // On from somewhere in the last read, as a reader of frames does; or anywhere.
+        // Either continue from a position in the last read, as a reader of frames does, or read at any offset.
         fc.record({ back: fc.integer({ min: 0, max: AHEAD_BYTES }), length: fc.constant(AHEAD_BYTES) }),
         fc.record({ back: fc.integer({ min: 0, max: 300 }), length: fc.integer({ min: 1, max: 3 * AHEAD_BYTES }) }),
         fc.record({ offset: fc.nat({ max: MANY }), length: fc.integer({ min: 1, max: 2 * AHEAD_BYTES }) }),
@@ -50,7 +50,7 @@ describe('reading ahead', () => {
         for (const step of steps) {
           const offset = 'offset' in step ? step.offset : Math.max(0, reached - step.back)
           const length = Math.min(step.length, MANY - offset)
-          // A read that fails may be repeated; no later one suffers from it.
+          // A failed read can be repeated, and does not affect later reads.
           const got = await read(offset, length).catch(async () => await read(offset, length))
           if (!isEqual(got, content.subarray(offset, offset + length))) throw new Error('other bytes')
           reached = offset + length
@@ -61,7 +61,7 @@ describe('reading ahead', () => {
     )
   })
 
-  it('has the next stretch under way when a reader has gone on once', async () => {
+  it('starts to prefetch after the first sequential read', async () => {
     const { fill, calls } = file()
     const { read } = readAhead(MANY, fill)
     await read(0, 700)
@@ -77,7 +77,7 @@ describe('reading ahead', () => {
     expect(calls.slice(4)).toEqual([{ offset: 3 * AHEAD_BYTES, length: AHEAD_BYTES }])
   })
 
-  it('asks for nothing behind the end of the file', async () => {
+  it('reads nothing after the end of the file', async () => {
     const { fill, calls } = file()
     const { read, settled } = readAhead(MANY, fill)
     for (let at = 0; at < MANY; at += AHEAD_BYTES) await read(at, Math.min(AHEAD_BYTES, MANY - at))
@@ -85,7 +85,7 @@ describe('reading ahead', () => {
     expect(calls.every(({ offset, length }) => offset + length <= MANY)).toBe(true)
   })
 
-  it('gives what there is where the file became shorter', async () => {
+  it('returns the remaining bytes if the file has become shorter', async () => {
     const { fill } = file()
     const { read } = readAhead(MANY + AHEAD_BYTES, fill)
     await read(0, AHEAD_BYTES)
@@ -96,7 +96,7 @@ describe('reading ahead', () => {
     expect(await read(MANY, 10)).toHaveLength(0)
   })
 
-  it('says nothing of a failure before the bytes are asked for, and then the error of that read', async () => {
+  it('ignores a failed prefetch, and reports the error when those bytes are requested', async () => {
     const { fill, calls } = file(({ offset }) => offset >= 2 * AHEAD_BYTES)
     const { read, settled } = readAhead(MANY, fill)
     await read(0, AHEAD_BYTES)
@@ -123,7 +123,7 @@ describe('reading ahead', () => {
     expect(isEqual(shown, content.subarray(2 * AHEAD_BYTES, 3 * AHEAD_BYTES))).toBe(true)
   })
 
-  it('is settled only when nothing is written into its memory any more', async () => {
+  it('resolves settled only when no prefetch is writing to its buffer', async () => {
     let release = (): void => undefined
     let pending = 0
     const { read, settled } = readAhead(MANY, async (into, offset) => {

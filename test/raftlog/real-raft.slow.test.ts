@@ -81,7 +81,7 @@ it("the adapter of the manual loses no committed write under etcd's Raft, while 
     await write(`before kill ${round}`)
     for (let count = 0; count < WRITES_PER_ROUND; count += 1) propose(`during kill ${round}`)
     await Promise.all(victims.map(kill))
-    // The others go on and compact their logs, so the killed node needs a snapshot.
+    // The other nodes continue and compact their logs, so the killed node needs a snapshot.
     if (running.size > 0)
       for (let count = 0; count < WRITES_PER_ROUND; count += 1) await write(`correct horse ${round}.${count}`)
     for (const id of victims) start(id)

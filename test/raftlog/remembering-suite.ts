@@ -5,7 +5,9 @@ const MOST = 10_000
 const inLetters = (bytes: Uint8Array): string => Buffer.from(bytes).toString('latin1')
 const known = new Map<string, Uint8Array>()
 
-/** The suite of Node, which derives each key once: a directory is opened thousands of times, and its keys stay the same. */
+/**
+ * Node's cipher suite with a cache of derived keys. The tests open a directory thousands of times with the same keys.
+ */
 export const rememberingSuite: CipherSuite = {
   ...nodeCipherSuite,
   hkdf: (key, salt, info, length) => {

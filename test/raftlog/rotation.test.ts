@@ -34,7 +34,7 @@ const keysInUse = (disk: CrashDisk): Set<string> =>
   new Set([...disk.contents.values()].map(({ bytes }) => Buffer.from(bytes.subarray(32, 48)).toString('hex')))
 
 describe('stepRotation', () => {
-  it('law: any requests while one runs make one more, never two', () => {
+  it('law: any number of requests during a rotation cause exactly one further rotation', () => {
     fc.assert(
       fc.property(fc.integer({ min: 1, max: 20 }), (requests) => {
         let state: DekState = { phase: 'stable', current: 'k0' }
@@ -74,7 +74,7 @@ describe('rotating the data key', () => {
     expect(await readAll(again, 4n)).toEqual(['4:1:d'])
   })
 
-  it('that fails or is called off leaves everything as it was', async () => {
+  it('changes nothing if it fails or is aborted', async () => {
     const disk = crashDisk()
     const log = await createOn(disk)
     await log.append([utf8('a')])
@@ -97,7 +97,7 @@ describe('rotating the data key', () => {
     expect(await deksOf(disk, clearWrapper)).not.toEqual(before)
   })
 
-  it('serves callers that come meanwhile with one more rotation', async () => {
+  it('runs one further rotation for all calls that arrive during a rotation', async () => {
     const disk = crashDisk()
     const log = await createOn(disk)
     await log.append([utf8('a')])
@@ -123,7 +123,7 @@ describe('rotating the data key', () => {
 describe('rotating the data key of a Raft node', () => {
   const committed = (commit: bigint) => ({ term: 1n, vote: null, commit })
 
-  it('asks for a snapshot of committed entries only, and reseals the rest, which can still be replaced', async () => {
+  it('asks for a snapshot of committed entries only, and re-encrypts the rest, which stay replaceable', async () => {
     const disk = crashDisk()
     const log = await createOn(disk, { segmentBytes: 300 })
     await log.append(['a', 'b'].map(utf8), { term: 1n })
@@ -167,7 +167,7 @@ describe('rotating the data key of a Raft node', () => {
     expect(again.state?.vote).toBe('node-1')
   })
 
-  it('takes what was replaced and appended while the snapshot was made', async () => {
+  it('includes the entries that were replaced or appended while the snapshot was made', async () => {
     const disk = crashDisk()
     const log = await createOn(disk)
     await log.append(['a', 'b', 'c', 'd'].map(utf8), { term: 1n, state: committed(1n) })
@@ -184,7 +184,7 @@ describe('rotating the data key of a Raft node', () => {
     expect(await readAll(await openOn(disk))).toEqual(['2:1:b', '3:2:C', '4:3:D', '5:3:E'])
   })
 
-  it('takes a snapshot that reaches further than it must, up to the end', async () => {
+  it('accepts a snapshot at any later index than required, up to the last entry', async () => {
     for (const index of [2n, 3n, 4n]) {
       const disk = crashDisk()
       const log = await createOn(disk)
@@ -198,7 +198,7 @@ describe('rotating the data key of a Raft node', () => {
     }
   })
 
-  it('puts many small frames of a term into few, and keeps large ones apart', async () => {
+  it('merges many small frames of one term, and keeps large frames separate', async () => {
     const disk = crashDisk()
     const log = await createOn(disk)
     await log.saveState({ term: 1n, vote: null, commit: 0n })
@@ -217,8 +217,8 @@ describe('rotating the data key of a Raft node', () => {
   })
 })
 
-describe('the lock', () => {
-  it('goes on in one save: wrapped keys, a new data key, nothing left of the old one', async () => {
+describe('the lock of a log', () => {
+  it('is set with a new, wrapped data key, and no trace of the old key remains', async () => {
     const disk = crashDisk()
     const log = await createOn(disk)
     await log.append([utf8('marked plaintext a')])
@@ -245,7 +245,7 @@ describe('the lock', () => {
     expect(await readAll(again, 2n)).toEqual(['2:1:marked plaintext b'])
   })
 
-  it('never lets a new data key touch the disk in the clear', async () => {
+  it('saves the key ring once, and never writes the new data key to disk unencrypted', async () => {
     const disk = crashDisk()
     const rings: Uint8Array[] = []
     const keys = {
@@ -267,7 +267,7 @@ describe('the lock', () => {
     }
   })
 
-  it('put on by a change of the wrapper alone changes the data key, too, and loses no entry', async () => {
+  it('also replaces the data key if it is set with rewrap, and loses no entry', async () => {
     const disk = crashDisk()
     const log = await createOn(disk, { segmentBytes: 1 })
     for (const each of ['a', 'b', 'c']) await log.append([utf8(each)])
@@ -286,7 +286,7 @@ describe('the lock', () => {
     expect((await again.loadSnapshot())?.index).toBe(2n)
   })
 
-  it('changes its key, and the old one stops working at once', async () => {
+  it('can get another unlock key, and the old unlock key stops working at once', async () => {
     const disk = crashDisk()
     const log = await createOn(disk, { wrapper: lockA })
     await log.append([utf8('a')])
@@ -300,7 +300,7 @@ describe('the lock', () => {
     expect(await readAll(again)).toEqual(['1:1:a', '2:1:b'])
   })
 
-  it('goes off', async () => {
+  it('can be removed', async () => {
     const disk = crashDisk()
     const log = await createOn(disk, { wrapper: lockA })
     await log.append([utf8('a')])
@@ -336,7 +336,7 @@ describe('the lock', () => {
 })
 
 describe('creating a log', () => {
-  it('uses keys that an earlier attempt had kept, and never replaces them', async () => {
+  it('reuses the keys that an earlier attempt has stored, and never replaces them', async () => {
     const disk = crashDisk()
     await (await createOn(disk, { wrapper: lockA })).close()
     const ring = disk.ring()!
@@ -347,7 +347,7 @@ describe('creating a log', () => {
     expect(again.ring()).toBe(ring)
   })
 
-  it('is refused where a log is, or is open', async () => {
+  it('is refused if the directory already holds a log, open or closed', async () => {
     const disk = crashDisk()
     const log = await createOn(disk)
     await expect(createOn(disk)).rejects.toThrowCode('LOG_BUSY')
@@ -364,14 +364,14 @@ describe('creating a log', () => {
     }
   })
 
-  it('must come before opening', async () => {
+  it('is required before the log can be opened', async () => {
     await expect(openOn(crashDisk())).rejects.toThrowCode('LOG_MISSING')
     await expect(openOn(crashDisk({ ring: utf8('not a ring') }))).rejects.toThrowCode('KEYS_MALFORMED')
   })
 })
 
 describe('an attacker who copied a disk before it was locked', () => {
-  /** Keeps every ring that ever stood on the disk. */
+  /** Records every key ring that is saved to the disk. */
   const watched = (disk: CrashDisk) => {
     const rings: Uint8Array[] = []
     const save = async (bytes: Uint8Array, wrapper: KeyWrapper): Promise<void> => {
@@ -381,7 +381,7 @@ describe('an attacker who copied a disk before it was locked', () => {
     return { rings, keys: { load: disk.keys.load, save } }
   }
 
-  it('makes up no log, whole or in part, that any later key ring opens', async () => {
+  it('cannot forge a log, or a part of one, that opens with a later key ring', async () => {
     const honest = crashDisk()
     const { rings, keys } = watched(honest)
     const log = await createOn(honest, { keys })
@@ -401,7 +401,7 @@ describe('an attacker who copied a disk before it was locked', () => {
     expect(rings.length).toBeGreaterThan(3)
     for (const ring of rings.slice(1)) {
       for (const wrapper of [lockA, lockB]) {
-        // His files alone, and each of them among the genuine ones.
+        // Try the attacker's files alone, and then each of them among the genuine files.
         const names = [...forged.contents.keys()]
         for (const left of [names, ...names.map((name) => [name])]) {
           const mixed = crashDisk({ names: left === names ? new Map() : honest.contents, ring })
@@ -414,7 +414,7 @@ describe('an attacker who copied a disk before it was locked', () => {
     }
   })
 
-  it('cannot pass off the key of another log or cluster as this one’s', async () => {
+  it('cannot use the key ring of one log for another log or cluster', async () => {
     const disk = crashDisk()
     const log = await createOn(disk, { wrapper: lockA })
     await log.close()
@@ -426,7 +426,7 @@ describe('an attacker who copied a disk before it was locked', () => {
 })
 
 describe('a key ring that two logs use', () => {
-  it('stays whole: the one that comes too late changes nothing and goes on', async () => {
+  it("is replaced only by the first log; the second log's key change is refused, and it continues", async () => {
     const ours = crashDisk()
     const theirs = crashDisk()
     const [first, second] = [await createOn(ours), await createOn(theirs, { keys: ours.keys, files: theirs.files })]

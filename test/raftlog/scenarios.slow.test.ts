@@ -120,7 +120,8 @@ async function outcome(log: SealedLog, words: readonly string[]): Promise<string
   }
 }
 
-// Files go as a whole, so a log may keep entries longer than it was asked to; what it says of them is then the truth.
+// Compaction removes only whole files, so a log may keep entries longer than requested. It may then return them where
+// the scenario expects a gap.
 const isEarlier = (words: readonly string[], said: string, wanted: string): boolean =>
   (words[0] === 'first' && BigInt(said) <= BigInt(wanted)) ||
   (wanted === 'LOG_GAP' && ['term', 'entry', 'entries'].includes(words[0] ?? ''))
@@ -128,7 +129,7 @@ const isEarlier = (words: readonly string[], said: string, wanted: string): bool
 describe.each(Object.entries(engines))('a log: %s', (name, setUp) => {
   const isExact = name === 'memory'
 
-  it.each(files)('lives as %s says', async (file) => {
+  it.each(files)('behaves as the scenario %s describes', async (file) => {
     const { create, reopen } = setUp()
     let log = await create()
     const model = memoryLog()
@@ -142,7 +143,7 @@ describe.each(Object.entries(engines))('a log: %s', (name, setUp) => {
         continue
       }
       await outcome(model, words)
-      // What was to be dropped and is still there is not asked for.
+      // Skip the entries that were compacted, but are still on disk.
       const asked = command === 'entries' ? [command, String(model.firstIndex)] : words
       const said = await outcome(log, asked)
       if (!isExact && isEarlier(words, said, wanted)) continue

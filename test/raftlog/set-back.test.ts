@@ -8,7 +8,7 @@ import { createOn, openOn, readAll, utf8 } from './log-support.ts'
 const SEGMENT = '00000000000000000001.log'
 const HEAD_BYTES = 40
 
-/** Sealed bodies of a file, without what stands before each. */
+/** Returns the encrypted bodies of the frames in a file, without their heads. */
 function bodies(bytes: Uint8Array): Uint8Array[] {
   const found: Uint8Array[] = []
   for (let at = 0; at + HEAD_BYTES <= bytes.length; at += 1) {
@@ -20,8 +20,8 @@ function bodies(bytes: Uint8Array): Uint8Array[] {
 
 const xor = (one: Uint8Array, other: Uint8Array): Uint8Array => one.map((byte, at) => byte ^ (other[at] ?? 0))
 
-describe('a machine that is set back to a copy of its memory', () => {
-  /** One way that it goes. Nothing that it draws is ever fresh: it draws the same on each way. */
+describe('a machine that is restored from a memory snapshot', () => {
+  /** Runs the machine once from the snapshot. Every run gets the same random bytes. */
   const wayOn = async (entries: readonly string[], begins = 'before'): Promise<CrashDisk> => {
     const random: RandomSource = seededRandom(5)
     const disk = crashDisk()
@@ -35,7 +35,7 @@ describe('a machine that is set back to a copy of its memory', () => {
   const secrets = ['the password is kingfisher', 'and the other is cormorant', 'the third one: a grey heron']
   const known = ['node 12 has come back now.', 'node 13 has come back now.', 'node 14 has come back, too.']
 
-  it('never seals two different entries under one key and nonce, so two disks show nothing without a key', async () => {
+  it('never encrypts two different entries with one key and nonce, so two disks reveal nothing', async () => {
     const [one, other] = [await wayOn(secrets), await wayOn(known)]
     expect(one.contents.size).toBeGreaterThan(1)
     for (const [file, { bytes }] of one.contents) {
@@ -52,17 +52,17 @@ describe('a machine that is set back to a copy of its memory', () => {
     }
   })
 
-  it('has another key for each file whose header differs, whatever salt it drew', async () => {
+  it('uses different keys for files with different headers, even with the same salt', async () => {
     const [one, other] = [await wayOn(known, 'one way'), await wayOn(known, 'another')]
     const last = [...one.contents.keys()].at(-1)!
     const saltOf = (disk: CrashDisk) => disk.contents.get(last)!.bytes.slice(48, 80)
     expect(saltOf(one)).toEqual(saltOf(other))
-    // The same entries in the same places: equal sealed bodies would show an equal key.
+    // Both files have the same entries at the same positions. So equal encrypted bodies would mean an equal key.
     const theirs = bodies(other.contents.get(last)!.bytes)
     for (const [nth, body] of bodies(one.contents.get(last)!.bytes).entries()) expect(body).not.toEqual(theirs[nth])
   })
 
-  it('writes the same frame where it does the same, which opens', async () => {
+  it('writes identical frames for identical operations, and the log opens', async () => {
     const [one, other] = [await wayOn(known), await wayOn(known)]
     expect(one.contents.get(SEGMENT)!.bytes).toEqual(other.contents.get(SEGMENT)!.bytes)
     const wrapper = unlockKeyWrapper(new Uint8Array(32).fill(4), seededRandom(6))

@@ -55,7 +55,7 @@ describe('frames inside a segment', () => {
     await expect(openOn(await withFrames(order))).rejects.toThrowCode('RECORD_NOT_AUTHENTIC')
   })
 
-  it('cannot be told from fewer when whole ones are cut off at the very end', async () => {
+  it('open without an error if whole frames are removed from the very end, which cannot be detected', async () => {
     const log = await openOn(await withFrames([0, 1]))
     expect(log.lastIndex).toBe(2n)
     await log.close()
@@ -63,7 +63,7 @@ describe('frames inside a segment', () => {
 })
 
 describe('segments', () => {
-  it('open as they are', async () => {
+  it('open when they are unchanged', async () => {
     const log = await openOn(await segments())
     expect(await readAll(log)).toEqual(['1:1:one', '2:1:two', '3:1:three', '4:1:four', '5:1:five'])
   })
@@ -76,7 +76,7 @@ describe('segments', () => {
     }
   })
 
-  it('are refused when two change places', async () => {
+  it('are refused when two of them are swapped', async () => {
     const disk = await segments()
     const copy = copyOf(disk)
     copy.put(name(3), bytesOf(disk, name(4)))
@@ -84,7 +84,7 @@ describe('segments', () => {
     await expect(openOn(copy)).rejects.toThrowCode('RECORD_NOT_AUTHENTIC')
   })
 
-  it('are refused when one stands there twice', async () => {
+  it('are refused when one is duplicated under the next number', async () => {
     const disk = await segments()
     const copy = copyOf(disk)
     copy.put(name(6), bytesOf(disk, name(5)))
@@ -101,7 +101,7 @@ describe('segments', () => {
     }
   })
 
-  it('are refused when an older state of one is put back', async () => {
+  it('are refused when one is replaced with an older version of itself', async () => {
     const disk = crashDisk()
     const log = await createOn(disk)
     await log.append([utf8('one')])
@@ -115,13 +115,13 @@ describe('segments', () => {
     await expect(openOn(copy)).rejects.toThrowCode('RECORD_NOT_AUTHENTIC')
   })
 
-  it('of another node or another cluster are foreign', async () => {
+  it('of another node or another cluster are refused with LOG_FOREIGN', async () => {
     const disk = await segments()
     await expect(openOn(copyOf(disk), { logId: 'node-2' })).rejects.toThrowCode('LOG_FOREIGN')
     await expect(openOn(copyOf(disk), { clusterId: 'cluster-2' })).rejects.toThrowCode('LOG_FOREIGN')
   })
 
-  it('cannot be made another node’s by renaming it in the header, even with a key ring that names no node', async () => {
+  it('are refused if the node id in their headers is changed, even with a key ring that names no node', async () => {
     const dek = { id: '', dek: new Uint8Array(32).fill(7) }
     const ring = encodeKeyring(await wrapKeyring({ current: dek, pending: null }, clearWrapper, nodeCipherSuite))
     const disk = copyOf(await segments(ring))
@@ -134,14 +134,14 @@ describe('segments', () => {
     await expect(openOn(disk, { logId: 'node-2' })).rejects.toThrowCode('RECORD_MALFORMED')
   })
 
-  it('are refused under a data key that is not kept', async () => {
+  it('are refused if their data key is not in the key ring', async () => {
     const disk = await segments()
     const other = await segments()
     const copy = crashDisk({ names: disk.contents, ring: other.ring() })
     await expect(openOn(copy)).rejects.toThrowCode('RECORD_UNKNOWN_KEY')
   })
 
-  it('that are all gone leave no empty log', async () => {
+  it('give LOG_MISSING, and not an empty log, if all of them are removed', async () => {
     const disk = copyOf(await segments())
     for (const file of [...disk.contents.keys()]) disk.erase(file)
     await expect(openOn(disk)).rejects.toThrowCode('LOG_MISSING')
@@ -177,7 +177,7 @@ describe('snapshots', () => {
     await expect(openOn(copy)).rejects.toThrowCode('RECORD_NOT_AUTHENTIC')
   })
 
-  it('are missed when they are gone, and so is what comes after them', async () => {
+  it('give LOG_GAP if they are removed, or if the segments after them are removed', async () => {
     const disk = await withSnapshot()
     const without = copyOf(disk)
     without.erase(snap(2))
@@ -187,7 +187,7 @@ describe('snapshots', () => {
     await expect(openOn(alone)).rejects.toThrowCode('LOG_GAP')
   })
 
-  it('are refused at any flipped bit and any cut, before their data is given', async () => {
+  it('are refused after any bit flip or truncation, before their data is returned', async () => {
     const disk = await withSnapshot()
     const bytes = bytesOf(disk, snap(2))
     const attempt = async (damaged: Uint8Array): Promise<void> => {
@@ -207,8 +207,8 @@ describe('snapshots', () => {
   })
 })
 
-describe('what a compaction left behind', () => {
-  it('is removed, and harmless', async () => {
+describe('a file that a compaction has left behind', () => {
+  it('is removed when the log is opened, and does no harm', async () => {
     const disk = crashDisk()
     const log = await createOn(disk, { segmentBytes: 1 })
     for (const each of ['one', 'two', 'three']) await log.append([utf8(each)])
@@ -217,7 +217,7 @@ describe('what a compaction left behind', () => {
     await log.compact(3n)
     await log.append([utf8('four')])
     await log.close()
-    // As if the removal of segment 2 alone had not reached the disk, and a file had been left unfinished.
+    // Simulate that only the removal of segment 2 did not reach the disk, and that a file was left unfinished.
     const copy = copyOf(disk)
     copy.put(name(2), bytesOf(old, name(2)))
     copy.put(`${name(9)}.tmp`, utf8('half a header'))
@@ -228,7 +228,7 @@ describe('what a compaction left behind', () => {
     expect(copy.contents.has('NOTES')).toBe(true)
   })
 
-  it('never includes the segment that the snapshot names, also when that one holds nothing', async () => {
+  it('is kept if it is the base segment of the snapshot, even if that segment is empty', async () => {
     const disk = crashDisk()
     const log = await createOn(disk)
     await log.append([utf8('one')])
@@ -255,21 +255,21 @@ describe('a segment that replaces entries', () => {
     return disk
   }
 
-  it('cannot be taken out from under a later one', async () => {
+  it('cannot be removed while a later segment exists', async () => {
     const disk = copyOf(await replaced())
     expect(await readAll(await openOn(copyOf(disk)))).toEqual(['1:1:one', '2:2:TWO', '3:3:Three'])
     disk.erase(name(2))
     await expect(openOn(disk)).rejects.toThrowCode('LOG_GAP')
   })
 
-  it('cannot be swapped for the one that it replaced', async () => {
+  it('cannot be overwritten with the segment whose entries it replaced', async () => {
     const disk = await replaced()
     const copy = copyOf(disk)
     copy.put(name(3), bytesOf(disk, name(2)))
     await expect(openOn(copy)).rejects.toThrowCode('RECORD_NOT_AUTHENTIC')
   })
 
-  it('is proven like any other where the entries that it replaced are damaged', async () => {
+  it('does not hide damage to the entries that it replaced', async () => {
     const disk = await replaced()
     const copy = copyOf(disk)
     const bytes = bytesOf(disk, name(2)).slice()
@@ -291,13 +291,13 @@ describe('an installed snapshot', () => {
     return disk
   }
 
-  it('leaves nothing of what was before', async () => {
+  it('removes all earlier files', async () => {
     const disk = await installed(true)
     expect([...disk.contents.keys()]).toEqual([name(2), snap(9)])
     expect(await readAll(await openOn(copyOf(disk)))).toEqual(['10:4:ten'])
   })
 
-  it('is missed when it is gone, also with older segments put back', async () => {
+  it('gives LOG_GAP if it is removed, even if older segments are restored', async () => {
     const disk = copyOf(await installed(true))
     disk.erase(snap(9))
     await expect(openOn(disk)).rejects.toThrowCode('LOG_GAP')
@@ -309,7 +309,7 @@ describe('an installed snapshot', () => {
     await expect(openOn(empty)).rejects.toThrowCode('LOG_GAP')
   })
 
-  it('is refused beside a segment that goes on from another one', async () => {
+  it('is refused together with a segment that follows a different snapshot', async () => {
     const disk = await installed(true)
     const other = await installed(true)
     const copy = crashDisk({ names: disk.contents, ring: other.ring() })
@@ -326,7 +326,7 @@ describe('an installed snapshot', () => {
 })
 
 describe('a hard state', () => {
-  it('is that of the last frame that holds one, and cannot be cut out of the middle', async () => {
+  it('comes from the last frame that has one, and cannot be removed from the middle of a segment', async () => {
     const disk = crashDisk()
     const log = await createOn(disk)
     const at = [bytesOf(disk, name(1)).length]

@@ -58,7 +58,7 @@ async function run(
     input: async () => utf8(input),
   }
   const code = await runLogCommand(args, world, { signal: new AbortController().signal })
-  // Whatever it does, it prints no part of what unlocks.
+  // No command may print the unlock key or the passphrase.
   for (const hidden of [KEY_TEXT.slice(9), PASSPHRASE]) expect(`${out}${err}`).not.toContain(hidden)
   return { code, out, err }
 }
@@ -73,7 +73,7 @@ beforeEach(() => {
 })
 
 describe('leastwise-log inspect', () => {
-  it('lists without any key', async () => {
+  it('lists the files without any key', async () => {
     await make(unlockKeyWrapper(KEY, systemRandom))
     const blind = await run(['inspect', at('log')])
     expect(blind).toMatchObject({ code: 0, err: '' })
@@ -84,7 +84,7 @@ describe('leastwise-log inspect', () => {
     expect(out).toMatch(/^key ring: wrapped by unlock-[0-9a-f]{16}: current [0-9a-f]{32} \(104 bytes wrapped\)\n/)
   })
 
-  it('redacts content, or shows it in a form that commands no terminal', async () => {
+  it('hides the content of entries, or shows it with control characters escaped', async () => {
     await make(clearWrapper)
     const args = ['inspect', at('log'), '--keys', at('keys')]
     const { out } = await run(args)
@@ -95,7 +95,7 @@ describe('leastwise-log inspect', () => {
     expect(shown.out).not.toContain('\u001b')
   })
 
-  it('says 2 for a key ring that is not there, as verify does', async () => {
+  it('exits with 2 for a missing key ring, as verify does', async () => {
     await make(clearWrapper)
     const { err } = await run(['verify', at('log'), '--keys', at('other')])
     expect(err).toContain('LOG_MISSING')
@@ -110,14 +110,14 @@ describe('leastwise-log inspect', () => {
     await seen.return()
   })
 
-  it('says why it shows no content without the key ring or its secret', async () => {
+  it('explains why it shows no content without the key ring or its secret', async () => {
     await make(unlockKeyWrapper(KEY, systemRandom))
     expect((await run(['inspect', at('log'), '--show-content'])).err).toContain('--keys')
     expect((await run(['inspect', at('log'), '--unlock-key-file', secret('key', KEY_TEXT)])).err).toContain('--keys')
     expect((await run(['inspect', at('log'), '--keys', at('keys'), '--show-content'])).err).toContain('locked')
   })
 
-  it('prints one object a line with --json', async () => {
+  it('prints one object on each line with --json', async () => {
     await make(clearWrapper)
     const { out } = await run(['inspect', at('log'), '--keys', at('keys'), '--json', '--show-content'])
     const items = out
@@ -130,7 +130,7 @@ describe('leastwise-log inspect', () => {
     })
   })
 
-  it('says 2 for a directory without a log, whatever else lies in it', async () => {
+  it('exits with 2 for a directory that has other files but no log', async () => {
     await make(clearWrapper)
     for (const job of ['inspect', 'verify']) {
       const { code, err } = await run([job, home, '--keys', at('keys')])
@@ -152,7 +152,7 @@ describe('leastwise-log inspect', () => {
     expect([waiting, most]).toEqual([0, 1])
   })
 
-  it('says 1 where something is damaged', async () => {
+  it('exits with 1 if the log is damaged', async () => {
     await make(clearWrapper)
     damage(FIRST)
     const { code, out } = await run(['inspect', at('log'), '--keys', at('keys')])
@@ -186,17 +186,17 @@ describe('leastwise-log verify', () => {
     })
   })
 
-  it('takes the key from what is piped in', async () => {
+  it('reads the unlock key from standard input', async () => {
     await make(unlockKeyWrapper(KEY, systemRandom))
     const args = ['verify', at('log'), '--keys', at('keys'), '--unlock-key-file', '-']
     expect((await run(args, `${KEY_TEXT}\n`)).code).toBe(0)
     expect(await run(args, 'nothing')).toMatchObject({ code: 2, out: '' })
-    // Cut short, or all that a command printed with it: that is no share.
+    // A truncated key, or a key with further output of a command, is reported as a damaged key and not as a share.
     for (const given of [KEY_TEXT.slice(0, 30), `${KEY_TEXT}\n\nkeep it safe`])
       expect((await run(args, given)).err).toContain('KEYS_WRONG: unlock key is damaged')
   })
 
-  it('takes an unlock key as people copy it, and says what else a file holds', async () => {
+  it('accepts an unlock key with spaces or in another encoding, and names other content of the file', async () => {
     await make(unlockKeyWrapper(KEY, systemRandom))
     const verify = async (text: string | Uint8Array) => {
       writeFileSync(at('given'), text, { mode: 0o600 })
@@ -211,7 +211,7 @@ describe('leastwise-log verify', () => {
     expect((await verify(KEY_TEXT.slice(0, -1))).err).toMatch(/KEYS_WRONG: unlock key is damaged/)
   })
 
-  it('says that a file is no key ring, and that a log which cannot be written may do without a lock', async () => {
+  it('reports a file that is not a key ring, and suggests --no-lock for a read-only directory', async () => {
     await make(clearWrapper)
     for (const wrong of ['something else', 'x'.repeat(20_000)]) {
       const { err } = await run(['verify', at('log'), '--keys', secret('other', wrong)])
@@ -229,7 +229,7 @@ describe('leastwise-log verify', () => {
     expect(await lockForReading(files, 'none')).toBeNull()
   })
 
-  it('says 1 and where, when something is damaged', async () => {
+  it('exits with 1 and names the damaged file', async () => {
     await make(clearWrapper)
     damage(FIRST)
     const { code, out } = await run(['verify', at('log'), '--keys', at('keys'), '--json'])
@@ -240,14 +240,14 @@ describe('leastwise-log verify', () => {
     })
   })
 
-  it('needs the log to be of the cluster that is named', async () => {
+  it('reports a log that is not of the cluster given with --cluster', async () => {
     await make(clearWrapper)
     const { code, out } = await run(['verify', at('log'), '--keys', at('keys'), '--cluster', 'other', '--log', 'n'])
     expect(code).toBe(1)
     expect(out).toContain('LOG_FOREIGN')
   })
 
-  it('is refused while the log is open, unless told that nothing else uses it', async () => {
+  it('is refused while the log is open, unless --no-lock is given', async () => {
     await make(clearWrapper)
     const args = ['verify', at('log'), '--keys', at('keys')]
     const place = { directory: at('log'), clusterId: 'c', logId: 'n', keys: fileKeyStore(at('keys')) }
@@ -257,7 +257,7 @@ describe('leastwise-log verify', () => {
     await log.close()
   })
 
-  it('does not take a secret that others can read, nor a wrong one', async () => {
+  it('refuses a secret file that others can read, and a wrong secret', async () => {
     await make(unlockKeyWrapper(KEY, systemRandom))
     const path = secret('key', KEY_TEXT)
     const args = ['verify', at('log'), '--keys', at('keys'), '--unlock-key-file', path]
@@ -272,7 +272,7 @@ describe('leastwise-log verify', () => {
     expect((await run([...args.slice(0, -1), at('nowhere')])).err).toContain('KEYS_WRONG')
   })
 
-  it('says that the ring is another one, and takes neither an option twice nor what is no id', async () => {
+  it('reports the key ring of another log, and refuses a repeated option or an invalid id', async () => {
     await make(clearWrapper)
     const keys = fileKeyStore(at('other'))
     await (await createLog({ directory: at('log-2'), clusterId: 'c', logId: 'n', keys, wrapper: clearWrapper })).close()
@@ -286,7 +286,7 @@ describe('leastwise-log verify', () => {
     expect(await run([...args, '--cluster', 'two words'])).toMatchObject({ code: 2, out: '' })
   })
 
-  it('opens with one of several keepers', async () => {
+  it('opens with one of several key wrappers', async () => {
     await make(anyOf([unlockKeyWrapper(systemRandom.bytes(32), systemRandom), unlockKeyWrapper(KEY, systemRandom)]))
     const path = secret('key', KEY_TEXT)
     expect(await run(['verify', at('log'), '--keys', at('keys'), '--unlock-key-file', path])).toMatchObject({ code: 0 })
@@ -298,7 +298,7 @@ describe('leastwise-log verify', () => {
 })
 
 describe('leastwise-log repair', () => {
-  it('says what it kept, what it salvaged and what is lost', async () => {
+  it('reports the kept, the salvaged and the lost entries', async () => {
     await make(clearWrapper)
     damage(FIRST)
     const args = ['repair', at('log'), '--keys', at('keys'), '--out', at('new'), '--salvage', at('rest')]
@@ -314,7 +314,7 @@ describe('leastwise-log repair', () => {
     expect((await run(args)).err).toContain('LOG_EXISTS')
   })
 
-  it('writes neither into the damaged log nor the salvage into the new one, by whatever path', async () => {
+  it('refuses directories that are inside each other, also through a link', async () => {
     await make(clearWrapper)
     const before = readdirSync(at('log'))
     symlinkSync(at('log'), at('link'))
@@ -335,7 +335,7 @@ describe('leastwise-log repair', () => {
     expect(readdirSync(home).sort()).toEqual(['keys', 'link', 'log'])
   })
 
-  it('says 0 where nothing is lost', async () => {
+  it('exits with 0 if nothing is lost', async () => {
     await make(clearWrapper)
     const args = ['repair', at('log'), '--keys', at('keys'), '--out', at('new'), '--salvage', at('rest'), '--json']
     const { code, out } = await run(args)
@@ -355,7 +355,7 @@ describe('leastwise-log used wrongly', () => {
     [['inspect', 'x', '--wrong', KEY_TEXT]],
     [['inspect', 'x', KEY_TEXT]],
     [['verify', 'x', '--keys', 'y', '--unlock-key-file', 'a', '--passphrase-file', 'b']],
-  ])('%j says 2 and repeats nothing', async (args) => {
+  ])('%j exits with 2, and does not quote the arguments', async (args) => {
     const { code, out, err } = await run(args)
     expect({ code, out }).toEqual({ code: 2, out: '' })
     expect(err).toMatch(/^leastwise-log: .*; see --help\n$/)
@@ -367,7 +367,7 @@ describe('leastwise-log used wrongly', () => {
     expect(out).toContain('usage: leastwise-log inspect DIR')
   })
 
-  it('says 2 for a directory that is not there', async () => {
+  it('exits with 2 for a missing directory', async () => {
     expect(await run(['inspect', at('absent')])).toMatchObject({ code: 2, out: '' })
   })
 })

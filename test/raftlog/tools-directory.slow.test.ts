@@ -60,7 +60,7 @@ const damage = (name: string, frame: number): void => {
 }
 
 describe('repairing a directory', () => {
-  it('gives a log that opens under its own name, and what is left beside it', async () => {
+  it('writes a log that opens, and a separate directory with the salvaged entries', async () => {
     damage(FIRST, 1)
     const report = await repair()
     expect(report).toMatchObject({ log: { firstIndex: 1n, lastIndex: 1n }, lost: [{ from: 2n, to: 2n }] })
@@ -69,7 +69,7 @@ describe('repairing a directory', () => {
     expect(readdirSync(home).sort()).toEqual(['keys', 'log', 'new', 'salvage'])
   })
 
-  it('makes no directory where it has nothing to put', async () => {
+  it('creates no salvage directory if nothing is salvaged', async () => {
     const { salvaged } = await repair()
     expect(salvaged).toEqual([])
     expect(readdirSync(home).sort()).toEqual(['keys', 'log', 'new'])
@@ -92,7 +92,7 @@ describe('repairing a directory', () => {
   })
 })
 
-describe('a name that is taken by what is no file', () => {
+describe('something other than a regular file in a log directory', () => {
   const replacements: Readonly<Record<string, (path: string) => void>> = {
     'a directory': (path) => {
       mkdirSync(path)
@@ -121,7 +121,7 @@ describe('a name that is taken by what is no file', () => {
   }
 
   for (const [what, put] of Object.entries(replacements)) {
-    it.each(names)(`${what} as %s is refused or passed over, at once`, async (name) => {
+    it.each(names)(`${what} as %s is refused or ignored, without blocking`, async (name) => {
       const path = join(directory, name)
       if (what === 'a link') writeFileSync(path, name.endsWith('.log') ? readFileSync(path) : 'x')
       else rmSync(path, { force: true })
@@ -144,7 +144,7 @@ describe('a name that is taken by what is no file', () => {
     })
   }
 
-  it('a pipe in the place of the key ring is refused at once', async () => {
+  it('a pipe in place of the key ring is refused without blocking', async () => {
     rmSync(ring)
     expect(spawnSync('mkfifo', [ring]).status).toBe(0)
     await expect(openLog(place())).rejects.toThrowCode('KEYS_MALFORMED')
@@ -152,8 +152,8 @@ describe('a name that is taken by what is no file', () => {
   })
 })
 
-describe('lengths that a forger chose', () => {
-  /** A segment of 64 MiB, nearly all of it holes, with a head at every 4 MiB that claims the largest body there is. */
+describe('forged frame lengths', () => {
+  /** Makes a sparse segment of 64 MiB. Every 4 MiB, it has a frame head that claims the largest possible body. */
   async function hostile(): Promise<void> {
     const path = join(directory, `${'3'.padStart(20, '0')}.log`)
     const handle = await open(path, 'r+')
@@ -170,7 +170,7 @@ describe('lengths that a forger chose', () => {
     await handle.close()
   }
 
-  it('cost one frame of memory at a time, and bounded work', async () => {
+  it('cost the memory of only one frame at a time, and a limited amount of work', async () => {
     await hostile()
     let longest = 0
     let highest = 0
@@ -194,7 +194,7 @@ describe('lengths that a forger chose', () => {
     const report = await verifyLog({ files, suite: nodeCipherSuite, keys: keys() })
     expect(report.verdict).toBe('damaged')
     expect(longest).toBeLessThanOrEqual(MAX_FRAME_BYTES + 1)
-    // A frame in the read buffer, one decrypted, what the collector has not taken yet.
+    // This allows for one frame in the read buffer, one decrypted frame, and garbage that is not collected yet.
     expect(highest).toBeLessThan(160 * 1024 * 1024)
     await expect(openLog(place())).rejects.toThrowCode('RECORD_NOT_AUTHENTIC')
     for await (const item of inspectLog({ files, suite: nodeCipherSuite })) expect(item.type).toBeDefined()

@@ -60,7 +60,7 @@ describe('inspecting without the key', () => {
     expect(inspect(seen, { depth: 9 })).not.toContain(MARK)
   })
 
-  it('sees damage to the structure, and none to what is sealed', async () => {
+  it('detects damage to the structure, but not to the encrypted bodies', async () => {
     const directory = directoryOf(await threeSegments())
     const bytes = directory.files.get(FIRST)!
     const [, second] = frameOffsets(bytes) as [number, number]
@@ -68,12 +68,12 @@ describe('inspecting without the key', () => {
       of(await inspectAll(diskOf(withFile(directory, FIRST, flipped(bytes, at))), { keyless: true }), 'damage')
     expect(await damage(second + 20)).toMatchObject([{ file: FIRST, offset: second, code: 'RECORD_NOT_AUTHENTIC' }])
     expect(await damage(second + 42)).toEqual([])
-    // The head of the next frame names the tag before it.
+    // A damaged tag shows at the next frame, whose head links to that tag.
     expect(await damage(second - 16)).toMatchObject([{ file: FIRST, offset: second }])
     expect(await damage(20)).toMatchObject([{ file: FIRST, offset: 0, code: 'RECORD_MALFORMED' }])
   })
 
-  it('of a damaged key ring says so', async () => {
+  it('reports a damaged key ring', async () => {
     const disk = crashDisk({ ring: utf8('LWKR') })
     expect(await inspectAll(disk, { keyless: true })).toEqual([
       { type: 'damage', file: null, offset: 0, sizeBytes: 0, code: 'KEYS_MALFORMED' },
@@ -98,7 +98,7 @@ describe('inspecting with the key', () => {
     expect(of(shown, 'entry')[0]?.content).toEqual(utf8(`${MARK} one`))
   })
 
-  it('needs the right one', async () => {
+  it('refuses a missing or wrong unlock key', async () => {
     const disk = await marked()
     await expect(inspectAll(disk)).rejects.toThrowCode('KEYS_LOCKED')
     const wrong = unlockKeyWrapper(new Uint8Array(32).fill(0x5b), seededRandom(4))
@@ -106,7 +106,7 @@ describe('inspecting with the key', () => {
     await expect(verifyOn(disk, wrong)).rejects.toThrowCode('KEYS_WRONG')
   })
 
-  it('sees a changed body, goes on behind it, and shows nothing of what it cannot prove', async () => {
+  it('reports a changed body, continues after it, and shows no entry that is not authentic', async () => {
     const directory = directoryOf(await threeSegments())
     const bytes = directory.files.get(FIRST)!
     const [, second, third] = frameOffsets(bytes) as [number, number, number]
@@ -117,7 +117,7 @@ describe('inspecting with the key', () => {
     expect(of(seen, 'entry').map(({ index }) => index)).toEqual([1n, 3n, 4n, 5n, 6n, 7n, 8n, 9n])
   })
 
-  it('tells an unfinished frame from zeros that were written ahead', async () => {
+  it('distinguishes an unfinished frame from preallocated zeros', async () => {
     const disk = crashDisk()
     const log = await createOn(disk)
     await log.append([utf8('one')])
@@ -131,8 +131,8 @@ describe('inspecting with the key', () => {
   })
 })
 
-describe('verifying', () => {
-  it('counts what a whole log holds', async () => {
+describe('verifying a log', () => {
+  it('counts the files and entries of an intact log', async () => {
     expect(await verifyOn(await threeSegments())).toMatchObject({
       verdict: 'whole',
       clusterId: 'cluster-1',
@@ -146,7 +146,7 @@ describe('verifying', () => {
     })
   })
 
-  it('sees damage in the chunks of a snapshot, which opening does not read', async () => {
+  it('detects damage in the chunks of a snapshot, which opening does not read', async () => {
     const directory = directoryOf(await marked())
     const name = `${'2'.padStart(20, '0')}.snap`
     const bytes = directory.files.get(name)!
@@ -157,7 +157,7 @@ describe('verifying', () => {
     expect(report.findings[0]).toMatchObject({ kind: 'damage', file: name, code: 'RECORD_NOT_AUTHENTIC' })
   })
 
-  it('lists what opening would remove, and removes nothing', async () => {
+  it('lists the files that opening would remove, and removes nothing', async () => {
     const disk = await threeSegments()
     disk.put(`${'4'.padStart(20, '0')}.log.tmp`, new Uint8Array(3))
     disk.put('notes', utf8('x'))
@@ -178,7 +178,7 @@ describe('verifying', () => {
     expect([findings.length, unlisted]).toEqual([MAX_FINDINGS, 5])
   })
 
-  it('gives the directory back', async () => {
+  it('releases the lock of the directory', async () => {
     const disk = await threeSegments()
     await verifyOn(disk)
     await (await openOn(disk)).close()

@@ -22,11 +22,11 @@ const damaged = (disk: CrashDisk, name: string, at: number): CrashDisk => {
   return diskOf(withFile(directory, name, flipped(directory.files.get(name)!, at)))
 }
 
-/** More than one byte of a header. */
+/** Damages two bytes of a file's header, which is more than a repair can correct. */
 const headless = (disk: CrashDisk, name: string): CrashDisk => damaged(damaged(disk, name, 60), name, 70)
 
 describe('a repair', () => {
-  it('of a log that is whole gives the same log', async () => {
+  it('of an intact log gives the same log', async () => {
     const disk = await threeSegments()
     const { report, target, salvage } = await repairOn(disk)
     expect(report).toMatchObject({ salvaged: [], lost: [], dropped: [], possiblyReplacedFrom: null })
@@ -35,7 +35,7 @@ describe('a repair', () => {
     expect(salvage.contents.size).toBe(0)
   })
 
-  it('keeps what stands before a hole as the log, and what stands behind it beside it', async () => {
+  it('keeps the entries before a gap in the log, and salvages the entries after the gap', async () => {
     const disk = await threeSegments()
     const before = directoryOf(disk)
     const bytes = before.files.get(segment(2))!
@@ -56,7 +56,7 @@ describe('a repair', () => {
     await log.append([utf8('on')])
     await log.close()
     expect(await salvagedLines(salvage)).toEqual(lines(6, 9))
-    // What was salvaged is never taken for a log, whole or not.
+    // A directory of salvage files never opens as a log.
     await expect(openOn(salvage)).rejects.toThrowCode('LOG_MISSING')
   })
 
@@ -67,7 +67,7 @@ describe('a repair', () => {
     expect(directoryOf(disk)).toEqual(before)
   })
 
-  it('loses nothing where only a tag is damaged: the next frame names it', async () => {
+  it('loses nothing if only a tag is damaged, because the next frame confirms the correct tag', async () => {
     const disk = await threeSegments()
     const bytes = disk.contents.get(segment(2))!.bytes
     const offsets = frameOffsets(bytes)
@@ -82,7 +82,7 @@ describe('a repair', () => {
     }
   })
 
-  it('loses one segment where its header is damaged, and says that it may have replaced entries', async () => {
+  it('loses a segment whose header is damaged, and reports that it may have replaced entries', async () => {
     const disk = headless(await threeSegments(), segment(2))
     const { report, target, salvage } = await repairOn(disk)
     expect(report.log).toMatchObject({ firstIndex: 1n, lastIndex: 3n })
@@ -92,7 +92,7 @@ describe('a repair', () => {
     expect(await salvagedLines(salvage)).toEqual(lines(7, 9))
   })
 
-  it('loses nothing where one byte of a header is damaged', async () => {
+  it('loses nothing if only one byte of a header is damaged', async () => {
     const disk = crashDisk()
     const log = await createOn(disk)
     await log.append([utf8('entry-1')])
@@ -106,7 +106,7 @@ describe('a repair', () => {
     }
   })
 
-  it('of a segment that is missing does the same', async () => {
+  it('reports the entries of a missing segment as lost', async () => {
     const { report } = await repairOn(diskOf(withFile(directoryOf(await threeSegments()), segment(2), null)))
     expect(report).toMatchObject({ log: { firstIndex: 1n, lastIndex: 3n }, lost: [{ from: 4n, to: 6n }] })
   })
@@ -135,7 +135,7 @@ describe('a repair', () => {
     await log.append([utf8('four')], { at: 4n, term: 3n })
     await log.append([utf8('FOUR')], { at: 4n, term: 4n })
     await log.close()
-    // The segment that replaced from 2 on is gone; the one behind it says that something from 4 on was replaced.
+    // Remove the segment that replaced entries from index 2 on. The next segment only shows a replacement from 4 on.
     const { report, target, salvage } = await repairOn(diskOf(withFile(directoryOf(disk), segment(2), null)))
     expect(await readAll(await openOn(target))).toEqual(['1:1:one', '2:1:two', '3:1:three'])
     expect(report.possiblyReplacedFrom).toBe(1n)
@@ -144,7 +144,7 @@ describe('a repair', () => {
     expect(await readAll(await openOn(whole.target))).toEqual(['1:1:one', '2:2:TWO', '3:2:THREE', '4:4:FOUR'])
   })
 
-  it('does not join what comes from two histories, where every index fits', async () => {
+  it('does not join segments from two histories, even if their indices fit', async () => {
     const start = crashDisk()
     const log = await createOn(start)
     await log.append([utf8('one')])
@@ -165,7 +165,7 @@ describe('a repair', () => {
     expect(report.lost).toEqual([])
   })
 
-  it('keeps a vote, and lowers a commit that lies behind the end', async () => {
+  it('keeps the vote, and lowers a commit index that is after the last recovered entry', async () => {
     const disk = crashDisk()
     const log = await createOn(disk)
     await log.append([utf8('entry-1')], { state: { term: 1n, vote: 'node-2', commit: 1n } })
@@ -179,7 +179,7 @@ describe('a repair', () => {
   })
 })
 
-describe('a repair behind a snapshot', () => {
+describe('a repair of a log with a snapshot', () => {
   async function behindSnapshot(): Promise<CrashDisk> {
     const disk = crashDisk()
     const log = await createOn(disk, { segmentBytes: 330 })
@@ -191,7 +191,7 @@ describe('a repair behind a snapshot', () => {
   }
   const snapshot = `${'4'.padStart(20, '0')}.snap`
 
-  it('goes on from the snapshot, and keeps the entries that it covers', async () => {
+  it('keeps the snapshot, the entries that it covers, and the later entries', async () => {
     const disk = await behindSnapshot()
     const { report, target } = await repairOn(disk)
     expect(report).toMatchObject({ log: { firstIndex: 1n, lastIndex: 9n, snapshotAt: { index: 4n } }, lost: [] })
@@ -202,21 +202,21 @@ describe('a repair behind a snapshot', () => {
     await log.close()
   })
 
-  it('does not need what the snapshot covers', async () => {
+  it('loses nothing if a segment that the snapshot covers is damaged', async () => {
     const { report, target, salvage } = await repairOn(headless(await behindSnapshot(), segment(1)))
     expect(report).toMatchObject({ log: { lastIndex: 9n, snapshotAt: { index: 4n } }, lost: [] })
     expect((await readAll(await openOn(target))).at(-1)).toBe('9:1:entry-9')
     expect(await salvagedLines(salvage)).toEqual([])
   })
 
-  it('of a damaged snapshot takes the entries from the beginning', async () => {
+  it('uses the entries from index 1 on if the snapshot is damaged', async () => {
     const disk = await behindSnapshot()
     const { report, target } = await repairOn(damaged(disk, snapshot, disk.contents.get(snapshot)!.bytes.length - 20))
     expect(report).toMatchObject({ log: { firstIndex: 1n, lastIndex: 9n, snapshotAt: null }, lost: [] })
     expect(await readAll(await openOn(target))).toEqual(lines(1, 9))
   })
 
-  it('of which nothing stands on a beginning salvages only, and makes no log', async () => {
+  it('only salvages entries, and makes no log, if both the snapshot and the first segment are lost', async () => {
     const disk = await behindSnapshot()
     const directory = withFile(withFile(directoryOf(disk), segment(1), null), snapshot, null)
     const { report, target, salvage } = await repairOn(diskOf(directory))
@@ -226,7 +226,7 @@ describe('a repair behind a snapshot', () => {
     expect((await salvagedLines(salvage)).at(-1)).toBe('9:1:entry-9')
   })
 
-  it('says what is lost in front of the end of the last segment', async () => {
+  it('reports lost entries just before the end mark of the last segment', async () => {
     const disk = await threeSegments()
     const bytes = disk.contents.get(segment(3))!.bytes
     const [, , last = 0] = frameOffsets(bytes)
@@ -235,7 +235,7 @@ describe('a repair behind a snapshot', () => {
     expect(await readAll(await openOn(target))).toEqual(lines(1, 8))
   })
 
-  it('says what is lost in front of a hard state that ends the log', async () => {
+  it('reports lost entries just before a final hard state', async () => {
     const disk = crashDisk()
     const log = await createOn(disk)
     for (let index = 1; index <= 3; index += 1) await log.append([utf8(`entry-${index}`)])
@@ -247,20 +247,20 @@ describe('a repair behind a snapshot', () => {
     expect(report).toMatchObject({ log: { lastIndex: 2n, state: { commit: 2n } }, lost: [{ from: 3n, to: 3n }] })
   })
 
-  it('says what is lost where only a snapshot reached so far', async () => {
+  it('reports lost entries that only a damaged snapshot covered', async () => {
     const disk = crashDisk()
     const log = await createOn(disk)
     await log.append([utf8('entry-1')])
     const before = new Map([...disk.contents].map(([name, { bytes }]) => [name, bytes.slice()]))
     await log.installSnapshot({ index: 20n, term: 2n, data: utf8('state after twenty') })
-    // A crash before the first segment was removed, and a snapshot that rots afterwards.
+    // Simulate a crash before the first segment was removed, and later damage to the snapshot.
     const behind = { ...directoryOf(disk), files: new Map([...before, ...directoryOf(disk).files]) }
     const name = `${'20'.padStart(20, '0')}.snap`
     const { report } = await repairOn(damaged(diskOf(behind), name, behind.files.get(name)!.length - 20))
     expect(report).toMatchObject({ log: { lastIndex: 1n }, lost: [{ from: 2n, to: 20n }] })
   })
 
-  it('of a log in which nothing was written yet gives such a log', async () => {
+  it('gives an empty log if the log had no complete entry yet', async () => {
     const disk = crashDisk()
     await (await createOn(disk)).close()
     const torn = crashDisk()
@@ -278,7 +278,7 @@ describe('a repair behind a snapshot', () => {
     }
   })
 
-  it('does not put a snapshot under another history', async () => {
+  it('does not use a snapshot that was installed in another copy of the log', async () => {
     const disk = await behindSnapshot()
     const other = await openOn(diskOf(directoryOf(disk)))
     await other.installSnapshot({ index: 20n, term: 2n, data: utf8('state after twenty') })
@@ -290,14 +290,14 @@ describe('a repair behind a snapshot', () => {
 })
 
 describe('a repair is refused', () => {
-  it('while the log is held', async () => {
+  it('while the log is open', async () => {
     const disk = await threeSegments()
     await openOn(disk)
     await expect(repairOn(disk)).rejects.toThrowCode('LOG_BUSY')
     await expect(verifyOn(disk)).rejects.toThrowCode('LOG_BUSY')
   })
 
-  it('where nothing can be proven', async () => {
+  it('if the directory has no authentic file', async () => {
     await expect(repairOn(crashDisk({ ring: (await threeSegments()).ring() }))).rejects.toThrowCode('LOG_MISSING')
   })
 })

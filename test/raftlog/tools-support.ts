@@ -29,7 +29,7 @@ export const toolKeys = (disk: CrashDisk, wrapper: KeyWrapper = clearWrapper): T
   }
 }
 
-/** A directory with other contents, and its key ring. */
+/** The files of a log directory, with its key ring and its key wrapper. */
 export interface Directory {
   readonly files: ReadonlyMap<string, Uint8Array>
   readonly ring: Uint8Array | null
@@ -110,7 +110,7 @@ export async function salvagedLines(salvage: CrashDisk, wrapper?: KeyWrapper): P
   )
 }
 
-/** Where the frames of a file begin, and its end. */
+/** Returns the offset of each frame in a file, and the offset after the last frame. */
 export function frameOffsets(bytes: Uint8Array): readonly number[] {
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength)
   const offsets: number[] = []
@@ -119,7 +119,7 @@ export function frameOffsets(bytes: Uint8Array): readonly number[] {
   return [...offsets, at]
 }
 
-/** Three segments: entries 1 to 3, 4 to 6, 7 to 9, one a frame, closed orderly. */
+/** Creates a closed log with three segments: entries 1 to 3, 4 to 6, and 7 to 9. Each frame has one entry. */
 export async function threeSegments(overrides: Partial<SealedLogParts> = {}): Promise<CrashDisk> {
   const disk = crashDisk()
   const log = await createOn(disk, { segmentBytes: 330, ...overrides })

@@ -42,7 +42,7 @@ function countingRandom(): RandomSource {
 const unlockKey = Uint8Array.from({ length: 32 }, (_, at) => 0xe0 + at)
 const identity = { clusterId: 'cluster-of-the-vectors', logId: 'node-1' }
 
-/** The life that the vectors record. */
+/** Runs the operations whose result the vectors record. */
 async function record(): Promise<{ readonly disk: CrashDisk; readonly lockedRing: Uint8Array }> {
   const disk = crashDisk()
   const random = countingRandom()
@@ -105,7 +105,7 @@ const diskOf = (ring: string): CrashDisk => {
 }
 
 describe('the recorded directory', () => {
-  it('is what the same life writes today, byte for byte', async () => {
+  it('equals what the same operations write today, byte for byte', async () => {
     expect(await write()).toEqual(vector)
   })
 
@@ -176,7 +176,8 @@ function readFile(bytes: Uint8Array, dek: Uint8Array): ReadFile {
   const lines: string[] = []
   let state: string | null = null
   for (let at = headerLength, number = 0; at < buffer.length; number += 1) {
-    // Zeros that were written ahead of the next frames, or behind the last one over an older file; a frame begins with its mark.
+    // A frame begins with its magic number. Zeros here are preallocated space, or follow the last frame of a reused
+    // file.
     if (buffer.subarray(at, isOver ? at + 40 : buffer.length).every((byte) => byte === 0)) break
     const head = buffer.subarray(at, at + 40)
     if (head.readUIntBE(5, 3) !== life) throw new Error('head is of another file')
@@ -220,13 +221,13 @@ function readFile(bytes: Uint8Array, dek: Uint8Array): ReadFile {
   }
 }
 
-describe('a second reader', () => {
+describe('a second, independent reader', () => {
   const dek = unhex(vector.dek)
   const names = Object.keys(vector.files).sort()
   const read = (name: string) => readFile(unhex(vector.files[name]!), dek)
   const segments = names.filter((name) => name.endsWith('.log'))
 
-  it('reads the same entries, from segments that hang together', () => {
+  it('reads the same entries, from segments that are chained by their tags', () => {
     expect(segments.flatMap((name) => read(name).lines)).toEqual(vector.entries)
     let tag = '00'.repeat(16)
     for (const name of segments) {
@@ -267,7 +268,7 @@ describe('a second reader', () => {
 
 const FOLLOWER_FILE = join(import.meta.dirname, '../vectors/raftlog/follower.json')
 
-/** Two states of a follower's log: with entries that were replaced, then with a snapshot from elsewhere. */
+/** Two states of a follower's log: after entries were replaced, and after a snapshot was installed. */
 interface FollowerVector {
   readonly clusterId: string
   readonly logId: string
@@ -308,7 +309,7 @@ if (process.env['UPDATE_VECTORS'] === '1')
 const follower = JSON.parse(readFileSync(FOLLOWER_FILE, 'utf8')) as FollowerVector
 
 describe('the recorded follower', () => {
-  it('is what the same life writes today, byte for byte', async () => {
+  it('equals what the same operations write today, byte for byte', async () => {
     expect(await writeFollower()).toEqual(follower)
   })
 
@@ -330,7 +331,7 @@ describe('the recorded follower', () => {
     const seen = new Map<bigint, string>()
     let state: string | null = null
     for (const segment of segments) {
-      // A restart starts the log again; any other segment replaces what is there from its first index on.
+      // A restart segment discards all earlier entries. Any other segment replaces those from its first index on.
       for (const index of [...seen.keys()]) if (segment.kind === 3 || index >= segment.first) seen.delete(index)
       for (const line of segment.lines) seen.set(BigInt(line.split(':')[0]!), line)
       state = segment.state ?? state
@@ -342,7 +343,7 @@ describe('the recorded follower', () => {
   })
 })
 
-/** A file as it may look behind its last frame. */
+/** One case of bytes after the last frame, with the expected result of opening the log. */
 interface TailState {
   readonly why: string
   readonly files: Readonly<Record<string, string>>
@@ -350,7 +351,7 @@ interface TailState {
   readonly code: string | null
 }
 
-/** A log that was not closed, with different things behind its last frame. */
+/** A log that was not closed, with several cases of bytes after its last frame. */
 interface TailVector {
   readonly clusterId: string
   readonly logId: string
@@ -360,7 +361,7 @@ interface TailVector {
   readonly states: readonly TailState[]
 }
 
-/** Opens as its state says: refused, or with the entries and without what was torn. */
+/** Checks that a case gives its recorded error code, or opens with the recorded entries and dropped bytes. */
 async function opensAsRecorded(
   { clearRing, entries }: TailVector,
   { files, droppedBytes, code }: TailState,
@@ -380,7 +381,7 @@ async function opensAsRecorded(
 
 const AHEAD_FILE = join(import.meta.dirname, '../vectors/raftlog/ahead.json')
 
-/** Zeros behind the last frame: whole, and with half of a further frame. */
+/** Records a segment with preallocated zeros: intact, with half of a further frame, and with a zeroed frame. */
 
 async function writeAhead(): Promise<TailVector> {
   const disk = crashDisk({ stepBytes: 2048 })
@@ -419,16 +420,16 @@ async function writeAhead(): Promise<TailVector> {
 if (process.env['UPDATE_VECTORS'] === '1') writeFileSync(AHEAD_FILE, `${JSON.stringify(await writeAhead(), null, 2)}\n`)
 const ahead = JSON.parse(readFileSync(AHEAD_FILE, 'utf8')) as TailVector
 
-describe('the recorded zeros', () => {
-  it('are what the same life writes today, byte for byte', async () => {
+describe('the recorded segments with preallocated zeros', () => {
+  it('equal what the same operations write today, byte for byte', async () => {
     expect(await writeAhead()).toEqual(ahead)
   })
 
-  it.each(ahead.states)('behind the last frame: $why', async (state) => {
+  it.each(ahead.states)('give the recorded result for: $why', async (state) => {
     await opensAsRecorded(ahead, state)
   })
 
-  it('are passed over by the second reader', () => {
+  it('are skipped by the second reader', () => {
     const [bytes] = Object.values(ahead.states[0]!.files)
     expect(readFile(unhex(bytes!), unhex(ahead.dek)).lines).toEqual(ahead.entries)
   })
@@ -436,7 +437,7 @@ describe('the recorded zeros', () => {
 
 const OVER_FILE = join(import.meta.dirname, '../vectors/raftlog/over.json')
 
-/** A log whose last segment is written over an older one: with nothing begun behind its last frame, and with half of a frame. */
+/** A log whose last segment reuses an older file. `last` is the name of that segment. */
 interface OverVector extends TailVector {
   readonly last: string
 }
@@ -488,13 +489,13 @@ async function writeOver(): Promise<OverVector> {
 if (process.env['UPDATE_VECTORS'] === '1') writeFileSync(OVER_FILE, `${JSON.stringify(await writeOver(), null, 2)}\n`)
 const over = JSON.parse(readFileSync(OVER_FILE, 'utf8')) as OverVector
 
-describe('the recorded segment over an older one', () => {
-  it('is what the same life writes today, byte for byte', async () => {
+describe('the recorded segment in a reused file', () => {
+  it('equals what the same operations write today, byte for byte', async () => {
     expect(await writeOver()).toEqual(over)
     expect(unhex(over.states[0]!.files[over.last]!)[4]).toBe(4)
   })
 
-  it.each(over.states)('behind the last frame: $why', async (state) => {
+  it.each(over.states)('gives the recorded result for: $why', async (state) => {
     await opensAsRecorded(over, state, 7n)
   })
 

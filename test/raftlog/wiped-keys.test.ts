@@ -8,7 +8,7 @@ import { createOn, openOn, utf8 } from './log-support.ts'
 
 const isWiped = (bytes: Uint8Array): boolean => bytes.every((byte) => byte === 0)
 
-/** A cache that shows every key it was ever given. */
+/** A cache that records every key that it is given. */
 function watchedCache(maxKeys = 8): { readonly cache: DataKeyCache; readonly given: Uint8Array[] } {
   const cache = dataKeyCache({ maxKeys, maxAgeMs: 60_000, clock: manualClock() })
   const given: Uint8Array[] = []
@@ -22,7 +22,7 @@ function watchedCache(maxKeys = 8): { readonly cache: DataKeyCache; readonly giv
 const snapshot = async () => await Promise.resolve({ index: 1n, term: 1n, data: utf8('state') })
 
 describe('data keys in memory', () => {
-  it('go with the rotation that replaces them', async () => {
+  it('are wiped by the rotation that replaces them, and by close', async () => {
     const { cache, given } = watchedCache()
     const log = await createOn(crashDisk(), { cache })
     await log.append([utf8('a')])
@@ -35,7 +35,7 @@ describe('data keys in memory', () => {
     expect(given.every(isWiped)).toBe(true)
   })
 
-  it('are not kept when the log was closed while they were unwrapped', async () => {
+  it('are wiped if the log was closed while they were being unwrapped', async () => {
     const disk = crashDisk()
     const log = await createOn(disk)
     await log.append([utf8('a')])
@@ -55,7 +55,7 @@ describe('data keys in memory', () => {
       },
     }
     const again = await openOn(disk, { cache, wrapper: slow })
-    // As if they had grown old.
+    // Simulate that the cached keys have expired.
     cache.clear()
     hold = new Promise((resolve) => {
       release = resolve
@@ -87,7 +87,7 @@ it('entries are wiped once their frame is durable', async () => {
     },
   })
   await loop.append([utf8('marked entry')], 1n).durable
-  // One that outgrows its first buffer.
+  // This append is larger than the initial buffer.
   await loop.append([utf8('x'.repeat(100_000)), utf8('marked entry')], 1n).durable
   expect(seen.map((body) => body.includes('marked entry'))).toEqual([true, true])
   expect(bodies.every(isWiped)).toBe(true)

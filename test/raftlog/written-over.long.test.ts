@@ -24,7 +24,7 @@ const compact = async (log: SealedLog): Promise<void> => {
   await log.compact(index)
 }
 
-/** The last segment, number 3, is written over the first one; `below` is what that one held. */
+/** The last segment, number 3, reuses the file of segment 1. `below` is the old content of that file. */
 interface WrittenOver {
   readonly disk: CrashDisk
   readonly log: SealedLog
@@ -45,7 +45,7 @@ async function writtenOver(): Promise<WrittenOver> {
   return { disk, log, file: name(3), below, ring: disk.ring()! }
 }
 
-/** Opens what a crash left, and tells what it holds behind the snapshot. */
+/** Opens the log after a crash. Returns the entries after the snapshot, and the number of dropped bytes. */
 async function opened(
   disk: CrashDisk,
 ): Promise<{ readonly lines: readonly string[]; readonly dropped: number | null }> {
@@ -56,8 +56,8 @@ async function opened(
   return { lines, dropped }
 }
 
-describe('a segment that is written over an older one', () => {
-  it('takes its blocks, says so, and leaves what it did not reach', async () => {
+describe('a segment that reuses an older file', () => {
+  it('has format version 4, and keeps the rest of the old content until the log is closed', async () => {
     const { disk, log, file, below } = await writtenOver()
     expect(bytesOf(disk, file).length).toBe(below.length)
     expect(bytesOf(disk, file)[4]).toBe(4)
@@ -67,7 +67,7 @@ describe('a segment that is written over an older one', () => {
     await log.append([utf8('over it')])
     expect(await opened(copyOf(disk))).toEqual({ lines: ['14:1:over it'], dropped: null })
     await log.close()
-    // Behind the frames of a log that was closed lies nothing, and no spare stays.
+    // After `close`, no bytes follow the frames, and no spare file remains.
     const bytes = bytesOf(disk, file)
     expect([...disk.contents.keys()].filter((each) => each.endsWith('.tmp'))).toEqual([])
     expect(contains(bytes, below.subarray(-200))).toBe(false)
@@ -75,7 +75,7 @@ describe('a segment that is written over an older one', () => {
     expect(await opened(copyOf(disk))).toEqual({ lines: ['14:1:over it'], dropped: null })
   })
 
-  it('goes on behind the end of the older one, and is whole once it is full', async () => {
+  it('grows beyond the end of the old content, and is still readable after the next segment starts', async () => {
     const { disk, log } = await writtenOver()
     const lines: string[] = []
     for (let index = 14; index < 60; index += 1) {
@@ -89,7 +89,7 @@ describe('a segment that is written over an older one', () => {
     await log.close()
   })
 
-  it('torn at any byte, from the front or the back, in patches or not at all, holds what was acknowledged', async () => {
+  it('keeps all acknowledged entries if a write is torn at any byte, at its front, back or in patches', async () => {
     const { disk, log, file } = await writtenOver()
     await log.append([utf8('acknowledged')])
     const before = bytesOf(disk, file).slice()
@@ -117,7 +117,7 @@ describe('a segment that is written over an older one', () => {
     }
   })
 
-  it('says that a frame was begun once a byte of it is there', async () => {
+  it('reports an interrupted write as soon as one byte of its frame is on disk', async () => {
     const { disk, log, file } = await writtenOver()
     await log.append([utf8('acknowledged')])
     const before = bytesOf(disk, file).slice()
@@ -131,7 +131,7 @@ describe('a segment that is written over an older one', () => {
     expect((await opened(withBytes(state, file, cut(from + 40)))).dropped).toBe(68 + 4 + 9)
   })
 
-  it('is refused when a frame that others follow is damaged, at any byte', async () => {
+  it('is refused if any byte of a frame before the last frame is damaged', async () => {
     const { disk, log, file } = await writtenOver()
     for (const each of ['one', 'two', 'three']) await log.append([utf8(each)])
     const bytes = bytesOf(disk, file)
@@ -143,7 +143,7 @@ describe('a segment that is written over an older one', () => {
     }
   })
 
-  it('is refused when zeros hide a frame, or the whole of what is below lies over it', async () => {
+  it('is refused if a frame is replaced with zeros or old content, or if the old file is restored', async () => {
     const { disk, log, file, below } = await writtenOver()
     for (const each of ['one', 'two', 'three']) await log.append([utf8(each)])
     const bytes = bytesOf(disk, file)
@@ -155,7 +155,7 @@ describe('a segment that is written over an older one', () => {
     await expect(openOn(withBytes(disk, file, below))).rejects.toThrowCode('RECORD_NOT_AUTHENTIC')
   })
 
-  it('is refused with a frame of its own, or of a third file, in what is left of the older one', async () => {
+  it('is refused if the old content has one of its own frames, or a frame of a third file', async () => {
     const { disk, log, file } = await writtenOver()
     for (const each of ['one', 'two', 'three']) await log.append([utf8(each)])
     const bytes = bytesOf(disk, file)
@@ -172,7 +172,7 @@ describe('a segment that is written over an older one', () => {
     }
   })
 
-  it('takes nothing from a frame that bears the mark of the one below, wherever it comes from', async () => {
+  it('ignores a frame with the generation of the old content, even if it is from another log', async () => {
     const { disk, log, file, ring } = await writtenOver()
     await log.append([utf8('one')])
     const bytes = bytesOf(disk, file)
@@ -185,7 +185,7 @@ describe('a segment that is written over an older one', () => {
     expect((await opened(withBytes(disk, file, put))).lines).toEqual(['14:1:one'])
   })
 
-  it('and spare files bear no byte under an older key once a rotation is done', async () => {
+  it('has no byte under the old key after a rotation, and neither has a spare file', async () => {
     const { disk, log } = await writtenOver()
     await log.append([utf8('one')])
     const pieces: Uint8Array[] = []
@@ -203,7 +203,7 @@ describe('a segment that is written over an older one', () => {
     await log.close()
   })
 
-  it('does not reuse a file that is being read', async () => {
+  it('never takes a file that is being read', async () => {
     const disk = crashDisk({ stepBytes: STEP_BYTES })
     const log = await createOn(disk, { segmentBytes: 400 })
     for (let nth = 1; nth <= 12; nth += 1) await log.append([utf8(`entry ${nth} ${'.'.repeat(60)}`)])
@@ -218,7 +218,7 @@ describe('a segment that is written over an older one', () => {
     await log.close()
   })
 
-  it('is whole to the tools, and a spare file is what an opening removes', async () => {
+  it('passes verification, and opening the log removes a spare file', async () => {
     const { disk, log, file } = await writtenOver()
     await log.append([utf8('one')])
     const report = await verifyLog({

@@ -104,7 +104,7 @@ describe('a value of a wrong type from plain JavaScript', () => {
     expect(existsSync(directory)).toBe(false)
   })
 
-  it('changes nothing in an open log, which goes on', async () => {
+  it('changes nothing in an open log, and the log still works', async () => {
     const disk = crashDisk()
     const log = await createOn(disk)
     await log.append([utf8('a')])
