@@ -28,7 +28,7 @@ export const canDropUser = (): boolean =>
 /**
  * Runs a module as an ordinary user, with the package's entry points as `core` and `edge`.
  *
- * @returns What it printed, read as JSON.
+ * @returns The module's output, parsed as JSON.
  */
 export function asOrdinaryUser(script: string): unknown {
   const out = compiled()

@@ -25,8 +25,8 @@ const set = (change: Partial<AssignmentSet<AssignedTask>>): AssignmentSet<Assign
   ...change,
 })
 
-describe('making sets', () => {
-  it('opens a stream with everything', () => {
+describe('creating assignment sets', () => {
+  it('opens a stream with a complete set of all secrets and tasks', () => {
     const [s1, t1] = [secret('s1'), task('t1', 's1')]
     expect(completeSet({ secrets: [s1], tasks: [t1] })).toEqual({
       type: 'complete',
@@ -39,7 +39,7 @@ describe('making sets', () => {
     })
   })
 
-  it('sends what changed, in order, and counts on', () => {
+  it('sends only the changes, in order, and increments the cursor', () => {
     const [t1, t2] = [task('t1', 's1'), task('t2', 's2')]
     const s2 = secret('s2')
     expect(incrementalSet({ secrets: [secret('s1')], tasks: [t1] }, { secrets: [s2], tasks: [t2] }, '9')).toEqual({
@@ -55,7 +55,7 @@ describe('making sets', () => {
     })
   })
 
-  it('says nothing when nothing changed, and looks at values, not at handles', () => {
+  it('returns null if nothing has changed, and compares secrets by value', () => {
     const t1 = task('t1', 's1')
     const before = { secrets: [secret('s1')], tasks: [t1] }
     expect(incrementalSet(before, { secrets: [secret('s1')], tasks: [t1] }, '1')).toBeNull()
@@ -65,7 +65,7 @@ describe('making sets', () => {
     ).toHaveLength(1)
   })
 
-  it('asks the host whether a task changed', () => {
+  it('uses the option sameTask to decide whether a task has changed', () => {
     const before = { secrets: [], tasks: [task('t1')] }
     const after = { secrets: [], tasks: [task('t1')] }
     expect(incrementalSet(before, after, '1')?.changes).toHaveLength(1)
@@ -77,8 +77,8 @@ describe('making sets', () => {
   })
 })
 
-describe('receiving sets', () => {
-  it('takes a complete set at any cursor and drops what it does not list', () => {
+describe('applying assignment sets', () => {
+  it('accepts a complete set at any cursor, and drops all items that it does not list', () => {
     const view = applySet(
       { cursor: '5', assignments: { secrets: [secret('old')], tasks: [task('t0')] } },
       completeSet({ secrets: [secret('s1')], tasks: [task('t1', 's1')] }),
@@ -90,7 +90,7 @@ describe('receiving sets', () => {
     ]).toEqual(['1', ['s1'], ['t1']])
   })
 
-  it('refuses a set that does not follow', () => {
+  it('refuses an incremental set that does not apply to the cursor', () => {
     const view = { ...fresh, cursor: '3' }
     for (const appliesTo of ['2', '4', ''])
       expect(() => applySet(view, set({ appliesTo, resultsIn: '9' }))).toThrowCode('ASSIGNMENT_GAP')
@@ -98,7 +98,7 @@ describe('receiving sets', () => {
     expect(applySet(view, set({ appliesTo: '3', resultsIn: '4' })).cursor).toBe('4')
   })
 
-  it('does not mind the removal of what is not there', () => {
+  it('ignores the removal of an unknown secret or task', () => {
     const changes = [
       { action: 'remove', item: { kind: 'secret', id: 's1' } },
       { action: 'remove', item: { kind: 'task', id: 't1' } },

@@ -97,7 +97,7 @@ const command: fc.Arbitrary<SecretCatalogueCommand> = fc.oneof(
 )
 const commands = fc.oneof(
   fc.array(command, { maxLength: 60 }),
-  // All about one secret, so that its value goes through much.
+  // All commands target one secret, so that its value changes many times.
   fc
     .array(command, { maxLength: 60 })
     .map((list) => [createSecret('s0', 'a', 'x'), ...list.map((one) => ('id' in one ? { ...one, id: 's0' } : one))]),
@@ -113,7 +113,7 @@ interface OracleSecret {
   readonly name: string
   version: number
   keep: number
-  /** 0 for none. */
+  /** Version numbers. 0 means that there is no such version. */
   current: number
   next: number
   previous: number
@@ -126,7 +126,7 @@ interface OracleSecret {
   }[]
 }
 
-/** The catalogue once more, as dumb as it can be: two arrays, every rule spelled out. */
+/** A naive second implementation of the catalogue, with two arrays and every rule written out. */
 function oracle() {
   let secrets: OracleSecret[] = []
   let tasks: { id: string; node: string; references: string; wanted: [id: string, version?: number | undefined][] }[] =
@@ -316,7 +316,7 @@ const answers = (state: SecretCatalogueState) => ({
   nodes: NODES.map((node) => [shown(assignmentsOf(state, node)), assignmentsOf(state, node).tasks]),
 })
 
-it('agrees with a dumb oracle after every command', () => {
+it('the catalogue agrees with a naive model after every command', () => {
   fc.assert(
     fc.property(commands, (list) => {
       const { run, state } = driveCatalogue()
@@ -352,7 +352,7 @@ it('agrees with a dumb oracle after every command', () => {
   )
 })
 
-it('the log, and the shortest history, give the same state back', () => {
+it('replaying the log, or the shortest history, gives the same state of the catalogue', () => {
   fc.assert(
     fc.property(commands, (list) => {
       const { run, state, log } = driveCatalogue()
@@ -365,7 +365,7 @@ it('the log, and the shortest history, give the same state back', () => {
   )
 })
 
-it('incremental sets lead where a complete one does, for a view and for a hold', () => {
+it('incremental sets give the same result as a complete set, for a view and for a hold', () => {
   fc.assert(
     fc.property(commands, nodeId, (list, node) => {
       const { run, state } = driveCatalogue()

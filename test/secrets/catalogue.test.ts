@@ -20,8 +20,8 @@ import { bytesOf, createSecret, driveCatalogue, grantTask, textOf } from './cata
 
 const MARK = 'hunter2-marked-value'
 
-describe('creating', () => {
-  it('lists and inspects all but the value', () => {
+describe('creating a secret', () => {
+  it('makes its metadata, but not its value, available to list and inspect', () => {
     const { run, state } = driveCatalogue()
     run({ ...createSecret('s1', 'db', MARK), type: 'create', labels: { env: 'test' } } as never)
     const summary = {
@@ -48,7 +48,7 @@ describe('creating', () => {
     expect(listSecrets(state()).map(({ name }) => name)).toEqual(['a', 'b', 'c'])
   })
 
-  it('keeps the value apart from the bytes of the caller', () => {
+  it('copies the value, so that the caller can wipe its bytes', () => {
     const { run, state, log } = driveCatalogue()
     const value = bytesOf('value')
     run({ type: 'create', id: 's1', name: 'db', value, labels: {}, now: 1 })
@@ -60,7 +60,7 @@ describe('creating', () => {
     expect(assignmentsOf(state(), 'n1').secrets[0]?.value.expose(textOf)).toBe('value')
   })
 
-  it('takes 1 to 511,999 bytes', () => {
+  it('accepts 1 to 511,999 bytes', () => {
     const { run, state } = driveCatalogue()
     const create = (sizeBytes: number) => () =>
       run({
@@ -79,7 +79,7 @@ describe('creating', () => {
     expect(listSecrets(state()).map(({ sizeBytes }) => sizeBytes)).toEqual([1, 511_999])
   })
 
-  it('refuses a name or id that is taken, and bad ones', () => {
+  it('refuses a name or id that is taken or invalid', () => {
     const { run, state } = driveCatalogue()
     run(createSecret('s1', 'Db'))
     const before = state()
@@ -106,7 +106,7 @@ describe('creating', () => {
     )
   })
 
-  it('takes labels with names that objects have themselves', () => {
+  it('accepts label keys such as __proto__ and constructor', () => {
     const { run, state } = driveCatalogue()
     const labels = JSON.parse('{"__proto__":"a","constructor":"b"}') as Record<string, string>
     run({ type: 'create', id: 's1', name: 'db', value: bytesOf('x'), labels, now: 1 })
@@ -118,7 +118,7 @@ describe('creating', () => {
 })
 
 describe('updating labels', () => {
-  it('replaces them at the version that the caller saw', () => {
+  it('replaces them only if the caller names the current version', () => {
     const { run, state } = driveCatalogue()
     run(createSecret('s1', 'db'))
     run({ type: 'update-labels', id: 's1', labels: { a: '1' }, version: 1, now: 2000 })
@@ -140,7 +140,7 @@ describe('updating labels', () => {
   })
 })
 
-describe('granting', () => {
+describe('granting secrets to a task', () => {
   it('gives a node exactly what its tasks need', () => {
     const { run, state } = driveCatalogue()
     for (const id of ['s1', 's2', 's3']) run(createSecret(id, `name-${id}`, `value of ${id}`))
@@ -166,7 +166,7 @@ describe('granting', () => {
     expect(grantOf(state(), 't9')).toBeNull()
   })
 
-  it('lists a secret once that a task has under two names', () => {
+  it('lists a secret only once if a task has it under two file names', () => {
     const { run, state } = driveCatalogue()
     run(createSecret('s1', 'db'))
     run(grantTask('t1', 'n1', 's1', 's1'))
@@ -174,7 +174,7 @@ describe('granting', () => {
     expect(grantOf(state(), 't1')?.references).toHaveLength(2)
   })
 
-  it('may be repeated, not changed', () => {
+  it('can be repeated identically, but cannot be changed', () => {
     const { run, state } = driveCatalogue()
     run(createSecret('s1', 'db'))
     run(grantTask('t1', 'n1', 's1'))
@@ -208,8 +208,8 @@ describe('granting', () => {
   })
 })
 
-describe('removing and releasing', () => {
-  it('refuses to remove what a task uses, and names the tasks', () => {
+describe('removing secrets and releasing tasks', () => {
+  it('refuses to remove a secret that tasks use, and names the tasks', () => {
     const { run, state } = driveCatalogue()
     run(createSecret('s1', 'db'))
     for (const task of ['t5', 't3', 't4', 't1', 't2']) run(grantTask(task, 'n1', 's1'))
@@ -224,7 +224,7 @@ describe('removing and releasing', () => {
     expect(listSecrets(state())).toHaveLength(1)
   })
 
-  it('removes after the last release, and the name is free again', () => {
+  it('removes a secret after its last task is released, and frees its name', () => {
     const { run, state } = driveCatalogue()
     run(createSecret('s1', 'db'))
     run(grantTask('t1', 'n1', 's1'))
@@ -237,7 +237,7 @@ describe('removing and releasing', () => {
     expect(secretByName(state(), 'db')?.id).toBe('s2')
   })
 
-  it('releases a whole node and no other', () => {
+  it('releases all tasks of one node, and no task of another node', () => {
     const { run, state } = driveCatalogue()
     run(createSecret('s1', 'db'))
     for (const [task, node] of [
@@ -256,8 +256,8 @@ describe('removing and releasing', () => {
   })
 })
 
-describe('the state', () => {
-  it('stays as it was when it is evolved further', () => {
+describe('the state of the catalogue', () => {
+  it('is not changed by later events', () => {
     const { run, state } = driveCatalogue()
     run(createSecret('s1', 'db'))
     run(grantTask('t1', 'n1', 's1'))
@@ -268,7 +268,7 @@ describe('the state', () => {
     expect(listSecrets(before)).toHaveLength(1)
   })
 
-  it('prints no value, neither do assignments or an event handled as a whole state', () => {
+  it('shows no value when it is printed, and neither do assignments or query results', () => {
     const { run, state } = driveCatalogue()
     run(createSecret('s1', 'db', MARK))
     run(grantTask('t1', 'n1', 's1'))
@@ -290,11 +290,11 @@ describe('the state', () => {
     const took = process.cpuUsage(started).user / 1000
     expect(assignmentsOf(state(), 'n9999').secrets).toHaveLength(1)
     expect(inspectSecret(state(), 's1')?.users).toHaveLength(10_000)
-    // Far above what sharing the structure takes, far below what a copy of all grants for each new one would.
+    // The limit is far above the time with shared structure, and far below the time with a full copy for each grant.
     expect(took).toBeLessThan(3000)
   })
 
-  it('has a shortest history that leads to it', () => {
+  it('can be rebuilt from its shortest history', () => {
     const { run, state } = driveCatalogue()
     run(createSecret('s1', 'db'))
     run(createSecret('s2', 'gone'))
@@ -310,11 +310,11 @@ describe('the state', () => {
   })
 })
 
-describe('a secret that names who may get it', () => {
+describe('a secret that is restricted to zones and services', () => {
   const references = [{ secretId: 's1', target: 'db', uid: null, gid: null, mode: 0o400 }]
   const grant = { type: 'grant', taskId: 't1', nodeId: 'n1', references } as const
 
-  it('is granted to tasks in its zones and services alone, also after a snapshot', () => {
+  it('is granted only to tasks in those zones and services, also after a snapshot', () => {
     const driven = driveCatalogue()
     const reach = { zones: ['inner', 'core', 'inner'], services: ['billing'] }
     driven.run({ ...createSecret('s1', 'db', MARK), type: 'create', ...reach } as never)

@@ -31,7 +31,7 @@ catalogue.run({ type: 'remove', id: 's2' })
 const events = [...catalogue.log, ...catalogueHistory(catalogue.state())]
 
 describe('the codec of catalogue events', () => {
-  it('gives each kind of event back, from bytes and from text', () => {
+  it('round-trips each kind of event, from bytes and from text', () => {
     expect(new Set(events.map(({ type }) => type)).size).toBe(9)
     for (const event of events) {
       expect(decodeCatalogueEvent(encodeCatalogueEvent(event))).toEqual(event)
@@ -76,7 +76,7 @@ describe('the codec of catalogue events', () => {
 })
 
 describe('the codec of assignment sets', () => {
-  it('brings complete and incremental sets to a hold', async () => {
+  it('carries complete and incremental sets to a hold', async () => {
     const hold = createHold()
     const read = async (taskId: string): Promise<string> =>
       (await hold.reader(taskId).read('s1', { signal: new AbortController().signal })).expose(textOf)

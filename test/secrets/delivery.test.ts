@@ -45,7 +45,7 @@ secretMountContract('memoryMount', underTest(65_536))
 fullMountContract('memoryMount', underTest(40_000))
 
 describe('planDelivery', () => {
-  it('gives files to the consumer and keeps the directory', () => {
+  it('gives the files to the consumer, and the directory to the worker', () => {
     expect(planDelivery('t1', [reference('s2', 'b'), reference('s1', 'a')], { uid: 1000, gid: 50 })).toEqual({
       taskId: 't1',
       directory: { uid: null, gid: 50, mode: 0o550 },
@@ -56,7 +56,7 @@ describe('planDelivery', () => {
     })
   })
 
-  it('honours owners that a reference names, and then lets others into the directory', () => {
+  it('uses the owner that a reference names, and then lets other users into the directory', () => {
     const { directory, files } = planDelivery(
       't1',
       [reference('s1', 'a', { uid: 7, mode: 0o440 }), reference('s2', 'b')],
@@ -69,7 +69,7 @@ describe('planDelivery', () => {
     ])
   })
 
-  it('leaves everything with the worker that cannot change users', () => {
+  it('leaves all files to the worker if the worker cannot change users', () => {
     expect(planDelivery('t1', [reference('s1', 'a')], null)).toMatchObject({
       directory: { uid: null, gid: null, mode: 0o500 },
       files: [{ uid: null, gid: null }],
@@ -106,7 +106,7 @@ describe('deliver', () => {
     return { reader, given }
   }
 
-  it('places what the reader gives and wipes the copies', async () => {
+  it('places the values from the reader, and wipes its copies', async () => {
     const mount = memoryMount()
     const { reader, given } = watchedReader({ s1: 'one', s2: 'two' })
     expect(await deliver(mount, plan, reader, { signal })).toBe('/memory/t1')
@@ -114,7 +114,7 @@ describe('deliver', () => {
     expect(given.every((bytes) => bytes.every((byte) => byte === 0))).toBe(true)
   })
 
-  it('wipes the copies also when the mount refuses, or the reader half-way', async () => {
+  it('also wipes its copies if the mount refuses, or if the reader fails half-way', async () => {
     const { reader, given } = watchedReader({ s1: 'one', s2: 'two' })
     const mount = memoryMount({ capacityBytes: 5 })
     await expect(deliver(mount, plan, reader, { signal })).rejects.toThrowCode('MOUNT_FULL')
@@ -133,7 +133,7 @@ describe('deliver', () => {
   it.each([
     ['withdraw', async (mount: SecretMount) => await withdraw(mount, 't1')],
     ['withdrawExcept', async (mount: SecretMount) => await withdrawExcept(mount, ['t2'])],
-  ])('ends at %s while a slow reader is being asked', async (_, end) => {
+  ])('is aborted by %s while it waits for a slow reader', async (_, end) => {
     const mount = memoryMount()
     const given: Secret[] = []
     const answers: (() => void)[] = []
@@ -169,7 +169,7 @@ describe('deliver', () => {
     expect(await mount.list()).toEqual(['t1'])
   })
 
-  it('withdraws one task, or all but the wanted, and wipes', async () => {
+  it('is undone by withdraw for one task and by withdrawExcept for all others, which wipe the files', async () => {
     const mount = memoryMount()
     const { reader } = watchedReader({ s1: 'one', s2: 'two' })
     for (const taskId of ['t1', 't2', 't3']) await deliver(mount, { ...plan, taskId }, reader, { signal })
@@ -183,7 +183,7 @@ describe('deliver', () => {
 })
 
 describe('a mount in memory', () => {
-  it('puts other files in the place of all that a task has, until it is withdrawn', async () => {
+  it('exchanges all files of a task, and refuses an exchange after the task is withdrawn', async () => {
     const mount = memoryMount()
     const file = (name: string, text: string) => ({
       ...{ name, uid: null, gid: null, mode: 0o400 },

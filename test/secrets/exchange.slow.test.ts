@@ -36,7 +36,7 @@ const opened = (): { readonly root: string; readonly mount: ReturnType<typeof op
   return { root, mount }
 }
 
-/** The files behind a path, with what a reader finds in them. */
+/** Returns the content of each file in a directory, as a reader sees it. */
 const valuesIn = (directory: string): Values =>
   Object.fromEntries(
     real
@@ -45,20 +45,23 @@ const valuesIn = (directory: string): Values =>
       .sort()
       .flatMap((name) => {
         const path = join(directory, name)
-        // A link to a file that is not there yet, or no more.
+        // Skip a dangling link. Its file does not exist yet, or no longer exists.
         if (!real.existsSync(path)) return []
         expect(real.statSync(path).mode & 0o7777).toBe(name === 'open' ? 0o444 : 0o400)
         return [[name, real.readFileSync(path, 'utf8')]]
       }),
   )
 
-/** What the mount may ask of the system while files are exchanged and wiped. */
+/** The file system calls that the mount can make while it exchanges and wipes files. */
 const OPERATIONS = [
   ...(['closeSync', 'fchmodSync', 'fstatSync', 'lstatSync', 'mkdirSync', 'openSync', 'readdirSync'] as const),
   ...(['linkSync', 'renameSync', 'rmSync', 'symlinkSync', 'unlinkSync', 'writeSync'] as const),
 ]
 
-/** Runs `act`, and has the operation on files with this number fail. `look` is called after it and the next ones, and for the number 0 after each. */
+/**
+ * Runs `act`, and makes the file system call with this number fail. `look` is called after that call and the next few.
+ * With the number 0, no call fails, and `look` is called after every call.
+ */
 async function withFault(number: number, look: () => void, act: () => Promise<void>): Promise<string | null> {
   let count = 0
   let failed: string | null = null
@@ -68,7 +71,7 @@ async function withFault(number: number, look: () => void, act: () => Promise<vo
       [name]: (...given: readonly unknown[]) => {
         count += 1
         const isDue = count === number
-        // A file that cannot be closed is closed all the same.
+        // A failing `close` still closes the file.
         const result = isDue && name !== 'closeSync' ? undefined : original(...given)
         if (number === 0 || (count >= number && count < number + LOOKS)) look()
         if (!isDue) return result
@@ -94,7 +97,7 @@ const NEW = { both: 'new!', open: 'new!', added: 'new!' }
 const LAST = { both: 'last', open: 'last' }
 
 describe.skipIf(missing !== null)(`exchanged files${missing === null ? '' : ` (skipped: ${missing})`}`, () => {
-  it('are old or new at every step, whatever fails there', async () => {
+  it('are all old or all new at every step, whichever call fails', async () => {
     let steps = 0
     for (let failed: string | null = ''; steps < 2 || failed !== null; steps += 1) {
       const { root, mount } = opened()
@@ -123,7 +126,7 @@ describe.skipIf(missing !== null)(`exchanged files${missing === null ? '' : ` (s
           expect(error).toMatchObject({ code: 'MOUNT_FAILED' })
         })
       })
-      // The next ones find what they need.
+      // Later exchanges must still work after the failure.
       for (const values of [LAST, NEW, LAST]) {
         const wipeFormer = await mount.exchange('t1', filesOf(values), { signal })
         expect([valuesIn(task), valuesIn(join(task, '..data'))]).toEqual([values, values].map(valuesOf))
@@ -133,7 +136,7 @@ describe.skipIf(missing !== null)(`exchanged files${missing === null ? '' : ` (s
       expect([task, join(task, '..data')].map((path) => real.statSync(path).mode & 0o7777)).toEqual([0o500, 0o500])
       expect(await mount.withdraw('t1')).toBe(true)
       expect(real.readdirSync(root)).toEqual([])
-      // Memory that cannot be overwritten is left to those who had it open.
+      // If the overwrite has failed, a process that has the file open still sees the old value.
       if (failed !== 'writeSync') expect(real.readFileSync(held, 'utf8')).toBe('\0\0\0')
       real.closeSync(set)
       real.closeSync(held)
@@ -141,7 +144,7 @@ describe.skipIf(missing !== null)(`exchanged files${missing === null ? '' : ` (s
     expect(steps).toBeGreaterThan(40)
   })
 
-  it('are old or new after the process was killed at any step, and wiped by the next one', () => {
+  it('are all old or all new after a kill at any step, and the next process wipes them', () => {
     const directory = compiled()
     writeFileSync(join(directory, 'main.js'), KILLED)
     const found = [1, 30, 64].map((step) => {
@@ -158,7 +161,7 @@ describe.skipIf(missing !== null)(`exchanged files${missing === null ? '' : ` (s
     expect(new Set(found)).toEqual(new Set([OLD, NEW].map((values) => JSON.stringify(valuesOf(values)))))
   })
 
-  it('come and go with their names, and belong to whom they are given', async () => {
+  it('can have other names than the old files, and the wiped old set shows the new files', async () => {
     const { root, mount } = opened()
     await mount.place('t1', OWNER, filesOf(OLD), { signal, exchangeable: true })
     const wipeFormer = await mount.exchange('t1', filesOf(NEW), { signal })
@@ -168,7 +171,7 @@ describe.skipIf(missing !== null)(`exchanged files${missing === null ? '' : ` (s
     expect(valuesIn(join(root, 't1', '..1'))).toEqual(valuesOf(NEW))
   })
 
-  it('are found through every former set before it is wiped, while an open file keeps its value', async () => {
+  it('are visible through every former set before it is wiped, while an open file keeps its value', async () => {
     const { root, mount } = opened()
     await mount.place('t1', OWNER, filesOf(OLD), { signal, exchangeable: true })
     const first = real.realpathSync(join(root, 't1', '..data'))
@@ -191,7 +194,7 @@ describe.skipIf(missing !== null)(`exchanged files${missing === null ? '' : ` (s
     const { root, mount } = opened()
     await mount.place('t1', OWNER, filesOf(OLD), { signal, exchangeable: true })
     const task = join(root, 't1')
-    /** What a program finds that reads the file when it is told. */
+    /** The values that a program finds if it reads the file at each notification. */
     const found = ['', 'both', '..data'].map((name) => {
       const values: string[] = []
       const watcher = real.watch(join(task, name), () => values.push(real.readFileSync(join(task, 'both'), 'utf8')))
@@ -208,7 +211,7 @@ describe.skipIf(missing !== null)(`exchanged files${missing === null ? '' : ` (s
     expect(new Set(found.slice(1).flat())).toEqual(new Set(['new!']))
   })
 
-  it('are refused for a task that has none, has plain ones, or takes a name of the directory', async () => {
+  it('are refused for a task without exchangeable files, and for a reserved file name', async () => {
     const { root, mount } = opened()
     await expect(mount.exchange('t1', filesOf(NEW), { signal })).rejects.toThrowCode('TASK_WITHDRAWN')
     await mount.place('t1', OWNER, filesOf(OLD), { signal })
@@ -230,7 +233,7 @@ describe.skipIf(missing !== null)(`exchanged files${missing === null ? '' : ` (s
       real.symlinkSync(outside, path)
       await acting
       expect([readdirSync(outside), readdirSync(join(root, 'moved')).length]).toEqual([[], 200])
-      // Only root may empty it as it is.
+      // Only root could empty the directory without this change of mode.
       real.chmodSync(join(root, 'moved'), 0o700)
       real.rmSync(join(root, 'moved'), { recursive: true })
     }
@@ -240,7 +243,7 @@ describe.skipIf(missing !== null)(`exchanged files${missing === null ? '' : ` (s
     await swapping(join(root, 't2', '..2'), async () => await mount.exchange('t2', many, { signal }))
   })
 
-  it('never come back when they are withdrawn meanwhile', async () => {
+  it('do not reappear if the task is withdrawn during the exchange', async () => {
     const { root, mount } = opened()
     const many = filesOf(Object.fromEntries(Array.from({ length: 200 }, (_, at) => [`f${at}`, 'x'])))
     await mount.place('t1', OWNER, filesOf(OLD), { signal, exchangeable: true })
@@ -254,7 +257,7 @@ describe.skipIf(missing !== null)(`exchanged files${missing === null ? '' : ` (s
   })
 })
 
-/** A process that is killed after so many operations on files. */
+/** A script that kills itself after a given number of file system calls. */
 const KILLED = `
 import { spawnSync } from 'node:child_process'
 import fs, { readdirSync, writeFileSync } from 'node:fs'

@@ -38,7 +38,7 @@ const step = fc.oneof(
   fc.record({ do: fc.constant('clear' as const) }),
 )
 
-it('what is held is in memory once, and all else is zero, after any history', () => {
+it('a hold has each held value in memory once, and has wiped all others, after any operations', () => {
   fc.assert(
     fc.property(fc.array(step, { maxLength: 30 }), (steps) => {
       const memory: Uint8Array[] = []
@@ -76,7 +76,7 @@ it('what is held is in memory once, and all else is zero, after any history', ()
   )
 })
 
-it('a released task never reads again, whatever the stream says, until it is removed', () => {
+it('a released task stays released until it is removed, whatever later sets contain', () => {
   fc.assert(
     fc.property(fc.array(fc.array(change, { maxLength: 6 }), { maxLength: 10 }), (sets) => {
       const hold = createHold<AssignedTask>()

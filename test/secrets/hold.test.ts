@@ -24,7 +24,7 @@ const put = (...items: readonly (AssignedTask | ReturnType<typeof secret>)[]): r
   )
 const drop = (kind: 'secret' | 'task', id: string): Change => ({ action: 'remove', item: { kind, id } })
 
-/** A hold whose memory can be looked at, and a stream that numbers its sets. */
+/** Creates a hold whose memory the test can inspect, and functions that apply correctly numbered sets. */
 function watched() {
   const memory: Uint8Array[] = []
   const hold = createHold<AssignedTask>({
@@ -53,7 +53,7 @@ secretReaderContract('the reader of a hold', () => {
 })
 
 describe('a hold', () => {
-  it('gives a task the value that is for it alone, and wipes it with the task', async () => {
+  it('gives a task its task-specific value, and wipes that value when the task is removed', async () => {
     const { hold, open, next, read } = watched()
     open(...put(secret('s1'), secret('s1.t1'), task('t1', 's1'), task('t2', 's1')))
     expect(await read('t1', 's1')).toBe('value of s1.t1')
@@ -62,7 +62,7 @@ describe('a hold', () => {
     expect(hold.ids()).toEqual(['s1'])
   })
 
-  it('takes no older value in place of one that was removed while a task needs it', async () => {
+  it('refuses an older version of a value that was removed while a task needs it', async () => {
     const { open, next, read } = watched()
     const version = (valueVersion: number) => ({ ...secret('s1', `value ${valueVersion}`), valueVersion })
     const refused = [{ secretId: 's1', valueVersion: 1 }]
@@ -83,7 +83,7 @@ describe('a hold', () => {
     await expect(read('t3', 's2')).rejects.toThrowCode('SECRET_NOT_GRANTED')
   })
 
-  it('tells what a set changed for tasks', () => {
+  it('reports which tasks a set has updated or removed', () => {
     const { open, next } = watched()
     const [t1, t2] = [task('t1'), task('t2')]
     expect(open(...put(t1))).toEqual({ updated: [t1], removed: [] })
@@ -100,7 +100,7 @@ describe('a hold', () => {
     expect([hold.ids(), zeros()]).toEqual([[], [true]])
   })
 
-  it('hands a secret from one task to the next within a set, in either order', () => {
+  it('keeps a secret that passes from one task to another within a set, in either order', () => {
     const { hold, open, next, zeros } = watched()
     open(...put(secret('s1'), task('t1', 's1')))
     next(drop('task', 't1'), ...put(task('t2', 's1')))
@@ -108,7 +108,7 @@ describe('a hold', () => {
     expect([hold.ids(), zeros()]).toEqual([['s1'], [false]])
   })
 
-  it('follows a task that needs other secrets now', async () => {
+  it('replaces the secrets of a task that now needs other secrets', async () => {
     const { hold, open, next, read, zeros } = watched()
     open(...put(secret('s1'), task('t1', 's1')))
     next(...put(secret('s2'), task('t1', 's2')))
@@ -116,7 +116,7 @@ describe('a hold', () => {
     await expect(read('t1', 's1')).rejects.toThrowCode('SECRET_NOT_GRANTED')
   })
 
-  it('keeps a secret whose task is still to come', async () => {
+  it('keeps a secret that arrives before its task', async () => {
     const { open, next, read } = watched()
     open(...put(secret('s1')))
     next(...put(task('t1', 's1')))
@@ -131,7 +131,7 @@ describe('a hold', () => {
     expect(await read('t1', 's1')).toBe('new')
   })
 
-  it('wipes what the manager removes, although a task still wants it', async () => {
+  it('wipes a secret that the manager removes, although a task still needs it', async () => {
     const { open, next, read, zeros } = watched()
     open(...put(secret('s1'), task('t1', 's1')))
     next(drop('secret', 's1'))
@@ -146,7 +146,7 @@ describe('a hold', () => {
     expect([hold.ids(), zeros()]).toEqual([['s2'], [true, true, false]])
   })
 
-  it('lets go of everything at once', async () => {
+  it('wipes all secrets when it is cleared or disposed', async () => {
     const { hold, open, read, zeros } = watched()
     open(...put(secret('s1'), secret('s2'), task('t1', 's1')))
     hold.clear()
@@ -157,7 +157,7 @@ describe('a hold', () => {
     expect(zeros()).toEqual([true, true, true])
   })
 
-  it('copies: the values of a set stay their maker', () => {
+  it('copies the values of a set, and does not wipe the originals', () => {
     const { open, zeros, hold } = watched()
     const mine = secret('s1', 'mine')
     open(...put(mine, task('t1', 's1')))
@@ -176,7 +176,7 @@ describe('a hold', () => {
 })
 
 describe('a task that ended on the worker first', () => {
-  it('loses its secrets at once, and its reader', async () => {
+  it('loses its secrets at once, and its reader refuses every read', async () => {
     const { hold, open, read, zeros } = watched()
     open(...put(secret('s1'), task('t1', 's1')))
     const reader = hold.reader('t1')
@@ -187,7 +187,7 @@ describe('a task that ended on the worker first', () => {
     await expect(read('t1', 's1')).rejects.toThrowCode('SECRET_NOT_GRANTED')
   })
 
-  it('does not get them back by sets that still list it', () => {
+  it('does not get its secrets back from sets that still list it', () => {
     const { hold, open, next, zeros } = watched()
     open(...put(secret('s1'), secret('s2'), task('t1', 's1'), task('t2', 's2')))
     hold.release('t1')
@@ -197,7 +197,7 @@ describe('a task that ended on the worker first', () => {
     expect(next(drop('task', 't1'), drop('secret', 's1')).removed).toEqual(['t1'])
   })
 
-  it('makes a new task that needs the wiped value ask for a fresh stream, and changes nothing', async () => {
+  it('causes ASSIGNMENT_GAP for a new task that needs its wiped value, and nothing changes', async () => {
     const { hold, open, next, read } = watched()
     open(...put(secret('s1'), task('t1', 's1')))
     hold.release('t1')
@@ -207,7 +207,7 @@ describe('a task that ended on the worker first', () => {
     expect(await read('t2', 's1')).toBe('value of s1')
   })
 
-  it('needs no fresh stream when the value comes with the set, or was removed in between', async () => {
+  it('causes no gap if the new set has the value, or if the value was removed in between', async () => {
     const { hold, open, next, read } = watched()
     open(...put(secret('s1'), task('t1', 's1')))
     hold.release('t1')
@@ -244,7 +244,7 @@ describe('a set that is refused', () => {
     )
   })
 
-  it('is not needed by a set that follows', () => {
+  it('can be a set that was already applied', () => {
     const { hold, open } = watched()
     open(...put(task('t1')))
     const set = incrementalSet({ secrets: [], tasks: [task('t1')] }, { secrets: [], tasks: [] }, hold.cursor())
@@ -254,13 +254,13 @@ describe('a set that is refused', () => {
   })
 })
 
-describe('versions of a value', () => {
+describe('versions of a value in a hold', () => {
   const value = (text: string, valueVersion: number, id = 's1') => ({
     ...secret(id, text),
     valueVersion,
   })
 
-  it('name the tasks that have a new one', async () => {
+  it('are reported with the tasks whose value has changed', async () => {
     const { hold, open, next, read } = watched()
     const [t1, t2] = [task('t1', 's1'), task('t2', 's2')]
     expect(open(...put(value('one', 1), secret('s2'), t1, t2)).renewed).toBeUndefined()
@@ -270,7 +270,7 @@ describe('versions of a value', () => {
     expect([await read('t1', 's1'), hold.versions('t1')]).toEqual(['three', new Map([['s1', 3]])])
   })
 
-  it('never go back', async () => {
+  it('never decrease: an older version is refused', async () => {
     const { hold, open, next, read, zeros } = watched()
     const t1 = task('t1', 's1')
     open(...put(value('two', 2), t1))
@@ -280,7 +280,7 @@ describe('versions of a value', () => {
     expect([await read('t1', 's1'), hold.ids(), zeros()]).toEqual(['two', ['s1'], [false]])
   })
 
-  it('are two during a rotation, but not for a task with a value of its own', async () => {
+  it('include a second valid version during a rotation, except for a task with its own value', async () => {
     const { hold, open, next, read } = watched()
     const [t1, t2] = [task('t1', 's1'), task('t2', 's1')]
     open(...put(value('one', 1), value('own', 1, 's1.t2'), t1, t2))
@@ -291,7 +291,7 @@ describe('versions of a value', () => {
     expect(next(drop('secret', 's1.next')).renewed).toEqual([t1, t2])
   })
 
-  it('are dropped where no task needs them, and named if none ever did', () => {
+  it('are dropped if no task needs them, and are reported if no task ever needed them', () => {
     const { hold, open, next } = watched()
     open(...put(secret('s1'), secret('s2'), task('t1', 's1')))
     hold.release('t1')

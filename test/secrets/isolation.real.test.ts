@@ -24,7 +24,7 @@ const reader: SecretReader = { read: async (id) => Secret.copyOf(bytesOf(`value 
 const PATH = { PATH: '/usr/bin:/bin:/usr/sbin:/sbin' }
 const reference: GrantReference = { secretId: 's1', target: 'file', uid: null, gid: null, mode: 0o400 }
 
-describe.skipIf(missing !== null)(`isolation for real${missing === null ? '' : ` (skipped: ${missing})`}`, () => {
+describe.skipIf(missing !== null)(`isolation of real tasks${missing === null ? '' : ` (skipped: ${missing})`}`, () => {
   let mount: TmpfsMount
   let capabilities: IsolationCapabilities
   let remove: () => void
@@ -41,7 +41,7 @@ describe.skipIf(missing !== null)(`isolation for real${missing === null ? '' : `
     remove()
   })
 
-  /** A delivered task that is ready to be started. */
+  /** Delivers the files of a task, and returns the fields of the request that starts it. */
   const prepared = async (
     taskId: string,
     references = [reference],
@@ -72,14 +72,14 @@ describe.skipIf(missing !== null)(`isolation for real${missing === null ? '' : `
     context.skip(isRoot && level === 'directory', 'root keeps tasks apart by users')
   }
 
-  it('finds a level that works, and leaves nothing of the probe', async () => {
+  it('finds a level that works, and removes the files of the probe', async () => {
     expect(capabilities.root).toBe(isRoot)
     expect(capabilities.levels.at(-1)).toBe('directory')
     expect(await mount.list()).toEqual([])
     if (isRoot) expect(capabilities.levels).toContain('uid')
   })
 
-  it('does not probe on when it is told to stop', async () => {
+  it('stops the probe when its signal is aborted', async () => {
     const reason = new Error('enough')
     await expect(probeIsolation(mount, { signal: AbortSignal.abort(reason) })).rejects.toBe(reason)
     expect(await mount.list()).toEqual([])
@@ -88,7 +88,7 @@ describe.skipIf(missing !== null)(`isolation for real${missing === null ? '' : `
   describe.each<IsolationLevel>(['namespace', 'uid', 'directory'])('level %s', (level) => {
     const check = only(level)
 
-    it('shows the task its secrets where the environment says', async (context) => {
+    it('shows the task its secrets in LEASTWISE_SECRETS_DIR', async (context) => {
       check(context)
       const request = await prepared(`show-${level}`)
       const { out, err, code } = await run({
@@ -131,7 +131,7 @@ describe.skipIf(missing !== null)(`isolation for real${missing === null ? '' : `
       expect(out).toBe(`${args.map((one) => `[${one}]`).join('')}|${env.ODD}||/usr|from input`)
     })
 
-    it('inherits nothing from the worker, and no more than it was given', async (context) => {
+    it('gives the task only the requested variables, and none from the worker', async (context) => {
       check(context)
       const request = await prepared(`env-${level}`)
       const { out } = await run({ ...request, command: '/usr/bin/env', args: [], env: { ONLY: 'this' }, level })
@@ -144,7 +144,7 @@ describe.skipIf(missing !== null)(`isolation for real${missing === null ? '' : `
       ).toEqual(['LEASTWISE_SECRETS_DIR', 'ONLY'])
     })
 
-    it('ends with all its children when its group is told to', async (context) => {
+    it('ends the task and all its children on SIGTERM', async (context) => {
       check(context)
       const request = await prepared(`kill-${level}`)
       const task = await startTask(
@@ -157,12 +157,12 @@ describe.skipIf(missing !== null)(`isolation for real${missing === null ? '' : `
       task.signal('SIGTERM')
       const closed = new Promise((resolve) => task.child.once('close', resolve))
       expect(await task.exited).not.toMatchObject({ code: 0 })
-      // The pipe closes only when no child holds it any more.
+      // The pipe closes only when all children have closed it.
       await closed
       task.signal('SIGKILL')
     })
 
-    it('loses its files when they are withdrawn', async (context) => {
+    it('wipes the files of a running task when they are withdrawn', async (context) => {
       check(context)
       const request = await prepared(`gone-${level}`)
       const task = await startTask(
@@ -187,7 +187,7 @@ describe.skipIf(missing !== null)(`isolation for real${missing === null ? '' : `
   describe('level namespace', () => {
     const check = only('namespace')
 
-    it('is shown under /run/secrets where that can be, and cannot be written to', async (context) => {
+    it('shows the secrets read-only, and under /run/secrets if that is possible', async (context) => {
       check(context)
       const request = await prepared('run-secrets')
       const { out, code } = await run({
@@ -200,9 +200,9 @@ describe.skipIf(missing !== null)(`isolation for real${missing === null ? '' : `
       if (isRoot) expect(capabilities.runSecrets).toBe(true)
     })
 
-    it('has no privilege and cannot gain one, nor undo the hiding', async (context) => {
+    it('gives the task no privilege, and no way to gain one or to undo the mounts', async (context) => {
       check(context)
-      // The same user in both: only the mounts keep it out.
+      // Both tasks have the same user, so only the mounts keep them apart.
       const hidden = await prepared('hidden')
       const request = { ...(await prepared('no-privilege')), ...(isRoot ? { user: hidden.user } : {}) }
       const script = `grep -E 'Cap(Eff|Prm|Bnd|Amb)|NoNewPrivs' /proc/self/status | tr -d '\\t\\n'
@@ -215,7 +215,7 @@ describe.skipIf(missing !== null)(`isolation for real${missing === null ? '' : `
       expect(out).toBe(`CapPrm:${none}CapEff:${none}CapBnd:${none}CapAmb:${none}NoNewPrivs:1`)
     })
 
-    it('sees no process but its own', async (context) => {
+    it('shows the task only its own processes', async (context) => {
       check(context)
       const request = await prepared('processes')
       const { out } = await run({
@@ -230,14 +230,14 @@ describe.skipIf(missing !== null)(`isolation for real${missing === null ? '' : `
       expect([root, rest]).toEqual(['0', []])
     })
 
-    it('shares no memory with processes outside', async (context) => {
+    it('gives the task its own IPC namespace', async (context) => {
       check(context)
       const { out } = await run({ ...(await prepared('memory')), ...shell('readlink /proc/self/ns/ipc') })
       expect(out).toMatch(/^ipc:/)
       expect(out.trim()).not.toBe(readlinkSync('/proc/self/ns/ipc'))
     })
 
-    it('does not see what else is hidden', async (context) => {
+    it('hides the directories of the option hide', async (context) => {
       check(context)
       const request = await prepared('hide')
       const elsewhere = process.cwd()
@@ -245,7 +245,7 @@ describe.skipIf(missing !== null)(`isolation for real${missing === null ? '' : `
       expect(out).toBe('end\n')
     })
 
-    it('ends what left its process group, too', async (context) => {
+    it('also ends processes that have left the process group of the task', async (context) => {
       check(context)
       const request = await prepared('daemon')
       const task = await startTask(
@@ -257,13 +257,13 @@ describe.skipIf(missing !== null)(`isolation for real${missing === null ? '' : `
       expect(await task.exited).toEqual({ code: 0, signal: null })
     })
 
-    it('says by its exit code that a command does not exist', async (context) => {
+    it('gives the exit code 127 for a command that does not exist', async (context) => {
       check(context)
       const request = await prepared('not-there')
       expect((await run({ ...request, command: '/not/there', args: [], env: {} })).code).toBe(127)
     })
 
-    it.runIf(isRoot)('honours owners that a reference names, for a task of that user only', async (context) => {
+    it.runIf(isRoot)('lets a task read a file with a named owner only if it runs as that owner', async (context) => {
       check(context)
       const request = await prepared('owners', [{ ...reference, uid: 1234, gid: 1234 }])
       const read = shell('cat "$LEASTWISE_SECRETS_DIR/file" 2>/dev/null; id -u; id -G')
@@ -287,12 +287,12 @@ describe.skipIf(missing !== null)(`isolation for real${missing === null ? '' : `
     })
   })
 
-  it('ends what its group still runs when the task has ended, also without a user of its own', async () => {
+  it('kills the rest of the process group when a task ends, even if the task has no user of its own', async () => {
     const request = { deliveryRoot: mount.root, taskId: 'none', level: 'directory' as const }
     const task = await startTask(planIsolation(capabilities, { ...request, ...shell('sleep 1000 & exit 3') }), {
       stdio: ['ignore', 'pipe', 'ignore'],
     })
-    // The process that was left holds the pipe.
+    // The remaining process keeps the pipe open until it is killed.
     await new Promise((resolve) => task.child.once('close', resolve))
     expect(await task.exited).toEqual({ code: 3, signal: null })
   })
@@ -314,8 +314,8 @@ describe.skipIf(missing !== null)(`isolation for real${missing === null ? '' : `
   })
 })
 
-describe.runIf(missing === null && canDropUser())('the same as an ordinary user', () => {
-  it('delivers, keeps tasks apart as far as the machine allows, and refuses to give files away', () => {
+describe.runIf(missing === null && canDropUser())('isolation of real tasks for a worker that is not root', () => {
+  it('delivers files, isolates tasks as far as the machine allows, and refuses other owners', () => {
     const name = `ordinary-${randomUUID()}`
     onTestFinished(() => {
       rmSync(`/dev/shm/leastwise-65534-${name}`, { recursive: true, force: true })

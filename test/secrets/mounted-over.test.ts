@@ -9,8 +9,9 @@ const UNSHARE = ['--mount', '--propagation', 'private']
 const mayMount = spawnSync('unshare', [...UNSHARE, 'mount', '-t', 'tmpfs', 'tmpfs', '/mnt']).status === 0
 
 /**
- * In mounts of its own: delivers secrets, has something else take the place of a directory, delivers others, and withdraws them.
- * Prints what became of each step, and whether the other place has changed.
+ * This script runs in its own mount namespace. It delivers secrets, and mounts something else over one of their paths.
+ * Then it delivers other secrets, and withdraws them. It prints the outcome of each step, and whether the mounted files
+ * have changed.
  */
 const SCRIPT = `
 import { execFileSync } from 'node:child_process'
@@ -58,7 +59,7 @@ console.log(JSON.stringify(outcomes))
 `
 
 it.runIf(mayMount)(
-  'writes and wipes nothing outside of the memory that was proven, whatever is mounted there later',
+  'a mount writes and wipes nothing outside its verified tmpfs, whatever is mounted over it later',
   () => {
     const directory = compiled()
     writeFileSync(join(directory, 'main.js'), SCRIPT)

@@ -14,7 +14,7 @@ const total = (parse: (text: string) => unknown, text: string): void => {
 }
 
 describe('parseSwaps', () => {
-  it.each(vectors.swaps)('reads a list of $areas.length', ({ text, areas }) => {
+  it.each(vectors.swaps)('reads a list of $areas.length swap areas', ({ text, areas }) => {
     expect(parseSwaps(text)).toEqual(areas)
   })
 
@@ -44,7 +44,7 @@ describe('parseMountInfo', () => {
     expect(() => parseMountInfo(text)).toThrowCode('PROC_TEXT_INVALID')
   })
 
-  it('takes options with spaces in them, as WSL 2 has them', () => {
+  it('accepts options with spaces, as WSL 2 writes them', () => {
     const line = String.raw`2260 190 0:311 / /Docker/host rw - 9p drvfs rw,path=C:\Program Files\Docker,mmap`
     expect(parseMountInfo(line)).toEqual([
       {
@@ -55,7 +55,7 @@ describe('parseMountInfo', () => {
     ])
   })
 
-  it('finds the mount that a path lies on', () => {
+  it('finds the mount that contains a path', () => {
     const entries = parseMountInfo(vectors.mountinfo.text)
     const pointOf = (path: string): string | undefined => mountOf(entries, path)?.mountPoint
     expect([pointOf('/dev/shm/x'), pointOf('/dev/shm'), pointOf('/dev/shmx'), pointOf('/mnt/a b/c')]).toEqual([
@@ -73,7 +73,7 @@ describe('parseMountInfo', () => {
   })
 })
 
-it('both parsers are total under truncation and garbage', () => {
+it('parseSwaps and parseMountInfo give a value or a coded error for truncated text and garbage', () => {
   const texts = [...vectors.swaps.map(({ text }) => text), vectors.mountinfo.text]
   for (const text of texts) {
     for (let at = 0; at < text.length; at += 1) {
@@ -89,23 +89,23 @@ it('both parsers are total under truncation and garbage', () => {
   )
 })
 
-describe('what the kernel says of a process', () => {
+describe('the stat and status files of a process', () => {
   const stat = (name: string, state: string, start: string): string =>
     `12 (${name}) ${state} 1 12 12 0 -1 4194560 1 0 0 0 0 0 0 0 20 0 1 0 ${start} 2875392 226`
 
-  it('is read whatever the program is called', () => {
+  it('are parsed whatever the name of the program is', () => {
     for (const name of ['sh', 'a b', ') Z 1 2 3', ''])
       expect(parseProcessStat(stat(name, 'S', '8123'))).toEqual({ state: 'S', startedAt: 8123 })
   })
 
   it.each(['', 'x', '12 (sh) S 1', stat('sh', '1', '8123'), stat('sh', 'S', '-'), stat('sh', 'S', 'x')])(
-    'is refused in another form (%.20j)',
+    'are refused in another format (%.20j)',
     (text) => {
       expect(() => parseProcessStat(text)).toThrowCode('PROC_TEXT_INVALID')
     },
   )
 
-  it('names each of its users, and none of one that is over', () => {
+  it('give all user ids of a process, and none for a process that has ended', () => {
     const status = (state: string): string => `Name:\tsh\nState:\t${state}\nUid:\t1\t22\t333\t4444\nGid:\t5\t5\t5\t5\n`
     expect(parseProcessUsers(status('S (sleeping)'))).toEqual([1, 22, 333, 4444])
     for (const text of [status('Z (zombie)'), status('X (dead)'), '', 'Uid:\t1\n', 'Name:\tUid:\t1\t1\t1\t1\n'])
@@ -113,7 +113,7 @@ describe('what the kernel says of a process', () => {
   })
 })
 
-it('tells whether a process has a use for a signal', () => {
+it('handlesSignal is true only for a caught signal, and not for an ignored or blocked one', () => {
   const status = (caught: string): string =>
     `Name:\tx\nShdPnd:\tffffffffffffffff\nSigBlk:\tfffffffe7ffbfeff\nSigIgn:\t0000000000001000\nSigCgt:\t${caught}\n`
   expect([1, 64].map((number) => handlesSignal(status('8000000000000001'), number))).toEqual([true, true])

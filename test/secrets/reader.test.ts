@@ -7,7 +7,7 @@ import { bytesOf, textOf } from './catalogue-driver.ts'
 
 const { signal } = new AbortController()
 
-/** Counts what it is asked, and remembers the bytes that it gave away. */
+/** Creates a reader that records the requested ids, and the secrets that it has returned. */
 function source(values: Readonly<Record<string, string>>) {
   const asked: string[] = []
   const given: Secret[] = []
@@ -43,7 +43,7 @@ secretReaderContract('a cached reader', () => ({
 }))
 
 describe('restrict', () => {
-  it('does not even ask for what is not granted', async () => {
+  it('does not call the inner reader for a secret that is not granted', async () => {
     const { reader, asked } = source({ s1: 'one', s2: 'two' })
     await expect(restrict(reader, ['s1']).read('s2', { signal })).rejects.toThrowCode('SECRET_NOT_GRANTED')
     expect(asked).toEqual([])
@@ -58,7 +58,7 @@ describe('restrict', () => {
 })
 
 describe('cachedReader', () => {
-  it('asks once within its time, and again after it', async () => {
+  it('asks the source once within ttlMs, and again after that time', async () => {
     const { reader, asked } = source({ s1: 'one' })
     const options = limits()
     using cached = cachedReader(reader, options)
@@ -80,7 +80,7 @@ describe('cachedReader', () => {
     expect(asked).toHaveLength(2)
   })
 
-  it('keeps no more bytes than it may', async () => {
+  it('caches at most maxBytes', async () => {
     const { reader, asked } = source({ s1: 'sixsix', s2: 'sixsix', s3: 'more than ten' })
     using cached = cachedReader(reader, limits())
     for (const id of ['s1', 's2', 's1', 's3', 's3']) await textFrom(cached, id)
@@ -88,7 +88,7 @@ describe('cachedReader', () => {
     expect(cached.size()).toBe(1)
   })
 
-  it('forgets what it is told to, and everything when it is disposed', async () => {
+  it('drops one value at forget, and all values when it is disposed', async () => {
     const { reader, asked } = source({ s1: 'one', s2: 'two' })
     const cached = cachedReader(reader, limits())
     await textFrom(cached, 's1')
@@ -102,7 +102,7 @@ describe('cachedReader', () => {
     expect([cached.size(), asked.length]).toEqual([0, 3])
   })
 
-  it('does not keep what was asked before the id was forgotten', async () => {
+  it('does not cache the result of a read that started before forget', async () => {
     const values: Record<string, string> = { s1: 'old' }
     const { reader } = source(values)
     const waiting: (() => void)[] = []
@@ -126,7 +126,7 @@ describe('cachedReader', () => {
     expect([await after, cached.size()]).toEqual(['new', 1])
   })
 
-  it('counts the time of a value from the question on, and keeps none when the clock is set back', async () => {
+  it('counts the age of a value from the start of its read, and drops all if the clock is set back', async () => {
     const { reader, asked } = source({ s1: 'one' })
     let now = 10_000
     let delayMs = 900
@@ -147,7 +147,7 @@ describe('cachedReader', () => {
     expect(asked).toHaveLength(3)
   })
 
-  it('keeps no failure', async () => {
+  it('does not cache a failure', async () => {
     const { reader, asked } = source({})
     using cached = cachedReader(reader, limits())
     await expect(cached.read('s1', { signal })).rejects.toThrowCode('SECRET_NOT_GRANTED')
@@ -155,7 +155,7 @@ describe('cachedReader', () => {
     expect(asked).toHaveLength(2)
   })
 
-  it('wipes every value it lets go of', async () => {
+  it('wipes every value that it drops', async () => {
     const clones: Uint8Array[] = []
     class Watched extends Secret {
       override clone(): Secret {

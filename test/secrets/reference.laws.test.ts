@@ -20,7 +20,7 @@ const reference: fc.Arbitrary<Reference> = fc.record({
   mode: fc.integer({ min: 0, max: 0o777 }),
 })
 
-/** Parses, or `null` for a coded refusal; anything else fails the test. */
+/** Returns the parsed reference, or `null` for a `SecretsError`. Any other error fails the test. */
 function parsed(text: string): Reference | null {
   try {
     return parseReference(text)
@@ -30,7 +30,7 @@ function parsed(text: string): Reference | null {
   }
 }
 
-it('what is written reads back', () => {
+it('a formatted reference parses to the same value', () => {
   fc.assert(
     fc.property(reference, (one) => {
       expect(parseReference(formatReference(one))).toEqual(one)
@@ -38,7 +38,7 @@ it('what is written reads back', () => {
   )
 })
 
-it('the parser is total, and its values have one canonical form', () => {
+it('parseReference gives a coded error, or a value with one canonical form, for any text', () => {
   const near = fc
     .array(
       fc.tuple(
@@ -57,7 +57,7 @@ it('the parser is total, and its values have one canonical form', () => {
   )
 })
 
-it('a cut or flipped text is a value with a canonical form or a refusal', () => {
+it('a truncated or bit-flipped reference is refused, or parses to a value with a canonical form', () => {
   const whole = vectors.accepted.map(({ canonical }) => canonical)
   for (const text of whole) {
     const bytes = new TextEncoder().encode(text)

@@ -18,7 +18,7 @@ describe('parseReference', () => {
     expect(() => parseReference(text)).toThrowCode(code)
   })
 
-  it('takes a version from after a restore, but no unsafe integer', () => {
+  it('accepts the large version numbers that follow a restore, but no unsafe integer', () => {
     const reference = parseReference('source=a,version=1793000000000')
     expect([reference.version, parseReference(formatReference(reference))]).toEqual([1_793_000_000_000, reference])
     expect(() => parseReference('source=a,version=9007199254740993')).toThrowCode('REFERENCE_INVALID')
@@ -34,7 +34,7 @@ describe('parseReference', () => {
     expect(() => parseReference('source=a,target=\ud800')).toThrowCode('REFERENCE_INVALID')
   })
 
-  it('refuses oversize before it looks closer', () => {
+  it('refuses a text that is too long', () => {
     expect(() => parseReference(`source=a,target=${'x'.repeat(MAX_REFERENCE_LENGTH)}`)).toThrowCode('REFERENCE_INVALID')
   })
 })

@@ -23,7 +23,7 @@ it.each(['trap reload HUP', 'trap "save; exit" HUP', 'trap : HUP TERM'])(
 describe.skipIf(!existsSync('/proc/self/status') || !existsSync('/usr/bin/perl'))('a reload', () => {
   const PATIENT = { timeout: 30_000, interval: 20 }
   const SERVER = '$| = 1; $SIG{HUP} = sub { print "reload\\n" }; print "up\\n"; sleep 1 while 1'
-  /** Handles HUP only after USR1. */
+  /** A program that handles SIGHUP only after it has received SIGUSR1. */
   const LATE = `$| = 1; $SIG{USR1} = sub { $SIG{HUP} = sub { print "late\\n" } }; print "up\\n"; sleep 1 while 1`
   const NODE = 'process.on("SIGHUP", () => console.log("reload")); console.log("up"); setInterval(() => {}, 1000)'
 
@@ -56,7 +56,7 @@ describe.skipIf(!existsSync('/proc/self/status') || !existsSync('/usr/bin/perl')
         const sleeps = (one: TaskProcess): boolean => /^State:\s+S/m.test(systemProcesses.read(one.pid, 'status') ?? '')
         await expect.poll(() => flatten(look()).every(sleeps), PATIENT).toBe(true)
       },
-      /** Waits for the process that has a word in its command line, and gives its pid. */
+      /** Waits for a process that has this word in its command line, and returns its pid. */
       pidOf: async (word: string): Promise<number> => {
         await expect.poll(() => find(word), PATIENT).toBeDefined()
         return find(word)?.pid ?? Number.NaN
@@ -114,7 +114,7 @@ describe.skipIf(!existsSync('/proc/self/status') || !existsSync('/usr/bin/perl')
     'trap "exit 129" HUP; trap "exit 143" TERM;',
     'trap "echo bye; exit" HUP;',
     'trap stop HUP INT;',
-  ])('passes over %j, which would end the task', async (before) => {
+  ])('skips the wrapper %j, which would end the task', async (before) => {
     const task = start('sh', `${before} perl -e "$SERVER" & wait`)
     await task.prints('up\n')
     expect(task.proceed()).toBeNull()

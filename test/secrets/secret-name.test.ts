@@ -25,7 +25,7 @@ describe('parseSecretName', () => {
     expect(() => parseSecretName(name)).toThrowCode('SECRET_NAME_INVALID')
   })
 
-  it('agrees with the rule written letter by letter, for any text', () => {
+  it('agrees with a simple character-by-character check, for any text', () => {
     const letters = 'abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789'
     const allowed = (text: string): boolean =>
       text.length >= 1 &&

@@ -30,7 +30,7 @@ const pinned = (taskId: string, version: number): SecretCatalogueCommand => ({
   references: [{ secretId: 's1', target: 'db', uid: null, gid: null, mode: 0o400, version }],
 })
 
-/** A secret with the values `values`, in this order, and a task that follows it. */
+/** Creates a secret that is updated through `values` in order, and a task that gets its current value. */
 function withValues(...values: readonly string[]) {
   const driven = driveCatalogue()
   const [first = 'one', ...others] = values
@@ -45,7 +45,7 @@ function withValues(...values: readonly string[]) {
   return { ...driven, given, rows }
 }
 
-describe('a new value', () => {
+describe('a new value of a secret', () => {
   it('goes to every task that has the secret, and the labels keep their version', () => {
     const { run, state, given } = withValues('one')
     const before = state()
@@ -56,7 +56,7 @@ describe('a new value', () => {
     expect(changedSecrets(state(), state())).toEqual([])
   })
 
-  it('is none when it is the one that is there', () => {
+  it('creates no version if it equals the current value and has the same expiry', () => {
     const { run, rows } = withValues('one')
     expect(run(update('one'))).toEqual([])
     expect(run(update('one', { expiresAt: 9000 }))).toHaveLength(1)
@@ -64,7 +64,7 @@ describe('a new value', () => {
     expect(rows()).toEqual(['2 current', '1 former'])
   })
 
-  it('is refused when it is empty, too large, late, or for no secret', () => {
+  it('is refused if it is empty, too large, already expired, or for an unknown secret', () => {
     const { run, state } = withValues('one')
     const before = state()
     expect(() => run(update(''))).toThrowCode('SECRET_VALUE_SIZE')
@@ -78,7 +78,7 @@ describe('a new value', () => {
   })
 })
 
-describe('rolling back', () => {
+describe('rolling back a secret', () => {
   it('makes a new version with the former value, so that numbers only grow', () => {
     const { run, state, given, rows } = withValues('one', 'two')
     run(rollback())
@@ -95,7 +95,7 @@ describe('rolling back', () => {
     expect(given()).toEqual(['s1 4=two'])
   })
 
-  it('goes to another value than the present one, and loses none that is kept', () => {
+  it('chooses a value that differs from the current value, and loses no kept value', () => {
     const { run, given, rows } = withValues('one', 'two', 'three')
     run(rollback())
     expect(given()).toEqual(['s1 4=two'])
@@ -107,7 +107,7 @@ describe('rolling back', () => {
     expect(() => run(rollback())).toThrowCode('SECRET_VERSION_UNKNOWN')
   })
 
-  it('is refused without a former value, or to one that is erased or has expired', () => {
+  it('is refused if there is no former value, or if the target is erased or has expired', () => {
     const { run } = withValues('one')
     expect(() => run(rollback())).toThrowCode('SECRET_VERSION_UNKNOWN')
     run(update('two', { expiresAt: 2500 }))
@@ -120,7 +120,7 @@ describe('rolling back', () => {
 })
 
 describe('a value that is retired', () => {
-  it('is in nothing that a snapshot holds, under whatever version it stood', () => {
+  it('is erased from all versions that had it, and appears in no snapshot', () => {
     const { run, state, rows } = withValues('one', 'leaked')
     run(update('three', { keep: 5 }))
     run(rollback(2))
@@ -135,7 +135,7 @@ describe('a value that is retired', () => {
     expect(run(retire(2))).toEqual([])
   })
 
-  it('goes by the number of a version that has gone, when a newer one has its value', () => {
+  it('can be named by an erased version, if a newer version has the same value', () => {
     const { run, rows } = withValues('one', 'leaked', 'three')
     run(rollback())
     expect(rows()).toEqual(['4 current', '3 former', '2 retired', '1 former'])
@@ -145,7 +145,7 @@ describe('a value that is retired', () => {
     expect(rows()).toEqual(['5 current', '4 retired', '3 former', '2 retired', '1 former'])
   })
 
-  it('is never the one that tasks get', () => {
+  it('cannot be the current value', () => {
     const { run } = withValues('one', 'two')
     run(rollback())
     expect(() => run(retire(3))).toThrowCode('SECRET_IN_USE')
@@ -154,8 +154,8 @@ describe('a value that is retired', () => {
   })
 })
 
-describe('what is kept', () => {
-  it('are two former values, or as many as the last update said', () => {
+describe('the history of a secret', () => {
+  it('keeps two former values, or the number that was last set with keep', () => {
     const { run, rows } = withValues('1', '2', '3', '4')
     expect(rows()).toEqual(['4 current', '3 former', '2 former', '1 retired'])
     run(update('5', { keep: 0 }))
@@ -163,7 +163,7 @@ describe('what is kept', () => {
     expect(rows().slice(0, 3)).toEqual(['6 current', '5 retired', '4 retired'])
   })
 
-  it('ends for a former value when it expires, and for the current one when there is another', () => {
+  it('erases an expired value, but only after it is no longer the current value', () => {
     const { run, state, rows, given } = withValues('one')
     run(update('two', { expiresAt: 5000 }))
     const grant = { ...grantTask('t2', 'n1', 's1'), now: 5000 } as SecretCatalogueCommand
@@ -178,7 +178,7 @@ describe('what is kept', () => {
     run(grant)
   })
 
-  it('lists so many versions and forgets the oldest', () => {
+  it('lists at most MAX_VERSIONS versions, and drops the oldest', () => {
     const { run, state } = withValues('one')
     for (let at = 0; at < MAX_VERSIONS + 20; at += 1) run(update(`value ${at}`))
     const rows = secretVersions(state(), 's1')
@@ -188,8 +188,8 @@ describe('what is kept', () => {
   })
 })
 
-describe('a task that asks for one version', () => {
-  it('gets that one alone, under an id of its own, and keeps it', () => {
+describe('a task that is pinned to one version', () => {
+  it('gets only that version, under its own id, and prevents its erasure', () => {
     const { run, state, given } = withValues('one', 'two')
     run(pinned('t2', 1))
     run(update('three', { keep: 0 }))
@@ -220,7 +220,7 @@ describe('a task that asks for one version', () => {
     expect(() => run({ type: 'grant', taskId: 't2', nodeId: 'n1', references })).toThrowCode('REFERENCE_INVALID')
   })
 
-  it('cannot hold back more versions than a secret may keep', () => {
+  it('cannot make a secret keep more former values than the limit', () => {
     const { run } = withValues('0')
     const fill = () => {
       for (let at = 1; at <= MAX_KEPT_VALUES + 5; at += 1) {
@@ -234,7 +234,7 @@ describe('a task that asks for one version', () => {
   })
 })
 
-describe('a rotation', () => {
+describe('a rotation of a secret', () => {
   it('has both values valid until one is retired', () => {
     const { run, given, rows } = withValues('one')
     run(update('two', { next: true }))
@@ -252,14 +252,14 @@ describe('a rotation', () => {
     expect(() => run(switchTo(2))).toThrowCode('SECRET_VERSION_UNKNOWN')
   })
 
-  it('is refused with the value that tasks have, which could not be erased at its end', () => {
+  it('is refused for the current value, because neither value could be erased at its end', () => {
     const { run, state } = withValues('one')
     const before = state()
     expect(() => run(update('one', { next: true }))).toThrowCode('SECRET_IN_USE')
     expect(state()).toBe(before)
   })
 
-  it('goes back before the switch by retiring the next value, after it by rolling back', () => {
+  it('is undone by retiring the next value before the switch, and by a rollback after the switch', () => {
     const { run, given } = withValues('one')
     run(update('two', { next: true }))
     run(retire(2))
@@ -274,7 +274,7 @@ describe('a rotation', () => {
     expect(given()).toEqual(['s1 4=one'])
   })
 
-  it('leaves no former value for a rollback, which does not take an older one unasked', () => {
+  it('erases the former value at its end, so a rollback needs an explicit older version', () => {
     const { run, given } = withValues('one', 'two')
     run(update('three', { next: true }))
     run(switchTo(3))
@@ -294,8 +294,8 @@ describe('a rotation', () => {
   })
 })
 
-describe('a snapshot', () => {
-  it('holds a secret whose value never changed as it always did, and any other whole', () => {
+describe('a snapshot of the catalogue', () => {
+  it('stores an unchanged secret as secret-created, and an updated secret with all its versions', () => {
     const { run, state } = withValues('one')
     expect([...catalogueHistory(state())].map(({ type }) => type)).toEqual(['secret-created', 'task-granted'])
     run(update('two', { expiresAt: 9000, keep: 7 }))

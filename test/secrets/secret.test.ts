@@ -20,16 +20,16 @@ describe('Secret', () => {
     expect(text).not.toContain('104, 117')
   })
 
-  it('says [secret] where it is printed', () => {
+  it('is printed as [secret]', () => {
     const secret = new Secret(marked())
     expect([secret.toString(), JSON.stringify(secret), inspect(secret)]).toEqual(['[secret]', '"[secret]"', '[secret]'])
   })
 
-  it('exposes its bytes for the time of a call and gives the result', () => {
+  it('passes its bytes to the callback of expose, and returns the result', () => {
     expect(new Secret(marked()).expose((bytes) => new TextDecoder().decode(bytes))).toBe(MARK)
   })
 
-  it('zeroes the very bytes it took over, also twice', () => {
+  it('zeroes the array that it was given, and can be disposed twice', () => {
     const bytes = marked()
     const secret = new Secret(bytes)
     secret[Symbol.dispose]()
@@ -38,7 +38,7 @@ describe('Secret', () => {
     expect([secret.wiped, secret.sizeBytes]).toEqual([true, MARK.length])
   })
 
-  it('is wiped by the end of its scope, also when that is left by an error', () => {
+  it('is wiped at the end of its scope, also after an error', () => {
     const bytes = marked()
     expect(() => {
       using _secret = new Secret(bytes)
@@ -47,7 +47,7 @@ describe('Secret', () => {
     expect(bytes.every((byte) => byte === 0)).toBe(true)
   })
 
-  it('copies when asked to', () => {
+  it('makes independent copies with copyOf and clone', () => {
     const bytes = marked()
     const copy = Secret.copyOf(bytes)
     const clone = copy.clone()

@@ -4,7 +4,7 @@ import { planIsolation, startTask } from '@leastwise/secrets/node'
 import { expect, it } from 'vitest'
 import { isRoot } from './tmpfs-root.ts'
 
-/** Whether a process runs; one that only waits to be taken note of does not. */
+/** Whether a process is running. A zombie does not count. */
 function isRunning(pid: number): boolean {
   if (!existsSync(`/proc/${pid}/stat`)) return false
   try {
@@ -15,7 +15,7 @@ function isRunning(pid: number): boolean {
   }
 }
 
-it('what a task leaves in the background ends with it', async () => {
+it('a background process of a task is killed when the task ends', async () => {
   const capabilities = {
     root: isRoot,
     levels: ['directory'],

@@ -33,7 +33,7 @@ describe('planIsolation', () => {
     expect(planIsolation({ ...asUser, levels: ['directory'] }, request).level).toBe('directory')
   })
 
-  it('starts a task as its user where no namespace helps', () => {
+  it('starts the command directly as the user of the task at level uid', () => {
     expect(planIsolation(asRoot, { ...request, user, level: 'uid', cwd: '/srv' })).toEqual({
       level: 'uid',
       command: 'cmd',
@@ -66,7 +66,7 @@ describe('planIsolation', () => {
     expect(Object.keys(env).every((name) => name.startsWith('LEASTWISE_CARRIED_'))).toBe(true)
   })
 
-  it('passes what the host wrote as arguments, never as a script', () => {
+  it('passes the input of the host as arguments, and never as part of a script', () => {
     for (const plan of [
       planIsolation(asRoot, { ...request, user, hide: ['/var/x y'] }),
       planIsolation(asUser, { ...request, hide: ['/var/x y'] }),
@@ -111,7 +111,7 @@ describe('planIsolation', () => {
     expect(() => planIsolation(capabilities, { ...request, ...change })).toThrowCode('ISOLATION_UNAVAILABLE')
   })
 
-  it('takes mistakes of the host as such', () => {
+  it('throws RangeError or TypeError for an invalid request', () => {
     expect(() => planIsolation(asRoot, request)).toThrow(RangeError)
     expect(() => planIsolation(asRoot, { ...request, user, level: 'directory' })).toThrow(RangeError)
     for (const name of ['', 'A B', '1A', 'A=B', 'A-B', 'LEASTWISE_CARRIED_0'])
@@ -129,7 +129,7 @@ describe('allocateTaskUser', () => {
     expect(allocateTaskUser(new Set([first, first + 2]))).toBe(first + 1)
   })
 
-  it('says when all are taken', () => {
+  it('throws if all numbers are taken', () => {
     expect(() => allocateTaskUser(new Set([5, 6]), { first: 5, count: 2 })).toThrowCode('ISOLATION_UNAVAILABLE')
   })
 })

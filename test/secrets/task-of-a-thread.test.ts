@@ -5,7 +5,7 @@ import { createInterface } from 'node:readline'
 import { pathToFileURL } from 'node:url'
 import { expect, it, onTestFinished } from 'vitest'
 
-/** A process whose second thread starts a task without any isolation, and then ends. */
+/** A process with a worker thread. The thread starts a task without isolation, and then ends. */
 const HOST = `
 const { Worker } = require('node:worker_threads')
 const thread = new Worker(\`

@@ -12,7 +12,7 @@ interface Fake {
   state?: string
   startedAt?: number
   children?: string
-  /** How many signals it takes. */
+  /** The number of signals that are needed to end the process. */
   lives?: number
 }
 
@@ -47,7 +47,7 @@ function machine(table: Map<number, Fake>, own = OWN) {
 describe('endProcessesOf', () => {
   const [task, other] = [2_000_300_005, 2_000_300_006]
 
-  it('ends the processes of the one user until none is left, and touches no other', async () => {
+  it('kills the processes of one user until none is left, and signals no other process', async () => {
     const { processes, signals, table } = machine(
       new Map([
         [1, { uid: 0 }],
@@ -78,7 +78,7 @@ describe('endProcessesOf', () => {
     expect(signals).toEqual([])
   })
 
-  it('goes on after a look that failed', async () => {
+  it('tries again after the listing of processes has failed', async () => {
     const { processes, table } = machine(new Map([[200, { uid: task }]]))
     let looks = 0
     const list = (): readonly number[] => {
@@ -90,7 +90,7 @@ describe('endProcessesOf', () => {
     expect(table.size).toBe(0)
   })
 
-  it('takes every number that is drawn', async () => {
+  it('accepts every uid from drawTaskUser', async () => {
     const { processes, signals } = machine(new Map())
     for (let count = 0; count < 1000; count += 1) await endProcessesOf(processes, drawTaskUser())
     expect(signals).toEqual([])
@@ -119,7 +119,7 @@ describe('sendSignal', () => {
 })
 
 describe('watchChildren', () => {
-  it('waits until each is over, and for no later process with its number', async () => {
+  it('waits until all children have ended, and ignores a later process with the same pid', async () => {
     const { processes, table } = machine(
       new Map<number, Fake>([
         [200, { uid: 0, children: '201 202 203 ' }],

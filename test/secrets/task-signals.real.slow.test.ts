@@ -107,7 +107,7 @@ describe.skipIf(tmpfsMissing() !== null || !existsSync('/usr/bin/perl'))('signal
       expect([143, 'SIGTERM']).toContain(await task.exited.then((exit) => exit.code ?? exit.signal))
     })
 
-    it('a program keeps the reader of its output until it has ended', async (context) => {
+    it('the reader of the output of a program keeps running until that program has ended', async (context) => {
       const task = await start(context, level, ['sh', '-c', 'perl -e "$SERVER" | tee /dev/null; echo later'])
       await task.prints('up\n')
       task.signal('SIGTERM')
@@ -115,7 +115,7 @@ describe.skipIf(tmpfsMissing() !== null || !existsSync('/usr/bin/perl'))('signal
       await task.prints('up\nbye\n')
     })
 
-    it.for(['x=$("$@")', 'x=$("$@"; :)'])('a program prints more than a pipe holds into %s', async (line, context) => {
+    it.for(['x=$("$@")', 'x=$("$@"; :)'])('a stopping program may overfill the pipe of %s', async (line, context) => {
       const program = `open OUT, ">&=9"; select OUT; $| = 1;
         $SIG{TERM} = sub { syswrite STDOUT, "y" x 1000 for 1 .. 200; print "bye\\n"; exit 7 };
         print "up\\n"; sleep 1 while 1`
@@ -157,7 +157,7 @@ describe.skipIf(tmpfsMissing() !== null || !existsSync('/usr/bin/perl'))('signal
   it.for([
     ['stops its child itself', 'kill TERM => $child; wait;'],
     ['leaves its child, which gets SIGTERM then', ''],
-  ] as const)('a master process gets SIGTERM alone, and %s', async ([, ending], context) => {
+  ] as const)('only the master process gets SIGTERM, and it %s', async ([, ending], context) => {
     const master = `$| = 1; $SIG{TERM} = sub { select undef, undef, undef, 0.3; print "master\\n"; ${ending} exit };
       $child = fork or eval $ENV{SERVER}; sleep 1 while 1`
     const task = await start(context, 'directory', ['sh', '-c', '"$@"; :', 'sh', 'perl', '-e', master])

@@ -33,7 +33,7 @@ function render(template: Template, p: string): string {
   return file.expose((bytes) => Buffer.from(bytes).toString())
 }
 
-/** The files for all values that a template takes. Each refusal has to name the line. */
+/** Renders a template with each test value. Returns the files and the refused values. Each error must name the line. */
 async function filesFor(text: string, format: TemplateFormat, line: number) {
   const template = await parseTemplate(text, format)
   const refused: string[] = []
@@ -53,7 +53,7 @@ async function filesFor(text: string, format: TemplateFormat, line: number) {
   return { files, refused }
 }
 
-/** The variables V and NEXT after each file. One shell evaluates them all. */
+/** Returns the variables V and NEXT as a shell reads them from each file. One shell evaluates all files. */
 function readByShell(files: readonly string[], shell = 'sh'): readonly string[] {
   const script = 'for file do unset V NEXT; eval "$file"; printf "%s|%s\\0" "$V" "$NEXT"; done'
   const { stdout, stderr } = spawnSync(shell, ['-c', script, shell, ...files], { encoding: 'utf8' })
@@ -160,13 +160,13 @@ describe('a .env template', () => {
     },
   )
 
-  it('is right for a shell on a worker that knows only `file` and `as`', async () => {
+  it('is rendered correctly for a shell by an older worker that knows only `file` and `as`', async () => {
     const template = await parseTemplate('V="it\'s {{ p }}"\nNEXT=1#2', 'env')
     const older = template.map((part) => (typeof part === 'string' ? part : { file: part.file, as: part.as }))
     expect(readByShell(VALUES.map((p) => render(older, p)))).toEqual(VALUES.map((p) => `it's ${p}|1#2`))
   })
 
-  it('keeps a value in its place for Node and dotenv, whatever the text around it', async () => {
+  it('never lets a value change other variables for Node and dotenv, whatever text surrounds it', async () => {
     const piece = fc.constantFrom('{{ p }}', '{{ p }}', '"', "'", '\\', '#', ' ', 'x', '=', ';', '\nB=', '\nC="c"')
     const line = fc.array(piece, { maxLength: 6 }).map((pieces) => `A=${pieces.join('')}\nNEXT=1`)
     await fc.assert(

@@ -16,7 +16,7 @@ async function rendered(text: string, format: TemplateFormat, values: Values): P
   return file.expose((bytes) => Buffer.from(Uint8Array.from(bytes)))
 }
 
-/** Whole text, without halves of pairs, and rich in what some format treats otherwise. */
+/** Characters and words that are special in at least one format. `text` mixes them into well-formed strings. */
 const nasty = fc.constantFrom(
   ...Array.from('"\'\\#;{}|$`%&:=<>!~\n\r\t \0\u0085\u2028\ufeff\uffffüß😀'),
   'null',
@@ -29,7 +29,7 @@ const text = fc
   .map((parts) => parts.join(''))
   .filter((one) => one !== '' && !/\p{Surrogate}/u.test(one))
 
-it('gives the reader of JSON and YAML the value that went in, with quotes around it or without', async () => {
+it('a JSON or YAML template gives the parser the exact value, with or without quotes in the template', async () => {
   const json = '{"a": {{ a }}, "list": ["x{{ b }}y\\\\", {{a}}], "url": "postgres://u:{{ b | url }}@db/x"}'
   const yaml = `# it's a comment with "a quote\na: {{ a }} # and another\nlist: ["x{{ b }}y\\\\", {{a}}]\nurl: "postgres://u:{{ b | url }}@db/x"\nrest: |\n  "\n`
   await fc.assert(
@@ -49,7 +49,7 @@ it('gives the reader of JSON and YAML the value that went in, with quotes around
   )
 })
 
-it('gives the reader of INI files the value that went in, or refuses it', async () => {
+it('an INI template gives the parser the exact value, or refuses the value', async () => {
   await fc.assert(
     fc.asyncProperty(text, async (a) => {
       const read = async (line: string): Promise<unknown> => {
@@ -70,7 +70,7 @@ it('gives the reader of INI files the value that went in, or refuses it', async 
   )
 })
 
-it('gives a shell every byte that went in but zero', async () => {
+it('a shell template gives the shell the exact bytes, and refuses a zero byte', async () => {
   const template = `#!/bin/sh -e
 # don't "stumble over this
 A={{ a }}
@@ -90,7 +90,7 @@ printf '%s|' "$A" "$B" "$C"
   )
 })
 
-it('gives the reader of a URL every byte that went in, and with `none` writes what is there', async () => {
+it('a URL template gives the parser the exact value, and the format none writes bytes unchanged', async () => {
   await fc.assert(
     fc.asyncProperty(text, fc.uint8Array({ minLength: 1 }), async (a, bytes) => {
       const url = new URL((await rendered('postgres://{{ a }}:{{a}}@db:5432/{{ a }}', 'url', { a })).toString())
@@ -103,7 +103,7 @@ it('gives the reader of a URL every byte that went in, and with `none` writes wh
   )
 })
 
-it('refuses as text what is no UTF-8, as Node does', async () => {
+it('a JSON template refuses exactly the bytes that Node refuses as invalid UTF-8', async () => {
   const template = await parseTemplate('{{ a }}', 'json')
   fc.assert(
     fc.property(
@@ -134,7 +134,7 @@ it('refuses as text what is no UTF-8, as Node does', async () => {
   )
 })
 
-it('is a template or a refusal, whatever the text, and never lets a value out of its place', async () => {
+it('any template text is refused with a code, or no value can change the structure of its file', async () => {
   const pieces = fc.constantFrom(
     '{{ a }}',
     '{{a|url}}',
@@ -173,7 +173,7 @@ it('is a template or a refusal, whatever the text, and never lets a value out of
     json: (file) => JSON.parse(file) as unknown,
     yaml: (file) => parseYaml(file, { logLevel: 'silent' }) as unknown,
   }
-  /** What the reader sees, with the value and its URL form put back to one word. */
+  /** Returns the parsed file as JSON, with the value and its URL form replaced by `V`. */
   const shape = (read: unknown, value: string): string =>
     JSON.stringify(read)
       .replaceAll(JSON.stringify(encodeURIComponent(value)).slice(1, -1), 'V')
@@ -202,7 +202,7 @@ it('is a template or a refusal, whatever the text, and never lets a value out of
             return null
           }
         })()
-        // A text that was taken for YAML with one document may have several.
+        // The plain file may fail to parse: a template can have several YAML documents, and this parser takes one.
         if (seen !== null) expect(shape({ read: read(odd.file) }, odd.a)).toBe(shape(seen, plain.a))
       },
     ),

@@ -38,12 +38,12 @@ describe('a template', () => {
     ['none', 'x\n{{ a', /line 2: write/],
     ['none', '{{ a | sh }}', /write/],
     ['none', '', /1 to 65536 bytes/],
-  ])('in %s that says %j is refused', async (format, text, why) => {
+  ])('in the format %s with the text %j is refused', async (format, text, why) => {
     const refused = { code: 'TEMPLATE_INVALID', message: expect.stringMatching(why) as unknown }
     await expect(parseTemplate(text, format)).rejects.toMatchObject(refused)
   })
 
-  it('has limits', async () => {
+  it('is refused if it is too deeply nested, too large, or has too many placeholders', async () => {
     for (const [format, text, why] of [
       ['yaml', '['.repeat(60_000), /no YAML/],
       ['none', 'ä'.repeat(33_000), /1 to 65536 bytes/],
@@ -52,24 +52,24 @@ describe('a template', () => {
       await expect(parseTemplate(text, format)).rejects.toThrow(why)
   })
 
-  it('has braces of its own where they are written as a text', async () => {
+  it('writes two literal braces for their quoted form', async () => {
     const file = renderTemplate(await parseTemplate('{{ "{{" }} .Name }} {{a}}', 'none'), secret('x'))
     expect(file.expose((bytes) => Buffer.from(bytes).toString())).toBe('{{ .Name }} x')
   })
 
-  it('makes no file that is larger than a secret, whatever is put into it', async () => {
+  it('is refused if the rendered file would exceed the maximum size of a secret', async () => {
     const bomb = await parseTemplate('{{ a }}'.repeat(MAX_PLACES), 'url')
     const unfit = { code: 'TEMPLATE_VALUE_UNFIT', message: expect.stringContaining('511999 bytes') as unknown }
     expect(() => renderTemplate(bomb, secret('%'.repeat(511_999)))).toThrow(expect.objectContaining(unfit))
   })
 
-  it.each([4094, 4095, 4096, 511_997])('renders a value of %i bytes between its neighbours', async (length) => {
+  it.each([4094, 4095, 4096, 511_997])('renders a value of %i bytes with the text around it', async (length) => {
     const value = 'v'.repeat(length)
     const file = renderTemplate(await parseTemplate('a{{ a }}z', 'url'), secret(value))
     expect(file.expose((bytes) => Buffer.from(bytes).toString())).toBe(`a${value}z`)
   })
 
-  it('says which secret its format cannot hold', async () => {
+  it('names the secret whose value its format cannot hold', async () => {
     const template = await parseTemplate('password={{ a }}', 'ini')
     for (const [value, why] of [
       ['pass\n', /the file a has a line break.*printf/],
@@ -79,7 +79,7 @@ describe('a template', () => {
   })
 
   it.each(['', '[]x', '7', 'null', '{"a":1}', '{"a":[1]}', '{"a":[{"file":"a","as":"toString"}]}'])(
-    'that came as %j is not used',
+    'that was sent as the JSON %j is not used',
     (json) => {
       if (json === '7') expect(readTemplates(json).size).toBe(0)
       else expect(() => readTemplates(json)).toThrow(expect.objectContaining({ code: 'TEMPLATE_INVALID' }))

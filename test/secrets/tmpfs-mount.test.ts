@@ -63,11 +63,11 @@ const underTest = (root: string) => ({
 const onDisk = statfsSync('/').type === statfsSync('/tmp').type && statfsSync('/tmp').type !== 0x01021994
 const missing = tmpfsMissing()
 
-describe.skipIf(missing !== null)(`on real tmpfs${missing === null ? '' : ` (skipped: ${missing})`}`, () => {
+describe.skipIf(missing !== null)(`a mount on a real tmpfs${missing === null ? '' : ` (skipped: ${missing})`}`, () => {
   secretMountContract('openTmpfsMount', () => underTest(freshRoot()))
 
   describe('opening', () => {
-    it('makes the root, closed to others unless tasks are to pass through', () => {
+    it('creates the root with mode 0700, or with 0711 for the reach tasks', () => {
       const root = freshRoot()
       const mount = open(root)
       expect([mount.root, mount.kind, mount.swept, statSync(root).mode & 0o7777]).toEqual([root, 'tmpfs', 0, 0o700])
@@ -78,7 +78,7 @@ describe.skipIf(missing !== null)(`on real tmpfs${missing === null ? '' : ` (ski
       expect(statSync(root).mode & 0o7777).toBe(0o700)
     })
 
-    it('wipes what a crashed process left, complete or not', async () => {
+    it('wipes the complete and incomplete files that a crashed process has left', async () => {
       const root = freshRoot()
       const before = openTmpfsMount(root)
       await before.place('t1', OWN, [file('a', 'alpha')], { signal })
@@ -111,7 +111,7 @@ describe.skipIf(missing !== null)(`on real tmpfs${missing === null ? '' : ` (ski
       expect(readdirSync(join(root, 'real'))).toEqual([])
     })
 
-    it('refuses a file, other permissions, and a place that others may exchange', () => {
+    it('refuses a file, a wrong mode, and a parent that other users can write to', () => {
       const root = freshRoot()
       mkdirSync(root, 0o700)
       writeFileSync(join(root, 'file'), '')
@@ -123,7 +123,7 @@ describe.skipIf(missing !== null)(`on real tmpfs${missing === null ? '' : ` (ski
       expect(readdirSync(join(root, 'open'))).toEqual([])
     })
 
-    it.runIf(isRoot)('refuses what belongs to another user', () => {
+    it.runIf(isRoot)('refuses a root or a parent that belongs to another user', () => {
       const root = freshRoot()
       mkdirSync(root, 0o700)
       mkdirSync(join(root, 'theirs'), 0o700)
@@ -132,13 +132,13 @@ describe.skipIf(missing !== null)(`on real tmpfs${missing === null ? '' : ` (ski
       expect(() => openTmpfsMount(join(root, 'theirs', 'inner'))).toThrowCode('MOUNT_UNSAFE')
     })
 
-    it('says when the parent is missing, and takes absolute paths only', () => {
+    it('reports a missing parent, and accepts only absolute, normalized paths', () => {
       expect(() => openTmpfsMount(join(freshRoot(), 'inner'))).toThrowCode('MOUNT_FAILED')
       for (const path of ['relative', '/dev/shm/../shm/x', '/dev/shm/x/', ''])
         expect(() => openTmpfsMount(path)).toThrow(TypeError)
     })
 
-    it('goes with everything in it when the worker leaves', async () => {
+    it('gives a mount whose remove wipes all files and deletes the root', async () => {
       const root = freshRoot()
       const mount = open(root)
       await mount.place('t1', OWN, [file('a', 'alpha')], { signal })
@@ -150,7 +150,7 @@ describe.skipIf(missing !== null)(`on real tmpfs${missing === null ? '' : ` (ski
       await expect(mount.list()).rejects.toThrow(TypeError)
     })
 
-    it('ends a delivery that is under way when it is disposed, and sweeps it at the next opening', async () => {
+    it('sweeps the files of a delivery that was aborted by disposing the mount', async () => {
       const root = freshRoot()
       const mount = open(root)
       const many = Array.from({ length: 200 }, (_, at) => file(`f${at}`, 'x'))
@@ -160,7 +160,7 @@ describe.skipIf(missing !== null)(`on real tmpfs${missing === null ? '' : ` (ski
       expect(open(root).swept).toBe(1)
     })
 
-    it('leaves alone what has taken the name of its root', async () => {
+    it('gives a mount whose remove spares another directory at the path of its root', async () => {
       const parent = freshRoot()
       mkdirSync(parent, 0o700)
       const root = join(parent, 'root')
@@ -171,7 +171,7 @@ describe.skipIf(missing !== null)(`on real tmpfs${missing === null ? '' : ` (ski
       expect(readdirSync(parent).sort()).toEqual(['moved', 'root'])
     })
 
-    it('does not work once it is disposed', async () => {
+    it('gives a mount that refuses all calls after it is disposed', async () => {
       const mount = open(freshRoot())
       mount[Symbol.dispose]()
       mount[Symbol.dispose]()
@@ -182,13 +182,13 @@ describe.skipIf(missing !== null)(`on real tmpfs${missing === null ? '' : ` (ski
   })
 
   describe('placing and withdrawing', () => {
-    it('never shows a part of the files', async () => {
+    it('never shows only some of the files', async () => {
       const root = freshRoot()
       const mount = open(root)
       const files = Array.from({ length: 200 }, (_, at) => file(`f${at}`, 'x'))
       const seen = new Set<number>()
       const placing = mount.place('t1', OWN, files, { signal }).then(() => seen.add(lookAt(root, 't1')?.size ?? -1))
-      // The files are written in more than one turn; each turn in between sees none of them.
+      // The files are written over several turns of the event loop. No turn in between may see any of them.
       while (seen.size === 0) {
         expect(existsSync(join(root, 't1'))).toBe(false)
         const settled = await Promise.race([placing, new Promise<null>((resolve) => setImmediate(resolve, null))])
@@ -213,7 +213,7 @@ describe.skipIf(missing !== null)(`on real tmpfs${missing === null ? '' : ` (ski
       expect(readdirSync(root)).toEqual([])
     })
 
-    it('sets the mode whatever the umask would leave of it', async () => {
+    it('sets the exact mode, regardless of the umask', async () => {
       const root = freshRoot()
       await open(root).place('t1', { ...OWN, mode: 0o755 }, [file('a', 'x', { mode: 0o777 })], { signal })
       expect([statSync(join(root, 't1')).mode & 0o7777, lookAt(root, 't1')?.get('a')?.mode]).toEqual([0o755, 0o777])
@@ -231,7 +231,7 @@ describe.skipIf(missing !== null)(`on real tmpfs${missing === null ? '' : ` (ski
       closeSync(reading)
     })
 
-    it('fills no memory with zeros for a file that its owner made longer', async () => {
+    it('uses no extra memory to wipe a file that its owner has made longer', async () => {
       const root = freshRoot()
       const mount = open(root)
       await mount.place('t1', OWN, [file('gaps', 'x'), file('long', 'x')], { signal })
@@ -254,7 +254,7 @@ describe.skipIf(missing !== null)(`on real tmpfs${missing === null ? '' : ` (ski
     })
 
     it.skipIf(spawnSync('perl', ['-e', '1']).status !== 0)(
-      'wipes the rest when one file is held by a lease, and that one once it is free',
+      'wipes the other files if one file is held by a lease, and wipes that file once it is free',
       async () => {
         const root = freshRoot()
         const mount = open(root)
@@ -309,7 +309,7 @@ describe.skipIf(missing !== null)(`on real tmpfs${missing === null ? '' : ` (ski
       expect(readFileSync(outside, 'utf8')).toBe('precious')
     })
 
-    it('stays with the directory that was proven when its name is taken', async () => {
+    it('keeps using the verified directory if another directory takes its path', async () => {
       const parent = freshRoot()
       mkdirSync(parent, 0o700)
       const root = join(parent, 'root')
@@ -334,7 +334,7 @@ describe.skipIf(missing !== null)(`on real tmpfs${missing === null ? '' : ` (ski
       expect(existsSync(root)).toBe(false)
     })
 
-    it.runIf(isRoot)('gives files and directory to the users that it is told', async () => {
+    it.runIf(isRoot)('gives the files and the directory to the requested owners', async () => {
       const root = freshRoot()
       await open(root).place(
         't1',
@@ -353,7 +353,7 @@ describe.skipIf(missing !== null)(`on real tmpfs${missing === null ? '' : ` (ski
       ])
     })
 
-    it.skipIf(isRoot)('refuses to give files away without the right to, and leaves nothing', async () => {
+    it.skipIf(isRoot)('refuses another owner if it may not change owners, and leaves no file', async () => {
       const root = freshRoot()
       await expect(open(root).place('t1', OWN, [file('a', 'x', { uid: 0 })], { signal })).rejects.toThrowCode(
         'OWNER_REFUSED',
@@ -361,7 +361,7 @@ describe.skipIf(missing !== null)(`on real tmpfs${missing === null ? '' : ` (ski
       expect(readdirSync(root)).toEqual([])
     })
 
-    it('tells no value in an error', async () => {
+    it('reveals no value in an error', async () => {
       const root = freshRoot()
       const mount = open(root)
       const marked = [file('a', 'hunter2-marked'), file('a', 'hunter2-marked')]
@@ -371,8 +371,8 @@ describe.skipIf(missing !== null)(`on real tmpfs${missing === null ? '' : ` (ski
     })
   })
 
-  describe('choosing', () => {
-    it('opens a root of its own for the user and the name', async () => {
+  describe('chooseTmpfs', () => {
+    it('opens a root whose path has the user id and the name', async () => {
       const name = `test-${process.pid}-choose`
       const path = `/dev/shm/leastwise-${process.geteuid?.() ?? 0}-${name}`
       const mount = chooseTmpfs({ name })
@@ -381,7 +381,7 @@ describe.skipIf(missing !== null)(`on real tmpfs${missing === null ? '' : ` (ski
       expect(existsSync(path)).toBe(false)
     })
 
-    it('goes on to the next when the first is not safe, and says why none is', () => {
+    it('tries the next path if the first is unsafe, and fails if no path is usable', () => {
       const name = `test-${process.pid}-unsafe`
       const path = `/dev/shm/leastwise-${process.geteuid?.() ?? 0}-${name}`
       symlinkSync('/dev/shm', path)
@@ -397,11 +397,11 @@ describe.skipIf(missing !== null)(`on real tmpfs${missing === null ? '' : ` (ski
       }
     })
 
-    it.runIf(onDisk)('takes the directory of the operator and no other', () => {
+    it.runIf(onDisk)('tries only the given directory', () => {
       expect(() => chooseTmpfs({ name: 'n', directory: join(tempDir(), 'x') })).toThrowCode('NOT_TMPFS')
     })
 
-    it('names candidates', () => {
+    it('has candidates in /dev/shm and /run/user, or only the given directory', () => {
       expect(tmpfsCandidates({ name: 'n1' }, 1000)).toEqual([
         '/dev/shm/leastwise-1000-n1',
         '/run/user/1000/leastwise-n1',
@@ -423,10 +423,10 @@ const mounted = (options: string, kind = 'tmpfs'): string => {
 }
 const mayMount = isRoot && spawnSync('unshare', ['--mount', 'mount', '-t', 'tmpfs', 'tmpfs', '/mnt']).status === 0
 
-describe.runIf(mayMount)('on file systems mounted for the test', () => {
+describe.runIf(mayMount)('a mount on file systems that the test has mounted', () => {
   fullMountContract('openTmpfsMount', () => underTest(mounted('mode=0755,size=64k')))
 
-  it('is full as well when there are too many files', async () => {
+  it('reports MOUNT_FULL if the file system has no inodes left', async () => {
     const root = mounted('mode=0755,size=1m,nr_inodes=8')
     const mount = open(root)
     const many = Array.from({ length: 20 }, (_, at) => file(`f${at}`, 'x'))
@@ -435,12 +435,12 @@ describe.runIf(mayMount)('on file systems mounted for the test', () => {
     await mount.place('t1', OWN, many.slice(0, 3), { signal })
   })
 
-  it('never swaps on ramfs', () => {
+  it('is not swappable on ramfs', () => {
     const mount = open(mounted('mode=0755', 'ramfs'))
     expect([mount.kind, mount.swappable]).toEqual(['ramfs', false])
   })
 
-  it('says so when the root cannot be written to', () => {
+  it('fails to open on a read-only file system', () => {
     expect(() => open(mounted('mode=0755,size=64k,ro'))).toThrowCode('MOUNT_FAILED')
   })
 })

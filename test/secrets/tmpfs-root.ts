@@ -6,7 +6,7 @@ import type { SeenFile } from '../ports/secret-mount.ts'
 
 const TMPFS = 0x01021994
 
-/** Why there is no tmpfs to test on, or `null`. */
+/** Returns the reason why no tmpfs is available for tests, or `null` if there is one. */
 export const tmpfsMissing = (): string | null => {
   try {
     return statfsSync('/dev/shm').type === TMPFS ? null : '/dev/shm is not tmpfs here'
@@ -16,7 +16,7 @@ export const tmpfsMissing = (): string | null => {
 }
 export const isRoot = process.geteuid?.() === 0
 
-/** Removes a tree also when its directories are closed to their owner. */
+/** Removes a directory tree, even if the modes of its directories deny access to their owner. */
 function removeTree(path: string): void {
   const stat = lstatSync(path, { throwIfNoEntry: false })
   if (stat === undefined) return
@@ -27,7 +27,7 @@ function removeTree(path: string): void {
   rmSync(path, { recursive: true, force: true })
 }
 
-/** A path on tmpfs where nothing is yet, and how to remove whatever was made there. */
+/** Returns an unused path on tmpfs, and a function that removes everything at that path. */
 export function freshRootUntil(): { readonly path: string; readonly remove: () => void } {
   const path = `/dev/shm/leastwise-test-${randomUUID()}`
   return {
@@ -38,7 +38,7 @@ export function freshRootUntil(): { readonly path: string; readonly remove: () =
   }
 }
 
-/** A path on tmpfs where nothing is yet; whatever is made there goes with the test. */
+/** Returns an unused path on tmpfs. Everything at that path is removed when the test ends. */
 export function freshRoot(): string {
   const { path, remove } = freshRootUntil()
   onTestFinished(remove)

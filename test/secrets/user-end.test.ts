@@ -1,16 +1,16 @@
 import { describe, expect, it } from 'vitest'
 import { userEndCommand } from '../../packages/secrets/src/node/user-end.ts'
 
-// Only looked at: run for a wrong user, it would end this machine's processes.
-describe('the command that ends a user', () => {
+// These tests only inspect the command. If it ran for a wrong user, it would kill processes of this machine.
+describe('the command that kills all processes of a user', () => {
   it.each([0, 1, -1, 1000, 65_534, 1_900_000_000, 2_000_299_999, 2_147_300_000, Number.NaN, 2_000_300_005.5])(
-    'is never made for %d, which no task can have',
+    'is refused for the uid %d, which no task can have',
     (uid) => {
       expect(() => userEndCommand(uid, '/usr/bin/setpriv', '/bin/sh')).toThrow(RangeError)
     },
   )
 
-  it('becomes the user before it signals any process', () => {
+  it('switches to that user before it signals any process', () => {
     const [program, args] = userEndCommand(2_000_300_005, '/usr/bin/setpriv', '/bin/sh')
     expect([program, args.slice(2)]).toEqual(['/bin/sh', ['sh', '/usr/bin/setpriv', '2000300005', '/bin/sh']])
     const [, steps = ''] = args
