@@ -5,6 +5,7 @@ import { execFileSync } from 'node:child_process'
 import { cpSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
+import { PACKAGES } from './packages.mjs'
 
 const root = resolve(import.meta.dirname, '..')
 const readJson = (...path) => JSON.parse(readFileSync(join(root, ...path), 'utf8'))
@@ -14,10 +15,10 @@ const without = (object, ...names) =>
 /** The packages that depend on no other package of ours, except `base`, which their JavaScript contains. */
 const ALONE = ['identity', 'raftlog', 'secrets', 'tokens']
 
-/** The paths of an entry of `files`, in which one `*` can stand for each name in a folder. */
+/** The paths of an entry of `files`, in which one `*` can stand for each package. */
 function expand(entry) {
   const [folder, rest] = entry.split('*')
-  return rest === undefined ? [entry] : readdirSync(join(root, folder)).map((name) => join(folder, name, rest))
+  return rest === undefined ? [entry] : PACKAGES.map((name) => join(folder, name, rest))
 }
 
 function pack(manifest, readme, destination) {
