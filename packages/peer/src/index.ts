@@ -1,4 +1,3 @@
-export { joinWithRetries } from './joining/join-with-retries.ts'
 export { readIdentityStanding, type StandingAnswer } from './joining/read-standing.ts'
 export {
   createJoinTokenWithZeroSecret,

@@ -6,8 +6,8 @@ import { join } from 'node:path'
 import { type NodeEvent, type NodeOptions, openManager, openNode } from '@leastwise/cluster'
 import { connectManager, createIdentityFile } from '@leastwise/cluster/operator'
 import { systemRandom } from '@leastwise/identity/node'
+import { joinCluster } from '@leastwise/swarm/node'
 import { beforeEach, describe, expect, it, onTestFinished } from 'vitest'
-import { joinWithRetries } from '../../../packages/peer/src/joining/join-with-retries.ts'
 import { serverIdentity } from '../../identity/server-identity.ts'
 import { listenForTest, setProxyVariables, startForwardProxy } from '../../support/forward-proxy.ts'
 import { hurriedClock } from '../../support/hurried-clock.ts'
@@ -170,14 +170,14 @@ describe('a join at a URL that has no manager', () => {
     const onFailed = ({ code }: { readonly code: string }): void => {
       if (codes.push(code) === 6) manager.http.attach(server)
     }
-    const joined = await joinWithRetries({ ...ports, addresses, token, onFailed }, { waitForManagerMs: 60_000 })
+    const joined = await joinCluster({ ...ports, addresses, token, onFailed, waitForManagerMs: 60_000 })
     expect([joined.clusterId, new Set(codes)]).toEqual([manager.clusterId, new Set(['UPGRADE_REFUSED'])])
   })
 
   it('reports the 404 when the wait is over, and does not wait after a 403', async () => {
     const { token } = await startDeployment()
     const joinAt = async (status: number, waitForManagerMs: number) =>
-      await joinWithRetries({ ...ports, addresses: [await answering(status)], token }, { waitForManagerMs })
+      await joinCluster({ ...ports, addresses: [await answering(status)], token, waitForManagerMs })
     await expect(joinAt(404, 30)).rejects.toThrow('HTTP 404')
     await expect(joinAt(403, 3_600_000)).rejects.toThrow('HTTP 403')
   })

@@ -1,14 +1,10 @@
 import { createHash } from 'node:crypto'
 import { ClusterError, certificateSerialOf, errorCodeOf, formatAddress } from '@leastwise/contract'
 import { systemRandom } from '@leastwise/identity/node'
-import {
-  createJoinTokenWithZeroSecret,
-  joinWithRetries,
-  jwtOwnerOf,
-  restrictLinksToSignedManagers,
-} from '@leastwise/peer'
+import { createJoinTokenWithZeroSecret, jwtOwnerOf, restrictLinksToSignedManagers } from '@leastwise/peer'
 import type { NodeCredentials } from '@leastwise/swarm'
-import { createPendingKey, type JoinOptions, type PendingKey } from '@leastwise/swarm/node'
+import { createPendingKey, type JoinOptions, joinCluster, type PendingKey } from '@leastwise/swarm/node'
+import { TokenError } from '@leastwise/tokens'
 import type { NodeSettings, RejoinTarget } from '../settings/node-settings.ts'
 import { createRuleJoin, type RuleJoinOptions } from '../settings/rule-join.ts'
 import { type MatchContext, matchIdentity, type RuleJoinRecord } from './identity-match.ts'
@@ -63,10 +59,20 @@ function prepareRuleJoin({ store, clock }: IdentityContext, join: RuleJoinOption
   }
 }
 
+/** The usual message of `CA_DIGEST_MISMATCH` assumes a join token. */
+const explainForRule = (cause: unknown): unknown =>
+  errorCodeOf(cause) === 'CA_DIGEST_MISMATCH'
+    ? new TokenError(
+        'CA_DIGEST_MISMATCH',
+        'the digest is that of another cluster, or the root was replaced; check the address, or copy the digest from join-rule ls',
+        { cause },
+      )
+    : cause
+
 /** Joins, and saves the new identity. An earlier identity stays in the store if the join fails. */
 async function joinAndSave(context: IdentityContext, request: JoinRequest): Promise<NodeCredentials> {
   const { store, settings, clock, policy } = context
-  const { announce, join, openLink } = settings
+  const { announce, findManagers, join, openLink, waitForManagerMs } = settings
   const { addresses, token, signal } = request
   // The key is saved so that the manager recognizes the node at the next attempt. The request may be waiting for a CA
   // that is unavailable, and a retry must not use a single-use token a second time.
@@ -82,29 +88,28 @@ async function joinAndSave(context: IdentityContext, request: JoinRequest): Prom
       return key.csr
     },
   }
-  const credentials = await joinWithRetries(
-    {
-      addresses,
-      token,
-      ...(ruleJoin === null ? {} : { byRule: ruleJoin.byRule }),
-      pendingKey,
-      clock,
-      random: systemRandom,
-      onFailed: (failure) => {
-        announce({ event: 'join-failed', ...failure })
-      },
-      signal,
-      ...restrictLinksToSignedManagers(policy, openLink),
+  const credentials = await joinCluster({
+    addresses,
+    waitForManagerMs,
+    findManagers,
+    token,
+    ...(ruleJoin === null ? {} : { byRule: ruleJoin.byRule }),
+    pendingKey,
+    clock,
+    random: systemRandom,
+    onFailed: (failure) => {
+      announce({ event: 'join-failed', ...failure })
     },
-    settings,
-  ).catch(async (error: unknown) => {
+    signal,
+    ...restrictLinksToSignedManagers(policy, openLink),
+  }).catch(async (error: unknown) => {
     const mayWait = isSent && (signal.aborted || errorCodeOf(error) === 'MANAGER_REFUSED')
     // The key is kept if the manager may have granted a join by rule. Each pod can have only one node. After a granted
     // request, the pod can join only with this key until that node is removed.
     const mayBeGranted =
       ruleJoin !== null && (earlierKey !== null || (isSent && errorCodeOf(error) !== 'JOIN_JWT_REJECTED'))
     if (!mayWait && !mayBeGranted) await store.saveJoiningKey(null)
-    throw error
+    throw ruleJoin === null ? error : explainForRule(error)
   })
   const { nodeId, clusterId, role, notBefore, notAfter } = credentials
   await request.beforeSave?.()

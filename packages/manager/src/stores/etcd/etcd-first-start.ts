@@ -2,10 +2,10 @@ import { join } from 'node:path'
 import { systemClock } from '@leastwise/base/node'
 import type { NewTokenAnswer } from '@leastwise/contract'
 import { clearWrapper, openKeyFile, systemRandom } from '@leastwise/identity/node'
-import { joinWithRetries } from '@leastwise/peer'
 import type { KeyWrapper } from '@leastwise/raftlog'
 import { createMemberKey, type EtcdClient } from '@leastwise/raftlog-etcd'
 import { createEtcdLog } from '@leastwise/raftlog-etcd/node'
+import { joinCluster } from '@leastwise/swarm/node'
 import { createNewCluster } from '../../founding/new-cluster.ts'
 import { type CreateClusterOptions, createStateDirectory } from '../../founding/state-directory.ts'
 import { createManagerKeys, type ManagerIdentity } from '../../keys/manager-keys.ts'
@@ -76,10 +76,7 @@ export async function createClusterInEtcd(
  */
 export const joinAsManager: ManagersLog['join'] = async (dataDirectory, { wrapper, ...options }) => {
   await createStateDirectory(dataDirectory, async (founding) => {
-    const joined = await joinWithRetries(
-      { ...options, role: 'manager', clock: systemClock, random: systemRandom },
-      options,
-    )
+    const joined = await joinCluster({ ...options, role: 'manager', clock: systemClock, random: systemRandom })
     const { privateKey, certificateChain } = joined
     const trustBundle = new TextDecoder().decode(joined.trustBundle)
     const { secretKey } = createMemberKey(systemRandom)

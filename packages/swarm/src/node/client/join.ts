@@ -10,6 +10,7 @@ import { isCertificateValidityPeriodError } from '../../wire/call-errors.ts'
 import { errorCodeForEvent } from '../../wire/status.ts'
 import { fetchCrossSignedRoots, isUntrustedManagerError } from '../server/cross-signed-roots.ts'
 import { createPendingKey, obtainCredentials, type PendingKey, requireRuleJoin } from './certificate-request.ts'
+import { retryJoin } from './join-retries.ts'
 import { type LinkOptions, type ManagerLink, openManagerLink, runUnaryCall } from './manager-link.ts'
 import { fetchTrustBundle } from './trust-bundle.ts'
 
@@ -22,12 +23,6 @@ import { fetchTrustBundle } from './trust-bundle.ts'
 // - 4 | `NodeCertificateStatus` with that id waits until the state is final: issued, failed or rotate. The client gives
 //   up after 5 s and asks again, with random pauses up to 2 s, 3 s, 5 s … 30 s.
 // - 5 | The certificate counts only if the request beside it is, byte for byte, the one that was sent.
-
-/** The number of attempts in one {@link joinCluster} call. Docker's nodes use the same number. */
-export const JOIN_ATTEMPTS = 5
-
-/** The pause between two join attempts, in milliseconds. */
-export const JOIN_PAUSE_MS = 2000
 
 /** Options of {@link joinCluster}. */
 export interface JoinOptions extends LinkOptions {
@@ -60,20 +55,19 @@ export interface JoinOptions extends LinkOptions {
    * default is a new key.
    */
   readonly pendingKey?: PendingKey
+  /**
+   * While no manager can be reached, the attempts begin again until this time has passed. The default is 0: the call
+   * fails after five attempts.
+   */
+  readonly waitForManagerMs?: number | undefined
+  /** Returns the current addresses of the managers. It is called each time the attempts begin again. */
+  readonly findManagers?: (() => readonly string[]) | undefined
   /** Called for each failed attempt that is followed by another. The last failure is thrown. */
   readonly onFailed?: (failure: { readonly code: string; readonly address: string; readonly retryInMs: number }) => void
   readonly clock: Clock
   readonly random: RandomSource
   readonly signal: AbortSignal
 }
-
-/** The error codes after which a join is retried. Any other error would occur again on a retry. */
-const RETRYABLE_JOIN_ERROR_CODES: ReadonlySet<string> = new Set([
-  'JOIN_DELAYED',
-  'MANAGER_UNREACHABLE',
-  'REGISTRATION_LIMIT',
-  'SESSION_UNKNOWN',
-])
 
 const formatTime = (at: number): string => new Date(at).toISOString()
 
@@ -106,7 +100,7 @@ async function askForClusterId(link: ManagerLink, signal: AbortSignal): Promise<
  * `CERTIFICATE_UNACCEPTABLE`, `MANAGER_REFUSED`, `ADDRESS_MALFORMED`; `MANAGER_UNREACHABLE` or `JOIN_DELAYED` after five attempts.
  */
 export async function joinCluster(options: JoinOptions): Promise<NodeCredentials> {
-  const { addresses, token, role, availability = 'active', clock, random, signal, openLink = openManagerLink } = options
+  const { token, role, availability = 'active', clock, random, signal, openLink = openManagerLink } = options
   if (parseJoinToken(token).fips && getFips() === 0)
     throw new SwarmError(
       'FIPS_REQUIRED',
@@ -155,29 +149,5 @@ export async function joinCluster(options: JoinOptions): Promise<NodeCredentials
       signal,
     })
   }
-  const queue = [...addresses]
-  let attemptsLeft = Math.max(JOIN_ATTEMPTS, addresses.length)
-  /** The refusal of a URL at which a later call may succeed. */
-  let starting: TunnelError | null = null
-  for (;;) {
-    const address = queue.shift() ?? addresses[0]
-    try {
-      return await attempt(address)
-    } catch (error) {
-      signal.throwIfAborted()
-      const code = errorCodeForEvent(error)
-      if (error instanceof TunnelError && !RETRYABLE_JOIN_ERROR_CODES.has(code)) {
-        // This refusal comes from a web server, and not from the cluster. So another address may work.
-        if (error.mayBeStarting) starting = error
-        if (queue.length === 0) throw starting ?? error
-        options.onFailed?.({ code, address, retryInMs: 0 })
-        continue
-      }
-      attemptsLeft -= 1
-      if (attemptsLeft === 0 || !RETRYABLE_JOIN_ERROR_CODES.has(code)) throw error
-      queue.push(address)
-      options.onFailed?.({ code, address, retryInMs: JOIN_PAUSE_MS })
-    }
-    await clock.sleep(JOIN_PAUSE_MS, { signal })
-  }
+  return await retryJoin(options, attempt)
 }
