@@ -87,6 +87,14 @@ export type AdmittedLaunch = (
 const FILES_LOST_MESSAGE =
   'stopped because its secret files were deleted on the node; keep them from being deleted (loginctl enable-linger), and run a new task'
 
+function refuseUnsupportedFields({ container }: Task): void {
+  if (container.unsupported !== undefined)
+    throw new ClusterError(
+      'TASK_INVALID',
+      `this worker runs no task with ${container.unsupported.join(', ')}; leave that out, or run it on stock engines`,
+    )
+}
+
 /**
  * Delivers the secrets of a task, and starts it.
  *
@@ -101,11 +109,7 @@ export async function deliverAndStart(
   const { reader, programs, versions, checkRenewal, openOutput, delivered, begin: mayBegin, signal } = inputs
   const { announce, reporter, clock } = options
   const { mount } = programs ?? options
-  if (container.unsupported !== undefined)
-    throw new ClusterError(
-      'TASK_INVALID',
-      `this worker runs no task with ${container.unsupported.join(', ')}; leave that out, or run it on stock engines`,
-    )
+  refuseUnsupportedFields(task)
   const specText = container.labels[SPEC_LABEL]
   const handlerName = handlerNameOf(task)
   const handler = handlerName === null ? undefined : options.handlers?.byName.get(handlerName)

@@ -1,0 +1,147 @@
+export {
+  type CaMethods,
+  createCaMethods,
+  listIssuers,
+  readBundle,
+  readCa,
+  readTaskCa,
+  signCrl,
+} from './ca.ts'
+export {
+  createHealthMethods,
+  followEvents,
+  type HealthMethods,
+  readMetrics,
+  readOverview,
+  readStatus,
+} from './health.ts'
+export {
+  createJoinRule,
+  createJoinRuleMethods,
+  type JoinRuleMethods,
+  listJoinRules,
+  type NewJoinRule,
+  removeJoinRule,
+} from './join-rules.ts'
+export {
+  createKeyMethods,
+  type KeyMethods,
+  pinManagerKey,
+  readUnlockKeyOption,
+  rotateAutolock,
+  startAutolock,
+  stopAutolock,
+  unlockManager,
+  writeBackup,
+} from './keys.ts'
+export {
+  approveNode,
+  createNodeMethods,
+  demoteNode,
+  drainNode,
+  evictNode,
+  findBlastRadius,
+  inspectNode,
+  type LabelChange,
+  labelNode,
+  listNodes,
+  listWaitingNodes,
+  type NodeFilter,
+  type NodeMethods,
+  promoteNode,
+  readEvictions,
+  renewNode,
+  undrainNode,
+} from './nodes.ts'
+export { createOidcMethods, type OidcMethods, readOidcDocuments, rotateTaskKeys } from './oidc.ts'
+export {
+  createOperatorIdentityMethods,
+  formatIssuedIdentity,
+  issueOperator,
+  listOperators,
+  type NewOperator,
+  type OperatorMethods,
+  removeOperator,
+} from './operators.ts'
+export { OPERATIONS_OF_RELEASE_0_2 } from './release-0-2.ts'
+export {
+  abortRootRotation,
+  awaitRootRotation,
+  createRootMethods,
+  type RootMethods,
+  type RootRotation,
+  readRootStatus,
+  rotateRoot,
+} from './root.ts'
+export { createSecretMethods, type SecretMethods } from './secret-methods.ts'
+export { followSecretRotation, offerSecretValue, switchSecretValue } from './secret-rotation.ts'
+export {
+  createSecret,
+  explainSecret,
+  grantSecret,
+  type ImportedSecrets,
+  importSecrets,
+  inspectSecret,
+  listReceipts,
+  listSecrets,
+  type NewSecret,
+  readSecretVersions,
+  removeSecret,
+  retireSecretVersion,
+  revokeSecret,
+  rollBackSecret,
+  type SecretFilter,
+  type SecretImport,
+  type SecretUpdate,
+  signReceipts,
+  updateSecret,
+} from './secrets.ts'
+export {
+  applyService,
+  awaitService,
+  createService,
+  createServiceMethods,
+  forgetServiceVolume,
+  inspectService,
+  listServices,
+  type NewService,
+  readServiceOutput,
+  removeService,
+  restartService,
+  rollBackService,
+  type ServiceFilter,
+  type ServiceMethods,
+  type ServiceRequest,
+  updateService,
+} from './services.ts'
+export {
+  createSettingsMethods,
+  readSettings,
+  type SettingsMethods,
+  type SettingsUpdate,
+  updateSettings,
+} from './settings.ts'
+export {
+  awaitTask,
+  createTaskMethods,
+  inspectTask,
+  listTasks,
+  readTaskOutput,
+  removeTask,
+  runTask,
+  runTaskToCompletion,
+  type TaskDefinitionRequest,
+  type TaskFilter,
+  type TaskMethods,
+  type TaskRequest,
+} from './tasks.ts'
+export {
+  createToken,
+  createTokenMethods,
+  listTokens,
+  type NewToken,
+  revokeToken,
+  rotateToken,
+  type TokenMethods,
+  type TokenRotation,
+} from './tokens.ts'
