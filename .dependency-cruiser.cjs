@@ -53,7 +53,7 @@ const DOORS = [
 
 /** The folders of two packages. A folder imports only from later ones. Type imports count. */
 const LAYERS = {
-  agent: 'api processes startup directory joining peers sealed settings tasks trust secrets identities output',
+  agent: 'api processes startup joining directory peers sealed settings tasks trust secrets identities output',
   manager:
     'api startup server operations stores settings founding services tasks secrets nodes ca ports keys state sources planner',
 }

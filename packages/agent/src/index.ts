@@ -1,8 +1,7 @@
 export { type Agent, type NodePorts, openAgentWithDependencies } from './api/agent.ts'
 export type { NetworkKeys } from './api/network-keys.ts'
 export { openAgent } from './api/open-agent.ts'
-export type { RuleJoinRecord } from './joining/identity-match.ts'
-export { formatManagerAddresses, type IdentityStore, joinAgain, loadIdentityOrJoin } from './joining/node-identity.ts'
+export { evictedError } from './joining/evicted-error.ts'
 export type { DeliveryMount, SecretDeliveryLocation } from './secrets/delivery-place.ts'
 export type { SecretEnvOptions } from './secrets/secret-variables.ts'
 export type { AgentSecrets, NodeSecrets } from './secrets/secrets-api.ts'
@@ -11,12 +10,11 @@ export { checkJwtFileIsPrivate, listJwtDirectoriesToHide } from './settings/jwt-
 export { type AgentOptions, type NodeOptions, type OpenCall, validateNodeOptions } from './settings/node-options.ts'
 export {
   type NodeSettings,
-  type NodeStorage,
-  type OpenTrustPolicy,
   resolveNodeOptions,
 } from './settings/node-settings.ts'
+export type { IdentityStore, NodeStorage, RuleJoinRecord } from './settings/node-storage.ts'
 export type { RuleJoinOptions } from './settings/rule-join.ts'
-export { evictedError, runNode } from './startup/run-node.ts'
+export { runNode } from './startup/run-node.ts'
 export type {
   AgentTask,
   AgentTaskHandler,

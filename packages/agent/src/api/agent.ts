@@ -10,10 +10,11 @@ import {
 import type { HeldEvictions } from '@leastwise/identity'
 import type { NodeHttp, ServiceTls } from '@leastwise/peer'
 import { SwarmError } from '@leastwise/swarm'
+import { evictedError } from '../joining/evicted-error.ts'
 import type { AgentSecrets } from '../secrets/secrets-api.ts'
 import { type NodeOptions, type OpenCall, validateNodeOptions } from '../settings/node-options.ts'
 import { type JoinedNode, type NodeSettings, resolveNodeOptions } from '../settings/node-settings.ts'
-import { evictedError, runNode } from '../startup/run-node.ts'
+import { runNode } from '../startup/run-node.ts'
 import { createHandlerRegistry } from '../tasks/handlers/handler-registry.ts'
 import type { AgentTaskHandler } from '../tasks/handlers/task-handler.ts'
 import { createNetworkKeyStore, type NetworkKeys } from './network-keys.ts'
@@ -113,7 +114,7 @@ async function waitForFirstEvictionList(evictions: HeldEvictions): Promise<void>
 }
 
 /** The connections, clock and storage of a node, and its ability to start programs. */
-export type NodePorts = Pick<NodeSettings, 'clock' | 'kill' | 'openHome' | 'openLink' | 'openPrograms'>
+export type NodePorts = Pick<NodeSettings, 'clock' | 'kill' | 'openStorage' | 'openLink' | 'openPrograms'>
 
 /** Opens an agent. With the port `openPrograms`, the result is a full node. */
 export async function openAgentWithDependencies(

@@ -3,8 +3,7 @@ import { join } from 'node:path'
 import { replaceAtomically } from '@leastwise/base/node'
 import { loadCredentials, loadRecoveryKey, saveCredentials, saveRecoveryKey } from '@leastwise/contract'
 import { type KeyFile, openKeyFile } from '@leastwise/identity/node'
-import type { RuleJoinRecord } from '../joining/identity-match.ts'
-import type { IdentityStore } from '../joining/node-identity.ts'
+import type { IdentityStore, RuleJoinRecord } from '../settings/node-storage.ts'
 import { deleteTaskHistory } from '../tasks/task-history.ts'
 import { deleteEvictionsFile } from './evictions.ts'
 
@@ -42,10 +41,21 @@ export function readRuleJoinRecord(directory: string): RuleJoinRecord | null {
 export async function openIdentityFiles(directory: string): Promise<IdentityStore> {
   const file = await openNodeKeyFile(join(directory, 'node.key'))
   const joiningPath = join(directory, 'joining.key')
+  const recoveryPath = join(directory, 'recovery.key')
+  let privateKey: Uint8Array | undefined
   return {
-    load: async () => await loadCredentials(file),
+    load: async () => {
+      const credentials = await loadCredentials(file)
+      privateKey = credentials?.privateKey
+      return credentials
+    },
     save: async (credentials) => {
       await saveCredentials(file, credentials)
+      // A new private key makes the saved recovery key obsolete. If only the trust bundle has changed, the pending
+      // recovery request stays valid.
+      if (privateKey !== undefined && !Buffer.from(credentials.privateKey).equals(privateKey))
+        rmSync(recoveryPath, { force: true })
+      privateKey = credentials.privateKey
     },
     loadJoiningKey: async () => await loadRecoveryKey(await openNodeKeyFile(joiningPath)),
     saveJoiningKey: async (key) => {
@@ -59,7 +69,7 @@ export async function openIdentityFiles(directory: string): Promise<IdentityStor
     deleteState: async () => {
       await deleteTaskHistory(directory)
       deleteEvictionsFile(directory)
-      rmSync(join(directory, 'recovery.key'), { force: true })
+      rmSync(recoveryPath, { force: true })
     },
   }
 }

@@ -10,17 +10,8 @@ import {
 import type { SignedPolicy } from '@leastwise/peer/node-trust'
 import type { NodeCredentials } from '@leastwise/swarm'
 import type { NodeSettings } from '../settings/node-settings.ts'
+import type { RuleJoinRecord } from '../settings/node-storage.ts'
 import { createRuleJoin } from '../settings/rule-join.ts'
-
-/** What a node remembers of its last join by a rule. The record stays when the identity is deleted. */
-export interface RuleJoinRecord {
-  readonly nodeId: string
-  readonly rule: string
-  /** The issuer, the subject and the pod of the JWT. */
-  readonly owner: string
-  /** Proves to a manager that a later join comes from the same directory. */
-  readonly secret: string
-}
 
 export interface MatchContext {
   readonly settings: NodeSettings

@@ -5,23 +5,11 @@ import { createJoinTokenWithZeroSecret, jwtOwnerOf, restrictLinksToSignedManager
 import type { NodeCredentials } from '@leastwise/swarm'
 import { createPendingKey, type JoinOptions, joinCluster, type PendingKey } from '@leastwise/swarm/node'
 import { TokenError } from '@leastwise/tokens'
-import type { NodeSettings, RejoinTarget } from '../settings/node-settings.ts'
+import type { NodeSettings } from '../settings/node-settings.ts'
+import type { IdentityStore, RuleJoinRecord } from '../settings/node-storage.ts'
 import { createRuleJoin, type RuleJoinOptions } from '../settings/rule-join.ts'
-import { type MatchContext, matchIdentity, type RuleJoinRecord } from './identity-match.ts'
-
-/** The place in which a node keeps its identity: its data directory, or the memory of a testbed. */
-export interface IdentityStore {
-  readonly load: () => Promise<NodeCredentials | null>
-  readonly save: (credentials: NodeCredentials) => Promise<void>
-  /** The key of a join that a manager may have granted. */
-  readonly loadJoiningKey: () => Promise<PendingKey | null>
-  /** Null deletes the key. */
-  readonly saveJoiningKey: (key: PendingKey | null) => Promise<void>
-  readonly loadRecord: () => RuleJoinRecord | null
-  readonly saveRecord: (record: RuleJoinRecord) => Promise<void>
-  /** Deletes the state that belongs to the stored identity, such as the history of its tasks. */
-  readonly deleteState: () => Promise<void>
-}
+import { evictedError } from './evicted-error.ts'
+import { type MatchContext, matchIdentity } from './identity-match.ts'
 
 export interface IdentityContext extends MatchContext {
   readonly store: IdentityStore
@@ -120,26 +108,39 @@ async function joinAndSave(context: IdentityContext, request: JoinRequest): Prom
   return credentials
 }
 
-async function mayUseIdentity(context: IdentityContext, kept: NodeCredentials): Promise<boolean> {
-  const { store, settings, clock } = context
-  // A node of a join rule cannot recover an expired certificate.
-  if (settings.join !== undefined && kept.temporary === true && clock.now() > kept.notAfter) return false
-  const match = await matchIdentity(context, kept, store.loadRecord())
-  if (match === 'unknown') settings.onIdentityUnchecked?.()
-  return match !== 'differs'
+/** The identity with which a node starts. */
+export interface FirstIdentity {
+  readonly credentials: NodeCredentials
+  /** `unchecked` is a stored identity that no manager could compare with the option `join`. */
+  readonly origin: 'joined' | 'stored' | 'unchecked'
 }
 
 /** Returns the stored identity. Joins if there is none, or if the stored one does not match the node's options. */
-export async function loadIdentityOrJoin(context: IdentityContext): Promise<NodeCredentials> {
-  const { store, settings } = context
+export async function loadIdentityOrJoin(context: IdentityContext): Promise<FirstIdentity> {
+  const { store, settings, clock } = context
+  const { join, knownNodeId, signal } = settings
   const kept = await store.load()
-  if (kept !== null && (await mayUseIdentity(context, kept))) return kept
-  return await joinAndSave(context, {
+  // A node of a join rule cannot recover an expired certificate.
+  if (kept !== null && !(join !== undefined && kept.temporary === true && clock.now() > kept.notAfter)) {
+    const match = await matchIdentity(context, kept, store.loadRecord())
+    if (match !== 'differs' && kept.nodeId === (knownNodeId ?? kept.nodeId))
+      return { credentials: kept, origin: match === 'unknown' ? 'unchecked' : 'stored' }
+  }
+  if (typeof knownNodeId === 'string') throw evictedError(settings)
+  const credentials = await joinAndSave(context, {
     addresses: formatManagerAddresses(settings.managers),
-    token: await settings.token.obtain(settings.signal),
-    signal: settings.signal,
+    token: await settings.token.obtain(signal),
+    signal,
     ...(kept === null ? {} : { beforeSave: store.deleteState }),
   })
+  return { credentials, origin: 'joined' }
+}
+
+/** The manager at which a running node joins again, and the current digest of its cluster. */
+export interface RejoinTarget {
+  readonly address: string
+  readonly cluster: string
+  readonly signal: AbortSignal
 }
 
 /** Gets a new identity for a running node of a join rule. The JWT must have the same owner as before. */

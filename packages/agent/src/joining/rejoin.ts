@@ -3,8 +3,9 @@ import { systemClock } from '@leastwise/base/node'
 import { errorCodeOf } from '@leastwise/contract'
 import { readIdentityStanding, restrictLinksToSignedManagers, type StandingAnswer } from '@leastwise/peer'
 import type { NodeCredentials } from '@leastwise/swarm'
-import type { NodeSettings, NodeStorage } from '../settings/node-settings.ts'
+import type { NodeSettings } from '../settings/node-settings.ts'
 import { fitsRule } from './identity-match.ts'
+import type { Member } from './join-node.ts'
 
 /** Gets a running node of a join rule a new identity after it has lost the former one. */
 export interface Rejoiner {
@@ -42,16 +43,16 @@ const REJOIN_PAUSES = { firstMs: 2000, maxMs: 15_000 }
 export function createRejoiner(
   rule: string,
   { announce, clock = systemClock, findManagers, openLink }: NodeSettings,
-  home: NodeStorage,
+  member: Member,
   signal: AbortSignal,
 ): Rejoiner {
-  const addresses = (): readonly string[] => [...new Set([...home.managers, ...(findManagers?.() ?? [])])]
+  const addresses = (): readonly string[] => [...new Set([...member.managers, ...(findManagers?.() ?? [])])]
   const ask = async (held: NodeCredentials): Promise<StandingAnswer> =>
     await readIdentityStanding(held, rule, {
       addresses: addresses(),
       clock,
       signal,
-      ...restrictLinksToSignedManagers(home.policy, openLink),
+      ...restrictLinksToSignedManagers(member.policy, openLink),
     })
   const askUntilAnswered = async (held: NodeCredentials): Promise<Pick<StandingAnswer, 'standing'>> => {
     for (const pauses = createBackoff(COMPARISON_PAUSES); ; )
@@ -63,7 +64,7 @@ export function createRejoiner(
         // The session handles an untrusted manager, because the node may have missed a root rotation.
         if (code === 'MANAGER_UNTRUSTED') return { standing: '' }
         const retryInMs = pauses.next()
-        announce({ event: 'disconnected', code, address: home.managers.join(), retryInMs })
+        announce({ event: 'disconnected', code, address: member.managers.join(), retryInMs })
         await clock.sleep(retryInMs, { signal })
       }
   }
@@ -79,14 +80,14 @@ export function createRejoiner(
         try {
           const { standing, ...target } = await ask(held)
           // A node whose certificate has expired is still a member. A node that an operator has removed stays out.
-          return standing === 'removed' || standing === '' ? null : await home.joinAgain({ ...target, signal })
+          return standing === 'removed' || standing === '' ? null : await member.joinAgain({ ...target, signal })
         } catch (error) {
           signal.throwIfAborted()
           const code = errorCodeOf(error) ?? 'INTERNAL'
           if (!PASSING_ERROR_CODES.has(code)) failures += 1
           if (FINAL_ERROR_CODES.has(code) || failures >= MAX_OTHER_FAILURES) return null
           const retryInMs = pauses.next()
-          announce({ event: 'join-failed', code, address: home.managers.join(), retryInMs })
+          announce({ event: 'join-failed', code, address: member.managers.join(), retryInMs })
           await clock.sleep(retryInMs, { signal })
         }
       }

@@ -2,9 +2,8 @@ import type { Socket } from 'node:net'
 import type { NodeAnnouncement } from '@leastwise/contract'
 import { type EvictionView, encodeEvictionView } from '@leastwise/identity'
 import { systemDigest } from '@leastwise/identity/node'
-import { openNodeDirectory } from '../directory/node-directory.ts'
 import type { JoinedNode, NodeSettings } from '../settings/node-settings.ts'
-import { evictedError, runNode } from '../startup/run-node.ts'
+import { runNode } from '../startup/run-node.ts'
 import { openChannel } from './channel.ts'
 import {
   type FollowerMessage,
@@ -87,7 +86,6 @@ export async function runAsSessionHolder(settings: NodeSettings, mirror: NodeMir
     protocolOf(settings),
     settings.join?.rule ?? null,
   )
-  const knownId = mirror.nodeId()
   const own: { server?: SecretServer; onEvictions?: (view: EvictionView) => void } = {}
   const joined = ({ credentials, evictions, secrets }: JoinedNode): void => {
     own.onEvictions = (view) => {
@@ -106,21 +104,7 @@ export async function runAsSessionHolder(settings: NodeSettings, mirror: NodeMir
     return await runNode({
       ...settings,
       waitForDirectoryMs: 0,
-      // If a node was already open and its stored identity no longer exists, the node was removed from the cluster. The
-      // node must not join again as a new node.
-      token: {
-        ...settings.token,
-        obtain: (signal) => {
-          if (knownId !== null) throw evictedError(settings)
-          return settings.token.obtain(signal)
-        },
-      },
-      openHome: async (...given) => {
-        const home = await openNodeDirectory(...given)
-        if (knownId === null || knownId === home.credentials.nodeId) return home
-        await home.leave('stopped')
-        throw evictedError(settings)
-      },
+      knownNodeId: mirror.nodeId(),
       joined,
       announce: (event) => {
         if (EVENTS_FOR_ALL_PROCESSES.has(event.event)) publish({ type: 'event', event })

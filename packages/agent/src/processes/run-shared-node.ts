@@ -13,9 +13,10 @@ import {
 import { systemFiles } from '@leastwise/identity/node'
 import type { NodeCredentials } from '@leastwise/swarm'
 import { readRuleJoinRecord } from '../directory/identity-store.ts'
+import { evictedError } from '../joining/evicted-error.ts'
 import { matchIdentity } from '../joining/identity-match.ts'
 import type { NodeSettings } from '../settings/node-settings.ts'
-import { evictedError, nodeClosedError } from '../startup/run-node.ts'
+import { nodeClosedError } from '../startup/running-node.ts'
 import { openChannel } from './channel.ts'
 import { runAsSessionHolder } from './hold-session.ts'
 import { type FollowerMessage, type Protocol, protocolOf, type SessionHolderMessage } from './messages.ts'
@@ -189,7 +190,7 @@ async function holdOrFollowSession(settings: NodeSettings, mirror: NodeMirror): 
 
 /** Like `runNode`, for one of several processes that use one identity. */
 export async function runMultiProcessNode(settings: NodeSettings): Promise<'evicted' | 'stopped'> {
-  if (settings.openHome !== undefined)
+  if (settings.openStorage !== undefined)
     throw new TypeError('a testbed has one process; leave out the option multiProcess')
   if (settings.trust !== undefined)
     throw new TypeError('the options multiProcess and trust do not work together; leave one of them out')

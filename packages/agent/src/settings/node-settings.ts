@@ -10,23 +10,16 @@ import {
   parseTunnelOptions,
 } from '@leastwise/contract'
 import type { ClockSkew, EvictionView, HeldEvictions } from '@leastwise/identity'
-import type { ManagerMetadataSourceOptions, MetadataVerifiedMarker, NodeHttp, ServiceTls } from '@leastwise/peer'
-import type { NodeTrust, SignedPolicy } from '@leastwise/peer/node-trust'
+import type { NodeHttp, ServiceTls } from '@leastwise/peer'
+import type { NodeTrust } from '@leastwise/peer/node-trust'
 import type { AgentOptions, NodeCredentials } from '@leastwise/swarm'
-import {
-  type LinkOptions,
-  openManagerLink,
-  type PendingKey,
-  type RunAgentOptions,
-  type TunnelOptions,
-} from '@leastwise/swarm/node'
-import type { TrustMemory } from '@leastwise/trust'
+import { type LinkOptions, openManagerLink, type TunnelOptions } from '@leastwise/swarm/node'
 import type { AgentSecrets } from '../secrets/secrets-api.ts'
 import type { HandlerRegistry } from '../tasks/handlers/handler-registry.ts'
 import type { NodePrograms } from '../tasks/program-port.ts'
-import type { TaskHistory } from '../tasks/task-history.ts'
 import { type JoinTokenSource, toJoinTokenSource } from './join-token.ts'
 import type { NodeOptions, OpenCall } from './node-options.ts'
+import type { NodeStorage } from './node-storage.ts'
 
 /** A node that has joined its cluster. */
 export interface JoinedNode {
@@ -79,8 +72,11 @@ export interface NodeSettings extends LinkOptions, Omit<NodeOptions, 'managers' 
   readonly announce: AnnounceNodeEvent
   /** Called once, when the node has its identity. */
   readonly joined?: (node: JoinedNode) => void
-  /** Called if the stored identity is used although no manager could compare it with `join`. */
-  readonly onIdentityUnchecked?: () => void
+  /**
+   * The id that the node had when this process opened it before. If the directory has another identity or none, the
+   * node was removed from the cluster. It then does not join as a new node.
+   */
+  readonly knownNodeId?: string | null
   readonly observer?: NodeObserver
   readonly onNetworkKeys?: AgentOptions['onNetworkKeys']
   readonly signal: AbortSignal
@@ -92,49 +88,9 @@ export interface NodeSettings extends LinkOptions, Omit<NodeOptions, 'managers' 
    */
   readonly kill?: AbortSignal
   /** The function that opens the node's stored state. The default is {@link openNodeDirectory}. */
-  readonly openHome?: (settings: NodeSettings, beginTrust: OpenTrustPolicy) => Promise<NodeStorage>
+  readonly openStorage?: (settings: NodeSettings) => Promise<NodeStorage>
   /** The node's clock. The default is the system clock. */
   readonly clock?: Clock
-}
-
-/**
- * Opens the signed policy. It is called with the node's directory before the node joins or contacts any manager. If the
- * metadata comes from the managers, this function makes the node join first.
- */
-export type OpenTrustPolicy = (
-  home: string,
-  mark: MetadataVerifiedMarker,
-  managers: ManagerMetadataSourceOptions,
-  /** Keeps the verified metadata of a node that has a reader key, but no directory. */
-  memory?: TrustMemory,
-) => Promise<SignedPolicy | null>
-
-/** The manager at which a running node joins again, and the current digest of its cluster. */
-export interface RejoinTarget {
-  readonly address: string
-  readonly cluster: string
-  readonly signal: AbortSignal
-}
-
-/** A node's stored state. */
-export interface NodeStorage
-  extends Pick<AgentOptions, 'managers' | 'saveCredentials' | 'saveManagers'>,
-    Required<Pick<RunAgentOptions, 'saveRecoveryKey'>> {
-  /** The node's directory. Tasks cannot see it. */
-  readonly path: string
-  readonly credentials: NodeCredentials
-  readonly evictions: HeldEvictions
-  readonly history: TaskHistory
-  /** The policy that the node's operators have signed; null for a node that trusts its managers fully. */
-  readonly policy: SignedPolicy | null
-  /** The result of `openPrograms`; undefined for an agent. `leave` closes it. */
-  readonly programs: NodePrograms | undefined
-  /** The key of a pending request for the node's next certificate; null if no request is pending. */
-  readonly recoveryKey: PendingKey | null
-  /** Joins by the node's rule again, and saves the new identity. */
-  readonly joinAgain: (target: RejoinTarget) => Promise<NodeCredentials>
-  /** Called once, after everything else has ended. An evicted node deletes its stored state. */
-  readonly leave: (end: 'evicted' | 'stopped') => Promise<void>
 }
 
 const originOf = (address: string): string | undefined => URL.parse(address)?.origin

@@ -1,8 +1,8 @@
 import { systemClock } from '@leastwise/base/node'
 import type { NodeCredentials } from '@leastwise/swarm'
-import type { NodeReader } from '../sealed/node-reader.ts'
+import type { Member } from '../joining/join-node.ts'
 import { zoneOfNode } from '../secrets/secret-reach.ts'
-import type { NodeSettings, NodeStorage } from '../settings/node-settings.ts'
+import type { NodeSettings } from '../settings/node-settings.ts'
 import { createExecutor, type TaskExecutor } from '../tasks/assignment-executor.ts'
 import { createEmptyMount } from '../tasks/functions-only.ts'
 import type { ProgramRuntime } from '../tasks/program-port.ts'
@@ -19,13 +19,13 @@ export interface OpenExecutor extends TaskExecutor {
 /** Opens the executor for the tasks of one identity. */
 export async function openExecutor(
   { announce, clock = systemClock, echo, handlers, maxTasks }: NodeSettings,
-  { history, path, policy, programs: nodePrograms }: NodeStorage,
+  { history, policy, reader, storage }: Member,
   { nodeId, certificateChain }: NodeCredentials,
-  reader: NodeReader | null,
 ): Promise<OpenExecutor> {
+  const { path } = storage
   const zone = zoneOfNode(certificateChain)
   const launchSealed = policy === null ? undefined : reader?.createLauncher(policy, zone)
-  const programs = (await nodePrograms?.open(nodeId)) ?? null
+  const programs = (await storage.programs?.open(nodeId)) ?? null
   const admission =
     policy && (await import('../trust/admission.ts')).createSignedTaskAdmission(policy, programs?.loginFor, path)
   const executor = createExecutor({

@@ -4,7 +4,8 @@ import { systemRandom } from '@leastwise/identity/node'
 import { restrictLinksToSignedManagers } from '@leastwise/peer'
 import type { AgentEvent, NodeCredentials } from '@leastwise/swarm'
 import { type RunAgentOptions, runAgent } from '@leastwise/swarm/node'
-import type { NodeSettings, NodeStorage } from '../settings/node-settings.ts'
+import type { Member } from '../joining/join-node.ts'
+import type { NodeSettings } from '../settings/node-settings.ts'
 import type { TaskExecutor } from '../tasks/assignment-executor.ts'
 import { createDepartureAnnouncer } from './departure.ts'
 
@@ -14,7 +15,7 @@ export interface SessionParts
     RunAgentOptions,
     'description' | 'onFormerRoots' | 'onManagerTime' | 'recoveryKey' | 'renewalJwt' | 'worker'
   > {
-  readonly home: NodeStorage
+  readonly member: Member
   readonly credentials: NodeCredentials
   readonly executor: Pick<TaskExecutor, 'stop' | 'told' | 'wipe'>
   /** Called for each event of the agent. Resolves with true if the event shows that the identity is lost. */
@@ -38,7 +39,7 @@ export interface SessionsEnd {
 /** Keeps a session with a manager for one identity, until the signal aborts or the identity is lost. */
 export async function runSessions(settings: NodeSettings, parts: SessionParts): Promise<SessionsEnd> {
   const { clock = systemClock, findManagers, kill, onNetworkKeys, openLink } = settings
-  const { home, executor, onEvent, onStop, leaves, signal, ...agentOptions } = parts
+  const { member, executor, onEvent, onStop, leaves, signal, ...agentOptions } = parts
   const departure = createDepartureAnnouncer(parts.credentials, clock.now)
   let isLost = false
   // The session stays open after the tasks have ended. So the manager learns how they ended, and the node learns of
@@ -57,15 +58,15 @@ export async function runSessions(settings: NodeSettings, parts: SessionParts): 
   try {
     const agent = runAgent({
       ...agentOptions,
-      managers: home.managers,
+      managers: member.managers,
       ...(findManagers === undefined ? {} : { findManagers }),
-      evictions: home.evictions,
-      saveRecoveryKey: home.saveRecoveryKey,
-      saveCredentials: home.saveCredentials,
-      saveManagers: home.saveManagers,
+      evictions: member.evictions,
+      saveRecoveryKey: member.saveRecoveryKey,
+      saveCredentials: member.saveCredentials,
+      saveManagers: member.storage.saveManagers,
       ...(onNetworkKeys === undefined ? {} : { onNetworkKeys }),
       onDeparture: departure.onDeparture,
-      ...restrictLinksToSignedManagers(home.policy, openLink),
+      ...restrictLinksToSignedManagers(member.policy, openLink),
       clock,
       random: systemRandom,
       signal: session.signal,

@@ -2,13 +2,9 @@ import { existsSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import {
-  formatManagerAddresses,
   type IdentityStore,
-  joinAgain,
-  loadIdentityOrJoin,
   type NodeSettings,
   type NodeStorage,
-  type OpenTrustPolicy,
   type RuleJoinRecord,
   type SecretDeliveryLocation,
   type TaskEnd,
@@ -17,11 +13,9 @@ import {
 } from '@leastwise/agent'
 import { type EvictionView, holdEvictions, parseClusterId } from '@leastwise/identity'
 import { systemDigest, systemVerifier } from '@leastwise/identity/node'
-import type { SignedPolicy } from '@leastwise/peer/node-trust'
 import { NO_ISOLATION_CAPABILITIES, openNodePrograms, openTaskDirectoriesOnDisk } from '@leastwise/runner'
 import type { NodeCredentials } from '@leastwise/swarm'
 import type { PendingKey } from '@leastwise/swarm/node'
-import type { TestClock } from './test-clock.ts'
 
 /**
  * When a temporary node is closed, its eviction list is dropped if the list is longer than this. Temporary nodes are
@@ -107,75 +101,52 @@ const createMemoryIdentityStore = (memory: InMemoryNodeState): IdentityStore => 
   },
 })
 
-/** Opens a node's state in memory. At the first start the node joins. */
-export async function openInMemoryNodeStorage(
-  memory: InMemoryNodeState,
-  settings: NodeSettings,
-  { clock, beginTrust }: { readonly clock: TestClock; readonly beginTrust: OpenTrustPolicy },
-): Promise<NodeStorage> {
-  const { openLink } = settings
-  const addresses = formatManagerAddresses(settings.managers)
+/** Opens a node's state in memory. */
+export async function openInMemoryNodeStorage(memory: InMemoryNodeState, settings: NodeSettings): Promise<NodeStorage> {
   const programs = await settings.openPrograms?.(settings, '/')
-  const store = createMemoryIdentityStore(memory)
-  let joining: Promise<NodeCredentials> | null = null
-  const joined = async (policy: SignedPolicy | null): Promise<NodeCredentials> => {
-    const first = await (joining ??= loadIdentityOrJoin({ store, settings, clock, policy }))
-    return memory.credentials ?? first
+  const nothing = async (): Promise<void> => {
+    await Promise.resolve()
   }
-  const mark = {
-    isSet: () => memory.hasTrust,
-    set: async () => {
-      memory.hasTrust = true
-      await Promise.resolve()
+  return {
+    path: '/',
+    programs,
+    identity: createMemoryIdentityStore(memory),
+    trustMarker: {
+      isSet: () => memory.hasTrust,
+      set: async () => {
+        memory.hasTrust = true
+        await Promise.resolve()
+      },
     },
-  }
-  const policy = await beginTrust(
-    '/',
-    mark,
-    {
-      credentials: async () => await joined(null),
-      managers: () => addresses,
-      ...(openLink === undefined ? {} : { openLink }),
-    },
-    {
+    trustMemory: {
       load: async () => await Promise.resolve(memory.trust),
       save: async (bytes) => {
         memory.trust = bytes
         await Promise.resolve()
       },
     },
-  )
-  const credentials = await joined(policy)
-  const { clusterId } = credentials
-  const nothing = async (): Promise<void> => {
-    await Promise.resolve()
-  }
-  return {
-    path: '/',
-    credentials,
-    programs,
-    policy,
-    managers: addresses,
-    recoveryKey: null,
-    history: createMemoryTaskHistory(memory.tasks),
-    evictions: holdEvictions({
-      clusterId: parseClusterId(clusterId),
-      verifier: systemVerifier,
-      digest: systemDigest,
-      save: async (view) => {
-        memory.evictions = view
-        await Promise.resolve()
-      },
-      ...(memory.evictions === null ? {} : { view: memory.evictions }),
-    }),
-    saveRecoveryKey: nothing,
+    loadManagers: () => [],
     saveManagers: nothing,
-    saveCredentials: store.save,
-    joinAgain: async (target) => await joinAgain({ store, settings, clock, policy }, target),
-    leave: async (end) => {
+    openIdentityState: async ({ clusterId }) =>
+      await Promise.resolve({
+        recoveryKey: null,
+        saveRecoveryKey: nothing,
+        history: createMemoryTaskHistory(memory.tasks),
+        evictions: holdEvictions({
+          clusterId: parseClusterId(clusterId),
+          verifier: systemVerifier,
+          digest: systemDigest,
+          save: async (view) => {
+            memory.evictions = view
+            await Promise.resolve()
+          },
+          ...(memory.evictions === null ? {} : { view: memory.evictions }),
+        }),
+      }),
+    close: async (end) => {
+      const hasLongList = (memory.evictions?.set.size ?? 0) > MAX_EVICTIONS_KEPT_AFTER_CLOSE
       if (end === 'evicted') Object.assign(memory, createEmptyInMemoryNodeState())
-      else if (credentials.temporary === true && (memory.evictions?.set.size ?? 0) > MAX_EVICTIONS_KEPT_AFTER_CLOSE)
-        memory.evictions = null
+      else if (memory.credentials?.temporary === true && hasLongList) memory.evictions = null
       await programs?.close()
     },
   }

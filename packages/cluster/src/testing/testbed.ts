@@ -202,18 +202,18 @@ export function createTestbed(): Testbed {
         openLink: withIdentityRequestTracking(connections.openLink, sourceCalls),
         kill: over.signal,
         ...(call === 'openNode' ? { openPrograms: openTestbedPrograms } : {}),
-        openHome: async (settings, beginTrust) => {
+        openStorage: async (settings) => {
           const leave = await retryUntilDirectoryFree(settings, () => take(`the node in ${path}`))
           const free = (): void => {
             renewals.delete(path)
             leave()
           }
           try {
-            const home = await openInMemoryNodeStorage(memory, settings, { clock, beginTrust })
+            const storage = await openInMemoryNodeStorage(memory, settings)
             return {
-              ...home,
-              leave: async (end) => {
-                await home.leave(end).finally(free)
+              ...storage,
+              close: async (end) => {
+                await storage.close(end).finally(free)
               },
             }
           } catch (error) {

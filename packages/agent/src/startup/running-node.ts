@@ -1,0 +1,91 @@
+import { systemClock } from '@leastwise/base/node'
+import { ClusterError } from '@leastwise/contract'
+import { parseOrigins, serveIdentityEndpoint } from '@leastwise/peer'
+import type { NodeCredentials } from '@leastwise/swarm'
+import { evictedError } from '../joining/evicted-error.ts'
+import type { Member } from '../joining/join-node.ts'
+import { createManagerSyncedClock } from '../peers/manager-time.ts'
+import { createNodeTls } from '../peers/node-tls.ts'
+import { createNodeSecretReader } from '../secrets/node-secrets.ts'
+import type { NodeSettings } from '../settings/node-settings.ts'
+import { createAbilityLabels } from './ability-labels.ts'
+import { type OpenExecutor, openExecutor } from './open-executor.ts'
+
+export const nodeClosedError = (): ClusterError => new ClusterError('NODE_CLOSED', 'the node was closed; open it again')
+
+/** The parts of a node that outlive its sessions. */
+export interface RunningNode {
+  readonly member: Member
+  readonly credentials: () => NodeCredentials
+  readonly executor: () => OpenExecutor
+  readonly labels: ReturnType<typeof createAbilityLabels>
+  readonly secretReader: ReturnType<typeof createNodeSecretReader>
+  readonly time: ReturnType<typeof createManagerSyncedClock>
+  readonly tls: ReturnType<typeof createNodeTls>
+  /** Serves other nodes, and gives the node to its program. */
+  readonly expose: () => Promise<void>
+  /** Uses a renewed certificate or a new trust bundle. */
+  readonly adopt: (credentials: NodeCredentials) => void
+  /** Drops the secrets and the tasks of an identity that is lost. */
+  readonly dropIdentity: () => Promise<void>
+  /** Continues with the identity of a new join. */
+  readonly takeIdentity: (credentials: NodeCredentials) => Promise<void>
+  /** Ends the connections, wipes the tasks and the secrets, and closes the storage. */
+  readonly close: (end: 'evicted' | 'stopped') => Promise<void>
+}
+
+/** @param life - Aborts when the node has ended. */
+export async function openRunningNode(settings: NodeSettings, member: Member, life: AbortSignal): Promise<RunningNode> {
+  const { acceptStaleEvictions, announce, clock = systemClock, observer, serveAt } = settings
+  const { evictions, policy, reader } = member
+  let { credentials } = member
+  const origins = parseOrigins('openNode', settings.origin)
+  let executor = await openExecutor(settings, member, credentials)
+  const obstacle = executor.programs?.findObstacle() ?? null
+  if (obstacle !== null) announce({ event: 'programs-unavailable', ...obstacle })
+  const labels = createAbilityLabels(settings, member.trustRefreshes, () => executor.programs)
+  const openSealed = policy === null ? undefined : reader?.openGrants(policy)
+  const secretReader = createNodeSecretReader({ clock, announce, openSealed })
+  const time = createManagerSyncedClock(clock, life, acceptStaleEvictions)
+  const own = createNodeTls(credentials, { evictions, acceptStaleEvictions, announce, policy, time, origins })
+  let endService = (): void => undefined
+  const adopt = (next: NodeCredentials): void => {
+    credentials = next
+    own.adopt(next)
+    observer?.onCredentials(next)
+  }
+  return {
+    member,
+    credentials: () => credentials,
+    executor: () => executor,
+    labels,
+    secretReader,
+    time,
+    tls: own,
+    expose: async () => {
+      const { http, tls } = own
+      if (serveAt !== null) endService = await serveIdentityEndpoint(serveAt, { tls, announce })
+      const nodeId = (): string => credentials.nodeId
+      settings.joined?.({ credentials, nodeId, evictions, http, secrets: secretReader.secrets, tls })
+    },
+    adopt,
+    dropIdentity: async () => {
+      secretReader.forget()
+      await executor.close()
+    },
+    takeIdentity: async (next) => {
+      adopt(next)
+      executor = await openExecutor(settings, member, next)
+    },
+    close: async (end) => {
+      const reason = end === 'evicted' ? evictedError(settings) : nodeClosedError()
+      own.end(reason)
+      void secretReader.close(reason)
+      endService()
+      own.close()
+      const left = await executor.close()
+      await member.storage.close(end)
+      announce({ event: 'wiped', ...left })
+    },
+  }
+}

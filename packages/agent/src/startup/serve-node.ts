@@ -1,0 +1,147 @@
+import { hostname } from 'node:os'
+import { systemClock } from '@leastwise/base/node'
+import { certificateSerialOf, formatAddress, type NodeAnnouncement } from '@leastwise/contract'
+import { checkUnusedJoinToken } from '@leastwise/peer'
+import type { AgentEvent, NodeCredentials, NodeDescription } from '@leastwise/swarm'
+import type { Member } from '../joining/join-node.ts'
+import { createRejoiner } from '../joining/rejoin.ts'
+import type { NodeSettings } from '../settings/node-settings.ts'
+import { createRuleJoin } from '../settings/rule-join.ts'
+import { runSessions, type SessionsEnd } from './run-sessions.ts'
+import { nodeClosedError, type RunningNode } from './running-node.ts'
+
+const describeThisNode = (labels: NodeDescription['labels'], name = hostname()): NodeDescription => ({
+  hostname: name,
+  architecture: process.arch,
+  os: process.platform,
+  nanoCpus: 0,
+  memoryBytes: 0,
+  engineVersion: 'leastwise',
+  labels,
+  plugins: [],
+  tls: null,
+})
+
+/**
+ * Compares the join token with the identity that the node already has. If the token belongs to another cluster, the
+ * controller `refused` is aborted.
+ */
+const checkTokenMatchesCluster = async (
+  { announce, clock = systemClock, managers, openLink, token }: NodeSettings,
+  { clusterId, trustBundle }: NodeCredentials,
+  signal: AbortSignal,
+  refused: AbortController,
+): Promise<() => void> =>
+  await checkUnusedJoinToken({
+    announce,
+    clock,
+    signal,
+    clusterId,
+    trustBundle,
+    token: token.peek,
+    addresses: managers.map(formatAddress),
+    ...(openLink === undefined ? {} : { openLink }),
+    refuse: (error) => {
+      refused.abort(error)
+    },
+  })
+
+/** Converts an event of the node's agent to an announcement; null if it is not announced. */
+function toNodeAnnouncement(event: AgentEvent): NodeAnnouncement | null {
+  if (event.type === 'managers') return null
+  if (event.type === 'renewal-scheduled') return { event: event.type, when: event.at }
+  if (event.type === 'renewed' || event.type === 'trust-bundle') {
+    const serial = certificateSerialOf(event.credentials)
+    const { notAfter } = event.credentials
+    return event.type === 'renewed'
+      ? { event: event.type, serial, notAfter, reason: event.reason }
+      : { event: event.type, serial, notAfter }
+  }
+  const { type, ...facts } = event
+  return { ...facts, event: type } as NodeAnnouncement
+}
+
+/** The signals and decisions that end the sessions of a node. */
+export interface StopControl {
+  /** Stops the node. */
+  readonly signal: AbortSignal
+  /** Aborts when the node has ended. */
+  readonly life: AbortSignal
+  /** Aborted with the error if the node's join token belongs to another cluster. */
+  readonly refused: AbortController
+  /** Whether a stopping node leaves the cluster. */
+  readonly leaves: () => boolean
+}
+
+/** The end of a node that has had no session with its identity. */
+const LOST: SessionsEnd = { isLost: true, hasLeft: async () => await Promise.resolve(false) }
+
+/**
+ * Keeps a session with a manager, until the node stops or is evicted. A node of a join rule that loses its identity
+ * joins again.
+ */
+export async function serveNode(settings: NodeSettings, node: RunningNode, stop: StopControl): Promise<SessionsEnd> {
+  const { announce, clock = systemClock, join, observer } = settings
+  const { member, secretReader } = node
+  const { signal, life, refused, leaves } = stop
+  const byRule = join === undefined || member.credentials.temporary !== true ? null : createRuleJoin(join, clock)
+  const ruleClient = join && createRejoiner(join.rule, settings, member, life)
+  const rejoiner = byRule === null ? undefined : ruleClient
+  const reportToken =
+    member.origin === 'joined' ? null : await checkTokenMatchesCluster(settings, member.credentials, life, refused)
+  refused.signal.throwIfAborted()
+  await node.expose()
+
+  const onEvent = async (event: AgentEvent): Promise<boolean> => {
+    if (event.type === 'renewed' || event.type === 'trust-bundle') node.adopt(event.credentials)
+    const announcement = event.type === 'evicted' ? null : toNodeAnnouncement(event)
+    if (announcement !== null) announce(announcement)
+    if (event.type !== 'disconnected') return false
+    if (event.code === 'MANAGER_UNTRUSTED') reportToken?.()
+    return event.code === 'MANAGER_REFUSED' && (await rejoiner?.isLost(node.credentials())) === true
+  }
+  const serve = async (recoveryKey: Member['recoveryKey']): Promise<SessionsEnd> =>
+    await runSessions(settings, {
+      member,
+      credentials: node.credentials(),
+      executor: node.executor(),
+      description: describeThisNode(secretReader.labels, settings.name),
+      worker: { ...secretReader.wrap(node.executor().worker), labels: node.labels },
+      ...(recoveryKey === null ? {} : { recoveryKey }),
+      ...(byRule === null ? {} : { renewalJwt: byRule.jwt }),
+      onFormerRoots: (drain) => {
+        node.tls.onFormerRoots(drain)
+        observer?.onFormerRoots(drain)
+      },
+      onManagerTime: (skew) => {
+        node.time.measure(skew)
+        observer?.onClockSkew(skew)
+      },
+      onEvent,
+      onStop: async (tasksEnded) => {
+        // The node's other processes keep running, and no other process can take over before the tasks have ended.
+        if (settings.multiProcess === true) await tasksEnded
+        await secretReader.close(nodeClosedError())
+      },
+      leaves,
+      signal,
+    })
+
+  // No session is opened before the comparison, so the node gets no secret and no task of another zone.
+  const fits = member.origin !== 'unchecked' || (await ruleClient?.awaitComparison(member.credentials)) === true
+  let end = fits ? await serve(member.recoveryKey) : LOST
+  while (end.isLost && rejoiner !== undefined && !signal.aborted) {
+    announce({ event: 'identity-lost', nodeId: node.credentials().nodeId })
+    await node.dropIdentity()
+    const next = await rejoiner.rejoin(node.credentials()).catch((error: unknown) => {
+      // The node is being stopped. If it was to leave the cluster, it has nothing left to do.
+      if (!leaves()) throw error
+      return null
+    })
+    if (next === null) break
+    await node.takeIdentity(next)
+    end = await serve(null)
+  }
+  if (end.isLost) announce({ event: 'evicted' })
+  return end
+}
