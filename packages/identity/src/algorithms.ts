@@ -34,7 +34,8 @@ export type SignatureAlgorithm =
 
 const NULL = encodeElement(0x05)
 
-// RFC 5758 section 3.2 and RFC 8410 section 3: no parameters. RFC 4055 section 5: NULL parameters.
+// The identifiers of ECDSA and Ed25519 have no parameters (RFC 5758 section 3.2, RFC 8410 section 3). Those of RSA have
+// the parameter NULL (RFC 4055 section 5).
 const IDENTIFIERS: readonly (readonly [SignatureAlgorithm, Uint8Array<ArrayBuffer>])[] = [
   ['ecdsa-sha256', encodeSequence(encodeOid('1.2.840.10045.4.3.2'))],
   ['ecdsa-sha384', encodeSequence(encodeOid('1.2.840.10045.4.3.3'))],
@@ -48,7 +49,8 @@ const IDENTIFIERS: readonly (readonly [SignatureAlgorithm, Uint8Array<ArrayBuffe
 const EC_KEY = encodeOid('1.2.840.10045.2.1')
 const RSA_KEY = encodeSequence(encodeOid('1.2.840.113549.1.1.1'), NULL)
 
-// Algorithm identifier and size of the key bits: SEC 1 section 2.3.3 uncompressed points, RFC 8032 points.
+// A key type, its algorithm identifier, and the size of its public key in bytes. The key is an uncompressed point (SEC
+// 1 section 2.3.3), or an Ed25519 point (RFC 8032).
 type FixedKey = readonly [KeyType, Uint8Array<ArrayBuffer>, number]
 const FIXED_KEYS: readonly FixedKey[] = [
   ['p256', encodeSequence(EC_KEY, encodeOid('1.2.840.10045.3.1.7')), 65],
@@ -85,7 +87,7 @@ export function canSign(keyType: KeyType, algorithm: SignatureAlgorithm): boolea
   return algorithm.startsWith('ecdsa')
 }
 
-/** True when the bytes of the element that begins at `start` are `expected`. */
+/** Whether the bytes from `start` to the reader's position equal `expected`. */
 function isElement(reader: DerReader, start: number, expected: Uint8Array): boolean {
   if (reader.at - start !== expected.length) return false
   for (let index = 0; index < expected.length; index += 1)
@@ -124,7 +126,7 @@ function checkNamed(reader: DerReader, start: number, end: number): void {
  */
 export function readSignatureAlgorithm(reader: DerReader, unsupported: IdentityErrorCode): SignatureAlgorithm {
   const start = skipSequence(reader)
-  // Not destructured: an iterator for each entry costs more than the comparison.
+  // The entries are not destructured, because an iterator for each entry costs more than the comparison.
   for (const entry of IDENTIFIERS) if (isElement(reader, start, entry[1])) return entry[0]
   checkNamed(reader, start, reader.at)
   throw new IdentityError(

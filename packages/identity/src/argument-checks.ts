@@ -1,4 +1,4 @@
-// Checks of this package's own kinds of values, for callers in plain JavaScript. Each check throws a `TypeError`.
+// These checks validate arguments such as ids and roles, for callers in plain JavaScript. Each throws a `TypeError`.
 
 import { checkBytes, checkOneOf, wrongArgument } from '@leastwise/base'
 import { isClusterId, isNodeId, type Role } from './membership/node-identity.ts'

@@ -42,10 +42,14 @@ const decoder = new TextDecoder()
 const format = (label: string, base64: string): string =>
   `${BOUNDARY}BEGIN ${label}${BOUNDARY}\n${base64.replaceAll(/.{1,64}/g, '$&\n')}${BOUNDARY}END ${label}${BOUNDARY}\n`
 
-/** Letters of one byte each, whatever the encoding: boundaries and base64 have no others. */
+/**
+ * Returns the file as text. Each byte is decoded as one character. This works for UTF-8 and UTF-16, because PEM
+ * boundaries and base64 have only ASCII characters.
+ */
 function lettersOf(file: string | Uint8Array): string {
   const text = typeof file === 'string' ? file : new TextDecoder('latin1').decode(file)
-  // UTF-16 has a zero beside each of them. Line ends are written out where a file went through JSON or a variable.
+  // UTF-16 has a zero byte beside each ASCII character. A file that went through JSON or a variable may have its line
+  // ends escaped as `\n` or `\r`.
   return text.replaceAll('\0', '').replaceAll(/\\[rn]/g, '\n')
 }
 
@@ -57,14 +61,17 @@ function blocksIn(letters: string): readonly Block[] {
   })
 }
 
-/** What the outer sequence of a DER file begins with; nothing for another file. */
+/** Returns the content of a DER file's outer SEQUENCE. Returns no bytes if the file does not begin with a SEQUENCE. */
 function derBeginning(file: string | Uint8Array): Uint8Array {
   if (typeof file === 'string' || file[0] !== SEQUENCE) return new Uint8Array()
   const length = file[1] ?? 0
   return file.subarray(length < 0x80 ? 2 : 2 + (length & 0x7f))
 }
 
-/** The label that DER of this kind has in PEM; null if it is of another kind. */
+/**
+ * Returns the PEM label for a DER file, from the first bytes of its content. Returns `null` if the file is not of the
+ * wanted kind.
+ */
 function labelOfDer({ label }: Kind, [tag, , version, next]: Uint8Array): string | null {
   if (label !== null) return tag === SEQUENCE ? label : null
   if (tag !== INTEGER || version === PKCS12_VERSION) return null

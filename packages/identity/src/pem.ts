@@ -16,7 +16,7 @@ const DASH = 0x2d
 // A shared buffer for short-lived text that is not secret. It is large enough for a node's certificates.
 const SCRATCH_BYTES = 8 * 1024
 const scratch = new Uint8Array(SCRATCH_BYTES)
-// What UTF-8 takes for a unit of a string at most.
+// One UTF-16 code unit of a string takes at most this many bytes in UTF-8.
 const MAX_UNIT_BYTES = 3
 
 /**
@@ -98,7 +98,10 @@ export function parsePem(label: PemLabel, text: Uint8Array, refusal: Refusal): r
   return blocks
 }
 
-/** The content of the block whose lines begin at `start` and end at the boundary `end`. */
+/**
+ * Decodes the base64 lines of one PEM block. They begin at the offset `start`, and the boundary line `end` follows
+ * them.
+ */
 function readBlock(
   text: Uint8Array,
   start: number,
@@ -108,10 +111,10 @@ function readBlock(
   const notBase64 = (): IdentityError => refused('has content that is not canonical base64')
   const stop = text.indexOf(DASH, start)
   const lines = stop - start
-  // Every line but the last has 64 letters, and each ends with LF.
+  // Every line but the last has 64 characters. Each line ends with LF.
   const letters = lines - Math.ceil(lines / (LINE + 1))
   if (stop === -1 || !startsWith(text, stop, end)) throw refused('has a line of another width, or is cut off')
-  // One letter more than whole lines is the LF of an empty one.
+  // If exactly one byte follows the full lines, that byte is the LF of an empty line.
   if (lines % (LINE + 1) === 1) throw refused('has an empty line')
   if (letters < 4 || letters % 4 !== 0) throw notBase64()
   for (let lineEnd = start + LINE; lineEnd < stop; lineEnd += LINE + 1)

@@ -17,7 +17,7 @@ export interface ShardedMap<Value> extends Buckets<Shard<Value>> {
 /** Returns an empty map. */
 export const emptyShardedMap = <Value>(): ShardedMap<Value> => ({ size: 0, ...emptyBuckets() })
 
-/** FNV-1a with a final mix, so that keys that differ in few letters spread as well as random ones. */
+/** Hashes a key with FNV-1a. A final mixing step spreads similar keys over the shards as evenly as random keys. */
 function shardNumber(key: string): number {
   let hash = 0x811c9dc5
   for (let at = 0; at < key.length; at += 1) hash = Math.imul(hash ^ key.charCodeAt(at), 0x01000193)

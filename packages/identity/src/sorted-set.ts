@@ -15,7 +15,10 @@ export interface SortedSet<Item> {
   readonly countLast: (holds: (item: Item) => boolean) => number
 }
 
-/** Adding moves this many references at most, and ten thousand items make some hundred chunks. */
+/**
+ * The maximum number of items in a chunk. So adding an item moves at most this many references. A set of 10,000 items
+ * has about 100 chunks.
+ */
 const MAX_CHUNK = 128
 
 /**
@@ -27,7 +30,10 @@ export function createSortedSet<Item>(compare: (a: Item, b: Item) => number): So
   const chunks: Item[][] = []
   let size = 0
 
-  /** The first place for which `isPast` holds, which holds for all after it. */
+  /**
+   * Returns the index of the first element for which `isPast` is true, by binary search. `isPast` must be true for all
+   * later elements too.
+   */
   const firstOf = <Each>(list: readonly Each[], isPast: (each: Each) => boolean): number => {
     let low = 0
     let high = list.length

@@ -48,7 +48,10 @@ function parseIpv6(text: string): readonly number[] | null {
   return missing < 1 ? null : [...head, ...new Array<number>(missing).fill(0), ...tail]
 }
 
-/** Groups between colons; the last one may be an IPv4 address if nothing follows. */
+/**
+ * Parses IPv6 groups that are separated by colons. If `last` is true, the text ends the address, and its last part may
+ * be an IPv4 address.
+ */
 function parseGroups(text: string, last: boolean): readonly number[] | null {
   const parts = text.split(':')
   const groups: number[] = []

@@ -9,7 +9,7 @@ import { type DistinguishedName, readName, skipName } from './name.ts'
 export const CERTIFICATE_REFUSAL: Refusal = { code: 'CERTIFICATE_MALFORMED', document: 'certificate' }
 
 const VERSION_3 = 2
-// RFC 5280 section 4.1.2.2: at most 20 octets, positive.
+// A serial number is positive, and has at most 20 bytes (RFC 5280 section 4.1.2.2).
 const MAX_SERIAL_BYTES = 20
 
 /**
@@ -23,7 +23,7 @@ export interface Layout {
   readonly issuerEnd: number
   readonly notBefore: number
   readonly notAfter: number
-  // Parsed eagerly, because almost every reader of a certificate needs its subject.
+  // The subject is parsed at once, because almost every user of a certificate needs it.
   readonly subject: DistinguishedName
   readonly key: PublicKeyPlace
   readonly tbsAt: number
@@ -58,7 +58,7 @@ export function readLayout(der: Uint8Array<ArrayBuffer>): Layout {
   ascend(reader, afterValidity)
   const subject = readName(reader)
   const key = skipPublicKey(reader, 'CERTIFICATE_UNSUPPORTED')
-  // Unique identifiers, [1] and [2], must not be used (RFC 5280 section 4.1.2.8), so extensions come next or nothing.
+  // The unique identifiers [1] and [2] are forbidden (RFC 5280 section 4.1.2.8). So the extensions must come next.
   const afterExtensions = descend(reader, explicit(3))
   const extensions = readExtensions(reader)
   ascend(reader, afterExtensions)

@@ -19,7 +19,7 @@ export function isDnsName(text: string): boolean {
   let digits = true
   let before = HYPHEN
   for (let at = 0; at <= text.length; at += 1) {
-    // The end closes the last label as a dot closes the others.
+    // The end of the text counts as a dot, which ends the last label.
     const letter = at === text.length ? DOT : text.charCodeAt(at)
     if (letter === DOT) {
       if (at === start || at - start > MAX_DNS_LABEL || before === HYPHEN) return false
@@ -36,7 +36,8 @@ export function isDnsName(text: string): boolean {
   return false
 }
 
-// The dot-atom of RFC 5322 section 3.2.3: quoted forms have more than one spelling.
+// The local part must be a dot-atom (RFC 5322 section 3.2.3). Quoted forms are refused, because they allow several
+// spellings of one address.
 const LOCAL_PART = /^[0-9a-z!#$%&'*+/=?^_`{|}~-]+(?:\.[0-9a-z!#$%&'*+/=?^_`{|}~-]+)*$/iu
 
 /** Whether the text is an e-mail address with an unquoted local part and a host name. */
@@ -45,7 +46,8 @@ export function isMailbox(text: string): boolean {
   return at > 0 && LOCAL_PART.test(text.slice(0, at)) && isDnsName(text.slice(at + 1))
 }
 
-// Scheme, authority with neither user nor brackets, then path, query or fragment (RFC 3986 section 3).
+// Matches a URI up to its path, query or fragment, and captures the host (RFC 3986 section 3). The authority must have
+// no user name and no brackets.
 const URI = /^[a-z][a-z0-9+.-]*:\/\/([^/?#@[\]:]+)(?::[0-9]*)?(?:[/?#]|$)/iu
 
 /** Returns the host name of a URI. Returns `null` if the URI has no valid host name. */

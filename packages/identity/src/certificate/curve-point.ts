@@ -1,7 +1,7 @@
 import { formatHex } from '@leastwise/base'
 import type { Certificate } from './certificate.ts'
 
-/** The curve y² = x³ - 3x + b over the integers modulo p, with the bytes of a coordinate (SEC 2 section 2). */
+/** The curve y² = x³ - 3x + b over the integers modulo p (SEC 2 section 2). A coordinate has `size` bytes. */
 interface Curve {
   readonly size: number
   readonly p: bigint
@@ -26,7 +26,7 @@ const CURVES: Readonly<Record<'p256' | 'p384' | 'p521', Curve>> = {
   },
 }
 
-/** True for an elliptic key that is not a point of its curve. OpenSSL cannot read such a key. */
+/** Whether the public key is an ECDSA key that is not a point on its curve. OpenSSL cannot read such a key. */
 export function isOffCurve({ keyType, publicKey }: Pick<Certificate, 'keyType' | 'publicKey'>): boolean {
   if (keyType === 'rsa' || keyType === 'ed25519') return false
   const { size, p, b } = CURVES[keyType]

@@ -62,7 +62,10 @@ export function enterValue(reader: DerReader): boolean {
   return critical
 }
 
-/** The last arc of one of the standard's own extensions, or else the whole identifier in dotted form. */
+/**
+ * Reads an extension's object identifier. Returns its last arc for a standard extension (2.5.29.x), and otherwise the
+ * whole identifier in dotted form.
+ */
 function readType(reader: DerReader): number | string {
   const start = skipOid(reader)
   const { bytes, at } = reader

@@ -173,9 +173,9 @@ export function readExtensions(reader: DerReader): ExtensionsLayout {
 
 const twice = (reader: DerReader): IdentityError => fault(reader, 'has the same extension twice')
 
-// Joint-iso-itu-t(2) ds(5) certificateExtension(29): the arc of the standard's own extensions.
+// The object identifiers of standard extensions begin with joint-iso-itu-t(2) ds(5) certificateExtension(29).
 const CERTIFICATE_EXTENSION = '2.5.29'
-/** The subject key identifier is the lowest of those that are understood, the extended key usage the highest. */
+/** The last arcs of the interpreted extensions range from 14 (subject key identifier) to 37 (extended key usage). */
 const FIRST_KNOWN = 14
 const LAST_KNOWN = 37
 const NAME_CONSTRAINTS_TYPE = 30
@@ -253,7 +253,7 @@ function readAuthorityKeyId(found: ExtensionsLayout, reader: DerReader): void {
     found.authorityKeyIdEnd = reader.at
     if (reader.at === reader.end) found.authorityKeyIdForm = 'key'
   }
-  // Issuer and serial may follow, both or neither (RFC 5280 section 4.2.1.1); the key identifier alone is used.
+  // An issuer and a serial number may follow, but only together (RFC 5280 section 4.2.1.1). Both are ignored.
   if (peekTag(reader) === explicit(1)) {
     skipAny(reader)
     skipContent(reader, implicit(2))
@@ -261,7 +261,10 @@ function readAuthorityKeyId(found: ExtensionsLayout, reader: DerReader): void {
   ascend(reader, outer)
 }
 
-/** A sequence of at least one element, each of which `skip` checks and steps over. */
+/**
+ * Skips a SEQUENCE that has at least one element, and returns the offset of its content. `skip` validates and skips
+ * each element.
+ */
 function skipList(reader: DerReader, skip: (reader: DerReader) => unknown): number {
   const outer = descend(reader, SEQUENCE)
   const start = reader.at

@@ -68,7 +68,8 @@ function readSubtrees(reader: DerReader, tag: number): readonly NameSubtree[] | 
   const list = enter(reader, tag)
   const subtrees: NameSubtree[] = []
   do {
-    // A minimum that is not zero and any maximum are forbidden, and a zero is not written (RFC 5280 section 4.2.1.10).
+    // A subtree must have only its base. RFC 5280 section 4.2.1.10 forbids a maximum, and a minimum other than zero.
+    // DER omits a minimum of zero.
     const entry = enter(list, SEQUENCE)
     const subtree = readBase(entry)
     if (subtree === null || entry.at !== entry.end) return null

@@ -26,7 +26,7 @@ export const COMMON_NAME = '2.5.4.3'
 const utf8 = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true })
 const lenient = new TextDecoder('utf-8', { ignoreBOM: true })
 
-// The letters of a PrintableString (X.680 section 41.4).
+// This table has a 1 for each character that a PrintableString may contain (X.680 section 41.4).
 const PRINTABLE = new Uint8Array(128)
 for (const letter of "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789 '()+,-./:=?") {
   PRINTABLE[letter.charCodeAt(0)] = 1
@@ -44,7 +44,7 @@ export function skipText(reader: DerReader, tag: number): number {
   return start
 }
 
-/** Refuses text, from `start` to where the reader stands, that is not valid in its string type. */
+/** Throws unless the bytes from `start` to the reader's position are valid for the string type `tag`. */
 function checkText(reader: DerReader, tag: number, start: number): void {
   const { bytes, at } = reader
   let seven = 0
@@ -71,11 +71,11 @@ function checkText(reader: DerReader, tag: number, start: number): void {
 export const formatText = (bytes: Uint8Array, start: number, end: number): string =>
   utf8.decode(bytes.subarray(start, end))
 
-/** The types that name a node, by the last arc of 2.5.4 (attributeType of the standard); `null` for others. */
+/** Returns the object identifier 2.5.4.`arc` if it is that of `CN`, `O` or `OU`, and otherwise `null`. */
 const standardType = (arc: number): string | null =>
   arc === 3 ? COMMON_NAME : arc === 10 ? ORGANIZATION : arc === 11 ? ORGANIZATIONAL_UNIT : null
 
-/** The type of an attribute that was stepped over. */
+/** Returns the object identifier of the attribute at the offset `attributeAt`, without moving the reader. */
 function typeOf(reader: DerReader, attributeAt: number): string {
   const set = openDer(reader.bytes, reader.refusal)
   set.at = attributeAt
@@ -106,8 +106,8 @@ function textTag(reader: DerReader): number {
 }
 
 /**
- * Where the text of a short attribute begins, after the start of its set: four headers, and three bytes of a standard
- * type.
+ * The offset of a short attribute's text from the start of its SET. Four headers of two bytes and an object identifier
+ * of three bytes come before the text.
  */
 const SHORT_HEAD = 11
 

@@ -55,7 +55,7 @@ function encodeNumber(value: number): Uint8Array {
   return encodeUnsigned(bytesOfHex(hex.length % 2 === 0 ? hex : `0${hex}`))
 }
 
-// RFC 5280 section 5.3.1: the code is left out where it would say "unspecified".
+// The reason code is omitted if the reason is "unspecified" (RFC 5280 section 5.3.1).
 function encodeEntry({ serial, at, reason }: CertificateEviction): Uint8Array {
   const code = encodeElement(ENUMERATED, Uint8Array.of(REASON_CODES[reason]))
   const extensions = reason === 'unspecified' ? [] : [encodeSequence(encodeExtension(REASON_CODE, code))]
@@ -123,7 +123,7 @@ export async function createCrl(
     certificate.subject.der,
     encodeTime(thisUpdate),
     encodeTime(nextUpdate),
-    // RFC 5280 section 5.1.2.6: absent when nothing is revoked.
+    // The list of revoked certificates is omitted if it is empty (RFC 5280 section 5.1.2.6).
     ...(entries.length === 0 ? [] : [encodeElement(SEQUENCE, concatBytes(entries.map(encodeEntry)))]),
     encodeElement(explicit(0), extensions),
   )

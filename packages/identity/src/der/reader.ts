@@ -60,7 +60,7 @@ function readLongHeader(reader: DerReader): number {
   let at = reader.at + 2
   if (at > end) throw fault(reader, 'is cut off inside an element header')
   const count = (bytes[at - 1] ?? 0) & 0x7f
-  // 0x80 would be the indefinite form; three bytes cover every size limit of this package.
+  // A count of 0 means an indefinite length. Three length bytes are enough for every size limit of this package.
   if (count === 0 || count > 3) throw fault(reader, 'has an indefinite or oversized length')
   if (at + count > end) throw fault(reader, 'is cut off inside an element header')
   let length = 0
