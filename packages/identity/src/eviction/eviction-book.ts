@@ -53,7 +53,7 @@ export const MAX_EVICTIONS: number = 2 ** 20
  */
 export const RESTORED_LEAP: number = 2 ** 20
 
-/** Evictions in one event at most, so that applying one stays cheap. */
+/** The maximum number of evictions in one event. It keeps each event cheap to apply. */
 const MAX_PER_EVENT = 1000
 
 /** The book before the first eviction. */
@@ -69,7 +69,7 @@ function unpack(packed: Uint8Array): Map<string, Eviction> {
   return entries
 }
 
-/** In the order of their targets, so that equal contents have equal bytes. */
+/** Encodes the evictions of one bucket. They are sorted by target, so that equal contents give equal bytes. */
 function pack(entries: ReadonlyMap<string, Eviction>): Uint8Array | null {
   const parts = [...entries].sort(([a], [b]) => (a < b ? -1 : 1)).map(([, eviction]) => encodeEviction(eviction))
   return parts.length === 0 ? null : concatBytes(parts)

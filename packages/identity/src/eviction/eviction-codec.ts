@@ -24,13 +24,13 @@ const KINDS: readonly Eviction['kind'][] = ['node', 'certificate']
 const NODE = 1
 const CERTIFICATE = 2
 const NODE_ID_BYTES = 25
-/** RFC 5280 section 4.1.2.2. */
+/** A serial number has at most 20 bytes (RFC 5280 section 4.1.2.2). */
 const MAX_SERIAL_BYTES = 20
 const MAX_KEY_ID_BYTES = 32
 const HEX = /^(?:[0-9a-f]{2})+$/
 const SECOND_MS = 1000
 const MAX_SECONDS = 2 ** 40
-/** Reason, beginning and end. */
+/** The size of the fields `reason`, `at` and `until`, with which every entry ends. */
 const FACTS_BYTES = 1 + 5 + 5
 
 /**
@@ -69,7 +69,7 @@ export function pushNumber(out: number[], value: number, length: number): void {
   for (let index = length - 1; index >= 0; index -= 1) out.push(Math.trunc(value / 2 ** (8 * index)) % 256)
 }
 
-/** Of a lower-case hexadecimal number. */
+/** Returns the value of the digit at the index `at` of a lower-case hex string. */
 function digitAt(hex: string, at: number): number {
   const code = hex.charCodeAt(at)
   return code < 0x61 ? code - 0x30 : code - 0x57

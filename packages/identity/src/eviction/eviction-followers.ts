@@ -38,11 +38,11 @@ const OVER: IteratorReturnResult<undefined> = { done: true, value: undefined }
  */
 export class EvictionFollowers {
   readonly #options: FollowersOptions
-  /** By the numbers under which they are scheduled. */
+  /** The subscribed peers. A peer's index is also its id in the schedule of heartbeats. */
   readonly #followers: (Follower | null)[] = []
   readonly #free: number[] = []
   readonly #beats = createSchedule()
-  /** While one of them sleeps. */
+  /** Aborts the shared timer. It is set while at least one peer waits for a heartbeat. */
   #sleeping: { readonly signal: AbortSignal; readonly abort: () => void } | null = null
 
   constructor(options: FollowersOptions) {
@@ -113,7 +113,7 @@ class Follower implements AsyncGenerator<Piece, void, void> {
   #number: number | null = null
   #isOver = false
   #isAsleep = false
-  /** Why there is something to say. */
+  /** The reason to send this peer a list, or `null` if no list is due. */
   #due: Why | null = 'news'
   #lastDue: Why = 'news'
   #pieces: Iterator<Piece> | null = null

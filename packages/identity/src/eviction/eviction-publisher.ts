@@ -163,7 +163,8 @@ export function createEvictionPublisher(options: EvictionPublisherOptions): Evic
     const issuedAt = Math.floor(clock.now() / SECOND_MS) * SECOND_MS
     const list = { clusterId, sequence, base, issuedAt, validUntil: issuedAt + lifeMs - shortenedByMs }
     const pieces = signEvictionPieces(list, entries, by, digest)
-    // A remote key may be unreachable. The cache is then cleared, so that the next peer causes another attempt.
+    // Signing fails if a remote key is unreachable. The cached lists are then cleared, so that the list is signed again
+    // for the next peer.
     pieces.catch(forget)
     return { base, sequence, issuedAt, pieces }
   }
@@ -175,7 +176,7 @@ export function createEvictionPublisher(options: EvictionPublisherOptions): Evic
   const catchUp = (): ListSigner => {
     const by = signAs()
     const lag = Math.min(Math.ceil(lagMs() / SECOND_MS) * SECOND_MS, lifeMs)
-    // A list with a shortened life is not reused after the lag has ended, because it may have expired.
+    // A list with a shortened lifetime is not reused after the lag has ended, because the list may have expired.
     if (by !== signer || lag < shortenedByMs) forget()
     shortenedByMs = lag
     signer = by

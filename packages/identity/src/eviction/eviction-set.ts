@@ -3,7 +3,10 @@ import { type Buckets, bucketOf, emptyBuckets, occupied, withBuckets } from '../
 import { type Eviction, type EvictionSubject, placeOf, placeOfNode, placeOfSerial } from './eviction.ts'
 import type { Placed } from './place.ts'
 
-/** Three words for each entry, in the order of the first two: 64 bits of its key, and the hour of its end. */
+/**
+ * The entries of one bucket, sorted by key. Each entry has three 32-bit words: two for its key, and one for the hour of
+ * its expiry.
+ */
 type Words = Pick<Uint32Array, 'length'> & Readonly<Record<number, number>>
 
 /**
@@ -85,7 +88,7 @@ export function evictionHitting(
 
 const byKey = (a: Key, b: Key): number => a.high - b.high || a.low - b.low
 
-/** As they stand in a bucket. */
+/** Sorts the keys, and encodes them as the words of a bucket. */
 function inWords(keys: Key[]): Uint32Array<ArrayBuffer> {
   const words = new Uint32Array(keys.length * WORDS)
   for (const [index, { high, low, untilHour }] of keys.sort(byKey).entries())
@@ -93,7 +96,7 @@ function inWords(keys: Key[]): Uint32Array<ArrayBuffer> {
   return words
 }
 
-/** Both sorted; of equal keys one entry with the later end. */
+/** Merges two sorted buckets. Entries with equal keys become one entry, which has the later expiry. */
 function merge(words: Words, added: Words): Uint32Array<ArrayBuffer> {
   const out = new Uint32Array(words.length + added.length)
   let from = 0

@@ -79,8 +79,8 @@ export interface HoldEvictionsOptions {
 const FORGET_EVERY_MS = 3_600_000
 
 /**
- * Twice the limit of the book, because new entries may arrive before old ones have expired. The limit prevents a
- * malicious manager from filling this node's memory.
+ * The maximum number of evictions that a node holds. It prevents a malicious manager from filling the node's memory. It
+ * is twice the limit of the book, because new entries may arrive before old ones have expired.
  */
 const MAX_HELD = 2 * MAX_EVICTIONS
 
@@ -121,7 +121,7 @@ export function holdEvictions(options: HoldEvictionsOptions): HeldEvictions {
     let open: OpenList | null = null
     const takeNow = async (piece: Uint8Array, { roots, now }: EvictionTrust): Promise<EvictionView | null> => {
       const begun = open
-      // What is refused ends what was begun.
+      // If this message is refused, the incomplete list is discarded.
       open = null
       const against = { roots, clusterId, now, verifier, view, digest }
       const taken = begun === null ? await takeList(piece, against) : await takePart(begun, piece, against)

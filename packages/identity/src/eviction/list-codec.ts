@@ -68,9 +68,9 @@ export const MAX_EVICTION_LIST_BYTES: number = MAX_EVICTIONS * MAX_ENTRY_BYTES +
  */
 const CONTEXT = new TextEncoder().encode('leastwise: evicted nodes and certificates of a cluster, form 1.\n')
 const MAGIC: readonly number[] = [0x4c, 0x57, 0x45, 0x56]
-/** The list holds its entries. */
+/** The form of a list that contains its entries directly. */
 const ENTIRE = 1
-/** The list holds the digests of parts that hold the entries. */
+/** The form of a list that contains only the digests of its parts. The parts contain the entries. */
 const IN_PARTS = 2
 const SECOND_MS = 1000
 const MAX_SIGNATURE_BYTES = 1024
@@ -86,7 +86,9 @@ const ALGORITHMS: readonly SignatureAlgorithm[] = [
   'rsa-sha512',
 ]
 
-/** Order of byte strings: the first difference decides, then the shorter one. */
+/**
+ * Compares two byte strings by their first differing byte. If one is a prefix of the other, the shorter comes first.
+ */
 function byBytes(a: Uint8Array, b: Uint8Array): number {
   const shared = Math.min(a.length, b.length)
   for (let at = 0; at < shared; at += 1) {
@@ -102,7 +104,9 @@ const numberBytes = (value: number, length: number): Uint8Array => {
   return Uint8Array.from(out)
 }
 
-/** Encoded entries, in the order of their bytes, none twice. */
+/**
+ * Returns the body of a single-part list: its length, then the entries, sorted by their bytes and without duplicates.
+ */
 function entireBody(entries: readonly Uint8Array[]): readonly Uint8Array[] {
   const sorted = [...entries].sort(byBytes)
   const single = sorted.filter((entry, at) => at === 0 || byBytes(sorted[at - 1] ?? entry, entry) !== 0)

@@ -29,7 +29,7 @@ export const MAX_PART_BYTES = 262_144
 
 const DIGEST_BYTES = 32
 
-/** Each part but the last has less room left than one entry takes. */
+/** The maximum number of parts of a list. Every part but the last is too full for another entry. */
 const MAX_PARTS = Math.ceil((MAX_EVICTIONS * MAX_ENTRY_BYTES) / (MAX_PART_BYTES - MAX_ENTRY_BYTES))
 
 /** Packs encoded evictions into parts, and fills each part as far as {@link MAX_PART_BYTES} allows. */

@@ -32,7 +32,7 @@ export function place(kind: 'n' | 's', key: string): Placed {
   return { bucket: mix(a) & (BUCKETS - 1), high: mix(b ^ (a >>> 7)), low: mix(c ^ (b >>> 11)) }
 }
 
-/** Lets each bit of the input act on each bit of the result, as a number from 0 to 2^32 - 1. */
+/** Mixes the bits of a hash, so that each input bit affects every output bit. The result is from 0 to 2^32 - 1. */
 function mix(value: number): number {
   let hash = Math.imul(value ^ (value >>> 16), 0x2c1b3c6d)
   hash = Math.imul(hash ^ (hash >>> 12), 0x297a2d39)

@@ -98,7 +98,10 @@ export interface VerifyEvictionListOptions {
 const untrusted = (problem: string): IdentityError =>
   new IdentityError('EVICTION_LIST_UNTRUSTED', `eviction list ${problem}; ask another manager for its current one`)
 
-/** Whose key must have signed. */
+/**
+ * Returns the certificates whose keys may have signed the list. For a list with a signer's chain, that is the verified
+ * manager's certificate. Otherwise it is every root that is valid at `now`.
+ */
 async function signersOf(parts: SignedParts, options: VerifyEvictionListOptions): Promise<readonly Certificate[]> {
   const { roots, now, clusterId, verifier, view } = options
   if (parts.signerChain.length === 0) return roots.filter((root) => isWithin(root, now))

@@ -10,7 +10,7 @@ const MAGIC: readonly number[] = [0x4c, 0x57, 0x45, 0x56, 0x4b, 1]
 const SUM_BYTES = 32
 const ENTRY_WORDS = 3
 const ENTRY_BYTES = 12
-/** Number of a bucket and how many entries it has. */
+/** The size of a bucket's header, which has the bucket's number and the count of its entries. */
 const BUCKET_HEAD_BYTES = 2 + 4
 const NUMBER_BYTES = 6
 const MAX_NUMBER = 2 ** 48
@@ -64,7 +64,10 @@ const malformed = (problem: string): IdentityError =>
     `the kept evictions ${problem}; remove them, and the next list of a manager brings all of them again`,
   )
 
-/** Words of one bucket, strictly in the order of their keys: what is out of order would not be found. */
+/**
+ * Reads the entries of one bucket. Their keys must be strictly ascending, because a lookup would miss an entry that is
+ * out of order.
+ */
 function readWords(data: DataView, start: number, count: number): Uint32Array<ArrayBuffer> {
   const words = new Uint32Array(count * ENTRY_WORDS)
   for (let index = 0; index < words.length; index += 1) words[index] = data.getUint32(start + index * 4)
