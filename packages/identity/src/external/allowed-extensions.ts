@@ -9,7 +9,7 @@ import {
 import type { ListedExtension } from './extension-list.ts'
 import { mismatch } from './issued-mismatch.ts'
 
-// Each of these is compared with what was asked for.
+// The callers compare these extensions with the request. Only a leaf's key identifiers are left to the CA.
 const COMPARED: readonly string[] = [
   AUTHORITY_KEY_ID,
   BASIC_CONSTRAINTS,

@@ -29,7 +29,7 @@ type Fields = Readonly<Record<string, unknown>>
 const isFields = (value: unknown): value is Fields =>
   typeof value === 'object' && value !== null && !Array.isArray(value)
 
-/** A property of what may be no object at all. */
+/** Returns a property of `value`, or `undefined` if `value` is not a JSON object. */
 const fieldOf = (value: unknown, name: string): unknown => (isFields(value) ? value[name] : undefined)
 
 function readJson(body: Uint8Array): unknown {
@@ -99,7 +99,10 @@ function codeOf(answer: unknown): unknown {
 const factsOf = (status: number, code: unknown): string =>
   Number.isSafeInteger(code) ? `http status ${status}, code ${String(code)}` : `http status ${status}`
 
-/** The server's message is left out, because it may repeat the request. The status and the code identify the error. */
+/**
+ * Creates the error `EXTERNAL_CA_REFUSED`, with the status and the code of the answer. The server's message is left
+ * out, because it may repeat the request.
+ */
 function refusal(status: number, code: unknown): IdentityError {
   const remedy =
     status === NOT_FOUND

@@ -91,7 +91,7 @@ const encodeLeafRequest = (
     ...times(validity),
   })
 
-// What a subject of the protocol has fields for.
+// The attributes that the subject of a cfssl request can have besides `CN`, with their JSON field names.
 const FIELDS: ReadonlyMap<string, string> = new Map([
   ['2.5.4.6', 'C'],
   ['2.5.4.8', 'ST'],

@@ -10,14 +10,15 @@ export type CfsslUrl = string & { readonly [cfsslUrl]: true }
 /** The maximum length of an external CA's URL. It allows the longest host name (253 characters) and a path. */
 export const MAX_URL_LENGTH = 1024
 
-// Host name or IPv4 address, or IPv6 in brackets; port; path. No user, no query, no fragment: a password in an address
-// ends up in logs.
+// The URL has a host, an optional port and a path. The host is a name, an IPv4 address, or an IPv6 address in brackets.
+// A user, a query and a fragment are refused, because a password in a URL would end up in logs.
 const URL_SHAPE = /^https:\/\/([a-z0-9.-]+|\[[0-9a-f:.]+\])(?::([1-9][0-9]{0,4}))?(?:\/[\w.~%-]*)*$/u
 const MAX_PORT = 65_535
-// A URL parser reads a host with this ending as a number, in several spellings (the URL standard, "ends in a number").
+// A URL parser reads a host with this ending as an IPv4 address, and accepts several spellings of it. See "ends in a
+// number" in the URL standard.
 const NUMBER = /(?:^|\.)(?:[0-9]+|0x[0-9a-f]*)$/u
 
-/** A name, an IPv4 address in its one spelling, or an IPv6 address in brackets. */
+/** Whether the text is a host name, an IPv4 address in canonical form, or an IPv6 address in brackets. */
 function isHost(text: string): boolean {
   if (text.startsWith('[')) return parseIpAddress(text.slice(1, -1))?.version === 6
   return NUMBER.test(text) ? parseIpAddress(text)?.version === 4 : isDnsName(text)

@@ -192,7 +192,7 @@ function serversOf({ urls, http, roots, authenticator, deadlineMs }: ExternalAut
   if (urls.length === 0 || roots.length === 0)
     throw new RangeError('an external ca has at least one address and one root')
   if (!(deadline > 0)) throw new RangeError('deadlineMs must be above zero')
-  // A key that is silently not used is as wrong as one that is missing.
+  // An authenticator that a URL would silently ignore is refused, like a missing authenticator.
   if (urls.some((url) => wantsToken(url) !== (authenticator !== undefined))) {
     throw new IdentityError(
       'EXTERNAL_CA_URL_INVALID',

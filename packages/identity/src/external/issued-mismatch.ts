@@ -1,6 +1,6 @@
 import { IdentityError, type IdentityErrorCode } from '../errors.ts'
 
-/** Codes for a certificate that is not what was asked for; each names the part that differs. */
+/** The error codes for a certificate that differs from the request. Each code names the field that differs. */
 type MismatchCode = Extract<IdentityErrorCode, `ISSUED_${string}`>
 
 /**

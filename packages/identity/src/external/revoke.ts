@@ -23,7 +23,7 @@ export async function revokeInOrder(
   { subjectKeyId }: Certificate,
   signal: AbortSignal,
 ): Promise<void> {
-  // The store of cfssl has numbers in decimal, and key identifiers in hexadecimal.
+  // cfssl's database has serial numbers in decimal, and key identifiers in hex.
   const request = {
     serial: BigInt(`0x${serial}`).toString(),
     authority_key_id: subjectKeyId === null ? '' : formatHex(subjectKeyId),

@@ -55,7 +55,7 @@ function checkExtensions(certificate: Certificate, { root, roots, intermediates 
     throw mismatch('ISSUED_CONSTRAINTS_MISMATCH', 'is not that of a ca with the constraints of the new root')
   const { keyUsage, extKeyUsage } = certificate
   const fit = keyUsage?.includes('keyCertSign') === true && keyUsage.every((usage) => CA_USAGES.includes(usage))
-  // Extended usages of a CA bound those of its leaves.
+  // The extended key usages of a CA restrict the certificates that it issues. So they must include those of a node.
   if (!fit || (extKeyUsage !== null && !NODE_USES.every((use) => extKeyUsage.includes(use))))
     throw mismatch('ISSUED_USAGE_MISMATCH', 'is not for signing certificates of nodes')
   checkExtensionTypes(extensions)

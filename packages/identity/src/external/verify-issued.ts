@@ -28,7 +28,8 @@ export interface IssuedExpectation extends Vouchers {
 export const ISSUED_TOLERANCE_MS = 60_000
 
 const KEY_USAGES: readonly KeyUsage[] = ['digitalSignature', 'keyEncipherment']
-// A key that cannot encipher should not be said to (RFC 9295 section 3); a CA may have one profile for all keys.
+// An Ed25519 key cannot encrypt, so it should have only this usage (RFC 9295 section 3). `KEY_USAGES` is accepted for
+// it too, because a CA may have one profile for all key types.
 const SIGNING_USAGES: readonly KeyUsage[] = ['digitalSignature']
 const EXT_KEY_USAGES: readonly string[] = [SERVER_AUTH, CLIENT_AUTH]
 

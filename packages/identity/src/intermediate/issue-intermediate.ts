@@ -56,7 +56,7 @@ export async function issueIntermediate(
   if (trustDomain !== null) checkString('trustDomain', trustDomain)
   if (grant.zones !== undefined && (zones.length === 0 || zones.length > MAX_INTERMEDIATE_ZONES))
     throw new RangeError(`zones must be 1 to ${MAX_INTERMEDIATE_ZONES}, or absent for the whole cluster`)
-  // A trust domain may have underscores in its name, and a constraint on hosts may not.
+  // The name of a trust domain may contain underscores, but the host in a name constraint may not.
   if (trustDomain !== null && !isDnsName(trustDomain)) throw new TypeError('trustDomain must be a host name')
   const validity = validityOf(root, grant, options.now)
   if (equalBytes(csr.publicKey, grant.manager.publicKey) || equalBytes(csr.publicKey, root.certificate.publicKey)) {

@@ -49,7 +49,10 @@ export interface CompiledAuthority extends IssuerParts {
 
 const compiled = new WeakMap<Authority, CompiledAuthority>()
 
-/** Caches the last template of each role. That is enough, because an authority normally serves one cluster. */
+/**
+ * Creates a {@link CompiledAuthority} that caches the last template of each role. That is enough, because an authority
+ * normally serves one cluster.
+ */
 function compile(parts: IssuerParts): CompiledAuthority {
   const leaves = new Map<
     Role,

@@ -160,7 +160,9 @@ export async function createCsr(signer: Signer): Promise<Csr> {
   return readCsr(encodeSigned(tbs, encodeSignatureAlgorithm(signatureAlgorithmOf(signer.keyType)), signature))
 }
 
-/** Remembers verified requests. A request that was verified before admission is not verified again for signing. */
+/**
+ * The verifier that has accepted each CSR. So a CSR that was verified for admission is not verified again for signing.
+ */
 const provenBy = new WeakMap<Csr, SignatureVerifier>()
 
 /**

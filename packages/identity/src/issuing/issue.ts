@@ -112,7 +112,7 @@ export async function issueCertificate(
   const { notBefore, notAfter } = withinIssuer(askedValidity(grant, options.now), authority, options.now)
   await verifyCsr(csr, options.verifier)
   const serial = drawSerial(options.random)
-  // RFC 7093 section 2, method 1: the first 160 bits of SHA-256 over the key bits.
+  // The key identifier is the first 160 bits of the SHA-256 of the key bits (RFC 7093 section 2, method 1).
   const keyId = options.digest.sha256(csr.keyBits)
   const { nodeId } = grant
   const tbs = encodeLeaf(leafOf(grant, grant.spiffeId), {

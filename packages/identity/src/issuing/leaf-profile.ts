@@ -23,8 +23,8 @@ export const encodeExtension = (type: string, value: Uint8Array): Uint8Array<Arr
 export const encodeCritical = (type: string, value: Uint8Array): Uint8Array<ArrayBuffer> =>
   encodeSequence(encodeOid(type), TRUE, encodeOctets(value))
 
-// digitalSignature and keyEncipherment, as in Docker's node certificates. These are bits 0 and 2, with five unused
-// bits.
+// The key usages are digitalSignature and keyEncipherment, as in Docker's node certificates. These are bits 0 and 2,
+// with five unused bits.
 const KEY_USAGE_BITS = encodeElement(BIT_STRING, Uint8Array.of(5, 0xa0))
 const KEY_USAGE_EXTENSION = encodeCritical(KEY_USAGE, KEY_USAGE_BITS)
 

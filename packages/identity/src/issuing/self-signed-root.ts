@@ -46,7 +46,7 @@ const DEFAULT_LIFETIME_MS = 7300 * DAY_MS
 const BACKDATE_MS = 60 * 60 * 1000
 // The characters of a PrintableString, and the maximum length of a common name in X.520.
 const PRINTABLE = /^[A-Za-z0-9 '()+,\-./:=?]{1,64}$/u
-// The last year that a certificate can name (RFC 5280 section 4.1.2.5).
+// The latest time that a certificate can contain (RFC 5280 section 4.1.2.5).
 const END_OF_TIME = Date.UTC(9999, 11, 31, 23, 59, 59)
 
 function keyBitsOf(publicKey: Uint8Array): Uint8Array<ArrayBuffer> {
@@ -59,8 +59,8 @@ function keyBitsOf(publicKey: Uint8Array): Uint8Array<ArrayBuffer> {
 }
 
 function extensionsOf(signer: Signer, { trustDomain }: SelfSignedRootOptions): readonly Uint8Array[] {
-  // RFC 5280 section 4.2.1.2, method 1. A CA that cross-signs this root for a rotation derives the key identifier by
-  // the same rule, and both must match.
+  // The key identifier is the SHA-1 of the key bits (RFC 5280 section 4.2.1.2, method 1). A CA that cross-signs this
+  // root for a rotation uses the same rule, and both identifiers must match.
   const keyId = sha1(keyBitsOf(signer.publicKey))
   const uri = trustDomain === undefined ? [] : [encodeElement(URI, new TextEncoder().encode(spiffeIdOf(trustDomain)))]
   return [

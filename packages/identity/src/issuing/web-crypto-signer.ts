@@ -45,7 +45,9 @@ const MAX_RSA_BYTES = 1024
 const refused = (problem: string, options?: ErrorOptions): IdentityError =>
   new IdentityError('SIGNER_FAILED', `${problem}; see that it is reachable and may use the key`, options)
 
-/** Also accepts an `ArrayBuffer`, because Web Crypto returns its results in that form. */
+/**
+ * Validates and copies bytes. It also accepts an `ArrayBuffer`, because Web Crypto returns its results in that form.
+ */
 function copyOf(name: string, bytes: Uint8Array): Uint8Array<ArrayBuffer> {
   if (Object.prototype.toString.call(bytes) !== '[object ArrayBuffer]') checkBytes(name, bytes)
   return new Uint8Array(bytes)
