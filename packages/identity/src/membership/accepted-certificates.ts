@@ -38,8 +38,8 @@ export const onlyAccepted = ({ accepted = [] }: NodeRecord, shown: ShownCertific
   accepted.filter((known) => isSameCertificate(known, shown)).map((known) => ({ ...known, ...shownBy(shown) }))
 
 /**
- * Whether the node may request another certificate with this one. A certificate of an earlier role may be used until
- * one for the new role exists. After that, the holder of the old key either has the new certificate or is not the node.
+ * Whether the node may authenticate a renewal with this certificate. A certificate of an earlier role is allowed until
+ * the node is issued a certificate for its new role. After that, the real node has the new certificate.
  */
 export const asksWith = ({ accepted = [], roleEpoch }: NodeRecord, certificate: AcceptedCertificate): boolean =>
   certificate.roleEpoch === roleEpoch || accepted.every((each) => each.roleEpoch !== roleEpoch)

@@ -28,13 +28,16 @@ export const MAX_INTERMEDIATE_LIFETIME_MS: number = 30 * 24 * 60 * 60 * 1000
  */
 export const EVICTION_MARGIN_MS = 604_800_000
 
-/** The same for a temporary node. Such nodes are many, and every new node downloads the whole list of evictions. */
+/**
+ * Replaces {@link EVICTION_MARGIN_MS} for a temporary node. It is shorter, because a cluster can have many temporary
+ * nodes, and every new node downloads the whole list of evictions.
+ */
 const TEMPORARY_MARGIN_MS = 86_400_000
 
 /** The maximum length of the reason for an eviction. Every manager keeps the reasons in memory. */
 export const MAX_REASON_LENGTH = 256
 
-/** Evictions that one event forgets at most, so that applying one event stays cheap. */
+/** The maximum number of evictions that one event prunes. It keeps each event cheap to apply. */
 const MAX_PRUNED_PER_EVENT = 1000
 
 type Origin = Pick<NodeRecord, 'removeAfterMs' | 'tokenId' | 'zone'>
@@ -68,8 +71,8 @@ function admit(state: Membership, command: MembershipCommand & { type: 'admit' }
 }
 
 /**
- * Refuses to lose the last manager. Without a manager no node can be promoted, admitted or renewed, so the cluster
- * would end when its certificates expire.
+ * Throws `LAST_MANAGER` unless another node is a manager with a certificate. Without a manager no node can be promoted,
+ * admitted or renewed. The cluster would then stop working when its certificates expire.
  */
 function checkNotLast(state: Membership, nodeId: string): void {
   for (const each of valuesOf(state.nodes))
@@ -87,8 +90,8 @@ function evict(state: Membership, command: MembershipCommand & { type: 'evict' }
   if (isEvicted(state, nodeId)) return []
   const { role, roleEpoch, latestNotAfter, removeAfterMs } = knownNode(state, nodeId)
   if (role === 'manager') checkNotLast(state, nodeId)
-  // A current or former manager may hold an issuing intermediate, which outlives the node's certificate and is in no
-  // record.
+  // A current or former manager may hold an intermediate CA. The membership does not record that intermediate, and it
+  // can expire later than the node's certificate.
   const issuesUntil = role === 'manager' || roleEpoch > 0 ? now + MAX_INTERMEDIATE_LIFETIME_MS : now
   const marginMs = removeAfterMs === undefined ? EVICTION_MARGIN_MS : TEMPORARY_MARGIN_MS
   const earliest = Math.max(issuesUntil, latestNotAfter ?? 0) + marginMs
@@ -208,7 +211,7 @@ function evolve(state: Membership, event: MembershipEvent): Membership {
     case 'role-changed': {
       const { nodeId, role, roleEpoch } = event
       return withNode(state, nodeId, (node) => {
-        // A CSR that waits is signed for the new role; a node without one is asked for it.
+        // A pending CSR will be signed for the new role. A node without a pending CSR is asked to renew.
         const status = node.certificate === null ? node.status : 'rotate'
         return { ...node, role, roleEpoch, status, certificates: [] }
       })

@@ -29,7 +29,8 @@ function checkAsker(node: NodeRecord, by: ShownCertificate): void {
 }
 
 /**
- * A renewal that the cluster has requested is exempt from the rate limit, if the node asks with its newest certificate.
+ * Whether the cluster has requested this renewal, and the node asks with its newest certificate. Such a renewal is
+ * exempt from the rate limit.
  */
 const isWanted = ({ status, accepted = [] }: NodeRecord, by: ShownCertificate | undefined): boolean => {
   const newest = accepted.at(-1)
@@ -61,7 +62,7 @@ const numbersOf = ({ certificates, accepted = [] }: NodeRecord): readonly string
   [...certificates, ...accepted].map(({ serial }) => serial)
 const numbers = perRow((nodes: readonly NodeRecord[]) => new Set(nodes.flatMap(numbersOf)))
 
-/** Whether another node has a certificate with this number. */
+/** Whether another node has a certificate with this serial number. */
 const isOfAnother = ({ nodes }: Membership, serial: string, nodeId: string): boolean =>
   numbers(nodes).some((row) => row.has(serial)) &&
   [...valuesOf(nodes)].some((node) => node.nodeId !== nodeId && numbersOf(node).includes(serial))
@@ -91,7 +92,8 @@ export function record(
       'the certificate answers a CSR or a role epoch that is no longer the pending one; drop it and sign the pending CSR',
     )
   }
-  // An application for the first release passes no fingerprint, and may choose its own serial numbers.
+  // An application that was written for the first release passes no fingerprint. It may choose its own serial numbers,
+  // so they are not checked.
   if (fingerprint !== undefined && isOfAnother(state, serial, nodeId)) throw serialRepeated()
   const facts = { ...(fingerprint === undefined ? {} : { fingerprint }), ...(now === undefined ? {} : { at: now }) }
   return [{ type: 'certificate-recorded', nodeId, csr, certificate, serial, notAfter, ...facts }]
@@ -105,7 +107,8 @@ export function useCertificate(
   const { accepted = [], certificate = null, certificates = [], status, csr } = node ?? {}
   const newest = accepted.at(-1)
   if (certificate === null || csr === undefined || newest === undefined || !isSameCertificate(newest, shown)) return []
-  // A node that was asked to renew sends its certificate with the renewal, which then invalidates the others.
+  // A node that was asked to renew needs no event here. It authenticates the renewal with its certificate, and that
+  // invalidates its other certificates.
   const hasOthers = exposed
     ? certificates.length > 1 || accepted.length > 1
     : status === 'issued' && accepted.length > 1

@@ -48,7 +48,7 @@ export function parseNodeId(text: string): NodeId {
       'NODE_ID_MALFORMED',
       'node id is not 25 characters of 0-9 and a-z; pass the id as it was issued',
     )
-  // A regular expression also matches a list or a buffer that holds such a text.
+  // `RegExp.test` converts its argument to a string. So an array or a buffer that contains an id passes the test above.
   checkString('node id', text)
   return text as NodeId
 }

@@ -35,7 +35,10 @@ function isApproved(node: NodeRecord, state: Recoveries, now: number): boolean {
   return claim !== null && claim.serial === node.serial && claim.approvedUntil !== null && now <= claim.approvedUntil
 }
 
-/** The last certificate, whose key has signed: the others of the node count no more. */
+/**
+ * Returns the field `by` of the renewal: the node's last certificate, whose key has signed the recovery request. The
+ * node's other certificates are not accepted after the renewal.
+ */
 const asker = ({ accepted = [] }: NodeRecord): { readonly by?: LiveCertificate } => {
   const by = accepted.at(-1)
   return by === undefined ? {} : { by }

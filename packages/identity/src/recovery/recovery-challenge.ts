@@ -32,7 +32,7 @@ const refused = (): IdentityError =>
     'challenge is too old, or another manager gave it; ask this manager for a new one',
   )
 
-/** HMAC with SHA-256 (RFC 2104) over one message under a key of one block. */
+/** Computes the HMAC-SHA-256 of a message (RFC 2104). The key must be exactly one block long. */
 function hmac(key: Uint8Array, message: Uint8Array, digest: Digest): Uint8Array<ArrayBuffer> {
   const over = (pad: number, data: Uint8Array): Uint8Array<ArrayBuffer> => {
     const bytes = new Uint8Array(BLOCK_BYTES + data.length)
@@ -75,7 +75,8 @@ export function createRecoveryChallenges(options: {
       const instant = challenge.slice(0, INSTANT_BYTES)
       if (!sameTag(tagOf(instant), challenge.subarray(INSTANT_BYTES))) throw refused()
       const age = now - Number(new DataView(instant.buffer).getBigUint64(0))
-      // A challenge from the future is limited too, so that setting the clock back does not keep it valid.
+      // The limit also applies to a timestamp in the future, so that setting the clock back does not keep a challenge
+      // valid.
       if (age > RECOVERY_CHALLENGE_TTL_MS || age < -RECOVERY_CHALLENGE_TTL_MS) throw refused()
     },
   }

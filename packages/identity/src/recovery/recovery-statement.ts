@@ -23,7 +23,7 @@ const utf8 = new TextEncoder()
 // only the first 32 bytes that a server signs.
 const CONTEXT = utf8.encode('leastwise recovery statement v1: this key asks for its successor')
 
-/** The bytes under the signature: 64 fixed letters, then each part behind its length in two bytes. */
+/** Returns the bytes to sign: the fixed prefix of 64 bytes, then each field with a length prefix of two bytes. */
 function encodeStatement({ clusterId, nodeId, serial, challenge, csr }: RecoveryStatement, digest: Digest): Uint8Array {
   checkString('clusterId', clusterId)
   checkString('nodeId', nodeId)

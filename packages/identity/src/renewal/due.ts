@@ -52,7 +52,8 @@ export async function* dueRenewals(
     const batch = schedule.take(now, batchSize)
     if (batch.length > 0) {
       yield batch
-      // The caller's time counts towards the pause. Setting the clock back cannot lengthen the pause.
+      // The time that the caller spends on the batch counts towards the pause. Setting the clock back cannot lengthen
+      // the pause.
       const pause = Math.min(spacingMs, now + spacingMs - clock.now())
       if (pause > 0) await sleepOrWake(pause, { clock, signal })
       continue

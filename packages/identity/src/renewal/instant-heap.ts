@@ -1,5 +1,5 @@
 const FIRST_CAPACITY = 64
-/** Four children: half as deep as with two, and the children of one place lie side by side. */
+/** Each entry has four children, which are adjacent in memory. So the heap is half as deep as a binary heap. */
 const LOG_CHILDREN = 2
 const CHILDREN = 1 << LOG_CHILDREN
 
@@ -25,7 +25,7 @@ export interface InstantHeap {
 export function createInstantHeap(capacity: number = FIRST_CAPACITY): InstantHeap {
   let ats = new Float64Array(capacity)
   let ids = new Int32Array(capacity)
-  // One more than the place in the heap; 0 for a number that is not in it.
+  // For each id, its position in the heap plus 1. It is 0 for an id that is not in the heap.
   let places = new Int32Array(capacity)
   let size = 0
 
@@ -35,7 +35,7 @@ export function createInstantHeap(capacity: number = FIRST_CAPACITY): InstantHea
     places[id] = place + 1
   }
 
-  /** Moves the hole at `place` up to where the entry may stand, and puts it there. */
+  /** Moves an entry up from the position `from` until the heap is in order. Returns the entry's new position. */
   const rise = (from: number, id: number, at: number): number => {
     let place = from
     while (place > 0) {
@@ -50,7 +50,7 @@ export function createInstantHeap(capacity: number = FIRST_CAPACITY): InstantHea
     return place
   }
 
-  /** The same downwards. */
+  /** Moves an entry down from the position `from` until the heap is in order. */
   const sink = (from: number, id: number, at: number): void => {
     let place = from
     for (;;) {

@@ -38,21 +38,27 @@ const endOf = ({ lifetimeMs, now }: OverlongOptions): number => now + lifetimeMs
 
 const outlives = ({ notAfter }: NodeRecord, end: number): boolean => notAfter !== null && notAfter > end
 
-/** Where the host did not say when it asked, until the node has renewed. */
+/**
+ * Whether a requested renewal still counts as in progress. If the application gave no time with the request, it counts
+ * until the node has renewed.
+ */
 const isUnderWay = ({ askedAt }: NodeRecord, now: number): boolean =>
   askedAt === undefined || Math.abs(now - askedAt) < UNDER_WAY_MS
 
 const latestFirst = (a: NodeRecord, b: NodeRecord): number =>
   (b.notAfter ?? 0) - (a.notAfter ?? 0) || (a.nodeId < b.nodeId ? -1 : 1)
 
-/** Who may be asked, and who was asked or asks already. */
+/**
+ * Splits the nodes that have a certificate into two lists, the latest expiry first. The nodes in `waiting` can be asked
+ * to renew. The nodes in `asked` were already asked, or have sent a CSR.
+ */
 const certified = perRow((nodes: readonly NodeRecord[]) => {
   const sorted = nodes.filter(({ notAfter }) => notAfter !== null).sort(latestFirst)
   const isWaiting = ({ status }: NodeRecord): boolean => status === 'issued'
   return { waiting: sorted.filter(isWaiting), asked: sorted.filter((node) => !isWaiting(node)) }
 })
 
-/** Of nodes with the latest end first, those that outlive `end`. */
+/** Yields the nodes whose certificates expire after `end`. `nodes` must be sorted, the latest expiry first. */
 function* outliving(nodes: readonly NodeRecord[], end: number): Generator<NodeRecord, void, void> {
   for (const node of nodes) {
     if (!outlives(node, end)) return
@@ -96,7 +102,7 @@ export function nextToShorten(state: Membership, options: ShorteningOptions): re
     for (const node of outliving(asked, end)) if (isUnderWay(node, options.now) && isReachable(node.nodeId)) room -= 1
   const chosen: NodeId[] = []
   if (room <= 0) return chosen
-  // Of each row the next one that can be asked; the latest of them is the latest of all.
+  // Each row is sorted, the latest expiry first. So only the next reachable node of each row needs to be compared.
   const queues = rows.map(({ waiting }) => reachableOf(outliving(waiting, end), isReachable))
   const heads = queues.map((queue) => queue.next().value ?? null)
   while (chosen.length < room) {

@@ -59,7 +59,7 @@ export function retryDelay({ failures, remainingMs, unit }: RetryOptions): numbe
   if (!(failures >= 1)) throw new RangeError(`there is no retry after ${failures} failures`)
   const longest =
     remainingMs > 0 ? Math.min(RENEWAL_CAP_MS, Math.max(RENEWAL_BASE_MS, remainingMs * REMAINING_PART)) : RENEWAL_CAP_MS
-  // 2 ** 10 is past the cap, so the exponent needs no more.
+  // The exponent stops at 10, because the base pause times 2 ** 10 already exceeds `RENEWAL_CAP_MS`.
   const upper = Math.min(longest, RENEWAL_BASE_MS * 2 ** Math.min(failures - 1, 10))
   return upper * (0.5 + 0.5 * unit)
 }

@@ -108,7 +108,8 @@ export async function* renewals<Identity extends Validity>(
   let requestedFrom = -Infinity
   const report = (nextRenewalAt: number | null): void => onState?.({ nextRenewalAt, lastError, attempts, clockSkew })
 
-  // Until `dueAt` by the clock, but for `longestMs` of sleep at most, or until requested.
+  // Waits until the clock reaches `dueAt`, or until a renewal is requested. It sleeps for at most `longestMs` in total,
+  // even if the clock is set back.
   const pause = async (dueAt: number, longestMs: number): Promise<void> => {
     report(dueAt)
     let left = longestMs

@@ -25,7 +25,8 @@ export interface SkewSample extends ClockReading {
 /** The largest acceptable difference between the clocks of a node and its managers: five minutes, as in Kerberos. */
 export const SKEW_TOLERANCE_MS = 300_000
 
-// Half of the second that is cut off, and what the guess at the backdate may be off for the same reason.
+// The tolerance for certificate times that are rounded down to whole seconds. It covers half a second in `notBefore`,
+// and the error that the rounding causes in the estimate of the backdating.
 const ROUNDING_MS = 750
 const HOUR_MS = 3_600_000
 
@@ -37,7 +38,8 @@ const HOUR_MS = 3_600_000
 export function issuerClock({ notBefore, notAfter }: Validity): ClockReading {
   const period = notAfter - notBefore
   const ours = Math.min(MAX_BACKDATE_MS, period / 5)
-  // A stock engine's certificate lives for an hour at least, after the hour before it.
+  // A standard Docker engine backdates by an hour, and grants at least an hour. So a period under two hours is not from
+  // Docker.
   const dockers = period < 2 * HOUR_MS ? ours : MAX_BACKDATE_MS
   return { saidAt: notBefore + (ours + dockers) / 2 + 500, toleranceMs: (dockers - ours) / 2 + ROUNDING_MS }
 }

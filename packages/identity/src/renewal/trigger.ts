@@ -31,7 +31,7 @@ export function createTrigger(): Trigger {
           signal.addEventListener('abort', mine, { once: true })
         })
         signal.removeEventListener('abort', mine)
-        // The next wait may have begun already.
+        // Another call of `wake` may already have replaced `answer`.
         if (answer === mine) answer = null
         signal.throwIfAborted()
       }
