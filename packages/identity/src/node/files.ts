@@ -57,7 +57,7 @@ export interface Files {
   readonly remove: (path: string) => Promise<void>
 }
 
-/** Linux shows here what this process has open. */
+/** The directory in which Linux lists the open file descriptors of this process. */
 const DESCRIPTORS = '/proc/self/fd'
 
 /** Whether `error` is an error of the operating system with this `code`, such as `ENOENT`. */
@@ -109,7 +109,7 @@ export const systemFiles: Files = {
     return found === null ? null : factsOf(found)
   },
   read: async (path, maxBytes) => {
-    // Not blocking, so that a pipe in the file's place cannot hang the reader.
+    // With `O_NONBLOCK`, a named pipe at this path cannot hang the reader.
     const handle = await orNull(open(path, constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK))
     if (handle === null) return null
     try {

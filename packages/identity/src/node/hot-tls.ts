@@ -30,7 +30,7 @@ import { clientChecks, patientConnect, secureContextOptions, serverChecks, type 
 // - connect-node | `createSecureServer(hot.serverOptions(), connectNodeAdapter(…))`, `hot.serve(server)` | `createGrpcTransport({ baseUrl, sessionManager:
 //   hotHttp2(hot, baseUrl) })`
 const HANDSHAKE_TIMEOUT_MS = 10_000
-/** Servers give up a handshake after two minutes, unless they are told otherwise. */
+/** The assumed upper limit for the duration of a handshake. By default, servers abort one after two minutes. */
 const LONGEST_HANDSHAKE_MS = 600_000
 
 /**
@@ -60,7 +60,7 @@ export function hotTls(identity: TlsIdentity, options: HotTlsOptions = {}): Owne
   let generation = 0
   let changedAt = -Infinity
   let leaf = leafOf(new X509Certificate(identity.certificateChain))
-  /** The first generation with this leaf. A change of the roots alone makes a generation, too. */
+  /** The first generation with the current leaf. A change of only the roots also starts a new generation. */
   let leafSince = 0
   const servers = new Set<SwappableServer>()
   const pools = new Set<SwappablePool>()
@@ -180,14 +180,14 @@ export function hotTls(identity: TlsIdentity, options: HotTlsOptions = {}): Owne
   }
 }
 
-/** At most so many of our listeners wait for the end of one connection. */
+/** The maximum number of listeners that this package adds for the end of one connection. */
 const OWN_LISTENERS = 8
 
-/** Leaves the host as many listeners as a stock socket has before Node warns of a leak. */
+/** Raises the socket's listener limit, so that the host can add the usual number before Node warns of a leak. */
 const withRoom = (socket: TLSSocket): TLSSocket =>
   socket.getMaxListeners() === 0 ? socket : socket.setMaxListeners(socket.getMaxListeners() + OWN_LISTENERS)
 
-/** A certificate of our own. */
+/** A leaf certificate that this process presents. */
 interface Leaf {
   readonly fingerprint: string
   /** Epoch milliseconds. */

@@ -95,7 +95,7 @@ function parsed(text: string): Record<string, unknown> {
   try {
     value = JSON.parse(text)
   } catch {
-    // The parser's message quotes the file.
+    // The parser's error is dropped, because its message quotes the file.
     throw malformed()
   }
   if (typeof value !== 'object' || value === null || Array.isArray(value)) throw malformed()

@@ -47,7 +47,7 @@ export async function learnBridges(options: LearnBridgesOptions): Promise<readon
     // The chain is verified below, and no data is sent.
     rejectUnauthorized: false,
   })
-  // Errors after the handshake end nothing that is still wanted.
+  // Errors after the handshake are ignored, because only the handshake is needed.
   socket.on('error', () => undefined)
   try {
     await once(socket, 'secureConnect', { signal })

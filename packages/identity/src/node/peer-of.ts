@@ -46,7 +46,7 @@ interface Bound {
 
 const bound = new WeakMap<TLSSocket, Bound>()
 
-/** A leaf, two intermediates, and the root that TLS adds. No valid chain of a cluster is longer. */
+/** The length of the longest valid chain of a cluster: a leaf, two intermediates, and the root that TLS adds. */
 const MAX_PRESENTED = 4
 
 /**
@@ -78,7 +78,7 @@ export function presentedChain(
 ): readonly Certificate[] {
   const chain: Certificate[] = []
   const seen = new Set<object>()
-  // A root is its own issuer.
+  // Node reports a root as its own issuer. So the loop ends at a certificate that it has seen already.
   for (let at: DetailedPeerCertificate | undefined = first; at !== undefined && !seen.has(at); at = issuerOf(at)) {
     if (chain.length === MAX_PRESENTED) {
       throw new IdentityError(
@@ -93,7 +93,7 @@ export function presentedChain(
   return leaf === undefined || chain.length > 1 ? chain : [leaf, ...issuersAbove(leaf, knownIssuers(leaf))]
 }
 
-/** Absent at the end of an incomplete chain, whatever the types say. */
+/** Returns the issuer. At the end of an incomplete chain it is `undefined`, although Node's types do not say so. */
 const issuerOf = (certificate: DetailedPeerCertificate): DetailedPeerCertificate | undefined =>
   certificate.issuerCertificate
 

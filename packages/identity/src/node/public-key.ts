@@ -42,13 +42,13 @@ const VERIFYING: webcrypto.KeyUsage[] = ['verify']
  */
 export async function importPoint(keyType: keyof typeof CURVES, publicKey: Uint8Array): Promise<KeyObject> {
   const [namedCurve, size] = CURVES[keyType]
-  // A copy: Web Crypto takes no shared memory.
+  // The point is copied, because Web Crypto does not accept shared memory.
   const point = publicKey.slice(publicKey.length - 2 * size - 1)
   const algorithm = { name: 'ECDSA', namedCurve }
   return KeyObject.from(await webcrypto.subtle.importKey('raw', point, algorithm, true, VERIFYING))
 }
 
-// What stands before the key itself in a SubjectPublicKeyInfo (RFC 5480 section 2 with an uncompressed point, RFC 8410
+// The bytes that precede the key in a SubjectPublicKeyInfo (RFC 5480 section 2 with an uncompressed point, RFC 8410
 // section 4).
 const PREFIXES: Readonly<Record<NodeKeyType, Uint8Array>> = {
   p256: Uint8Array.from(Buffer.from('3059301306072a8648ce3d020106082a8648ce3d03010703420004', 'hex')),

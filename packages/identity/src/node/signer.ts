@@ -43,7 +43,7 @@ const MIN_RSA_BITS = 2048
 
 const privateKeys = new WeakMap<Signer, KeyObject>()
 
-// The platform takes this form of the public key too; its types know PEM and DER alone.
+// Node can also return the public key as a JWK, but its types declare only PEM and DER.
 const generatePair = generateKeyPairSync as unknown as (
   type: 'ec' | 'ed25519',
   options: { readonly namedCurve?: string; readonly publicKeyEncoding: { readonly format: 'jwk' } },
@@ -135,9 +135,9 @@ export function exportPrivateKey(signer: Signer): Uint8Array<ArrayBuffer> {
   return new Uint8Array(key.export({ format: 'der', type: 'pkcs8' }))
 }
 
-// Import costs as much as a verification, and the same few roots verify every peer; a request's key is used once, and
-// remembering each of those would cost the garbage collector more than it saves. So a key is remembered from its second
-// use on.
+// A cache of imported public keys. An import costs as much as a verification, and the same few roots verify every peer.
+// But the key of a CSR is used only once, and caching it would cost more in garbage collection than it saves. So a key
+// is cached from its second use on.
 const imported = new WeakMap<Uint8Array, KeyObject>()
 const RECENT = 16
 const recent: (Uint8Array | null)[] = new Array<Uint8Array | null>(RECENT).fill(null)
@@ -162,7 +162,7 @@ const onceKeyOf = (key: VerificationKey): Promise<KeyObject> | KeyObject | JsonW
 /** A synchronous signature verifier that uses `node:crypto`. */
 export const systemVerifier: SyncSignatureVerifier = {
   verify: (key, algorithm, data, signature) => {
-    // Without this, the platform would take its own default hash for an elliptic key that claims Ed25519.
+    // Without this check, Node would verify with its default hash if the key is for ECDSA and the algorithm is Ed25519.
     if (!canSign(key.keyType, algorithm)) return false
     try {
       return verify(HASHES[algorithm], data, keyOf(key), signature)

@@ -53,7 +53,7 @@ export function svidOf(socket: TLSSocket, trust: SvidTrust): SvidIdentity | null
   return identity
 }
 
-/** Empty for a workload that is no node. */
+/** Returns the node id in the certificate, or an empty string if the workload is not a node. */
 function nodeIdOf(leaf: Certificate | undefined): string {
   try {
     return leaf === undefined ? '' : parseNodeSubject(leaf.subject).nodeId

@@ -40,13 +40,13 @@ const CIPHERS = [
   'ECDHE-RSA-AES128-GCM-SHA256',
 ].join(':')
 
-// No session tickets: each connection proves its key and shows its chain afresh, so an eviction needs no ticket keys to
-// be changed, and the presented chain (which a ticket does not keep) is always there to be verified.
+// Session tickets are off, so each peer proves its key and presents its chain on every connection. An eviction then
+// needs no change of ticket keys. The chain, which a ticket does not store, is also always available for verification.
 const SECURE_OPTIONS = constants.SSL_OP_NO_TICKET | constants.SSL_OP_NO_RENEGOTIATION
 
 /**
- * How long each address of a name is tried before the next one, in milliseconds. Node's own 250 give up every address
- * of a manager that is further away than that.
+ * How long each IP address of a host name is tried before the next one, in milliseconds. With Node's default of 250 ms,
+ * the attempts to reach a distant manager time out.
  */
 const ATTEMPT_TIMEOUT_MS = 2000
 
@@ -63,10 +63,10 @@ const PROTOCOLS = { minVersion: 'TLSv1.2', ciphers: CIPHERS, secureOptions: SECU
 /** The application protocol of a TLS connection: HTTP/2 or HTTP/1.1. */
 export type AlpnProtocol = 'h2' | 'http/1.1'
 
-/** Only HTTP/2 is spoken, unless the host says otherwise. */
+/** By default, only HTTP/2 is offered. */
 const ALPN_PROTOCOLS: readonly AlpnProtocol[] = ['h2']
 
-/** The options of a client fit `node:http2` and `node:https`. The server chooses the protocol. */
+/** A client offers both protocols, so that its options fit `node:http2` and `node:https`. The server chooses one. */
 const CLIENT_PROTOCOLS: readonly AlpnProtocol[] = ['h2', 'http/1.1']
 
 /**
@@ -87,7 +87,7 @@ export function secureContextOptions({ privateKey, certificateChain, trustBundle
   try {
     createSecureContext(options)
   } catch {
-    // No cause: what the library says may quote its input.
+    // The error has no cause, because the original error may quote the key or the certificates.
     throw new IdentityError(
       'TLS_IDENTITY_INVALID',
       'key, chain and trust bundle do not go together; pass those of one saved identity',

@@ -5,9 +5,9 @@ import { issueRequest } from './issue-chunk.ts'
 import { errorOf } from './issue-message.ts'
 import type { IssueQueue } from './issue-queue.ts'
 
-// Requests that run back to back find their code in the processor's caches. Their answers leave together, which wakes
-// the waiting callers only once. With a larger number, other work waits longer for this thread, and the thread is idle
-// while the answered callers send new requests.
+// The most requests in one turn of the event loop. Consecutive requests find their code in the processor's caches.
+// Their results are delivered together, which wakes the waiting callers only once. A larger number would delay other
+// work on this thread. It would also leave the thread idle while the callers send their next requests.
 const MOST_IN_TURN = 8
 // Limits the time of a turn, so that a slow or remote key does not delay other work.
 const TURN_MS = 2

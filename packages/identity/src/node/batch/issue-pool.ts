@@ -83,7 +83,7 @@ export function createIssuePool(authority: Authority, options: IssuePoolOptions)
     for (const thread of threads) if (thread.inHand < (found?.inHand ?? CHUNKS_IN_HAND)) found = thread
     return found
   }
-  /** Large at first and small at the end, so that all threads end together. */
+  /** Returns the size of the next chunk. Chunks shrink with the queue, so that all threads finish together. */
   const chunkSize = (): number =>
     Math.min(LARGEST_CHUNK, Math.max(SMALLEST_CHUNK, Math.ceil(queue.size / (threads.size * 4))))
   const pump = (): void => {
@@ -98,7 +98,7 @@ export function createIssuePool(authority: Authority, options: IssuePoolOptions)
       if (shares.length > 0) thread.issue(shares)
     }
   }
-  // What is asked for in one turn is issued together.
+  // All requests from one turn of the event loop are issued together.
   const pumpNextTurn = (): void => {
     if (awaitsTurn) return
     awaitsTurn = true

@@ -5,7 +5,7 @@ export interface IssueQueue {
   /** The number of waiting requests. */
   readonly size: number
   readonly add: (share: Share) => void
-  /** Returns requests to the front of the queue, when the worker that processed them has gone. */
+  /** Puts requests back at the front of the queue, after their worker thread has stopped without finishing them. */
   readonly putBack: (shares: readonly Share[]) => void
   /**
    * Removes and returns up to `most` requests from the front of the queue. Requests of aborted batches are settled and

@@ -5,7 +5,7 @@ import { signerOfKey, systemVerifier } from '../signer.ts'
 import { issueChunk } from './issue-chunk.ts'
 import type { IssueAnswer, IssueChunk, ThreadAuthority } from './issue-message.ts'
 
-// The entry of a thread that issues: it opens the authority as any host does, then answers chunk after chunk.
+// The entry point of a worker thread. It opens the CA with `openAuthority`, and then answers each chunk of requests.
 const { key, certificate, intermediates } = workerData as ThreadAuthority
 const authority = await openAuthority(
   {

@@ -1,7 +1,10 @@
 import { createRequire } from 'node:module'
 import { runInNewContext } from 'node:vm'
 
-/** Runs in a context of its own, so that the host's settings for stack traces neither matter nor change. */
+/**
+ * The source of a function that returns its caller's file name. It runs in a separate V8 context, so it neither uses
+ * nor changes the host's settings for stack traces.
+ */
 const FILE_OF_CALLER = `() => {
   Error.prepareStackTrace = (_error, calls) => calls[1].getFileName()
   return new Error().stack

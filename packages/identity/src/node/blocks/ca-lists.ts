@@ -17,8 +17,8 @@ export interface CaLists {
 
 export function createCaLists(authority: Authority, clusterId: ClusterId): CaLists {
   let lastNumber = 0
-  // The number of a list is its time. A counter would go back with a restored backup, and readers would then refuse
-  // each list as an old one.
+  // The sequence number of a list is the time of its signing. A counter would go back when a backup is restored.
+  // Readers would then refuse each new list as outdated.
   const nextNumber = (now: number): number => (lastNumber = Math.max(lastNumber + 1, Math.floor(now)))
   let last: { readonly book: EvictionBook; readonly at: number; readonly list: Promise<string> } | null = null
 

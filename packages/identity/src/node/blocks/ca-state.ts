@@ -43,7 +43,7 @@ export type CaEvent =
 export interface CaState {
   founded: CaFounded | null
   readonly certificates: Map<NodeId, readonly CertificateIssued[]>
-  /** The CA never signs for these ids again. The book forgets an eviction when its certificates have expired. */
+  /** The CA never signs for these ids again. `book` drops an eviction after the node's certificates have expired. */
   readonly evicted: Set<NodeId>
   book: EvictionBook
 }

@@ -25,7 +25,7 @@ export function followingServerOptions(hot: HotTls): FollowingServerOptions {
   // Sessions are never resumed, so this setting has no other effect.
   const sessionIdContext = randomBytes(16).toString('hex')
   const served = new WeakSet<Server>()
-  /** Returns whether the server is ours and was not yet served. */
+  /** Passes a server with the marker to `hot.serve`. Returns false for any other server, or if it is served already. */
   const adopt = (server: unknown): boolean => {
     if (!(server instanceof Server) || served.has(server)) return false
     if (Reflect.get(server, 'sessionIdContext') !== sessionIdContext) return false

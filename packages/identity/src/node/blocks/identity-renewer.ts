@@ -73,7 +73,7 @@ export function startRenewer(
   })
 
   return {
-    // Not an async function: its own promise would be an unhandled rejection for a caller that ignores it.
+    // This function is not async, because its own promise would be an unhandled rejection if the caller ignores it.
     renewNow: () => {
       next ??= createAwaited()
       if (signal.aborted) next.settle(asError(signal.reason))

@@ -21,7 +21,7 @@ export interface IdentityTls extends Pick<Identity, 'clientOptions' | 'peerOf' |
   readonly update: (next: TlsIdentity) => void
 }
 
-/** A server that a client asks for. */
+/** The role or the node id that a client requires of its server. */
 interface WantedServer {
   readonly role?: Role
   readonly nodeId?: string
@@ -34,7 +34,7 @@ function agentOptionsFor(server: WantedServer): HotAgentOptions {
     { role: 'a string?', nodeId: 'a string?' },
     TYPES,
   )
-  // An id that is `undefined` by mistake must not mean any manager.
+  // A `nodeId` that is `undefined` by mistake is refused. Otherwise the client would accept any manager.
   if ('nodeId' in server || role === undefined) checkNodeId('nodeId', nodeId)
   if (role !== undefined) checkRole('role', role)
   const servername = role === undefined ? 'swarm-node' : roleName(role)

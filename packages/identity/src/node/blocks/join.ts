@@ -38,7 +38,7 @@ export async function joinAndSave(
   }
 }
 
-/** A machine that has joined needs no token, so a placeholder in its place is ignored. */
+/** Returns false for a malformed token. A machine that has joined needs no token, so it may pass a placeholder. */
 function isTokenOfAnotherCa(token: string | Uint8Array, trustBundle: string): boolean {
   try {
     return !hasDigest(trustBundle, digestIn(token))

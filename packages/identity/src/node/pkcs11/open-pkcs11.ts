@@ -117,7 +117,9 @@ function checkChoice({ label, id }: TokenKeyChoice): void {
   if (label === undefined && id === undefined) throw new TypeError('give the label or the id of the key')
 }
 
-/** The key of a handle in the session that is open now: its own handle there is another one after each opening. */
+/**
+ * Returns the key with this id in the current session. It is looked up once per session, because its handle changes.
+ */
 async function resolve(crypto: P11Crypto, kind: TokenKeyKind, id: string, known: KnownKey): Promise<P11Key> {
   if (known.in === crypto && known.key !== null) return known.key
   known.key = await findTokenKey(crypto, kind, { id })
@@ -156,7 +158,7 @@ function wrappingKeyOf(turns: TokenTurns, facts: TokenKeyFacts): TokenWrappingKe
   return { facts, key: { id: facts.id }, subtle: { encrypt: call('encrypt'), decrypt: call('decrypt') } }
 }
 
-/** Keys without an id cannot be found again by it. */
+/** Refuses a key without an id, because later operations find the key by its id. */
 function checkId(facts: TokenKeyFacts): void {
   if (facts.id === '')
     throw hsmError('HSM_KEY_ABSENT', 'key has no id on the token; give it one with the tools of the hsm')
@@ -188,7 +190,8 @@ export async function openPkcs11With(options: Pkcs11Options, load: LoadP11): Pro
     wrappingKeyOf(turns, await open('wrapping', choice))
 
   /**
-   * Creates a key and returns its id. It does so in one turn, so that no other request can take the label in between.
+   * Creates a key and returns its id. The check of the label and the creation are one queued operation, so no other
+   * call can take the label in between.
    */
   const create = async (
     algorithm: { readonly name: string; readonly label: string; readonly [parameter: string]: string | number },

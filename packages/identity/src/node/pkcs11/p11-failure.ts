@@ -1,7 +1,7 @@
 import { isError } from '@leastwise/base'
 import { IdentityError, type IdentityErrorCode } from '../../errors.ts'
 
-// Return values of PKCS #11 (version 2.40, section 5.1), by what they mean here.
+// Return values of PKCS #11 (version 2.40, section 5.1), grouped by how this package handles them.
 const TOKEN_GONE: readonly number[] = [0x03, 0x32, 0xe0, 0xe1]
 const SESSION_GONE: readonly number[] = [0x30, 0x60, 0x82, 0xb0, 0xb3, 0x101, 0x190]
 const PIN_REFUSED: readonly number[] = [0xa0, 0xa1, 0xa2, 0xa3, 0xa4, 0x102]
@@ -27,7 +27,7 @@ export const isLoggedIn = (error: unknown): boolean => LOGGED_IN.includes(return
 
 export const isInitialized = (error: unknown): boolean => returnValueOf(error) === ALREADY_INITIALIZED
 
-/** The standard's name of a return value, which says nothing about the caller's own data. */
+/** Returns the name of a return value (`CKR_…`) for an error message. The name reveals none of the caller's data. */
 const nameOf = (error: unknown): string =>
   isError(error) && /^CKR_[A-Z0-9_]{1,60}$/u.test(error.message) ? ` (${error.message})` : ''
 

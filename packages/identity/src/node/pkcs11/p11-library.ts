@@ -8,7 +8,7 @@ import type { P11Library, P11Package, P11Slot } from './p11-shape.ts'
 /** Loads the optional package `node-webcrypto-p11`. Tests pass a replacement. */
 export type LoadP11 = () => Promise<P11Package>
 
-// Loaded by name, so that users without an HSM need neither the package nor its types.
+// The package is imported through this constant, so that users without an HSM need neither the package nor its types.
 const PACKAGE = 'node-webcrypto-p11'
 const ITS_LIBRARY_LOADER = 'graphene-pk11'
 
@@ -38,8 +38,8 @@ export const loadP11: LoadP11 = async () => {
 }
 
 /**
- * The package initializes a library without thread locking. So its dependency initializes the library first, with
- * locking enabled.
+ * Adds `prepare` to the package. `node-webcrypto-p11` initializes a library without thread locking. So `prepare`
+ * initializes the library first, with locking, through the dependency `graphene-pk11`.
  */
 function withLocks({ Crypto }: P11Package): P11Package {
   const { resolve } = requireHere()
@@ -52,7 +52,7 @@ function withLocks({ Crypto }: P11Package): P11Package {
   }
 }
 
-/** No machine has more readers; it only bounds a search. */
+/** The maximum number of slots that are searched. No machine has more readers. */
 const MAX_SLOTS = 64
 
 // A library is initialized once for the whole process, and finalizing it would end all its sessions. So it is kept, and
@@ -75,13 +75,12 @@ function loadLibrary(p11: P11Package, name: string): P11Library {
   try {
     p11.prepare?.(name)
   } catch {
-    // What is wrong with it is told when it is loaded for use.
+    // The loop below loads the library again, and reports the error.
   }
   let last: unknown
   for (let slot = 0; slot < MAX_SLOTS; slot += 1) {
     try {
-      // The package loads a library only together with a session. That is closed at once; any slot that gives one will
-      // do.
+      // The package can load a library only by opening a session. Any slot will do, and the session is closed at once.
       const { slot: opened, session } = new p11.Crypto({ library: name, slot })
       session.close()
       return opened.module
@@ -93,7 +92,7 @@ function loadLibrary(p11: P11Package, name: string): P11Library {
           'pkcs #11 library cannot be loaded; give the path of the shared library that came with the hsm',
         )
       }
-      // An empty slot, or a token that was never initialized: the next one may be better.
+      // The next slot is tried if this slot is empty, or if its token was never initialized.
       if (!isTokenGone(error)) throw tokenFailure(error)
       last = error
     }

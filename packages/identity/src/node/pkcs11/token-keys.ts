@@ -54,14 +54,14 @@ function kindOf({ type, algorithm }: P11Key): TokenKeyKind {
   return algorithm.name.startsWith('AES') ? 'wrapping' : 'other'
 }
 
-/** Every key of the token that can be read as one, public ones included. */
+/** Returns all keys on the token that `node-webcrypto-p11` can read, including public keys. */
 async function allKeys({ keyStorage }: P11Crypto): Promise<readonly P11Key[]> {
   const keys: P11Key[] = []
   for (const id of await keyStorage.keys()) {
     try {
       keys.push(await keyStorage.getItem(id))
     } catch (error) {
-      // A kind of key that the package does not know is none of ours; a lost session is another matter.
+      // A key of a type that the package does not know is skipped. PKCS #11 errors, such as a lost session, are thrown.
       if (isError(error) && error.message.startsWith('CKR_')) throw error
     }
   }

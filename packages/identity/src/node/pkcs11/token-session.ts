@@ -34,7 +34,7 @@ const PIN_LOCKED = 0x40000
 
 const LOCKED = 'pin of the token is locked; have its security officer unlock it'
 
-/** `null` for one that does not answer: what is wrong with another token is no reason not to find this one. */
+/** Returns the slot's token, or `null` if it does not answer. So a faulty token does not stop the search for others. */
 function tokenOf(slot: P11Slot): P11Token | null {
   try {
     return slot.getToken()
@@ -70,10 +70,10 @@ export function findToken(p11: P11Package, library: string, choice: TokenChoice)
   return only
 }
 
-/** Refuses to use up the last try without an operator, and any try on a PIN that is locked. */
+/** Refuses the login if the PIN is locked. The last attempt is kept for an operator, so only `asked` may use it. */
 function checkTries(flags: number, time: LoginTime): void {
   if ((flags & PIN_LOCKED) !== 0) throw hsmError('HSM_PIN_REFUSED', LOCKED)
-  // A program that is started again and again would otherwise use up all of them with one wrong setting.
+  // Otherwise a program with a wrong PIN in its settings would use up all attempts by restarting.
   if ((flags & PIN_FINAL_TRY) !== 0 && time !== 'asked') {
     throw hsmError(
       'HSM_PIN_REFUSED',
@@ -124,7 +124,7 @@ export function closeSession({ session }: P11Crypto): void {
     try {
       step()
     } catch {
-      // A session that is gone is closed.
+      // A lost session counts as closed.
     }
   }
 }

@@ -38,8 +38,8 @@ export interface TokenTurns {
 
 const MAX_PIN_LENGTH = 256
 
-// The login belongs to the process. A second opening would be logged in whatever its PIN, and its end would log the
-// first one out.
+// The tokens that this process has open. A PKCS #11 login applies to the whole process. So a second opening of a token
+// would succeed with any PIN, and closing it would log out the first opening.
 const open = new WeakMap<P11Package, Set<string>>()
 
 async function readPin(pin: PinSource): Promise<string> {
@@ -60,11 +60,11 @@ export async function openTurns(parts: TokenParts, load: LoadP11): Promise<Token
   const name = `${library}\n${serialNumber}\n${label}`
   if (taken.has(name))
     throw hsmError('HSM_BUSY', 'this process has the token open already; share it, or close it first')
-  // One and the same token from now on, wherever it is plugged in.
+  // A lost session is reopened on the same token, even if the token has moved to another slot.
   const choice: TokenChoice = { label, serialNumber }
   const session = (found: FoundToken, text: string, time: LoginTime): P11Crypto =>
     openSession(p11, found, { pin: text, time })
-  // Reserved before the PIN is requested, which may take a while.
+  // The token is marked as open before the PIN is requested, because that request may take a while.
   taken.add(name)
   let crypto: P11Crypto | null
   try {
@@ -86,7 +86,7 @@ export async function openTurns(parts: TokenParts, load: LoadP11): Promise<Token
       crypto = session(findToken(p11, library, choice), text, 'again')
       return crypto
     } catch (error) {
-      // Tries are few: a PIN that was refused once is not tried a second time.
+      // A refused PIN is not tried again, because the token allows only a few attempts.
       const failure = tokenFailure(error)
       if (failure.code === 'HSM_PIN_REFUSED') ended = failure
       throw failure

@@ -26,12 +26,12 @@ export interface Attendance {
 export function attendServer(server: Server, { arrived, finishWith }: Attendance): () => void {
   const seen = new WeakSet<TLSSocket>()
   const leaving = new WeakSet<Duplex>()
-  // The latest of each connection. One that had none yet is given its first one.
+  // The latest response of each connection. A draining connection without a response closes after its first response.
   const responses = new WeakMap<Duplex, ServerResponse>()
   let latest: TLSSocket | null = null
 
   const onConnection = (socket: TLSSocket): void => {
-    // Servers that take clients without ALPN emit this again for the same socket.
+    // A server that accepts clients without ALPN emits `secureConnection` again for the same socket.
     if (seen.has(socket)) return
     seen.add(socket)
     latest = arrived(socket) ? socket : null
@@ -42,7 +42,8 @@ export function attendServer(server: Server, { arrived, finishWith }: Attendance
       if (response !== undefined) lastResponse(response)
     })
   }
-  // Emitted while `secureConnection` is: the session is that of the latest socket, which it hides behind a proxy.
+  // Node emits `session` during `secureConnection`, so the session belongs to the latest socket. `session.socket`
+  // cannot be used, because it is only a proxy.
   const onSession = (session: ServerHttp2Session): void => {
     session.prependListener('stream', (stream, headers) => {
       // A client may reset any stream. Without a listener, that error would end the process.
@@ -64,8 +65,8 @@ export function attendServer(server: Server, { arrived, finishWith }: Attendance
 
   server.prependListener('secureConnection', onConnection)
   server.on('session', onSession)
-  // An HTTP/2 server that has any listener for requests answers every stream by that interface, and a host may do it by
-  // the other one. So this waits for the host's own.
+  // Any listener for `request` makes an HTTP/2 server handle every stream through the compatibility API. The host may
+  // use the event `stream` instead. So `onRequest` is added only when the host adds its own listener for `request`.
   const onListener = (event: string | symbol): void => {
     if (event !== 'request') return
     server.off('newListener', onListener)
@@ -82,15 +83,15 @@ export function attendServer(server: Server, { arrived, finishWith }: Attendance
 }
 
 /**
- * Libraries make a URL of the host that a client names. When there is none, or one that no URL can have, their error
- * would end the process.
+ * Replaces a missing or invalid host name in the headers with `host.invalid`. Libraries build a URL from that name, and
+ * their error would end the process.
  */
 function mendHost(headers: IncomingHttpHeaders, name: ':authority' | 'host'): void {
   const host = headers[name] ?? headers.host ?? ''
   if (!URL.canParse(`https://${host}`)) headers[name] = 'host.invalid'
 }
 
-/** The client is told with the response itself, if its head was not sent yet. */
+/** Closes the connection after this response (`Connection: close`). It has no effect if the headers were sent. */
 const lastResponse = (response: ServerResponse): void => {
   if (!response.headersSent) response.shouldKeepAlive = false
 }

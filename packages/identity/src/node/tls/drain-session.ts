@@ -10,7 +10,7 @@ const LONGEST_WAIT_MS = 5000
 /** Requests are held for at most this many round trips. */
 const MAX_ROUNDS = 4
 
-/** Keeps back the events of an emitter for which `isHeld` is true. Returns a function that emits them. */
+/** Holds back the events of an emitter for which `isHeld` is true. Returns a function that emits the held events. */
 function holdEvents(emitter: EventEmitter, isHeld: (event: string | symbol, first: unknown) => boolean): () => void {
   const emit = emitter.emit.bind(emitter)
   const held: [string | symbol, ...unknown[]][] = []
@@ -54,7 +54,7 @@ export function drainSession(session: ServerHttp2Session): void {
     if (session.destroyed || session.closed) return
     const before = streams.length
     session.ping(NOTICE, () => {
-      // Requests may follow the answer in the same packet.
+      // The check is deferred, because requests may follow the ping's answer in the same packet.
       setImmediate(() => {
         if (streams.length === before || round === MAX_ROUNDS) close()
         else awaitQuiet(round + 1)

@@ -13,7 +13,7 @@ export interface EndingPlan {
 }
 
 interface Ending {
-  /** The last instant of the peer's certificate, epoch milliseconds. */
+  /** The last time at which the peer's certificate is valid, in epoch milliseconds. */
   notAfter: number
   now: () => number
   readonly latest: number
@@ -22,22 +22,25 @@ interface Ending {
   readonly noticeMs: number
 }
 
-/** A younger connection gets half of its time, since the next connection may be shown the same certificate. */
+/**
+ * How long before its end a connection is asked to close. The notice is at most half of the time that a new connection
+ * has left, because the peer may present the same certificate on the next connection.
+ */
 const DRAIN_NOTICE_MS = 600_000
 
-/** With less notice than this a connection is not asked to end, since its successor would be asked at once, too. */
+/** With a shorter notice, a connection is not asked to close, because its successor would be asked at once too. */
 const SHORTEST_NOTICE_MS = 500
 
 const endings = new Map<TLSSocket, Ending>()
 
 /**
- * No longer between two looks at all of them, in milliseconds: a clock that is put forward is noticed, too. A look at
- * thousands of connections costs less than a call does.
+ * The longest pause between two checks of all connections, in milliseconds. So a clock that is set forward is noticed
+ * too. A check is cheap, even with thousands of connections.
  */
 const LONGEST_PAUSE_MS = 5000
 let next: { readonly at: number; readonly timer: NodeJS.Timeout } | null = null
 
-/** The time until the next step of a connection: its notice, or else its end. */
+/** Returns the time until the connection is asked to close. If that is not pending, returns the time until its end. */
 const dueInMs = ({ notAfter, latest, now, finish, noticeMs }: Ending): number =>
   Math.min(notAfter, latest) + 1 - now() - (finish === null ? 0 : noticeMs)
 
@@ -58,10 +61,10 @@ function look(): void {
   if (endings.size > 0) lookIn(soonestMs)
 }
 
-/** Schedules a look, unless an earlier one is scheduled. */
+/** Schedules a check of all connections, unless an earlier check is scheduled. */
 function lookIn(ms: number): void {
   const now = performance.now()
-  // An overdue timer stays, but does not count. It never fires if it is one of the fake timers of a host's test.
+  // An overdue timer is neither cleared nor relied on. It may be a fake timer of a host's test, which never fires.
   if (next !== null && next.at > now) {
     if (next.at <= now + ms) return
     clearTimeout(next.timer)

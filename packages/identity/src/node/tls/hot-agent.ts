@@ -41,7 +41,8 @@ class IdentityAgent extends Agent {
     super({ keepAlive: true, ...options })
     this.#hot = hot
     this.#servername = servername
-    // Runs before Node's listener, which would give the connection to a waiting request. That request gets a new one.
+    // This listener runs before Node's, which would give a retired connection to a waiting request. That request then
+    // gets a new connection.
     this.prependListener('free', (socket: Duplex) => {
       if (this.#retired.has(socket)) socket.destroy()
     })
@@ -71,8 +72,8 @@ class IdentityAgent extends Agent {
   }
 
   /**
-   * At once, so that the agent counts the connection, and its request can time out or be given up. Nothing is sent on
-   * it before it was admitted.
+   * Returns the socket before its handshake, so that the agent counts the connection, and the request can time out or
+   * be aborted. No request is sent before the server was admitted.
    */
   override createConnection(target: RequestOptions): Duplex {
     const socket = this.#hot.dial({
@@ -91,7 +92,7 @@ class IdentityAgent extends Agent {
   }
 }
 
-/** The connection leaves the pool at once. Otherwise a request could get it before its event `close`. */
+/** Destroys a connection and removes it from the pool at once. Otherwise a request could get it before `close`. */
 function closeIdle(socket: Duplex): void {
   socket.destroy().emit('agentRemove')
 }

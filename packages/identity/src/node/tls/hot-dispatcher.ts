@@ -36,7 +36,7 @@ export interface HotConnectorOptions {
 /** The delay of TCP keep-alive that `undici` sets, in milliseconds. */
 const KEEP_ALIVE_DELAY_MS = 60_000
 
-/** @param opened - Told of each connection when it is dialled. */
+/** @param opened - Called with each new connection, before its handshake. */
 function createConnector(hot: HotTls, options: HotConnectorOptions, opened: (socket: TLSSocket) => void): Connector {
   const { protocols = ['http/1.1'], servername = 'swarm-manager' } = options
   const { timeout, ...settings } = dialSettingsOf(options.connect ?? {})
@@ -139,7 +139,7 @@ export function hotDispatcher<Dispatcher extends ClosableDispatcher>(
     const gone = (): void => {
       former.delete(before)
     }
-    // Closing fails for one that was destroyed already: it is gone as well.
+    // `close` rejects if the dispatcher was destroyed already. The dispatcher is removed from `former` in both cases.
     former.set(before, before.close().then(gone, gone))
   }
   let current = open()

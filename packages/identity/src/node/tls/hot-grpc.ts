@@ -31,7 +31,7 @@ export interface GrpcChannel {
   createCall: (...call: never[]) => unknown
 }
 
-/** A call says once that it has ended, however it did. Its published type does not tell. */
+/** A gRPC call reports its end once to each watcher, whatever the outcome. The published types lack this method. */
 interface WatchedCall {
   addStatusWatcher: (watcher: () => void) => void
 }
@@ -103,7 +103,7 @@ export function hotGrpcChannel<Channel extends GrpcChannel>(
   let isOpen = true
   let current = open()
   const former = new Set<Opened<Channel>>()
-  // A channel that closes refuses the calls that wait for a connection, so that it closes after the last of its calls.
+  // A former channel is closed only after its last call, because closing would fail calls that wait for a connection.
   const closeFormer = (opened: Opened<Channel>): void => {
     if (former.delete(opened)) opened.channel.close()
   }
@@ -196,7 +196,7 @@ export function serveGrpc(hot: HotTls, server: Server, createInjector: () => Grp
   const leave = hot.serve(server)
   const unfollow = hot.follow({
     swap: () => {
-      // The former one lives on for its connections, until they are drained.
+      // The former injector keeps serving its connections until they are drained.
       injector = null
     },
   })

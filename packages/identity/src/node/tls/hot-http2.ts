@@ -47,10 +47,10 @@ interface Opened {
 }
 
 /**
- * Counts the requests of a session: one that closes refuses those which wait for the connection, or for their turn on
- * it.
+ * Counts the open requests of a session, so that the session closes only after the last one. Closing it earlier would
+ * fail the requests that wait for the connection or for a free stream.
  *
- * @param giveUp - Called when the last request was given up before there was a connection.
+ * @param giveUp - Called if the last request is aborted before the connection is established.
  */
 function counted(session: ClientHttp2Session, authority: string, giveUp: () => void): Opened {
   let open = 0
@@ -74,14 +74,14 @@ function counted(session: ClientHttp2Session, authority: string, giveUp: () => v
     const destroy = stream.destroy.bind(stream)
     stream.destroy = (error) => {
       destroy(error)
-      // At once, so that the next request does not wait for this connection, too.
+      // The request ends at once, so that the next request does not wait for the same pending connection.
       if (session.connecting) end()
       return stream
     }
     const close = stream.close.bind(stream)
     stream.close = (code, callback) => {
       close(code, callback)
-      // Node would keep it until there is a connection.
+      // Node would keep the closed stream until the connection is established.
       if (session.connecting) stream.destroy()
     }
     return stream
@@ -118,7 +118,7 @@ export function hotHttp2(hot: HotTls, authority: string | URL, options: HotHttp2
       if (current === opened) current = null
       socket.destroy()
     })
-    // Each request that fails with the session says so itself.
+    // The session's error is ignored, because each affected request reports its own error.
     opened.session.on('error', () => undefined)
     const finish = (): void => {
       if (current === opened) current = null

@@ -21,7 +21,7 @@ export interface DrainReport {
 
 interface Live {
   readonly generation: number
-  /** Asks the connection to end as soon as what it does now is done. */
+  /** Asks the connection to close after its current requests. */
   finish: (() => void) | null
 }
 
@@ -81,7 +81,7 @@ export function createLiveConnections(): LiveConnections {
     add: (connection, generation) => {
       if (connection.destroyed || open.has(connection)) return
       open.set(connection, { generation, finish: null })
-      // A handshake that began under a former identity may end after the others were asked.
+      // A handshake with a former identity may complete after the other connections were asked to close.
       if (generation < askedBelow) asked.add(connection)
       connection.once('close', () => {
         open.delete(connection)
@@ -107,7 +107,7 @@ export function createLiveConnections(): LiveConnections {
       using gone = joinSignals(signal)
       const look = (connection: Duplex, of: number): void => {
         if (of >= generation) return
-        // Those that came since belong to the old ones too.
+        // Connections of an old generation that were added during the drain are counted too.
         old.add(connection)
         left.delete(connection)
         if (left.size === 0) left = new Set(below(generation))

@@ -71,7 +71,7 @@ export function managerBehind(
 
 const EMPTY_NAME = { der: new Uint8Array(0), attributes: [] }
 
-/** The names that say what a node is. */
+/** The server names that stand for a role. */
 const ROLES: ReadonlyMap<string, Role> = new Map([
   ['swarm-manager', 'manager'],
   ['swarm-ca', 'manager'],
@@ -84,7 +84,7 @@ const roleNameIn = ({ subjectaltname = '' }: PeerCertificate): string =>
 
 const CERTIFICATE = /-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/gu
 
-/** Returns the roots in a bundle that TLS has accepted. A root that we cannot parse is not trusted. */
+/** Returns the roots in a bundle that TLS has accepted. A root that this package cannot parse is not trusted. */
 function rootsIn(trustBundle: string): readonly Certificate[] {
   return (trustBundle.match(CERTIFICATE) ?? []).flatMap((pem) => {
     try {
@@ -95,7 +95,10 @@ function rootsIn(trustBundle: string): readonly Certificate[] {
   })
 }
 
-/** The cluster of a client by its own certificate, be it a node's or an operator's. */
+/**
+ * Returns the cluster id in the client's own certificate, which is a node's or an operator's. Returns `null` if the
+ * certificate names no cluster, or has a URI such as a SPIFFE ID.
+ */
 function ownCluster(certificateChain: string): ClusterId | null {
   try {
     const { subject, altNames } = parseCertificate(new Uint8Array(new X509Certificate(certificateChain).raw))

@@ -1,6 +1,6 @@
 import tls, { type ConnectionOptions, type SecureContextOptions } from 'node:tls'
 
-/** The options of a TLS context that say how TLS is spoken. None of them names a key, a certificate or a root. */
+/** The protocol settings of a TLS context. None of them holds a key, a certificate or a root. */
 const CONTEXT_SETTINGS = [
   'ciphers',
   'crl',
@@ -16,7 +16,7 @@ const CONTEXT_SETTINGS = [
   'sigalgs',
 ] as const
 
-/** The options of a client's socket that cannot change who the client is, or skip the check of the server. */
+/** The options of a client's socket that can neither change the client's identity nor skip the check of the server. */
 const SOCKET_SETTINGS = [
   'autoSelectFamily',
   'autoSelectFamilyAttemptTimeout',

@@ -15,7 +15,7 @@ export function whenAdmitted(socket: TLSSocket, callback: (error: Error | null) 
     settle(null)
   })
   socket.on('error', settle)
-  // Who destroys a connection need not say why.
+  // A connection can be destroyed without an error.
   socket.once('close', () => {
     settle(
       new IdentityError(
