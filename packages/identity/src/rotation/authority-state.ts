@@ -182,7 +182,7 @@ export const clusterAuthority: Decider<AuthorityState, AuthorityCommand, Authori
   evolve,
 }
 
-/** Nodes in one event of a snapshot. */
+/** The maximum number of nodes in one event of a snapshot. */
 const NODES_PER_EVENT = 1000
 
 /**

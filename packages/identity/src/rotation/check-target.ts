@@ -51,7 +51,8 @@ function checkDistinct(state: FoundedAuthority, current: Certificate, root: Cert
   const problem = authorityProblem(root)
   if (problem !== null) throw unfit(problem)
   const { givenUp = [], target = null, hasReissued = false } = state.rotation ?? {}
-  // A root under which nothing was issued leaves no trace; and one may go back to the very root that was given up.
+  // An abandoned target root is compared only if it may have issued certificates. A rotation may return to exactly the
+  // same abandoned root.
   const tried = [...givenUp, ...(hasReissued && target !== null ? [target.root.certificate] : [])]
     .map((pem) => parseCertificate(pem))
     .filter(({ der }) => !equalBytes(der, root.der))
@@ -63,7 +64,7 @@ function checkDistinct(state: FoundedAuthority, current: Certificate, root: Cert
   }
 }
 
-/** Root and intermediates are what peers accept as issuers, each named as the signer of the one below. */
+/** Checks that peers accept the root and its intermediates as issuers, and that each names the next as its issuer. */
 function checkFit({ root, intermediates }: TargetParts, lifetimeMs: number, now: number): void {
   if (!isWithin(root, now) || root.notAfter - now < lifetimeMs)
     throw unfit('is not valid now, or ends before the first certificate that it would issue')
@@ -104,7 +105,7 @@ function checkVouched(state: FoundedAuthority, current: Certificate, parts: Targ
   const bridges = state.bridges.filter(({ until }) => until > now)
   const ladder = [crossSigned, ...bridges.map((bridge) => parseCertificate(bridge.crossSigned))]
   const trusted = [current, ...bridges.map(({ certificate }) => parseCertificate(certificate))]
-  // The nth twin has so many CAs below it, and the root that signed it one more.
+  // The cross-signed root at index `at` has `intermediates.length + at` CAs below it. Its signer has one more.
   const hasRoom = ({ pathLength }: Certificate, below: number): boolean => pathLength === null || pathLength >= below
   const room =
     ladder.every((each, at) => hasRoom(each, intermediates.length + at)) &&

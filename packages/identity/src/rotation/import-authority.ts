@@ -31,7 +31,7 @@ export interface ImportOptions {
   readonly verifier: SignatureVerifier
 }
 
-/** The chain that nodes present has room for one more beside the cross-signed root. */
+/** A root and one intermediate. A node's chain has room for only one intermediate beside a cross-signed root. */
 const MAX_IMPORTED = 2
 
 const unfit = (problem: string): IdentityError =>

@@ -108,7 +108,7 @@ export function planRotation(state: FoundedAuthority, options: PlanOptions): Rot
   const remaining = asking ? stragglers.length : over ? 0 : members.length
   const window = asking ? rotation.window : policy.startWindow
   const perMs = paceOf(state, window, options)
-  // Who is behind and cannot be reached has that as its reason.
+  // A member that has not renewed and is unreachable always has the reason `offline`.
   const dead = asking ? stragglers.filter(({ reason }) => reason === 'offline') : over ? [] : members.filter(isAway)
   return {
     phase: rotation?.phase ?? 'idle',

@@ -27,14 +27,14 @@ export interface RotationRoster {
   readonly of: (membership: Membership) => RotationMembers
 }
 
-/** When it is a node's turn. */
+/** A node's place in the order in which nodes are asked to renew. */
 interface Turn {
   readonly nodeId: string
   readonly asked: number
   readonly admittedAt: number
 }
 
-/** The oldest member first, as members are listed. */
+/** Sorts the oldest member first, as in the list of members. */
 const byAge = (a: Turn, b: Turn): number =>
   a.admittedAt - b.admittedAt || (a.nodeId < b.nodeId ? -1 : a.nodeId > b.nodeId ? 1 : 0)
 
@@ -42,7 +42,7 @@ const byAge = (a: Turn, b: Turn): number =>
 export function createRotationRoster({ isReachable }: RosterOptions): RotationRoster {
   const turns = new Map<string, Turn>()
   const order = createSortedSet<Turn>((a, b) => inTurn(a.asked, b.asked) || byAge(a, b))
-  // What `turns` and `order` were made from.
+  // The target, the members and the progress from which `turns` and `order` were built.
   let goal = ''
   let nodes: ShardedMap<NodeRecord> = emptyShardedMap()
   let progress: ShardedMap<NodeProgress> = emptyShardedMap()
@@ -86,7 +86,7 @@ export function createRotationRoster({ isReachable }: RosterOptions): RotationRo
       const next: string[] = []
       if (most === 0) return next
       for (const { nodeId, asked } of order.values()) {
-        // Those after it were asked even later.
+        // This node may still answer. All following nodes were asked no earlier, so they may still answer too.
         if (mayAnswer(rotation, asked, now)) break
         if (isReachable(nodeId)) next.push(nodeId)
         if (next.length === most) break

@@ -17,7 +17,7 @@ import type { AuthorityRoot, Rotation } from './rotation-state.ts'
  */
 const MAX_BRIDGES = 1
 
-/** A chain has room for the leaf and two more. */
+/** The maximum number of certificates that follow the leaf in a chain. */
 const MAX_ABOVE_LEAF = 2
 
 const refused = (code: IdentityErrorCode, message: string): IdentityError => new IdentityError(code, message)
@@ -101,7 +101,7 @@ function finish(
     )
   }
   if (rotation.phase === 'reverting') return [{ type: 'rotation-reverted', at: now }]
-  // A node that got its certificate at this very moment keeps it for a whole lifetime.
+  // The bridge lasts at least one lifetime, because a node may have got its certificate just now.
   const bridgeUntil = Math.max(rotation.latestNotAfter, now + state.lifetimeMs)
   return [{ type: 'rotation-finished', at: now, bridgeUntil, tokensUntil: now + rotation.policy.tokenOverlapMs }]
 }
@@ -130,7 +130,7 @@ export function decideRotation(state: FoundedAuthority, command: RotationCommand
       const aim = aimOf(rotation, state.roots[0])
       const news = command.nodes.filter(({ nodeId, rootId, notAfter }) => {
         const { presents, presentedFor } = progressOf(rotation, nodeId)
-        // A renewal that lives longer than all before it makes the bridge longer.
+        // A certificate that expires later than all observed ones is recorded, because it extends the bridge.
         const longer = rootId === aim && notAfter > rotation.latestNotAfter
         return longer || presents !== rootId || presentedFor !== rotation.aim
       })

@@ -21,9 +21,9 @@ const planned = (policy: RotationPolicy, at: number): Rotation => ({
   tokensUntil: null,
 })
 
-/** Towards another aim: what nodes present stays known, what they were asked counts for nothing. */
+/** Gives the rotation a new target. The roots that nodes presented stay recorded, but earlier requests do not count. */
 function towards(state: FoundedAuthority, change: Pick<Rotation, 'phase' | 'target'>, at: number): FoundedAuthority {
-  // A rotation whose old root has gone already is over; only its bridge stays.
+  // In the phase `finishing`, the old root is dropped already. So a new rotation starts, and only the bridge remains.
   const before =
     state.rotation === null || state.rotation.phase === 'finishing'
       ? planned(state.rotation?.policy ?? DEFAULT_ROTATION_POLICY, at)
@@ -75,7 +75,7 @@ function finished(state: FoundedAuthority, event: RotationEvent & { type: 'rotat
   const bridge = { certificate: roots[0].certificate, crossSigned, until: event.bridgeUntil, ...drains }
   const bridges = [bridge, ...state.bridges.filter(({ until }) => until > event.at)]
   const finishing = { ...rotation, phase: 'finishing' as const, target: null, tokensUntil: event.tokensUntil }
-  // Who came over has been counted for the last time.
+  // The progress of the nodes is dropped, because all members have renewed.
   return { ...withRotation(state, { ...finishing, progress: emptyShardedMap() }), roots: [root], bridges }
 }
 

@@ -39,11 +39,11 @@ export const MAX_SPIFFE_BUNDLE_ROOTS = 128
 // Limit (Certificates): SPIFFE bundle | $ | `SPIFFE_BUNDLE_TOO_LARGE`
 export const MAX_SPIFFE_BUNDLE_BYTES: number = 512 * 1024
 
-// Those for X509-SVIDs and those for tokens, with much room.
+// The maximum number of keys in a bundle. It leaves ample room for the keys of both X509-SVIDs and JWT-SVIDs.
 // Limit (Certificates): keys of a SPIFFE bundle, also those that are ignored | $ | `SPIFFE_BUNDLE_TOO_LARGE`
 const MAX_KEYS = 512
 const MAX_SEQUENCE = 2n ** 64n - 1n
-// Ten years; a longer hint asks for nothing.
+// The longest refresh hint is ten years. A longer hint would have no practical meaning.
 const MAX_HINT_SECONDS = 10 * 365 * 24 * 60 * 60
 const WHOLE = /^(?:0|[1-9][0-9]{0,19})$/u
 const KEY_KINDS: readonly (JsonValue | undefined)[] = ['EC', 'RSA', 'OKP']
@@ -76,7 +76,7 @@ function textOf(document: string | Uint8Array): string {
 
 const isObject = (value: JsonValue | undefined): value is ReadonlyMap<string, JsonValue> => value instanceof Map
 
-/** A whole number from 0 to `limit`, or `null` when the member is absent. */
+/** Returns a whole number from 0 to `limit`, or `null` if the member is absent. */
 function readWhole(value: JsonValue | undefined, limit: bigint, name: string): bigint | null {
   if (value === undefined) return null
   const digits = value !== null && typeof value === 'object' && 'digits' in value ? value.digits : ''
@@ -85,7 +85,7 @@ function readWhole(value: JsonValue | undefined, limit: bigint, name: string): b
   return BigInt(digits)
 }
 
-/** The certificate of one JWK, or `null` for an entry that is to be passed over (X509-SVID section 6.2). */
+/** Returns the certificate of one JWK, or `null` for an entry that must be ignored (X509-SVID section 6.2). */
 function readKey(key: JsonValue): Certificate | null {
   if (!isObject(key)) throw malformed('has a key that is not an object')
   if (key.get('use') !== 'x509-svid' || !KEY_KINDS.includes(key.get('kty'))) return null
@@ -95,7 +95,7 @@ function readKey(key: JsonValue): Certificate | null {
   const [first] = certificates as readonly JsonValue[]
   if (first === undefined) return null
   const der = typeof first === 'string' ? decodeBase64(encoder.encode(first)) : null
-  // 0x30 begins a sequence; a text that is PEM once decoded is a second spelling.
+  // DER begins with 0x30 (SEQUENCE). This check refuses base64 of PEM, so that a certificate has only one encoding.
   if (der?.[0] !== 0x30) throw malformed('has a certificate that is not canonical base64 of der')
   const certificate = readCertificate(der)
   if (certificate === null) return null
@@ -105,7 +105,7 @@ function readKey(key: JsonValue): Certificate | null {
   return certificate
 }
 
-/** `null` for a kind of key that this package does not know: without it fewer are trusted, not more. */
+/** Returns `null` for an unsupported type of key. Skipping such a root is safe, because it only reduces trust. */
 function readCertificate(der: Uint8Array): Certificate | null {
   try {
     return parseCertificate(der)

@@ -16,7 +16,7 @@ const ED25519_BYTES = 32
 
 const decoder = new TextDecoder()
 
-/** RFC 4648 section 5, without padding. */
+/** Encodes bytes as base64url without padding (RFC 4648 section 5). */
 const base64url = (bytes: Uint8Array): string =>
   decoder.decode(encodeBase64(bytes)).replaceAll('+', '-').replaceAll('/', '_').replace(/=+$/u, '')
 
@@ -24,7 +24,7 @@ function rsaMembers(publicKey: Uint8Array<ArrayBuffer>): readonly (readonly [str
   const reader = openDer(publicKey, CERTIFICATE_REFUSAL)
   descend(reader, SEQUENCE)
   skipContent(reader, SEQUENCE)
-  // One byte says how many bits are unused: none.
+  // The first byte of the BIT STRING is skipped. It is the number of unused bits, which is 0.
   descend(reader, BIT_STRING)
   reader.at += 1
   descend(reader, SEQUENCE)

@@ -13,7 +13,7 @@ const urisOf = ({ altNames }: Certificate): readonly string[] =>
 export function mayVouchFor(domain: TrustDomain, issuer: Certificate): boolean {
   const uris = urisOf(issuer)
   const own = spiffeIdOf(domain)
-  // With a slash behind it in the standard's own example (SPIFFE Trust Domain and Bundle, appendix A).
+  // A trailing slash is accepted, because the standard's example has one (SPIFFE Trust Domain and Bundle, appendix A).
   return uris.length === 0 || (uris.length === 1 && (uris[0] === own || uris[0] === `${own}/`))
 }
 

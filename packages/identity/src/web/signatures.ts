@@ -23,7 +23,7 @@ function toRawSignature(der: Uint8Array, scalarBytes: number): Uint8Array<ArrayB
       concatBytes([new Uint8Array(scalarBytes), scalar]).subarray(-scalarBytes),
     ),
   )
-  // Encoding it again finds negative numbers, numbers that are too long, and bytes after the end.
+  // Encoding the result again detects negative numbers, numbers that are too long, and trailing bytes.
   if (!equalBytes(encodeEcdsaSignature(raw) ?? new Uint8Array(), der))
     throw new RangeError('the signature is not in DER')
   return raw
@@ -37,7 +37,8 @@ const withHash = (keyType: KeyType, algorithm: SignatureAlgorithm) => ({
 /** Verifies signatures with Web Crypto. If the browser does not support a key type, the result is `false`. */
 export const webVerifier: SignatureVerifier = {
   verify: async ({ keyType, publicKey }, algorithm, data, signature) => {
-    // Outside a secure context there is no `subtle`. That must not look like a wrong signature.
+    // Outside a secure context, `crypto.subtle` is missing. This line then throws, instead of reporting a wrong
+    // signature.
     const verify = crypto.subtle.verify.bind(crypto.subtle)
     if (!canSign(keyType, algorithm)) return false
     try {
