@@ -30,7 +30,7 @@ export function createId(random: RandomSource): Id {
  */
 export function parseId(text: string): Id {
   if (SHAPE.test(text)) {
-    // A regular expression also matches a list or a buffer that holds such a text.
+    // `SHAPE.test` converts its argument to a string, so it also matches an array or a buffer that holds an id.
     checkString('id', text)
     return text as Id
   }

@@ -50,8 +50,8 @@ export function createLeakScanner(): LeakScanner {
 
   const push = (chunk: string): readonly Leak[] => {
     const text = carry + textOf(chunk)
-    // The line end is found once and then advanced. A new search for each leak would take quadratic time on a long line
-    // full of leaks. The carry may hold line ends that were counted for a leak behind them.
+    // The search for line ends continues from the last one. A new search for each leak would take quadratic time on a
+    // long line full of leaks. Line ends in `carry` are skipped if they were already counted for an earlier leak.
     let lineEnd = text.indexOf('\n', Math.max(0, lineOffset - carryOffset))
     const countLines = (until: number): void => {
       while (lineEnd >= 0 && lineEnd < until) {
@@ -92,7 +92,10 @@ export function findLeaks(text: string): readonly Leak[] {
   return createLeakScanner().push(text)
 }
 
-/** Bytes from plain JavaScript are read as UTF-8. Any other value would be reported as free of leaks. */
+/**
+ * Returns the chunk as text. Bytes, which callers in plain JavaScript may pass, are read as UTF-8. Any other type is
+ * refused, because it would be reported as free of leaks.
+ */
 function textOf(chunk: unknown): string {
   if (isBytes(chunk)) return new TextDecoder('utf-8', { ignoreBOM: true }).decode(chunk)
   checkString('text', chunk)

@@ -12,7 +12,7 @@ const SHAPE =
 const MARK_CHARS = 3
 /** The secret part of a share: its value, a hyphen, and the checksum, which reveals something about the value. */
 const SHARE_SECRET_CHARS = 59
-/** `LWSHARE-1-255of255-255-`, a set id of 25 digits, a hyphen, and the secret part. */
+/** The length of the longest share: `LWSHARE-1-255of255-255-`, a set id of 25 digits, a hyphen, and the secret part. */
 const MAX_SHARE_CHARS = 108
 const DIGEST_PREFIX_DIGITS = 8
 
@@ -58,7 +58,7 @@ export function* secretParts(text: string): Generator<SecretPart, void, void> {
   }
 }
 
-/** The first digits of the digest, or `null` when one of the two numbers is too large for its bits. */
+/** Returns the first hex digits of the digest, or `null` if the digest exceeds 256 bits or the secret 128 bits. */
 function prefixOfToken(digestDigits: string, secretDigits: string): string | null {
   const digest = decodeBase36(digestDigits, TRUST_DIGEST_BYTES)
   if (digest === null || !isWhole(decodeBase36(secretDigits, TOKEN_SECRET_BYTES))) return null

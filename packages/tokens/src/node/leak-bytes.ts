@@ -38,7 +38,7 @@ export interface KnownLeak {
 }
 
 interface BytePart extends Pick<SecretPart, 'digestPrefix' | 'kind' | 'length'> {
-  /** In bytes. */
+  /** The offset of the leak in bytes. */
   readonly start: number
   readonly stride: number
   readonly fingerprint: string

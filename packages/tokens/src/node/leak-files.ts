@@ -111,7 +111,7 @@ export async function* scanFiles(
 
 /** Returns the entries of a directory in reverse order of names, because the caller pops them from a stack. */
 function entriesOf({ name, path }: Place): readonly Place[] {
-  // Not `join`, which shortens `link/..` to another directory.
+  // `path.join` is not used, because it removes `link/..` from a path. The result can be another directory.
   const slash = path.endsWith('/') ? '' : '/'
   const entries = readdirSync(name, { encoding: 'buffer', withFileTypes: true }) as unknown as readonly (Typed & {
     readonly name: Buffer

@@ -88,7 +88,7 @@ export async function* scanObjects(
       if (commit === undefined) yield* leaksInName(path)
       if (object === null) continue
       const shown = redact(path)
-      // `<object> <type> <size>`, the content, a line feed; or `<object> missing`.
+      // Git answers with the line `<object> <type> <size>`, the content and a line feed, or with `<object> missing`.
       const [, type, size] = / (blob|tree|commit|tag) ([0-9]+)$/.exec((await reader.line()) ?? '') ?? []
       // A tag has its own message, so a leak in it is reported with the tag's object id.
       const of = commit === undefined ? {} : { commit: type === 'tag' ? object : commit }

@@ -1,7 +1,7 @@
 import type { FileFinding } from './leak-finding.ts'
 import { type GitFile, outputOf, scanObjects, textOf } from './leak-git.ts'
 
-/** Each batch starts a process. */
+/** The number of objects in one batch. Each batch starts one git process. */
 const BATCH = 4096
 // Lists each commit, followed by its new objects as `<object> <path>`. Parents come first, so that each object is
 // listed with the commit that introduced it.

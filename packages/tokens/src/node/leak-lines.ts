@@ -157,7 +157,7 @@ function isShifted(bytes: Buffer, start: number, zero: 0 | 1): boolean {
   return true
 }
 
-/** Whether all but one byte are zero. */
+/** Whether all bytes of the code unit at `start` are zero, except the byte at the index `letter`. */
 function isLetter(bytes: Buffer, start: number, stride: number, letter: number): boolean {
   for (let index = 0; index < stride; index += 1) if (index !== letter && bytes[start + index] !== 0) return false
   return true

@@ -1,7 +1,7 @@
 import { GitError, type GitFile, textOf } from './leak-git.ts'
 
 const SUBMODULE_MODE = '160000'
-// `:<old mode> <new mode> <old object> <new object> <status>`, then the path, each ended by a zero byte.
+// Git prints `:<old mode> <new mode> <old object> <new object> <status>` and then the path. A zero byte ends each.
 const STAGED = /^:[0-7]{6} ([0-7]{6}) [0-9a-f]+ ([0-9a-f]+) [A-Z][0-9]*$/
 const LIST_STAGED = [
   // The user's git configuration must not hide a file from the list.

@@ -108,9 +108,9 @@ function hashOfToken(token: string | Uint8Array, bundle: Uint8Array): TokenHash 
   return hashTokenSecret(secret, systemDigest)
 }
 
-/** Identifies a join. Without a request, each join is a new one. */
+/** Returns the hash that identifies a join. Without a CSR the hash is random, so each call counts as a new join. */
 function hashOfJoin(options: { readonly csr?: string | Uint8Array }): string {
-  // A machine that sent no request must not use up the token.
+  // `csr: undefined` is refused, so that a machine that sent no CSR does not use up the token.
   const wanted = Object.hasOwn(Object(options) as object, 'csr') ? 'a string or bytes' : 'a string or bytes?'
   const { csr } = checkOptions('tokens.redeem', options, { csr: wanted }, TYPES)
   if (csr?.length === 0) throw new TypeError('tokens.redeem: csr is empty; give the certificate request of the machine')

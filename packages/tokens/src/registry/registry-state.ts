@@ -72,7 +72,7 @@ export interface Redemption {
 
 // Revocation is checked first, and without the time. A manager whose clock is behind must not accept a revoked token.
 export function stateOf(token: StoredToken, now: number): TokenState {
-  // Without a time, an expired token would count as live.
+  // `now` is checked, because with a missing time an expired token would count as live.
   checkComparableTime('now', now)
   if (token.revokedAt !== null) return 'revoked'
   if (token.expiresAt !== null && token.expiresAt <= now) return 'expired'
