@@ -27,7 +27,7 @@ const apply = (...commands: readonly AuthorityCommand[]): AuthorityState =>
     clusterAuthority.initial,
   )
 
-describe('founding', () => {
+describe('founding a cluster authority', () => {
   it('gives the cluster its first root and settings', () => {
     const { clusterId, certificate, now } = found
     expect(apply(found)).toEqual({
@@ -49,16 +49,16 @@ describe('founding', () => {
     expect(state.phase === 'stable' && state.roots[0].privateKey).toEqual(cluster.rootKey)
   })
 
-  it('needs no private key when that is somewhere else', () => {
+  it('accepts a root without a private key, for a key that is stored elsewhere', () => {
     const state = apply({ ...found, privateKey: null })
     expect(state.phase === 'stable' && state.roots[0].privateKey).toBeNull()
   })
 
-  it('happens once', () => {
+  it('is refused if the cluster exists already', () => {
     expect(() => clusterAuthority.decide(apply(found), found)).toThrowCode('CLUSTER_EXISTS')
   })
 
-  it('takes a CA certificate only', () => {
+  it('accepts only a CA certificate', () => {
     expect(() => apply({ ...found, certificate: leaf })).toThrowCode('AUTHORITY_UNFIT')
     expect(() => apply({ ...found, certificate: 'nothing of the kind' })).toThrowCode('CERTIFICATE_MALFORMED')
   })
@@ -70,13 +70,13 @@ describe('the lifetime of node certificates', () => {
     lifetimeMs,
   })
 
-  it('acts at once', () => {
+  it('changes at once, and setting the same value again gives no event', () => {
     const state = apply(found, set(MIN_LIFETIME_MS))
     expect(state.phase === 'stable' && state.lifetimeMs).toBe(MIN_LIFETIME_MS)
     expect(clusterAuthority.decide(state, set(MIN_LIFETIME_MS))).toEqual([])
   })
 
-  it('is at least an hour, and at most the whole life of the root', () => {
+  it('is at least an hour, and at most the lifetime of the root', () => {
     const life = cluster.root.notAfter - cluster.root.notBefore
     expect(() => apply(found, set(MIN_LIFETIME_MS - 1))).toThrowCode('LIFETIME_TOO_SHORT')
     expect(() => apply({ ...found, lifetimeMs: MIN_LIFETIME_MS - 1 })).toThrowCode('LIFETIME_TOO_SHORT')
@@ -86,12 +86,12 @@ describe('the lifetime of node certificates', () => {
     for (const wrong of [0, -1, 1.5, Number.NaN, Infinity]) expect(() => apply(found, set(wrong))).toThrow(RangeError)
   })
 
-  it('needs a cluster', () => {
+  it('cannot be set before the cluster is founded', () => {
     expect(() => apply(set(MIN_LIFETIME_MS))).toThrowCode('CLUSTER_MISSING')
   })
 })
 
-it('is rebuilt from its events, and from a snapshot of them', () => {
+it('the state of the authority is rebuilt from the events of its snapshot', () => {
   const first = clusterAuthority.decide(clusterAuthority.initial, found)
   const log: readonly AuthorityEvent[] = [...first, { type: 'lifetime-set', lifetimeMs: 2 * MIN_LIFETIME_MS }]
   const state = log.reduce(clusterAuthority.evolve, clusterAuthority.initial)

@@ -41,7 +41,7 @@ const after = (...commands: readonly MembershipCommand[]): Authorizer =>
   )
 
 describe('member', () => {
-  it('passes a node that was admitted and got a certificate, also while it renews', () => {
+  it('accepts an admitted node that has a certificate, also during a renewal', () => {
     expect(() => {
       after(admit, record)(peer)
     }).not.toThrow()
@@ -50,7 +50,7 @@ describe('member', () => {
     }).not.toThrow()
   })
 
-  it('refuses a removed node, an unknown one, one whose certificate was never recorded, and one of another role', () => {
+  it('refuses a node that is evicted, is unknown, has no recorded certificate, or has another role', () => {
     expect(() => {
       after(admit, record, evict)(peer)
     }).toThrowCode('PEER_EVICTED')
@@ -81,7 +81,7 @@ describe('member', () => {
   })
 })
 
-it('allowRoles passes its roles and refuses others', () => {
+it('allowRoles accepts the listed roles and refuses others', () => {
   expect(() => {
     allowRoles('worker', 'manager')(peer)
   }).not.toThrow()
@@ -91,7 +91,7 @@ it('allowRoles passes its roles and refuses others', () => {
   expect(() => allowRoles()).toThrow(RangeError)
 })
 
-it('inCluster passes its cluster and refuses another', () => {
+it('inCluster accepts a peer of the given cluster and refuses a peer of another', () => {
   expect(() => {
     inCluster(peer.clusterId)(peer)
   }).not.toThrow()
@@ -100,7 +100,7 @@ it('inCluster passes its cluster and refuses another', () => {
   }).toThrowCode('PEER_WRONG_CLUSTER')
 })
 
-it('allOf needs everyone to pass, gives the first refusal, and is never empty', () => {
+it('allOf needs every authorizer to accept, throws the first refusal, and needs at least one authorizer', () => {
   expect(() => {
     allOf(inCluster(peer.clusterId), allowRoles('worker'))(peer)
   }).not.toThrow()

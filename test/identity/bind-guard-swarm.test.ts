@@ -13,7 +13,7 @@ import { expect, it, onTestFinished } from 'vitest'
 import { testCluster } from '../support/test-authority.ts'
 import { identityOf } from './tls-support.ts'
 
-/** Whether a connection gets through its handshake that comes in on `localAddress`, as far as the server can see. */
+/** Returns whether a connection completes its handshake if the server sees `localAddress` as its local address. */
 async function isServed(localAddress: string, expose: boolean): Promise<boolean> {
   const cluster = await testCluster()
   const [manager, worker] = [await cluster.issue({ role: 'manager' }), await cluster.issue()]
@@ -50,7 +50,7 @@ it.each([
   ['2606:4700::1111', false, false],
   ['8.8.8.8', true, true],
 ] as const)(
-  'a connection that comes in on %s, exposed on purpose: %s, is served: %s',
+  'a connection to the local address %s (exposed on purpose: %s) is served: %s',
   async (address, expose, served) => {
     expect(await isServed(address, expose)).toBe(served)
   },

@@ -92,12 +92,12 @@ const CASES: readonly (readonly [string, AddressClass | null])[] = [
   [`::1%${'x'.repeat(33)}`, null],
 ]
 
-describe('what kind of address it is', () => {
+describe('classifyAddress', () => {
   it.each(CASES)('%s: %s', (text, kind) => {
     expect(classifyAddress(text)).toBe(kind)
   })
 
-  it('is said of whatever the platform takes for an address, and of nothing else', () => {
+  it('classifies exactly the strings that net.isIP accepts', () => {
     const group = fc.oneof(fc.constant(''), fc.constant('0'), fc.constant('ffff'), fc.stringMatching(/^[0-9a-f]{1,5}$/))
     const byte = fc.oneof(fc.nat(300).map(String), fc.constantFrom('00', '01', '', '-1'))
     const ipv4 = fc.array(byte, { minLength: 3, maxLength: 5 }).map((parts) => parts.join('.'))
@@ -113,7 +113,7 @@ describe('what kind of address it is', () => {
     )
   })
 
-  it('agrees with the block lists of the platform', () => {
+  it('agrees with net.BlockList on which addresses are closed', () => {
     const closed = new BlockList()
     for (const [net, bits] of [
       ['127.0.0.0', 8],
@@ -172,7 +172,7 @@ describe('a manager', () => {
     expect(classifyAddress(address)).toBe('loopback')
   })
 
-  it('listens everywhere only if it is told so by its frightening name', async () => {
+  it('listens on all or public addresses only with dangerouslyExposeManagerToTheInternet', async () => {
     const where = { host: '0.0.0.0', port: 0, [dangerouslyExposeManagerToTheInternet]: true } as const
     expect((await guardedListen(server(), where)).address).toBe('0.0.0.0')
     expect(await guardAddress({ host: '8.8.8.8', port: 0, [dangerouslyExposeManagerToTheInternet]: true })).toBe(
@@ -181,7 +181,7 @@ describe('a manager', () => {
     expect(String(dangerouslyExposeManagerToTheInternet)).toMatch(/dangerously/)
   })
 
-  it('says when there is no such host, and what the system says', async () => {
+  it('reports an unknown host, and passes on the error of the system for a port in use', async () => {
     await expect(guardedListen(server(), { host: 'no-such-host.invalid', port: 0 })).rejects.toThrowCode(
       'ADDRESS_UNKNOWN',
     )
@@ -189,7 +189,7 @@ describe('a manager', () => {
     await expect(guardedListen(server(), { host: '127.0.0.1', port })).rejects.toThrowCode('EADDRINUSE')
   })
 
-  it('tells connections that came in from outside', () => {
+  it('treats a connection to a public or unknown local address as exposed', () => {
     expect(isExposedConnection('127.0.0.1')).toBe(false)
     expect(isExposedConnection('::ffff:10.1.2.3')).toBe(false)
     expect(isExposedConnection('8.8.8.8')).toBe(true)

@@ -4,7 +4,7 @@ import { testCluster } from '../support/test-authority.ts'
 
 const MANY = 200
 
-it('a certificate that was read from DER changes neither with the bytes it came from nor with those read later', async () => {
+it('a certificate parsed from DER does not change if its input is wiped, or if others are parsed', async () => {
   const cluster = await testCluster()
   const leaves = await Promise.all(Array.from({ length: 8 }, async () => (await cluster.issue()).certificate))
   const input = new Uint8Array(leaves[0]!.der)
@@ -19,7 +19,7 @@ it('a certificate that was read from DER changes neither with the bytes it came 
   }
 })
 
-it('goes on when a buffer was given away', async () => {
+it('parseCertificate still works after the buffer of an earlier certificate was transferred', async () => {
   const { certificate } = await (await testCluster()).issue()
   const { der, pem } = certificate
   const own = new Uint8Array(der)
@@ -29,7 +29,7 @@ it('goes on when a buffer was given away', async () => {
   expect(parseCertificate(own).pem).toBe(pem)
 })
 
-it('certificates that were issued one after the other keep their bytes', async () => {
+it('issuing more certificates does not change the bytes of earlier ones', async () => {
   const cluster = await testCluster()
   const issued = []
   for (let made = 0; made < MANY / 4; made += 1) {

@@ -18,7 +18,7 @@ const PEMS = [
 
 const hex = (bytes: Uint8Array | ArrayBuffer): string => Buffer.from(bytes as ArrayBuffer).toString('hex')
 
-/** Field by field against the two other readers. */
+/** Compares the fields of the certificate with the results of `node:crypto` and `@peculiar/x509`. */
 function agrees(certificate: Certificate): void {
   const node = new NodeCertificate(certificate.der)
   expect(node.serialNumber.toLowerCase()).toBe(certificate.serial)
@@ -52,11 +52,11 @@ describe('every certificate', () => {
     cluster = await testCluster({ now: NOW })
   })
 
-  it.each(PEMS.map((pem, index) => ({ pem, index })))('of the vectors reads like elsewhere ($index)', ({ pem }) => {
+  it.each(PEMS.map((pem, index) => ({ pem, index })))('in the vectors: all parsers agree ($index)', ({ pem }) => {
     agrees(parseCertificate(pem))
   })
 
-  it('that is issued here reads like elsewhere', async () => {
+  it('that this package issues parses as in two other parsers', async () => {
     const id = fc.string({
       unit: fc.constantFrom(...'0123456789abcdefghijklmnopqrstuvwxyz'.split('')),
       minLength: 25,
@@ -80,7 +80,7 @@ describe('every certificate', () => {
     )
   })
 
-  it('is refused when cut at any byte', () => {
+  it('is refused if it is truncated at any byte', () => {
     for (const pem of [ENGINES[0]!.leaf, OPENSSL.roots.accepted[3]!.pem]) {
       const der = derOf(pem)
       for (let length = 0; length < der.length; length += 1)
@@ -90,7 +90,7 @@ describe('every certificate', () => {
     }
   })
 
-  it('is refused or not signed by its issuer when any bit is flipped', async () => {
+  it('is refused, or has an invalid signature, if any bit is flipped', async () => {
     const { certificate } = await cluster.issue({ role: 'manager' })
     const pairs = [
       [derOf(ENGINES[0]!.leaf), parseCertificate(ENGINES[0]!.root)],
@@ -110,7 +110,7 @@ describe('every certificate', () => {
     }
   })
 
-  it('reads to a value or a coded refusal, and what node reads too is the same, whatever comes', () => {
+  it('with random changes gives a coded error, or parses as in node:crypto', () => {
     const mutated = fc
       .tuple(fc.constantFrom(...PEMS.map((pem) => derOf(pem))), fc.nat(), fc.uint8Array({ maxLength: 6 }), fc.nat(3))
       .map(([der, at, patch, drop]) => {

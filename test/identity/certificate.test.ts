@@ -56,7 +56,7 @@ const parsed = async (changes: Partial<Forgery> = {}): Promise<ReturnType<typeof
 const raw = (type: string, value: Uint8Array): ForgedExtension => ({ type, value })
 
 describe('parseCertificate', () => {
-  it.each(ENGINES)('reads what a Docker engine made for $nodeId', (engine) => {
+  it.each(ENGINES)('reads the certificates that a Docker engine made for $nodeId', (engine) => {
     const root = parseCertificate(engine.root)
     expect(root).toMatchObject({
       keyType: 'p256',
@@ -83,7 +83,7 @@ describe('parseCertificate', () => {
     expect(leaf.notAfter - leaf.notBefore).toBe((90 * 24 + 1) * 3_600_000)
   })
 
-  it('reads what cfssl made', () => {
+  it('reads the certificates that cfssl made', () => {
     const root = parseCertificate(CFSSL.root)
     expect(root.subject.attributes).toEqual([
       { type: O, value: 'Example Org' },
@@ -105,7 +105,7 @@ describe('parseCertificate', () => {
     expect(() => parseCertificate(pem)).toThrowCode('CERTIFICATE_UNSUPPORTED')
   })
 
-  it('refuses another version, two algorithms, and serial numbers that are not positive or too long', async () => {
+  it('refuses another version, mismatched algorithms, and a non-positive or overlong serial number', async () => {
     await refuses({ version: 1 })
     await refuses({ version: 0 })
     await refuses({ outerAlgorithm: 'ecdsa-sha384' })
@@ -116,7 +116,7 @@ describe('parseCertificate', () => {
     await refuses({ serial: new Uint8Array(20).fill(0xff) })
   })
 
-  it('gives the uses that are told, and tells none from absent', async () => {
+  it('reads the known extensions, gives null for absent ones, and refuses an empty list of extensions', async () => {
     expect(
       (await parsed({ extensions: [] as readonly ForgedExtension[] }).catch((error: unknown) => error)) as object,
     ).toMatchObject({ code: 'CERTIFICATE_MALFORMED' })
@@ -139,7 +139,7 @@ describe('parseCertificate', () => {
     ])
   })
 
-  it('tells critical extensions that it does not understand from harmless ones', async () => {
+  it('lists the unknown extensions that are critical, and ignores other unknown extensions', async () => {
     const value = encodeSequence()
     const certificate = await parsed({
       extensions: [
@@ -152,7 +152,7 @@ describe('parseCertificate', () => {
     expect(certificate.unknownCritical).toEqual(['1.2.3', '2.5.29.30'])
   })
 
-  it('refuses extensions that are not in their one form', async () => {
+  it('refuses extensions that are malformed or not in canonical form', async () => {
     const flag = Uint8Array.of(1, 1, 0)
     const bad: readonly (readonly ForgedExtension[])[] = [
       [...LEAF, ...LEAF.slice(0, 1)],
@@ -172,7 +172,7 @@ describe('parseCertificate', () => {
       [raw('2.5.29.17', encodeSequence())],
       [raw('2.5.29.17', encodeSequence(encodeElement(0x82, Uint8Array.of(0xc3, 0xa9))))],
       [raw('2.5.29.17', encodeSequence(encodeText(0x0c, 'a')))],
-      // Structures that are none, an identifier that is none, and choices that do not exist.
+      // These alternative names have an invalid structure, an invalid object identifier, or an unknown tag.
       ...[0x80, 0x83, 0x85, 0x88, 0xa1, 0xa2, 0xa6, 0xa7, 0xa8, 0x89, 0x9e, 0xa9].map((tag) => [
         raw('2.5.29.17', encodeSequence(encodeElement(tag, Uint8Array.of(0x05, 0x80)))),
       ]),
@@ -221,7 +221,7 @@ describe('parseCertificate', () => {
     expect(() => parseCertificate(Uint8Array.of(...good.der, 0))).toThrowCode('CERTIFICATE_MALFORMED')
   })
 
-  it('takes RSA keys of 2048 to 8192 bits in whole bytes, odd, with a small odd exponent, and with nothing after them', async () => {
+  it('needs an odd RSA modulus of 2048 to 8192 bits in whole bytes, and a small odd exponent', async () => {
     const numbers = (
       modulus: Uint8Array,
       exponent: readonly number[],
@@ -268,7 +268,7 @@ describe('parseCertificate', () => {
     await refuses({ publicKey: key(numbers(modulus(256), e), encodeElement(5)) })
   })
 
-  it('takes elliptic keys as uncompressed points of the full length alone', async () => {
+  it('accepts an elliptic curve key only as an uncompressed point of full length', async () => {
     const { publicKey } = signer
     const changed = (at: number, value: number): Uint8Array =>
       Uint8Array.from(publicKey, (byte, index) => (index === at ? value : byte))
@@ -277,13 +277,13 @@ describe('parseCertificate', () => {
     await refuses({ publicKey: encodeSequence(publicKey.subarray(2), encodeElement(5)) })
   })
 
-  it('refuses what is too large before reading it', () => {
+  it('refuses input that is too large before parsing it', () => {
     expect(() => parseCertificate(new Uint8Array(MAX_CERTIFICATE_BYTES + 1))).toThrowCode('CERTIFICATE_TOO_LARGE')
     expect(() => parseCertificate('x'.repeat(30_000))).toThrowCode('CERTIFICATE_TOO_LARGE')
   })
 })
 
-describe('times', () => {
+describe('the validity times of a certificate', () => {
   const rewritten = async (from: string, to: string): Promise<Uint8Array<ArrayBuffer>> => {
     const der = await forge(base)
     const text = Buffer.from(der).toString('latin1')
@@ -307,7 +307,7 @@ describe('times', () => {
     expect(() => parseCertificate(der)).toThrowCode('CERTIFICATE_MALFORMED')
   })
 
-  it('knows leap days, and the years before 2000', async () => {
+  it('handles leap days, and the years before 2000', async () => {
     expect(parseCertificate(await rewritten('260101000000Z', '240229235959Z')).notBefore).toBe(
       Date.UTC(2024, 1, 29, 23, 59, 59),
     )
@@ -316,7 +316,7 @@ describe('times', () => {
     expect(() => parseCertificate(der)).toThrowCode('CERTIFICATE_MALFORMED')
   })
 
-  it('changes its form at 2050', async () => {
+  it('uses UTCTime before 2050, and GeneralizedTime from 2050', async () => {
     const [before, after] = [Date.UTC(2049, 11, 31, 23, 59, 59), Date.UTC(2050, 0, 1)]
     const certificate = await parsed({ notBefore: before, notAfter: after })
     expect([certificate.notBefore, certificate.notAfter]).toEqual([before, after])
@@ -329,7 +329,7 @@ describe('times', () => {
 })
 
 describe('parseCertificateChain', () => {
-  it('reads what it writes, in order', () => {
+  it('reads the output of formatCertificateChain, in order', () => {
     const chain = [parseCertificate(ENGINES[0]!.leaf), parseCertificate(ENGINES[0]!.root)]
     const pem = formatCertificateChain(chain)
     expect(pem).toBe(ENGINES[0]!.leaf + ENGINES[0]!.root)
@@ -337,7 +337,7 @@ describe('parseCertificateChain', () => {
     expect(parseCertificateChain(new TextEncoder().encode(pem))).toEqual(chain)
   })
 
-  it('refuses none, too many and too much', () => {
+  it('refuses an empty chain, too many certificates, too much text, and DER', () => {
     expect(() => parseCertificateChain('')).toThrowCode('CERTIFICATE_MALFORMED')
     expect(parseCertificateChain(ENGINES[0]!.root.repeat(MAX_CHAIN_CERTIFICATES))).toHaveLength(MAX_CHAIN_CERTIFICATES)
     expect(() => parseCertificateChain(ENGINES[0]!.root.repeat(MAX_CHAIN_CERTIFICATES + 1))).toThrowCode(
@@ -347,7 +347,7 @@ describe('parseCertificateChain', () => {
     expect(() => parseCertificateChain(derOf(ENGINES[0]!.root))).toThrowCode('CERTIFICATE_MALFORMED')
   })
 
-  it('holds each certificate to the size of one', () => {
+  it('applies the size limit of a certificate to each certificate of the chain', () => {
     const large = encodeSequence(new Uint8Array(MAX_CERTIFICATE_BYTES))
     const body = Buffer.from(large).toString('base64').replaceAll(/.{64}/gu, '$&\n')
     const pem = `-----BEGIN CERTIFICATE-----\n${body.endsWith('\n') ? body : `${body}\n`}-----END CERTIFICATE-----\n`
@@ -355,7 +355,7 @@ describe('parseCertificateChain', () => {
     expect(() => parseCertificate(pem)).toThrowCode('CERTIFICATE_TOO_LARGE')
   })
 
-  it('writes key usages of every bit', async () => {
+  it('reads every bit of the key usage', async () => {
     expect((await parsed({ extensions: [keyUsage(0x80)] })).keyUsage).toEqual(['digitalSignature'])
     expect(
       (await parsed({ extensions: [raw('2.5.29.15', Uint8Array.of(3, 3, 7, 0xff, 0x80))] })).keyUsage,

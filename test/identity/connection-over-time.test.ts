@@ -20,6 +20,6 @@ it('a verified peer is refused on the same connection once its certificate has e
   expect(at(notAfter)?.nodeId).toBe(worker.nodeId)
   expect(() => at(notAfter + 1000)).toThrowCode('PEER_EXPIRED')
   expect(() => at(notBefore - 1000)).toThrowCode('PEER_NOT_YET_VALID')
-  // A clock that is right again finds the peer there.
+  // The peer is accepted again when the clock is correct again.
   expect(at(now)?.nodeId).toBe(worker.nodeId)
 })

@@ -30,7 +30,7 @@ const evicted = (serial: string, more: Partial<Extract<Eviction, { kind: 'certif
 })
 const times = { number: 7, thisUpdate: now, nextUpdate: now + HOUR_MS }
 
-it('is a CRL of version 2 as the library reads it, signed by its issuer', async () => {
+it('createCrl makes a signed CRL of version 2 that @peculiar/x509 reads', async () => {
   const keyId = Buffer.from(cluster.root.subjectKeyId!).toString('hex')
   const evictions: readonly Eviction[] = [
     evicted(worker.certificate.serial, { issuerKeyId: keyId }),
@@ -63,7 +63,7 @@ it('is a CRL of version 2 as the library reads it, signed by its issuer', async 
   expect(crl.entries).toBe(3)
 })
 
-it('lists each certificate of its own or an unknown issuer once, without expired entries or nodes', async () => {
+it('a CRL lists each certificate of its own or an unknown issuer once, without expired entries or nodes', async () => {
   const crl = await createCrl(
     cluster.authority,
     [
@@ -80,7 +80,7 @@ it('lists each certificate of its own or an unknown issuer once, without expired
   expect(new X509Crl(none.der).entries).toHaveLength(0)
 })
 
-it('is judged by TLS itself: a server that is given it refuses the certificate', async () => {
+it('a TLS server that has the CRL refuses a listed certificate', async () => {
   const crl = await createCrl(cluster.authority, [evicted(worker.certificate.serial)], times)
   const options = { ...serverContextOptions(identityOf(manager)), rejectUnauthorized: true }
   const attempt = async (lists: readonly string[]): Promise<boolean> => {
@@ -107,7 +107,7 @@ it('is judged by TLS itself: a server that is given it refuses the certificate',
   expect(await attempt([crl.pem])).toBe(false)
 })
 
-it('is refused to an authority that may not sign it, and beyond its limits', async () => {
+it('createCrl refuses an issuer that may not sign CRLs, too many entries, and invalid numbers or times', async () => {
   const unfit = { ...cluster.authority, certificate: { ...manager.certificate, keyUsage: ['keyCertSign'] } as never }
   await expect(createCrl(unfit, [], times)).rejects.toThrowCode('CRL_ISSUER_UNFIT')
   const many = Array.from({ length: MAX_CRL_ENTRIES + 1 }, (_, at) => evicted((0x10_00_00 + at).toString(16)))
@@ -117,7 +117,7 @@ it('is refused to an authority that may not sign it, and beyond its limits', asy
     { ...times, number: 0.5 },
     { ...times, nextUpdate: now },
     { ...times, nextUpdate: Number.NaN },
-    // The calendar of certificates ends with the year 9999.
+    // X.509 cannot encode a time after the year 9999.
     { ...times, nextUpdate: Date.UTC(10_000, 0, 1) },
   ])
     await expect(createCrl(cluster.authority, [], wrong)).rejects.toThrow(RangeError)

@@ -11,7 +11,7 @@ import {
 } from '@peculiar/x509'
 import type { TestCluster } from '../support/test-authority.ts'
 
-/** The root of `next`, signed by the root of `old`: what a node presents behind its leaf while the root rotates. */
+/** Signs the root of `next` with the root of `old`. A node sends the result after its leaf during a root rotation. */
 export async function crossSigned(next: TestCluster, old: TestCluster): Promise<Certificate> {
   const crypto = webcrypto as Crypto
   const algorithm = { name: 'ECDSA', namedCurve: 'P-256' }

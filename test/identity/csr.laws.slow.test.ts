@@ -22,8 +22,8 @@ const keyInOtherReader = (csr: Csr): Uint8Array | null => {
   }
 }
 
-describe('every request', () => {
-  it('is refused when cut at any byte or continued by any', () => {
+describe('every certificate request', () => {
+  it('is refused if it is truncated at any byte, or has a trailing byte', () => {
     for (const der of [derOf(wish.pem), derOf(OPENSSL.requests.accepted[2]!.pem)]) {
       for (let length = 0; length < der.length; length += 1) {
         expect(
@@ -41,7 +41,7 @@ describe('every request', () => {
     }
   })
 
-  it('is refused or proves nothing when any bit is flipped', async () => {
+  it('is refused, or has an invalid signature, if any bit is flipped', async () => {
     const samples = [
       derOf(wish.pem),
       (await createCsr(createNodeKey())).der,
@@ -60,7 +60,7 @@ describe('every request', () => {
     }
   })
 
-  it('reads to a value or a coded refusal, and back to the same bytes, whatever comes', () => {
+  it('with random changes gives a coded error, or parses and keeps the same bytes', () => {
     const mutated = fc
       .tuple(
         fc.constantFrom(...OPENSSL.requests.accepted.map(({ pem }) => derOf(pem))),
@@ -78,7 +78,8 @@ describe('every request', () => {
           const csr = parseCsr(bytes)
           expect(csr.der).toEqual(bytes)
           expect(parseCsr(csr.pem).der).toEqual(bytes)
-          // Names and wishes are not interpreted here, so the other reader may refuse more; it never sees another key.
+          // `parseCsr` does not interpret the subject or the requested extensions, so the other parser may refuse more
+          // requests. The two parsers must never read different keys.
           const other = keyInOtherReader(csr)
           if (other !== null) expect(other).toEqual(csr.publicKey)
         })
@@ -88,7 +89,7 @@ describe('every request', () => {
     )
   })
 
-  it('is refused as text of any kind', () => {
+  it('that is random text is refused with a coded error', () => {
     fc.assert(
       fc.property(fc.string({ unit: codePoint, maxLength: 200 }), (text) => CODES.has(codeOf(() => parseCsr(text)))),
       { numRuns: 500 },

@@ -16,7 +16,7 @@ const verifier = systemVerifier
 const NO_ATTRIBUTES = encodeElement(0xa0)
 const ecdsa = encodeSignatureAlgorithm('ecdsa-sha256')
 
-/** A request with a true signature over any body. */
+/** Builds a request with a valid signature over any body. */
 const sealed = (signer: ReturnType<typeof createNodeKey>, ...body: readonly Uint8Array[]): Uint8Array<ArrayBuffer> => {
   const tbs = encodeSequence(...body)
   return encodeSequence(tbs, ecdsa, encodeBitString(signer.sign(tbs)))
@@ -24,7 +24,7 @@ const sealed = (signer: ReturnType<typeof createNodeKey>, ...body: readonly Uint
 const zero = encodeUnsigned(Uint8Array.of(0))
 
 describe('createCsr', () => {
-  it.each(['p256', 'p384', 'ed25519'] as const)('asks for nothing but a key (%s), and proves it', async (keyType) => {
+  it.each(['p256', 'p384', 'ed25519'] as const)('makes a signed request with only a key (%s)', async (keyType) => {
     const signer = createNodeKey(keyType)
     const csr = await createCsr(signer)
     expect(csr.keyType).toBe(keyType)
@@ -35,13 +35,13 @@ describe('createCsr', () => {
     await expect(verifyCsr(csr, verifier)).resolves.toBeUndefined()
   })
 
-  it('writes version, empty name and the empty set of attributes as Go does', async () => {
+  it('encodes the version, the empty name and the empty set of attributes as Go does', async () => {
     const signer = createNodeKey()
     const { tbs } = await createCsr(signer)
     expect(tbs).toEqual(encodeSequence(zero, encodeSequence(), signer.publicKey, NO_ATTRIBUTES))
   })
 
-  it('refuses a key that no node may have', async () => {
+  it('refuses an RSA key, which no node may have', async () => {
     const { generateKeyPairSync } = await import('node:crypto')
     const pkcs8 = generateKeyPairSync('rsa', { modulusLength: 2048 }).privateKey.export({
       format: 'der',
@@ -53,7 +53,7 @@ describe('createCsr', () => {
 
 describe('parseCsr', () => {
   it.each([...OPENSSL.requests.accepted, { keyType: 'p256', pem: CFSSL.csr }])(
-    'reads a foreign request with a $keyType key',
+    'reads a request of another program with a $keyType key',
     async ({ keyType, pem }) => {
       const csr = parseCsr(pem)
       expect(csr.keyType).toBe(keyType)
@@ -69,7 +69,7 @@ describe('parseCsr', () => {
     expect(() => parseCsr(pem)).toThrowCode('CSR_KEY_UNSUPPORTED')
   })
 
-  it('accepts the attributes left out, and nothing else in their place', () => {
+  it('accepts a request without attributes, but no other element in their place', () => {
     const signer = createNodeKey()
     expect(parseCsr(sealed(signer, zero, encodeSequence(), signer.publicKey)).publicKey).toEqual(signer.publicKey)
     for (const place of [encodeElement(0xa1), encodeSequence(), encodeElement(0x80)]) {
@@ -82,7 +82,7 @@ describe('parseCsr', () => {
     ).toThrowCode('CSR_MALFORMED')
   })
 
-  it('refuses another version, a name that is no sequence, and nesting without end', () => {
+  it('refuses another version, a name that is not a sequence, and too deep nesting', () => {
     const signer = createNodeKey()
     const bodies = [
       [encodeUnsigned(Uint8Array.of(1)), encodeSequence(), signer.publicKey],
@@ -103,7 +103,7 @@ describe('parseCsr', () => {
   const attribute = (value: Uint8Array) => encodeSequence(OID, value)
   const named = (...parts: readonly Uint8Array[]) => encodeSequence(encodeElement(SET_TAG, ...parts))
 
-  it('reads any name that is one, also of several attributes in a set and in older strings, and forgets it', () => {
+  it('accepts any well-formed name, also with several attributes in a set or with older string types', () => {
     const signer = createNodeKey()
     for (const name of [
       named(attribute(text(0x0c, 0xc3, 0xa4)), attribute(text(0x13, 0x61))),
@@ -113,7 +113,7 @@ describe('parseCsr', () => {
       expect(parseCsr(sealed(signer, zero, name, signer.publicKey, NO_ATTRIBUTES)).keyType).toBe('p256')
   })
 
-  it('refuses a name that is none: without sets, attributes, types or text, or with text that is not valid', () => {
+  it('refuses a name that lacks a set, an attribute, a type or a text, or that has invalid text', () => {
     const signer = createNodeKey()
     for (const name of [
       encodeSequence(text(2, 1)),
@@ -130,7 +130,7 @@ describe('parseCsr', () => {
       expect(() => parseCsr(sealed(signer, zero, name, signer.publicKey, NO_ATTRIBUTES))).toThrowCode('CSR_MALFORMED')
   })
 
-  it('refuses attributes that are none: without a type, or a set with a value', () => {
+  it('refuses an attribute that is not a type followed by one non-empty set of values', () => {
     const signer = createNodeKey()
     const value = encodeElement(SET_TAG, text(0x0c, 0x61))
     const read = (...attributes: readonly Uint8Array[]) =>
@@ -164,13 +164,13 @@ describe('parseCsr', () => {
     )
   })
 
-  it('refuses what is too large before reading it', () => {
+  it('refuses input that is too large before parsing it', () => {
     expect(() => parseCsr(new Uint8Array(MAX_CSR_BYTES + 1).fill(0x30))).toThrowCode('CSR_TOO_LARGE')
     expect(() => parseCsr('-'.repeat(20_000))).toThrowCode('CSR_TOO_LARGE')
     expect(() => parseCsr(new Uint8Array(MAX_CSR_BYTES).fill(0x30))).toThrowCode('CSR_MALFORMED')
   })
 
-  it('takes exactly one canonical PEM block', async () => {
+  it('accepts exactly one canonical PEM block', async () => {
     const { pem } = await createCsr(createNodeKey())
     const lines = pem.split('\n')
     const variants = {
@@ -191,7 +191,7 @@ describe('parseCsr', () => {
     expect(parseCsr(pem).pem).toBe(pem)
   })
 
-  it('shows nothing of its input in a refusal', () => {
+  it('reveals no part of its input in an error', () => {
     const marked = 'MARKEDSECRETMARKEDSECRET'
     const bad = `-----BEGIN CERTIFICATE REQUEST-----\n${marked}\n-----END CERTIFICATE REQUEST-----\n`
     for (const input of [marked, bad, new TextEncoder().encode(marked)]) {
@@ -205,7 +205,7 @@ describe('parseCsr', () => {
     }
   })
 
-  it('keeps bytes of its own', async () => {
+  it('copies the bytes of its input', async () => {
     const der = Uint8Array.from((await createCsr(createNodeKey())).der)
     const csr = parseCsr(der)
     const before = csr.pem
@@ -222,7 +222,7 @@ describe('verifyCsr', () => {
     await expect(verifyCsr(stolen, verifier)).rejects.toThrowCode('CSR_SIGNATURE_INVALID')
   })
 
-  it('refuses a key that is no point of its curve', async () => {
+  it('refuses a key that is not a point on its curve', async () => {
     const signer = createNodeKey()
     const offCurve = Uint8Array.from(signer.publicKey)
     offCurve.fill(0x55, 27)
@@ -230,7 +230,7 @@ describe('verifyCsr', () => {
     await expect(verifyCsr(csr, verifier)).rejects.toThrowCode('CSR_SIGNATURE_INVALID')
   })
 
-  it('waits for a verifier that takes its time', async () => {
+  it('waits for an asynchronous verifier', async () => {
     const csr = await createCsr(createNodeKey())
     await expect(verifyCsr(csr, { verify: async () => false })).rejects.toThrowCode('CSR_SIGNATURE_INVALID')
     await expect(verifyCsr(csr, { verify: async () => true })).resolves.toBeUndefined()

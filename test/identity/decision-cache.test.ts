@@ -21,7 +21,7 @@ it('decides once for one key and epoch', () => {
   expect(calls()).toBe(2)
 })
 
-it('never gives what was decided under another epoch', () => {
+it('never returns a decision of another epoch', () => {
   const { decide } = counted()
   const cache = createDecisionCache<string>({ max: 10, ttlMs: 1000, clock: manualClock() })
   cache.recall('a', 1, decide)
@@ -30,7 +30,7 @@ it('never gives what was decided under another epoch', () => {
   expect(cache.size).toBe(1)
 })
 
-it('forgets by the clock that it was given', async () => {
+it('expires a decision after ttlMs on the given clock', async () => {
   const { decide } = counted()
   const clock = manualClock()
   const cache = createDecisionCache<string>({ max: 10, ttlMs: 1000, clock })
@@ -41,7 +41,7 @@ it('forgets by the clock that it was given', async () => {
   expect(cache.recall('a', 1, decide)).toBe('decision 2')
 })
 
-it('keeps nothing for longer because the clock was set back, or began at zero', () => {
+it('keeps no decision longer if the clock is set back, or starts at zero', () => {
   for (const start of [Date.UTC(2026, 10, 21), 0]) {
     const { decide } = counted()
     let now = start
@@ -58,7 +58,7 @@ it('keeps nothing for longer because the clock was set back, or began at zero', 
   }
 })
 
-it('does not outlive the decision itself, and does not keep one that is over', async () => {
+it('drops a decision at its expiresAt, and does not cache an expired decision', async () => {
   const { decide } = counted()
   const clock = manualClock()
   const end = clock.now() + 100
@@ -71,7 +71,7 @@ it('does not outlive the decision itself, and does not keep one that is over', a
   expect(cache.recall('a', 1, decide)).toBe('decision 3')
 })
 
-it('does not remember refusals', () => {
+it('does not cache refusals', () => {
   const cache = createDecisionCache<string>({ max: 10, ttlMs: 1000, clock: manualClock() })
   const refuse = (): string => {
     throw new Error('no')
@@ -80,7 +80,7 @@ it('does not remember refusals', () => {
   expect(cache.recall('a', 1, () => 'yes')).toBe('yes')
 })
 
-it('is bounded, and can be emptied', () => {
+it('holds at most max decisions, and can be cleared', () => {
   const { decide, calls } = counted()
   const cache = createDecisionCache<string>({ max: 2, ttlMs: 1000, clock: manualClock() })
   for (const key of ['a', 'b', 'c']) cache.recall(key, 1, decide)

@@ -19,8 +19,8 @@ const refuses = (act: () => unknown): void => {
   expect(act).toThrowCode('CERTIFICATE_MALFORMED')
 }
 
-describe('elements', () => {
-  it('of any size read back, with nothing left over', () => {
+describe('DER elements', () => {
+  it('of any size are read back, with no bytes left over', () => {
     for (const length of [0, 1, 127, 128, 255, 256, 65_535, 65_536, 70_000]) {
       const content = new Uint8Array(length).fill(7)
       const whole = openDer(encodeElement(4, content), refusal)
@@ -31,7 +31,7 @@ describe('elements', () => {
     }
   })
 
-  it('with a length that is indefinite, too long, cut off or not minimal are refused', () => {
+  it('are refused if their length is indefinite, too long, truncated or not minimal', () => {
     for (const bytes of [
       [4],
       [4, 0x80],
@@ -49,7 +49,7 @@ describe('elements', () => {
     refuses(() => readContent(reader(), 4))
   })
 
-  it('with a length in more bytes than it needs are refused, though all of the content is there', () => {
+  it('are refused if their length is not minimal, even if their content is complete', () => {
     const padded = (content: number, ...header: readonly number[]): number[] => [
       4,
       ...header,
@@ -68,12 +68,12 @@ describe('elements', () => {
     expect(readContent(reader(...padded(256, 0x82, 1, 0)), 4)).toHaveLength(256)
   })
 
-  it('may not reach past the one around them', () => {
+  it('may not extend past the end of the enclosing element', () => {
     const inner = enter(reader(0x30, 2, 4, 1, 9, 9), 0x30)
     refuses(() => readContent(inner, 4))
   })
 
-  it('of any kind are stepped over when they are well-formed all the way down', () => {
+  it('of any type are skipped only if all nested elements are well-formed', () => {
     const nested = (depth: number): Uint8Array<ArrayBuffer> =>
       depth === 0 ? encodeSequence() : encodeSequence(nested(depth - 1))
     expect(() => {
@@ -90,8 +90,8 @@ describe('elements', () => {
   })
 })
 
-describe('values', () => {
-  it('integers are minimal', () => {
+describe('DER values', () => {
+  it('integers must have the minimal encoding', () => {
     for (const bytes of [
       [2, 0],
       [2, 2, 0, 0x7f],
@@ -134,13 +134,13 @@ describe('values', () => {
     )
   })
 
-  it('text longer than a name has is a mistake of the program', () => {
+  it('encodeText throws a RangeError for a text of 128 characters', () => {
     expect(() => encodeText(0x13, 'a'.repeat(128))).toThrow(RangeError)
   })
 })
 
 describe('PEM', () => {
-  it('reads back one or many blocks, and only as it is written', () => {
+  it('reads back one or more blocks, and accepts only the canonical form', () => {
     const block = fc.uint8Array({ minLength: 1, maxLength: 200 })
     fc.assert(
       fc.property(
@@ -153,7 +153,7 @@ describe('PEM', () => {
           expect(parsePem('CERTIFICATE', bytes, refusal)).toEqual(blocks)
           const place = at % (text.length + 1)
           const changed = new TextEncoder().encode(text.slice(0, place) + letter + text.slice(place))
-          // A letter more is never a block of the same content.
+          // With one more character, the text is refused or is the canonical form of other content.
           let read: readonly Uint8Array[] = []
           const code = codeOf(() => {
             read = parsePem('CERTIFICATE', changed, refusal)

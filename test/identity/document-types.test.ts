@@ -2,7 +2,7 @@ import { parseCertificate } from '@leastwise/identity'
 import { expect, it } from 'vitest'
 import { testRoot } from './rotation-support.ts'
 
-it('what is neither text nor bytes is refused as such, and other certificates are read as before', async () => {
+it('parseCertificate throws a TypeError for input that is neither text nor bytes, and keeps working', async () => {
   const { certificate } = await testRoot('swarm-ca', Date.now())
   for (const input of [7, null, undefined, {}, [], { length: 3 }])
     expect(() => parseCertificate(input as never)).toThrow(TypeError)

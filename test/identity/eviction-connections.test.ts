@@ -43,7 +43,7 @@ const whoIs = (socket: TLSSocket): PeerIdentity =>
   peerOf(socket, { roots: [cluster.root], clusterId: cluster.clusterId, now: Date.now() })!
 
 describe('on eviction', () => {
-  it('every connection of the node is cut at once, with its streams; those of others go on', async () => {
+  it('all connections and streams of the node are closed at once, and those of other nodes stay open', async () => {
     let book = evictionBook.initial
     const registry = createConnectionRegistry({
       authorize: notEvicted({ readView: () => viewOf(book), now: () => now, whenStale: 'refuse' }),
@@ -102,7 +102,7 @@ describe('on eviction', () => {
     expect(registry.recheck()).toEqual([])
   })
 
-  it('a connection that comes later is cut when it is bound', async () => {
+  it('a later connection of the node is closed when it is bound to the registry', async () => {
     const book = evict(evictionBook.initial, bad)
     const registry = createConnectionRegistry({
       authorize: notEvicted({ readView: () => viewOf(book), now: () => now, whenStale: 'refuse' }),
@@ -118,7 +118,7 @@ describe('on eviction', () => {
     expect(registry.size).toBe(0)
   })
 
-  it('a connection that closes by itself is forgotten, and one that is gone already is not kept', async () => {
+  it('the registry drops a connection that closes, and does not add a connection that is closed already', async () => {
     const registry = createConnectionRegistry<string>({ authorize: () => undefined })
     const server = await listen(serverContextOptions(identityOf(manager)))
     const arriving = server.nextSocket()
@@ -139,7 +139,7 @@ describe('on eviction', () => {
     const cache = createDecisionCache<true>({ max: 10, ttlMs: DAY_MS, clock: { now: () => now } })
     const judge = notEvicted({ readView: () => viewOf(book), now: () => now, whenStale: 'refuse' })
     const cached = (peer: PeerIdentity): void => {
-      // The epoch of the decision never changes here, so that only dropping it helps.
+      // The epoch is constant here, so the decision changes only if the registry clears the cache.
       cache.recall(peer.nodeId, 1, () => {
         judge(peer)
         return true
@@ -166,7 +166,7 @@ describe('on eviction', () => {
     expect(() => {
       cached(peer)
     }).toThrowCode('PEER_EVICTED')
-    // The sequence of the view as the epoch does the same without a registry.
+    // Without a registry, using the sequence number of the view as the epoch has the same effect.
     const byEpoch = createDecisionCache<true>({ max: 10, ttlMs: DAY_MS, clock: { now: () => now } })
     const ask = (): true =>
       byEpoch.recall('k', viewOf(book).sequence, () => {

@@ -32,8 +32,8 @@ const viewWith = (...evictions: readonly Eviction[]): EvictionView => ({
 })
 const three = viewWith(...[1, 2, 3].map((number) => ofNode(testNodeId(number), NOW)))
 
-describe('kept evictions', () => {
-  it('are read as they were', () => {
+describe('encoded eviction views', () => {
+  it('decode to the original view', () => {
     const evictions = fc.array(fc.tuple(fc.nat(2000), fc.integer({ min: 1, max: 90 })), { maxLength: 200 })
     const instant = fc.integer({ min: 0, max: 2 ** 48 - 1 })
     fc.assert(
@@ -49,7 +49,7 @@ describe('kept evictions', () => {
     expect(decode(encode(noEvictions))).toEqual(noEvictions)
   })
 
-  it('are refused at every byte where they are cut off, with anything added, and for each changed byte', () => {
+  it('are refused if they are truncated, have a trailing byte, have a flipped bit, or are too large', () => {
     const bytes = encode(three)
     for (let length = 0; length < bytes.length; length += 1)
       expect(() => decode(bytes.subarray(0, length))).toThrowCode('EVICTION_FILE_MALFORMED')
@@ -62,14 +62,14 @@ describe('kept evictions', () => {
     expect(() => decode(new Uint8Array(MAX_EVICTION_VIEW_BYTES + 1))).toThrowCode('EVICTION_FILE_MALFORMED')
   })
 
-  it('have one form: garbage under a good sum is refused, or is what would be written', () => {
+  it('are canonical: random bytes with a valid checksum are refused, or encode to the same bytes again', () => {
     const whole = encode(three)
     const headBytes = 6 + 1 + clusterId.length
     fc.assert(
       fc.property(fc.uint8Array({ minLength: 12, maxLength: 80 }), fc.boolean(), (tail, real) => {
         const body = Uint8Array.of(
           ...whole.subarray(0, headBytes),
-          // Bits of the real thing, so that some of it is well formed.
+          // Some cases begin with real bytes, so that a part of the input is well-formed.
           ...(real ? [...whole.subarray(headBytes, headBytes + 30), ...tail.subarray(0, tail.length % 40)] : tail),
         )
         const bytes = Uint8Array.of(...body, ...systemDigest.sha256(body))
@@ -83,20 +83,20 @@ describe('kept evictions', () => {
     )
   })
 
-  it('are of one cluster', () => {
+  it('are refused if they belong to another cluster', () => {
     expect(() => decodeEvictionView(encode(three), testClusterId(2), systemDigest)).toThrowCode(
       'EVICTION_FILE_MALFORMED',
     )
   })
 
-  it('are never those of a book, which has no end', () => {
+  it('cannot be made from the view of a book, which never expires, or with a negative sequence number', () => {
     expect(() => encode(viewOf(evictionBook.initial))).toThrow(RangeError)
     expect(() => encode({ ...three, sequence: -1 })).toThrow(RangeError)
   })
 })
 
-describe('the file of them', () => {
-  it('is for its owner alone, and outlives a restart', async () => {
+describe('the eviction file', () => {
+  it('has mode 0600, and survives a restart', async () => {
     const path = join(tempDir(), 'evictions')
     const file = await openEvictionFile(path, { clusterId })
     expect(await file.load()).toBe(null)
@@ -123,7 +123,7 @@ describe('the file of them', () => {
     },
   )
 
-  it('is not followed elsewhere, and says when it cannot be used at all', async () => {
+  it('is refused if it is a symbolic link, or if its directory is missing', async () => {
     const directory = tempDir()
     const path = join(directory, 'evictions')
     writeFileSync(join(directory, 'other'), encode(three))
@@ -135,7 +135,7 @@ describe('the file of them', () => {
     )
   })
 
-  it('holds the old evictions or the new ones, wherever power fails', async () => {
+  it('holds the old or the new evictions after a power failure at any step', async () => {
     const before = memoryDisk()
     await (await openEvictionFile('/disk/evictions', { clusterId, files: before.files() })).save(noEvictions)
     for (let at = 0; ; at += 1) {

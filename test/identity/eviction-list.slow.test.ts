@@ -71,15 +71,15 @@ const verify = async (bytes: Uint8Array, view: EvictionView = noEvictions, at: n
     view,
   })
 
-describe('a signed list', () => {
-  it('says what was signed, by a root or by a manager', async () => {
+describe('a signed eviction list', () => {
+  it('verifies with its content intact, if a root or a manager signed it', async () => {
     for (const signer of [byRoot(), by(manager)]) {
       const proven = await verify(await signEvictionList(listOf(3), signer))
       expect(proven).toEqual(listOf(3))
     }
   })
 
-  it('has one form, whatever the order and however often its entries were given', async () => {
+  it('has its entries sorted and without duplicates', async () => {
     const unsigned = async (...evictions: readonly Eviction[]): Promise<Eviction[]> => [
       ...(await verify(await signEvictionList(listOf(1, evictions), byRoot()))).evictions,
     ]
@@ -88,7 +88,7 @@ describe('a signed list', () => {
     expect(await unsigned()).toEqual([])
   })
 
-  it('of any other signer is refused', async () => {
+  it('is refused if its signer is neither a trusted root nor a valid manager', async () => {
     const refused = async (bytes: Uint8Array, view?: EvictionView): Promise<void> => {
       await expect(verify(bytes, view)).rejects.toThrowCode('EVICTION_LIST_UNTRUSTED')
     }
@@ -96,13 +96,13 @@ describe('a signed list', () => {
     const stranger = await foreign.issue({ role: 'manager' })
     await refused(await signEvictionList(listOf(1), by(stranger)))
     await refused(await signEvictionList(listOf(1), { signer: openSigner(foreign.rootKey), chain: [] }))
-    // A manager's chain beside a worker's signature.
+    // The list has the chain of a manager, but the signature of a worker.
     await refused(await signEvictionList(listOf(1), { ...by(worker), chain: [manager.certificate] }))
     const old = await ours.issue({ role: 'manager', now: now - 48 * HOUR_MS, lifetimeMs: 24 * HOUR_MS })
     await refused(await signEvictionList(listOf(1), by(old)))
   })
 
-  it('of a manager that was evicted is worth nothing, by node and by certificate', async () => {
+  it('is refused if its signer was evicted, by node id or by certificate', async () => {
     const bytes = await signEvictionList(listOf(9), by(manager))
     for (const eviction of [
       { ...node(0), nodeId: manager.nodeId } as Eviction,
@@ -113,7 +113,7 @@ describe('a signed list', () => {
     }
   })
 
-  it('of another cluster, or one that has ended, is refused', async () => {
+  it('is refused if it belongs to another cluster, or has expired', async () => {
     const other = await signEvictionList({ ...listOf(1), clusterId: testClusterId(2) }, byRoot())
     await expect(verify(other)).rejects.toThrowCode('EVICTION_LIST_WRONG_CLUSTER')
     const bytes = await signEvictionList(listOf(1), byRoot())
@@ -121,16 +121,16 @@ describe('a signed list', () => {
     await expect(verify(bytes, noEvictions, now + HOUR_MS + 1)).rejects.toThrowCode('EVICTION_LIST_EXPIRED')
   })
 
-  it('from the future is refused: it would keep a peer content for as long as its signer likes', async () => {
+  it('is refused if it is dated in the future, because its signer could then extend its life at will', async () => {
     const from = async (issuedAt: number): Promise<EvictionList> =>
       await verify(await signEvictionList({ ...listOf(1), issuedAt, validUntil: issuedAt + HOUR_MS }, by(manager)))
-    // Clocks differ, by as much as certificates are backdated for.
+    // The allowed clock skew equals the time by which certificates are backdated.
     await expect(from(now + HOUR_MS)).resolves.toBeDefined()
     await expect(from(now + HOUR_MS + 1000)).rejects.toThrowCode('EVICTION_LIST_NOT_YET_VALID')
     await expect(from(now + 90_000 * HOUR_MS)).rejects.toThrowCode('EVICTION_LIST_NOT_YET_VALID')
   })
 
-  it('cut at any byte, with anything behind it, or with any bit flipped is refused', async () => {
+  it('is refused if it is truncated, has a trailing byte, or has any bit flipped', async () => {
     const bytes = await signEvictionList(listOf(1), by(manager))
     for (let length = 0; length < bytes.length; length += 1)
       await expect(verify(bytes.subarray(0, length))).rejects.toThrowCode('EVICTION_LIST_MALFORMED')
@@ -153,7 +153,7 @@ describe('a signed list', () => {
     ])
   })
 
-  it('is garbage or a list, whatever comes, and too large beyond its limit', async () => {
+  it('is refused if it consists of random bytes, or exceeds the size limit', async () => {
     await fc.assert(
       fc.asyncProperty(fc.uint8Array({ maxLength: 200 }), async (noise) => {
         const headed = Uint8Array.of(0x4c, 0x57, 0x45, 0x56, 1, ...noise)
@@ -164,7 +164,7 @@ describe('a signed list', () => {
     await expect(verify(new Uint8Array(MAX_EVICTION_LIST_BYTES + 1))).rejects.toThrowCode('EVICTION_LIST_TOO_LARGE')
   })
 
-  it('of any entries comes back the same', async () => {
+  it('keeps any entries unchanged through signing and verifying', async () => {
     const hex = (least: number, most: number) =>
       fc.uint8Array({ minLength: least, maxLength: most }).map((bytes) => {
         bytes[0] = (bytes[0] ?? 0) | 1
@@ -195,7 +195,7 @@ describe('a signed list', () => {
     )
   })
 
-  it('is not made of what cannot be written down', async () => {
+  it('is not signed with invalid sequence numbers, invalid times, or too long a chain', async () => {
     const refuse = async (list: EvictionList, chain: readonly Certificate[] = []): Promise<void> => {
       await expect(signEvictionList(list, { ...byRoot(), chain })).rejects.toThrow(RangeError)
     }
@@ -212,7 +212,7 @@ describe('a signed list', () => {
     )
   })
 
-  it('shows nothing of its bytes in a refusal', async () => {
+  it('does not appear in the error that refuses it', async () => {
     const marked = new TextEncoder().encode(`LWEV\u0001${'marked-list-content'.repeat(20)}`)
     const error: unknown = await verify(marked).catch((refusal: unknown) => refusal)
     expect(inspect(error, { depth: 9, showHidden: true })).not.toContain('marked-list')
@@ -220,18 +220,18 @@ describe('a signed list', () => {
   })
 })
 
-describe('what a peer has heard', () => {
+describe('the eviction view of a peer', () => {
   const delta = (base: number, sequence: number, ...evictions: readonly Eviction[]): EvictionList => ({
     ...listOf(sequence, evictions),
     base,
   })
 
-  it('grows with each list, and lives as long as the youngest one', () => {
+  it('grows with each list, and is valid as long as the newest list', () => {
     const first = withEvictionList(noEvictions, listOf(3, [node(1)]))
     const second = withEvictionList(first, { ...delta(3, 4, node(2)), validUntil: now + 2 * HOUR_MS })
     expect([second.sequence, second.validUntil]).toEqual([4, now + 2 * HOUR_MS])
     for (const number of [1, 2]) expect(isNodeEvicted(second.set, testNodeId(number), now)).toBe(true)
-    // The same list again, from a manager whose copy is older: nothing is lost.
+    // A manager sends an older copy of the same list. The view keeps its later expiry.
     const again = withEvictionList(second, delta(3, 4, node(2)))
     expect(again).toEqual(second)
     expect(withEvictionList(second, { ...delta(4, 4), validUntil: now + 3 * HOUR_MS }).validUntil).toBe(
@@ -239,7 +239,7 @@ describe('what a peer has heard', () => {
     )
   })
 
-  it('never goes back', () => {
+  it('refuses a list with a lower sequence number', () => {
     const view = withEvictionList(noEvictions, listOf(3, [node(1)]))
     for (const old of [listOf(2, []), delta(1, 2)])
       expect(() => withEvictionList(view, old)).toThrowCode('EVICTION_LIST_ROLLED_BACK')
@@ -247,7 +247,7 @@ describe('what a peer has heard', () => {
     expect(isNodeEvicted(withEvictionList(view, listOf(4, [])).set, testNodeId(1), now)).toBe(true)
   })
 
-  it('has no holes', () => {
+  it('refuses a delta that leaves a gap in the sequence numbers', () => {
     const view = withEvictionList(noEvictions, listOf(3, [node(1)]))
     expect(() => withEvictionList(view, delta(4, 5, node(2)))).toThrowCode('EVICTION_LIST_GAP')
     expect(() => withEvictionList(noEvictions, delta(1, 5, node(2)))).toThrowCode('EVICTION_LIST_GAP')

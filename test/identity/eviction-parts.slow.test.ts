@@ -30,7 +30,7 @@ const victim = (number: number) => parseNodeId(`v${number.toString(36).padStart(
 const victims = (from: number, to: number): readonly Eviction[] =>
   Array.from({ length: to - from }, (_, index) => ofNode(victim(from + index), START))
 
-/** Three parts. */
+/** A list with this many evictions has three parts. */
 const MANY = 17_000
 let cluster: TestCluster
 let manager: TestNode
@@ -48,7 +48,7 @@ interface Publishing {
   readonly later?: EvictionBook
 }
 
-/** What a publisher gives to a peer that knows `known`. */
+/** Returns the pieces that a publisher sends to a peer whose sequence number is `known`. */
 async function listsOf(now: EvictionBook, known: number, { signed, later }: Publishing = {}) {
   const stop = new AbortController()
   const clock = manualClock(START)
@@ -78,7 +78,7 @@ async function listsOf(now: EvictionBook, known: number, { signed, later }: Publ
     for await (const piece of publisher.lists(known, { signal: stop.signal })) came.push(piece)
   })()
   over.catch(() => undefined)
-  // A sleeping publisher has sent all that it has.
+  // The publisher sleeps only after it has sent all pieces.
   while (clock.sleepers() === 0) await clock.advance(0)
   stop.abort()
   return came
@@ -115,8 +115,8 @@ const giveAll = async (intake: EvictionIntake, all: readonly Uint8Array[]) => {
   return answers
 }
 
-describe('a list that is too large for one piece', () => {
-  it('comes as a signed head and its parts, signed once, and acts when the last one is there', async () => {
+describe('an eviction list that is too large for one piece', () => {
+  it('is sent as one signed head and its parts, and takes effect with the last part', async () => {
     let signatures = 0
     const all = await listsOf(book, 0, { signed: () => (signatures += 1) })
     expect(signatures).toBe(1)
@@ -132,7 +132,7 @@ describe('a list that is too large for one piece', () => {
     expect(asked()).toBe(1)
   })
 
-  it('may say what came since a number, and goes on with small ones behind it', async () => {
+  it('may be a delta since a sequence number, and small lists may follow it', async () => {
     const before = bookWith(evictionBook.initial, ofNode(victim(MANY), START))
     const later = bookWith(before, ...victims(0, MANY))
     const { holder } = holding()
@@ -146,12 +146,12 @@ describe('a list that is too large for one piece', () => {
     const last = bookWith(later, ofNode(victim(MANY + 1), START))
     await giveAll(intake, await listsOf(later, later.sequence, { later: last }))
     expect(holder.view.set).toEqual(last.set)
-    // The whole of it again changes nothing.
+    // Receiving the complete list again changes nothing.
     await giveAll(intake, await listsOf(last, 0))
     expect(holder.view.set).toEqual(last.set)
   })
 
-  it('that is interrupted at any point changes nothing, triggers no recheck and is not saved', async () => {
+  it('changes nothing, triggers no recheck and is not saved if it is interrupted at any point', async () => {
     const { holder, saved, asked } = holding()
     await giveAll(holder.intake(), await listsOf(bookWith(evictionBook.initial, ofNode(victim(MANY), START)), 0))
     const { view } = holder
@@ -164,7 +164,7 @@ describe('a list that is too large for one piece', () => {
     expect(holder.view.set.size).toBe(MANY + 1)
   })
 
-  it('is refused with a part that is changed, cut, longer, missing, repeated, in another place, or of another list', async () => {
+  it('is refused if a part is changed, truncated, extended, missing, repeated, misplaced or foreign', async () => {
     const [head, first, second, third] = pieces as [Uint8Array, Uint8Array, Uint8Array, Uint8Array]
     const foreign = await listsOf(bookWith(evictionBook.initial, ...victims(1, MANY + 1)), 0)
     const bad: Record<string, readonly Uint8Array[]> = {
@@ -188,14 +188,14 @@ describe('a list that is too large for one piece', () => {
       expect(inspect(error)).not.toContain('v0000')
       expect(holder.view).toBe(view)
       expect(saved).toEqual([])
-      // What was begun is gone: nothing is taken up again in the middle.
+      // The error discards the earlier parts, so the list cannot be resumed in the middle.
       await expect(intake.take(second, trust())).rejects.toThrowCode('EVICTION_LIST_MALFORMED')
       await giveAll(intake, pieces)
       expect(holder.view.set.size).toBe(MANY)
     }
   })
 
-  it('with a head that is cut at any byte or has any bit flipped is refused before a part is waited for', async () => {
+  it('is refused before any part arrives if its head is truncated or has a flipped bit', async () => {
     const [head] = pieces as [Uint8Array]
     const { holder } = holding()
     for (let length = 0; length < head.length; length += 1)
@@ -212,14 +212,14 @@ describe('a list that is too large for one piece', () => {
     }
   })
 
-  it('is no list of one piece: who expects one is told so', async () => {
+  it('has a head that is refused by the functions for a list in one piece', async () => {
     const { holder } = holding()
     await expect(holder.take(pieces[0]!, trust())).rejects.toThrowCode('EVICTION_LIST_MALFORMED')
     const options = { ...trust(), clusterId: cluster.clusterId, verifier, view: holder.view }
     await expect(verifyEvictionList(pieces[0]!, options)).rejects.toThrowCode('EVICTION_LIST_MALFORMED')
   })
 
-  it('is proven again with its last part: what changed meanwhile counts', async () => {
+  it('is checked again at its last part for expiry, for a newer list, and for an evicted signer', async () => {
     const begun = async () => {
       const { holder } = holding()
       const intake = holder.intake()
@@ -242,7 +242,7 @@ describe('a list that is too large for one piece', () => {
   })
 })
 
-describe('a manager that signs parts of another form', () => {
+describe('the parts of an eviction list', () => {
   const inOrder = (all: readonly Eviction[]): readonly Uint8Array[] =>
     [...all]
       .sort((a, b) => placeOf(a).bucket - placeOf(b).bucket || (targetOf(a) < targetOf(b) ? -1 : 1))
@@ -256,7 +256,7 @@ describe('a manager that signs parts of another form', () => {
   }
   const joined = (entries: readonly Uint8Array[]): Uint8Array => Buffer.concat(entries)
 
-  it('gets none taken: out of order, twice, not full, of another number, too few or too large', async () => {
+  it('are refused if they are unsorted, repeat an entry, are not full, or have a wrong count or size', async () => {
     const good = inOrder(victims(0, 8000))
     const parts = cutIntoParts(good)
     expect((await taken(parts, good.length)).view.set.size).toBe(good.length)
@@ -281,7 +281,7 @@ describe('a manager that signs parts of another form', () => {
     }
   })
 
-  it('costs a peer no more than the entries: a part changes the places that it has something in, and no other', () => {
+  it('cost a peer no more than their entries: each part changes only the buckets of its entries', () => {
     const all = victims(0, MANY)
     const parts = cutIntoParts(inOrder(all))
     const digests = parts.map((part) => systemDigest.sha256(part))

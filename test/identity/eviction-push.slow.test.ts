@@ -50,7 +50,7 @@ beforeEach(() => {
   signer = counted(manager)
 })
 
-/** Counts what it signs. */
+/** Returns a list signer that counts its signatures in `signed`. */
 const counted = (who: TestNode): ListSigner => {
   const { signer: key, chain } = signerOf(who)
   const sign: typeof key.sign = (data) => {
@@ -60,7 +60,7 @@ const counted = (who: TestNode): ListSigner => {
   }
   return { signer: { keyType: key.keyType, publicKey: key.publicKey, sign }, chain }
 }
-/** Draws the longest silence. */
+/** A random source with which the publisher chooses the longest wait before a heartbeat. */
 const unhurried: RandomSource = { bytes: (length) => new Uint8Array(length) }
 const publisherOf = (
   options: Pick<Parameters<typeof createEvictionPublisher>[0], 'beatMs' | 'lagMs' | 'lifeMs'> & {
@@ -76,7 +76,7 @@ const publisherOf = (
     digest: systemDigest,
     ...options,
   })
-/** No node that this cluster has issued to. */
+/** Returns the id of a node that has no certificate of this cluster. */
 const victim = (number: number) => testNodeId(500 + number)
 const evict = (...numbers: readonly number[]): void => {
   book = bookWith(book, ...numbers.map((number) => ofNode(victim(number), clock.now())))
@@ -100,7 +100,7 @@ const held = (view?: HeldEvictions['view']): HeldEvictions =>
 const nodesIn = (evictions: readonly Eviction[]) =>
   evictions.map((each) => (each.kind === 'node' ? each.nodeId : each.serial)).sort()
 
-/** A peer that listens: the lists that have come so far. */
+/** Subscribes a peer to the publisher. `came` holds the lists that have arrived so far. */
 function listening(publisher: ReturnType<typeof publisherOf>, known = 0) {
   const stop = new AbortController()
   const came: Uint8Array[] = []
@@ -118,7 +118,7 @@ function listening(publisher: ReturnType<typeof publisherOf>, known = 0) {
 }
 
 describe('a publisher of evictions', () => {
-  it('sends each peer only what it lacks at once, and then each change', async () => {
+  it('at once sends each peer only the evictions that it lacks, and then each change', async () => {
     evict(1, 2)
     const publisher = publisherOf()
     const fresh = listening(publisher)
@@ -157,7 +157,7 @@ describe('a publisher of evictions', () => {
     for (const { stop } of peers) stop()
   })
 
-  it('says that it is there whenever there was silence for a beat, and prolongs what the peer has', async () => {
+  it('sends a heartbeat after each beatMs of silence, which extends the validity of the view', async () => {
     evict(1)
     const publisher = publisherOf()
     const peer = listening(publisher)
@@ -170,7 +170,7 @@ describe('a publisher of evictions', () => {
     expect(holder.view.set.size).toBe(1)
   })
 
-  it('spreads the beats of those who came or were told something in the same moment, and keeps none waiting longer', async () => {
+  it('spreads the heartbeats of peers that were served at the same moment, and delays none', async () => {
     evict(1)
     const publisher = publisherOf({ random: seededRandom(11) })
     const peers = Array.from({ length: 500 }, () => listening(publisher, 1))
@@ -185,7 +185,7 @@ describe('a publisher of evictions', () => {
         await clock.advance(EVICTION_BEAT_MS / 10)
         shares.push(lists() - before)
       }
-      // 50 in each tenth of a beat, and not 500 in one of ten.
+      // About 50 lists go out in each tenth of the interval, instead of all 500 in one tenth.
       expect({ what, most: Math.max(...shares) < 80, least: Math.min(...shares) > 25 }).toMatchObject({
         most: true,
         least: true,
@@ -199,7 +199,7 @@ describe('a publisher of evictions', () => {
     for (const { stop } of peers) stop()
   })
 
-  it('gives a peer that missed some the news since, and one that missed many or long ago the whole list', async () => {
+  it('sends deltas to a peer that missed recent changes, and the whole list to a new or late peer', async () => {
     evict(100)
     const publisher = publisherOf()
     publisher.changed()
@@ -225,7 +225,7 @@ describe('a publisher of evictions', () => {
     for (const { stop } of [missed, stranger, late]) stop()
   })
 
-  it('does not send what a peer would refuse: nothing until this manager has caught up', async () => {
+  it('sends nothing to a peer that is ahead, until this manager has caught up', async () => {
     evict(1)
     const publisher = publisherOf()
     const ahead = listening(publisher, 2)
@@ -263,7 +263,7 @@ describe('a publisher of evictions', () => {
     expect(view.sequence).toBe(1)
   })
 
-  it('with a key that is out of reach fails for those who ask, and tries again for the next', async () => {
+  it('fails a subscription while its key is unavailable, and tries again for the next one', async () => {
     evict(1)
     const publisher = publisherOf()
     outOfReach = true
@@ -274,45 +274,42 @@ describe('a publisher of evictions', () => {
     expect(await read(next.came[0])).toMatchObject({ sequence: 1 })
   })
 
-  it.each([0, 2])(
-    'reaches peers that have heard more than a restored book knows, after %d other evictions',
-    async (made) => {
-      evict(1)
-      const backup = book
-      const holder = held()
-      const heard = listening(publisherOf())
-      for (const number of [2, 3, 4]) evict(number)
-      await clock.advance(EVICTION_BEAT_MS)
-      for (const list of heard.came) await holder.take(list, { roots: roots(), now: clock.now() })
-      heard.stop()
-      expect(holder.view.sequence).toBe(4)
-      // The three are lost, and their numbers are given again.
-      book = backup
-      const publisher = publisherOf()
-      const again = listening(publisher, holder.view.sequence)
-      for (let number = 0; number < made; number += 1) evict(5 + number)
-      publisher.changed()
-      await clock.advance(0)
-      expect(again.came).toEqual([])
-      book = evictionBook.decide(book, { type: 'restored' }).reduce(evictionBook.evolve, book)
-      publisher.changed()
-      await clock.advance(0)
-      evict(9)
-      publisher.changed()
-      await clock.advance(0)
-      for (const list of again.came) await holder.take(list, { roots: roots(), now: clock.now() })
-      expect(holder.view).toMatchObject({
-        sequence: book.sequence,
-        validUntil: clock.now() + EVICTION_LIST_LIFETIME_MS,
-      })
-      const others = Array.from({ length: made }, (_, number) => 5 + number)
-      for (const number of [1, 2, 3, 4, ...others, 9])
-        expect(isNodeEvicted(holder.view.set, victim(number), clock.now())).toBe(true)
-      expect([...evictionBookEvents(book)].reduce(evictionBook.evolve, evictionBook.initial)).toEqual(book)
-    },
-  )
+  it.each([0, 2])('updates peers that are ahead of a restored book, after %d other evictions', async (made) => {
+    evict(1)
+    const backup = book
+    const holder = held()
+    const heard = listening(publisherOf())
+    for (const number of [2, 3, 4]) evict(number)
+    await clock.advance(EVICTION_BEAT_MS)
+    for (const list of heard.came) await holder.take(list, { roots: roots(), now: clock.now() })
+    heard.stop()
+    expect(holder.view.sequence).toBe(4)
+    // The restore loses the three evictions, and their sequence numbers are used again.
+    book = backup
+    const publisher = publisherOf()
+    const again = listening(publisher, holder.view.sequence)
+    for (let number = 0; number < made; number += 1) evict(5 + number)
+    publisher.changed()
+    await clock.advance(0)
+    expect(again.came).toEqual([])
+    book = evictionBook.decide(book, { type: 'restored' }).reduce(evictionBook.evolve, book)
+    publisher.changed()
+    await clock.advance(0)
+    evict(9)
+    publisher.changed()
+    await clock.advance(0)
+    for (const list of again.came) await holder.take(list, { roots: roots(), now: clock.now() })
+    expect(holder.view).toMatchObject({
+      sequence: book.sequence,
+      validUntil: clock.now() + EVICTION_LIST_LIFETIME_MS,
+    })
+    const others = Array.from({ length: made }, (_, number) => 5 + number)
+    for (const number of [1, 2, 3, 4, ...others, 9])
+      expect(isNodeEvicted(holder.view.set, victim(number), clock.now())).toBe(true)
+    expect([...evictionBookEvents(book)].reduce(evictionBook.evolve, evictionBook.initial)).toEqual(book)
+  })
 
-  it('goes on after the book was set back by a restore', async () => {
+  it('keeps working after a restore has set the book back', async () => {
     evict(1)
     const older = book
     evict(2)
@@ -323,7 +320,7 @@ describe('a publisher of evictions', () => {
     expect(nodesIn((await read(peer.came[0])).evictions)).toEqual([victim(1)])
   })
 
-  it('ends with the reason of its signal, and leaves no sleeper', async () => {
+  it('ends with the reason of its signal, and leaves no timer', async () => {
     const publisher = publisherOf()
     const peer = listening(publisher)
     await clock.advance(0)
@@ -333,7 +330,7 @@ describe('a publisher of evictions', () => {
     expect(clock.sleepers()).toBe(0)
   })
 
-  it('refuses lives and beats that cannot be', () => {
+  it('refuses an invalid lifeMs or beatMs', () => {
     for (const lifeMs of [0, -1000, 1500, Number.NaN, MAX_EVICTION_LIST_LIFETIME_MS + 1000])
       expect(() => publisherOf({ lifeMs })).toThrow(RangeError)
     for (const beatMs of [0, -1, Number.NaN, EVICTION_LIST_LIFETIME_MS])
@@ -342,7 +339,7 @@ describe('a publisher of evictions', () => {
   })
 })
 
-describe('a manager that lies', () => {
+describe('a malicious manager', () => {
   const trust = () => ({ roots: roots(), now: clock.now() })
   const firstList = async (): Promise<Uint8Array> => {
     const peer = listening(publisherOf())
@@ -357,13 +354,13 @@ describe('a manager that lies', () => {
     const holder = held()
     await holder.take(honest, trust())
     signer = signerOf(other)
-    // A book of its own, of a number that looks newer, in which the one who was evicted does not stand.
+    // The manager forges a book that has a higher sequence number and omits the evicted node.
     book = { ...bookWith(evictionBook.initial, ofNode(victim(2), START), ofNode(victim(3), START)), sequence: 9 }
     await holder.take(await firstList(), trust())
     for (const number of [1, 2, 3]) expect(isNodeEvicted(holder.view.set, victim(number), START)).toBe(true)
   })
 
-  it('signs nothing any more for those who have heard of its eviction', async () => {
+  it('has its lists refused by peers that know of its eviction', async () => {
     book = bookWith(book, ofNode(other.nodeId, START))
     const holder = held()
     await holder.take(await firstList(), trust())
@@ -373,7 +370,7 @@ describe('a manager that lies', () => {
     expect(holder.view.sequence).toBe(1)
   })
 
-  it('can make later lists look old by its number: then the view ends, which shows', async () => {
+  it('can block later lists with a high sequence number, but the view then becomes stale', async () => {
     signer = signerOf(other)
     book = { ...book, sequence: 2 ** 48 - 1 }
     const holder = held()
@@ -404,7 +401,7 @@ describe('while the root rotates', () => {
       const { sequence } = await held().take(peer.came[0]!, { roots: trusted, now: START })
       expect(sequence).toBe(1)
     }
-    // Before the manager was re-issued: for those who trust the old root still, which are all of them.
+    // The manager still has a certificate of the old root. At that stage, all peers still trust the old root.
     signer = counted(manager)
     const early = listening(publisherOf())
     await clock.advance(0)
@@ -416,7 +413,7 @@ describe('while the root rotates', () => {
   })
 })
 
-describe('what a node holds', () => {
+describe('the eviction view that a node holds', () => {
   const lists = async (...known: readonly number[]): Promise<readonly Uint8Array[]> => {
     const publisher = publisherOf()
     const made: Uint8Array[] = []
@@ -430,7 +427,7 @@ describe('what a node holds', () => {
   }
   const trust = () => ({ roots: roots(), now: clock.now() })
 
-  it('is applied before it is saved, so a failing disk does not delay an eviction', async () => {
+  it('is updated before it is saved, so a failing disk does not delay an eviction', async () => {
     evict(1)
     const [list] = await lists(0)
     const order: string[] = []
@@ -475,7 +472,7 @@ describe('what a node holds', () => {
     expect(asked).toBe(2)
   })
 
-  it('takes one list after the other, in the order in which they came', async () => {
+  it('applies concurrent lists one at a time, in the order of their arrival', async () => {
     evict(1)
     const publisher = publisherOf()
     const peer = listening(publisher)
@@ -490,7 +487,7 @@ describe('what a node holds', () => {
     expect(views.map(({ sequence }) => sequence)).toEqual([1, 2, 3, 4])
   })
 
-  it('is not changed by a list that is older, foreign, expired, forged, cut, from the future, or leaves something out', async () => {
+  it('is not changed by an old, foreign, expired, forged, truncated or future list, or by a gap', async () => {
     evict(1)
     const [old] = await lists(0)
     evict(2)
@@ -537,7 +534,7 @@ describe('what a node holds', () => {
     await refused(peer.came[0]!, 'EVICTION_LIST_GAP')
   })
 
-  it('lets the signature of no flipped bit pass', async () => {
+  it('refuses a list with a flipped bit', async () => {
     evict(1)
     const [whole] = await lists(0)
     for (let at = 0; at < whole!.length; at += 7) {
@@ -547,7 +544,7 @@ describe('what a node holds', () => {
     }
   })
 
-  it('forgets what has ended', async () => {
+  it('drops expired evictions', async () => {
     evict(1)
     const [whole] = await lists(0)
     const holder = held()
@@ -562,7 +559,7 @@ describe('what a node holds', () => {
   })
 })
 
-it('law: what a book has since another one, joined with it, is the book', () => {
+it('law: adding evictionsSince(before, after) to the book before gives the book after', () => {
   const numbers = fc.array(fc.tuple(fc.nat(30), fc.integer({ min: 1, max: 4 })), { maxLength: 20 })
   fc.assert(
     fc.property(numbers, numbers, fc.boolean(), (first, second, snapshot) => {
@@ -572,7 +569,7 @@ it('law: what a book has since another one, joined with it, is the book', () => 
       })
       const before = bookWith(evictionBook.initial, ...first.map(of))
       const grown = bookWith(before, ...second.map(of))
-      // A book that was read from a snapshot shares nothing with the one before.
+      // A book that was rebuilt from a snapshot shares no objects with the earlier book.
       const after = snapshot ? [...evictionBookEvents(grown)].reduce(evictionBook.evolve, evictionBook.initial) : grown
       const since = [...evictionsSince(before, after)]
       const joined = bookWith(before, ...since)

@@ -15,7 +15,7 @@ export const ofNode = (nodeId: NodeId, now: number): Eviction => ({
   until: secondsOf(now) + 90 * HOUR_MS,
 })
 
-/** A book that also holds these. */
+/** Returns the book with the evictions added. */
 export const bookWith = (book: EvictionBook, ...evictions: readonly Eviction[]): EvictionBook =>
   evictionBook.decide(book, { type: 'add', evictions }).reduce(evictionBook.evolve, book)
 

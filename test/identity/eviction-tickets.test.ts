@@ -17,7 +17,7 @@ import { identityOf } from './tls-support.ts'
 
 const DAY_MS = 86_400_000
 const now = Math.floor(Date.now() / 1000) * 1000
-/** What a host sets so that several processes behind one address resume each other's sessions. */
+/** A host sets fixed ticket keys so that several processes behind one address can resume each other's sessions. */
 const TICKET_KEYS = Buffer.alloc(48, 7)
 const VERSIONS: readonly SecureVersion[] = ['TLSv1.2', 'TLSv1.3']
 let cluster: TestCluster
@@ -28,7 +28,7 @@ beforeAll(async () => {
   ;[manager, worker] = [await cluster.issue({ role: 'manager' }), await cluster.issue()]
 })
 
-/** Against our advice: tickets, with the same keys everywhere. */
+/** Returns server options that enable session tickets with fixed keys, which we advise against. */
 const withTickets = (): TlsOptions => ({
   ...serverContextOptions(identityOf(manager)),
   secureOptions: 0,
@@ -53,13 +53,13 @@ async function serve(options: TlsOptions) {
   return { server, port: (server.address() as AddressInfo).port }
 }
 
-/** Connects, and gives both ends and the first session that the server hands out. */
+/** Connects. Returns both ends of the connection, and the first session that the server issues. */
 async function meet({ server, port }: Awaited<ReturnType<typeof serve>>, options: ConnectionOptions) {
   const accepted = once(server, 'secureConnection') as Promise<[TLSSocket]>
   const client = connect({ host: '127.0.0.1', port, ...options })
   client.on('error', () => undefined)
   client.on('data', () => undefined)
-  // Before or after the first data, by the version of Node.
+  // The session arrives before or after the first data, depending on the version of Node.
   const session = new Promise<Buffer>((resolve) => {
     client.once('session', resolve)
   })
@@ -70,7 +70,10 @@ async function meet({ server, port }: Awaited<ReturnType<typeof serve>>, options
   return { client, seen, session }
 }
 
-/** A full handshake and the session that it leaves: TLS 1.2 has it within the handshake, TLS 1.3 gives it afterwards. */
+/**
+ * Does a full handshake and returns its session. The session arrives during the handshake in TLS 1.2, and after the
+ * handshake in TLS 1.3.
+ */
 async function meetForSession(server: Awaited<ReturnType<typeof serve>>, options: ConnectionOptions) {
   const { client, seen, session } = await meet(server, options)
   return { seen, session: options.maxVersion === 'TLSv1.3' ? await session : client.getSession()! }
@@ -87,11 +90,11 @@ const evicted = (): EvictionBook =>
     .reduce(evictionBook.evolve, evictionBook.initial)
 
 describe.each(VERSIONS)('a session ticket of %s with fixed keys', (maxVersion) => {
-  it('resumes at another server, and says who is there: the evicted node is refused', async () => {
+  it('resumes at another server, which still identifies the node and refuses it once it is evicted', async () => {
     const [first, second] = [await serve(withTickets()), await serve(withTickets())]
     const options = { ...clientContextOptions(identityOf(worker)), secureOptions: 0, maxVersion }
     const { session } = await meetForSession(first, options)
-    // A host that only asked TLS would let the node in: this is what our checks are for.
+    // TLS alone accepts the resumed session. Only the checks of this package refuse the node.
     const resumed = await meet(second, { ...options, session })
     expect(resumed.client.isSessionReused()).toBe(true)
     expect(resumed.seen.isSessionReused()).toBe(true)
@@ -115,7 +118,7 @@ describe.each(VERSIONS)('a session ticket of %s with fixed keys', (maxVersion) =
     expect(again.seen.destroyed).toBe(true)
   })
 
-  it('outlives trust in TLS alone: a root that is trusted no more is seen by us', async () => {
+  it('is accepted by TLS, but refused by peerOf, if its root is not trusted any more', async () => {
     const server = await serve(withTickets())
     const options = { ...clientContextOptions(identityOf(worker)), secureOptions: 0, maxVersion }
     const { session } = await meetForSession(server, options)
@@ -125,7 +128,7 @@ describe.each(VERSIONS)('a session ticket of %s with fixed keys', (maxVersion) =
     expect(() => peerOf(resumed.seen, { ...trust(), roots: [other.root] })).toThrowCode('PEER_UNTRUSTED')
   })
 
-  it('keeps no chain: a node below an intermediate is refused when it resumes, and must show its chain again', async () => {
+  it('stores no chain, so a node below an intermediate is refused when it resumes', async () => {
     const next = await testCluster({ clusterId: cluster.clusterId, commonName: 'swarm-ca-3', now })
     const cross = await crossSigned(next, cluster)
     const leaf = await next.issue()
@@ -143,10 +146,10 @@ describe.each(VERSIONS)('a session ticket of %s with fixed keys', (maxVersion) =
     expect(() => peerOf(resumed.seen, trust())).toThrowCode('PEER_UNTRUSTED')
   })
 
-  it('is worth nothing at a server as we make it', async () => {
+  it('does not resume at a server that uses serverContextOptions unchanged', async () => {
     const server = await serve({ ...serverContextOptions(identityOf(manager)), ticketKeys: TICKET_KEYS })
     const options = { ...clientContextOptions(identityOf(worker)), secureOptions: 0, maxVersion }
-    // TLS 1.3 hands out numbers of sessions that it has nowhere, TLS 1.2 nothing to resume.
+    // With TLS 1.3, the server issues session ids but stores no sessions. With TLS 1.2, it issues nothing to resume.
     const { session } = await meetForSession(server, options)
     const again = await meet(server, { ...options, session })
     expect(again.client.isSessionReused()).toBe(false)

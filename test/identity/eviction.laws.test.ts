@@ -36,11 +36,11 @@ const step: fc.Arbitrary<Step> = fc.oneof(
 const targetOf = (each: Eviction): string => (each.kind === 'node' ? each.nodeId : each.serial)
 const endOf = (until: number): number => Math.ceil(until / HOUR_MS) * HOUR_MS
 
-it('does what a plain map does; replay and snapshot give the same book, and a peer that hears the events the same answers', () => {
+it('an eviction book matches a Map, also after a replay, from a snapshot, and in the view of a peer', () => {
   fc.assert(
     fc.property(fc.array(step, { maxLength: 25 }), (steps) => {
       const plain = new Map<string, Eviction>()
-      // A peer forgets nothing before its end, so it refuses whatever was ever evicted for longest.
+      // A peer keeps each eviction until it expires. So the latest expiry ever added for a target applies.
       const heard = new Map<string, number>()
       const log: EvictionEvent[] = []
       let book: EvictionBook = evictionBook.initial

@@ -43,10 +43,10 @@ const apply = (book: EvictionBook, ...commands: readonly EvictionCommand[]): Evi
   commands.reduce((each, command) => evictionBook.decide(each, command).reduce(evictionBook.evolve, each), book)
 const add = (...evictions: readonly Eviction[]): EvictionCommand => ({ type: 'add', evictions })
 
-describe('who is evicted', () => {
+describe('an eviction set', () => {
   const { set } = apply(evictionBook.initial, add(node(1), certificate('4a01')))
 
-  it('is found by node and by serial number, and does not match other peers', () => {
+  it('matches a peer by node id or by serial number, and matches no other peer', () => {
     expect(evictionHitting(set, { nodeId: testNodeId(1), serial: '77' }, NOW)).toBe('node')
     expect(evictionHitting(set, { nodeId: testNodeId(2), serial: '4a01' }, NOW)).toBe('certificate')
     expect(evictionHitting(set, { nodeId: testNodeId(2), serial: '4a02' }, NOW)).toBeNull()
@@ -55,7 +55,7 @@ describe('who is evicted', () => {
     expect(evictionHitting(emptyEvictionSet, { nodeId: testNodeId(1), serial: '4a01' }, NOW)).toBeNull()
   })
 
-  it('lasts until the full hour after its end, and then expires by itself', () => {
+  it('keeps an eviction until its end, rounded up to a full hour', () => {
     const odd = withEvictions(emptyEvictionSet, [node(1, END + 1000)])
     expect(isNodeEvicted(odd, testNodeId(1), END + HOUR_MS)).toBe(true)
     expect(isNodeEvicted(odd, testNodeId(1), END + HOUR_MS + 1)).toBe(false)
@@ -63,7 +63,7 @@ describe('who is evicted', () => {
     expect(isNodeEvicted(set, testNodeId(1), END + 1)).toBe(false)
   })
 
-  it('a longer end counts, a shorter one does not, in whatever order they come', () => {
+  it('keeps the later end of two evictions of one node, in either order', () => {
     for (const order of [
       [node(1), node(1, END + HOUR_MS)],
       [node(1, END + HOUR_MS), node(1)],
@@ -76,13 +76,13 @@ describe('who is evicted', () => {
     }
   })
 
-  it('nothing is copied for nothing', () => {
+  it('is not copied by an operation that changes nothing', () => {
     expect(withEvictions(set, [])).toBe(set)
     expect(withoutEnded(set, END)).toBe(set)
     expect(withoutEnded(set, END + 1)).toEqual(emptyEvictionSet)
   })
 
-  it('a change shares all but one bucket with the set before, which stays as it was', () => {
+  it('shares all but one bucket with its changed copy, and is not modified itself', () => {
     const many = withEvictions(
       emptyEvictionSet,
       Array.from({ length: 20_000 }, (_, at) => node(at)),
@@ -97,8 +97,8 @@ describe('who is evicted', () => {
   })
 })
 
-describe('the book', () => {
-  it('gives each event a number of its own, and none to what is known already', () => {
+describe('the eviction book', () => {
+  it('gives each event its own sequence number, and emits no event for a known eviction', () => {
     const one = apply(evictionBook.initial, add(node(1)))
     expect(one.sequence).toBe(1)
     expect(evictionBook.decide(one, add(node(1)))).toEqual([])
@@ -109,7 +109,7 @@ describe('the book', () => {
     expect(findEviction(two, node(2))).toBeNull()
   })
 
-  it('keeps each eviction in full', () => {
+  it('keeps all fields of each eviction', () => {
     const all = [
       node(1),
       { ...node(2), reason: 'unspecified' as const },
@@ -123,7 +123,7 @@ describe('the book', () => {
     for (const each of all) expect(findEviction(book, each)).toEqual(each)
   })
 
-  it('forgets what has ended, and never its number', () => {
+  it('drops expired evictions, but keeps its sequence number', () => {
     const book = apply(evictionBook.initial, add(node(1)), add(node(2, END + HOUR_MS)))
     expect(evictionBook.decide(book, { type: 'forget-ended', now: END })).toEqual([])
     const later = apply(book, { type: 'forget-ended', now: END + 1 })
@@ -136,7 +136,7 @@ describe('the book', () => {
     expect([...evictionBookEvents(evictionBook.initial)]).toEqual([])
   })
 
-  it('splits what is large into events that are cheap to apply', () => {
+  it('splits a large batch into events of at most 1000 evictions', () => {
     const events = evictionBook.decide(evictionBook.initial, add(...Array.from({ length: 2500 }, (_, at) => node(at))))
     expect(events.map((event) => (event.type === 'evictions-added' ? event.evictions.length : 0))).toEqual([
       1000, 1000, 500,
@@ -146,13 +146,13 @@ describe('the book', () => {
     expect([...evictionBookEvents(book)].reduce(evictionBook.evolve, evictionBook.initial)).toEqual(book)
   })
 
-  it('is full at its limit', () => {
+  it('refuses a new eviction at MAX_EVICTIONS, but still extends an existing one', () => {
     const full = { ...apply(evictionBook.initial, add(node(1))), size: MAX_EVICTIONS }
     expect(() => evictionBook.decide(full, add(node(2)))).toThrowCode('EVICTIONS_FULL')
     expect(evictionBook.decide(full, add(node(1, END + HOUR_MS)))).toHaveLength(1)
   })
 
-  it('takes nothing that it could not write down', () => {
+  it('refuses invalid times, node ids, serial numbers and key ids', () => {
     const refuse = (eviction: Eviction): void => {
       expect(() => evictionBook.decide(evictionBook.initial, add(eviction))).toThrow()
     }
@@ -174,7 +174,7 @@ describe('the authorizer', () => {
     notEvicted({ readView: () => view, now: () => NOW, whenStale })(peer)
   }
 
-  it('refuses by node and by certificate', () => {
+  it('refuses a peer that is evicted by node id or by certificate', () => {
     expect(judge(evictionBook.initial, 'refuse')).not.toThrow()
     expect(judge(apply(evictionBook.initial, add(node(1))), 'pass')).toThrowCode('PEER_EVICTED')
     expect(judge(apply(evictionBook.initial, add(certificate('4a01'))), 'pass')).toThrowCode('PEER_EVICTED')
@@ -188,11 +188,11 @@ describe('the authorizer', () => {
     expect(() => {
       notEvicted({ readView: () => noEvictions, now: () => NOW, whenStale: 'refuse' })(peer)
     }).toThrowCode('EVICTIONS_STALE')
-    // Who is known to be evicted hears that first.
+    // For an evicted peer, `PEER_EVICTED` takes precedence over `EVICTIONS_STALE`.
     expect(judge(apply(evictionBook.initial, add(node(1))), 'refuse', NOW - 1)).toThrowCode('PEER_EVICTED')
   })
 
-  it('names the intermediates that are evicted, by serial number', () => {
+  it('recognizes an evicted intermediate by its serial number', () => {
     const view = viewOf(apply(evictionBook.initial, add(certificate('4a01'))))
     const isRevoked = listedIssuers({ readView: () => view, now: () => NOW })
     const issuer = (serial: string) => ({ serial, isCa: true, subject: { attributes: [] } }) as never

@@ -41,7 +41,7 @@ import {
 } from './external-support.ts'
 import { basicConstraints, CN, forge, forgeName, keyUsage, subjectKeyId } from './forge.ts'
 
-/** Answers as a stock server would, with the certificate bent. */
+/** Answers as a standard cfssl server does. `bend` changes the certificate before it is signed. */
 const stock =
   (ca: FakeCa, bend?: Bend) =>
   async ({ body }: HttpRequest) => {
@@ -77,7 +77,7 @@ describe('an external CA', () => {
     openExternalAuthority({ urls: [URL_1, URL_2], roots: [ca.root], verifier, ...more })
   const csr = async () => await createCsr(createNodeKey())
 
-  it('is asked at its first address, with the deadline and the cap of Docker Swarm', async () => {
+  it('is asked at its first address, with the deadline and the size limit of Docker Swarm', async () => {
     const http = fakeServer(stock(ca))
     const { signal } = new AbortController()
     await open({ http }).issue(await csr(), grantOf(), { now: NOW, signal })
@@ -85,7 +85,7 @@ describe('an external CA', () => {
     expect(http.asked[0]).toMatchObject({ url: URL_1, deadlineMs: 5000, maxAnswerBytes: 262_144, signal })
   })
 
-  it('is told profile, label and deadline as they were set', async () => {
+  it('is asked with the configured profile, label and deadline', async () => {
     const http = fakeServer(stock(ca))
     const authority = open({ http, profile: 'node', label: 'second', deadlineMs: 100 })
     await authority.issue(await csr(), grantOf(), asking())
@@ -105,13 +105,13 @@ describe('an external CA', () => {
     expect(http.asked.map(({ url }) => url)).toEqual([URL_1, URL_2])
   })
 
-  it('is asked no further once it signed something else than was asked for', async () => {
+  it('is not asked at the next address after it returned a certificate that differs from the request', async () => {
     const http = fakeServer(stock(ca, withExtensions(keyUsage(0xe0))))
     await expect(open({ http }).issue(await csr(), grantOf(), asking())).rejects.toThrowCode('ISSUED_USAGE_MISMATCH')
     expect(http.asked).toHaveLength(1)
   })
 
-  it('fails as its last address does, retryable if any is, with all failures as the cause', async () => {
+  it('fails with the last error, which is retryable if any was, and has all errors as its cause', async () => {
     const http = fakeServer(async ({ url }) => {
       if (url === URL_1) throw down()
       return await Promise.resolve(answerOf({ success: false }, 400))
@@ -127,7 +127,7 @@ describe('an external CA', () => {
     ])
   })
 
-  it('fails for good when every address does, and as the only one where there is one', async () => {
+  it('gives a final error if all addresses refuse, and passes on the error of its only address', async () => {
     const http = fakeServer(async () => await Promise.resolve(answerOf({ success: false }, 400)))
     await expect(open({ http }).issue(await csr(), grantOf(), asking())).rejects.toMatchObject({ retryable: false })
     const single = fakeServer(async () => await Promise.reject(down()))
@@ -140,7 +140,7 @@ describe('an external CA', () => {
   it.each([
     ['another address is left', [URL_1, URL_2]],
     ['none is left', [URL_1]],
-  ])('is asked no further when the caller gives up and %s, and he gets his reason', async (_, urls) => {
+  ])('rejects with the reason of an abort, and asks no further, if %s', async (_, urls) => {
     const controller = new AbortController()
     const reason = new IdentityError('EXTERNAL_CA_TIMEOUT', 'a reason that looks like a failure of the server')
     const http = fakeServer(async () => {
@@ -152,14 +152,14 @@ describe('an external CA', () => {
     expect(http.asked).toHaveLength(1)
   })
 
-  it('hides no fault of the transport behind another address', async () => {
+  it('passes on an unexpected error of the transport, without trying the next address', async () => {
     const fault = new TypeError('a mistake in the host')
     const http = fakeServer(async () => await Promise.reject(fault))
     await expect(open({ http }).issue(await csr(), grantOf(), asking())).rejects.toBe(fault)
     expect(http.asked).toHaveLength(1)
   })
 
-  it('hears nothing of a request that is refused here', async () => {
+  it('is not asked if the request fails the local checks', async () => {
     const http = fakeServer(stock(ca))
     const { der } = await csr()
     der[der.length - 1] = (der[der.length - 1] ?? 0) ^ 1
@@ -172,7 +172,7 @@ describe('an external CA', () => {
     expect(http.asked).toHaveLength(0)
   })
 
-  it('gets a token with each request at the addresses that want one', async () => {
+  it('gets a token with each request to an authsign address', async () => {
     const key = new Uint8Array(16).fill(7)
     const authenticator = hmacAuthenticator(key)
     const http = fakeServer(async ({ body, ...rest }) => {
@@ -186,7 +186,7 @@ describe('an external CA', () => {
     expect(issued.isCa).toBe(false)
   })
 
-  it('is not opened with a key that would not be used, nor without one that is wanted', () => {
+  it('is not opened with an authenticator for a sign address, or without one for authsign', () => {
     const http = fakeServer(stock(ca))
     const authsign = parseCfsslUrl('https://ca.example/api/v1/cfssl/authsign')
     const authenticator = hmacAuthenticator(new Uint8Array(16))
@@ -202,7 +202,7 @@ describe('an external CA', () => {
     for (const deadlineMs of [0, -1, Number.NaN]) expect(() => open({ http, deadlineMs })).toThrow(RangeError)
   })
 
-  it('holds no key: what is printed of it has no part of one', () => {
+  it('reveals no part of the token key when it is printed', () => {
     const authenticator = hmacAuthenticator(Uint8Array.from(Buffer.from('marked-secret-key-of-tokens')))
     const urls = [parseCfsslUrl('https://ca.example/authsign')]
     const authority = open({ http: fakeServer(stock(ca)), urls, authenticator })
@@ -218,7 +218,7 @@ describe('a dry run', () => {
   const open = (http: ExternalAuthorityOptions['http']) =>
     openExternalAuthority({ urls: [URL_1, URL_2], roots: [ca.root], verifier, http })
 
-  it('lets every address sign, and gives what they did', async () => {
+  it('requests a certificate from every address, and returns them all', async () => {
     const http = fakeServer(stock(ca))
     const key = createNodeKey()
     const issued = await open(http).dryRun(key, grantOf(), asking())
@@ -226,7 +226,7 @@ describe('a dry run', () => {
     expect(issued.map(({ publicKey }) => publicKey)).toEqual([key.publicKey, key.publicKey])
   })
 
-  it('fails as soon as one address does, the second as well', async () => {
+  it('fails if any address fails, even if the first one succeeds', async () => {
     const refuses = fakeServer(async (request) =>
       request.url === URL_1 ? await stock(ca)(request) : answerOf({ success: false }, 400),
     )
@@ -240,7 +240,7 @@ describe('a dry run', () => {
     )
   })
 
-  it('finds a server whose key is under another root', async () => {
+  it('detects a server that signs under another root', async () => {
     const stranger = await fakeCa({ number: 4 })
     const http = fakeServer(stock(stranger))
     await expect(open(http).dryRun(createNodeKey(), grantOf(), asking())).rejects.toThrowCode('ISSUED_ISSUER_UNTRUSTED')
@@ -266,7 +266,7 @@ describe('cross-signing by an external CA', () => {
   const open = (http: ExternalAuthorityOptions['http'], more: Partial<ExternalAuthorityOptions> = {}) =>
     openExternalAuthority({ urls: [URL_1], roots: [old.root], verifier, http, ...more })
 
-  it('gives the intermediate with which who trusts the old root trusts leaves of the new one', async () => {
+  it('returns an intermediate through which peers of the old root trust leaves of the new root', async () => {
     const http = fakeServer(stock(old))
     const cross = await open(http).crossSign(next, key, asking())
     expect(askedOf(http.asked[0]!.body)).toMatchObject({ profile: 'CA', hosts: [] })
@@ -289,15 +289,15 @@ describe('cross-signing by an external CA', () => {
     }
   })
 
-  it('is asked of the profile that was set', async () => {
+  it('uses the configured crossSignProfile and label', async () => {
     const http = fakeServer(stock(old))
     const signed = open(http, { crossSignProfile: 'roots', label: 'old' }).crossSign(next, key, asking())
-    // The server knows no such profile and takes its default, which is for leaves.
+    // The server does not know the profile, and uses its default profile, which issues leaves.
     await expect(signed).rejects.toThrowCode('ISSUED_CONSTRAINTS_MISMATCH')
     expect(askedOf(http.asked[0]!.body)).toMatchObject({ profile: 'roots', label: 'old' })
   })
 
-  it('is not asked for a root without its key, nor for one that cannot stand beside the old one', async () => {
+  it('sends no request with a wrong key, for an unfit root, or after an abort', async () => {
     const http = fakeServer(stock(old))
     const authority = open(http)
     await expect(authority.crossSign(next, createNodeKey(), asking())).rejects.toThrowCode('AUTHORITY_KEY_MISMATCH')

@@ -9,7 +9,7 @@ const ANSWERS = JSON.parse(
 ) as Readonly<Record<string, { readonly answer: string }>>
 const GOOD = answerOf(ANSWERS['sign-ok']!.answer)
 
-/** The serial number, or the code; anything else is a failure of the law. */
+/** Returns the serial number, or an `EXTERNAL_CA_` error code. Any other error fails the test. */
 function outcome(answer: HttpAnswer): string {
   try {
     return decodeCfsslAnswer(answer).serial
@@ -19,8 +19,8 @@ function outcome(answer: HttpAnswer): string {
   }
 }
 
-describe('reading an answer', () => {
-  it('gives a certificate or a code for any status and any bytes', () => {
+describe('decodeCfsslAnswer', () => {
+  it('gives a coded error for random bytes with any status', () => {
     fc.assert(
       fc.property(fc.nat(999), fc.uint8Array({ maxLength: 200 }), (status, body) => {
         expect(outcome({ status, body })).toMatch(/^EXTERNAL_CA_/)
@@ -28,7 +28,7 @@ describe('reading an answer', () => {
     )
   })
 
-  it('gives a certificate or a code for any JSON', () => {
+  it('gives a coded error for random JSON', () => {
     fc.assert(
       fc.property(fc.json(), (text) => {
         expect(outcome(answerOf(text))).toMatch(/^EXTERNAL_CA_/)
@@ -36,12 +36,12 @@ describe('reading an answer', () => {
     )
   })
 
-  it('gives a code for a good answer that is cut off anywhere', () => {
+  it('gives a coded error for a valid answer that is truncated at any byte', () => {
     for (let length = 0; length < GOOD.body.length; length += 1)
       expect(outcome({ status: 200, body: GOOD.body.subarray(0, length) })).toBe('EXTERNAL_CA_ANSWER_MALFORMED')
   })
 
-  it('never takes a changed certificate for the one that was sent', () => {
+  it('never decodes a changed certificate to the original one', () => {
     const text = ANSWERS['sign-ok']!.answer
     const from = text.indexOf('-----BEGIN')
     const to = text.lastIndexOf('-----END')
@@ -62,8 +62,8 @@ describe('reading an answer', () => {
   })
 })
 
-describe('reading an address', () => {
-  it('takes a text as it is, or gives the one code', () => {
+describe('parseCfsslUrl', () => {
+  it('returns the text unchanged, or throws EXTERNAL_CA_URL_INVALID', () => {
     const pieces = fc.constantFrom(
       'https://',
       'http://',

@@ -90,17 +90,17 @@ describe('the address of an external CA', () => {
     expect(() => parseCfsslUrl(text)).toThrowCode('EXTERNAL_CA_URL_INVALID')
   })
 
-  it('is not repeated by its refusal, which may hold a password', () => {
+  it('is not repeated in an error, because it may contain a password', () => {
     const error = caught(() => parseCfsslUrl('https://user:marked-secret@ca.example/sign'))
     expect(inspect(error)).not.toContain('marked-secret')
   })
 })
 
-describe('a request', () => {
+describe('a request to cfssl', () => {
   it.each([
     ['worker', ['swarm-worker', testNodeId(7)]],
     ['manager', ['swarm-manager', testNodeId(7), 'swarm-ca']],
-  ] as const)('for a %s says everything that the grant says, in the fields of Docker Swarm', async (role, hosts) => {
+  ] as const)('for a %s contains the whole grant, in the fields of Docker Swarm', async (role, hosts) => {
     const csr = await createCsr(createNodeKey())
     const body = encodeCfsslRequest(csr, grantOf({ role, lifetimeMs: DAY_MS }), {
       now: NOW,
@@ -119,18 +119,18 @@ describe('a request', () => {
     })
   })
 
-  it('asks for the default profile and the only key unless told otherwise', async () => {
+  it('has an empty profile and an empty label by default', async () => {
     const asked = askedOf(encodeCfsslRequest(await createCsr(createNodeKey()), grantOf(), { now: NOW }))
     expect([asked.profile, asked.label]).toEqual(['', ''])
   })
 
-  it('is not made for a lifetime that no node may have', async () => {
+  it('is not made for a lifetime below the minimum', async () => {
     const csr = await createCsr(createNodeKey())
     const grant = grantOf({ lifetimeMs: MIN_LIFETIME_MS - 1 })
     expect(() => encodeCfsslRequest(csr, grant, { now: NOW })).toThrowCode('LIFETIME_TOO_SHORT')
   })
 
-  it('to sign a root once more names the root, its constraints and the profile for CAs', async () => {
+  it('to cross-sign a root contains its name, its constraints and the profile for CAs', async () => {
     const signer = createNodeKey()
     const subject = forgeName(['2.5.4.6', 'NL'], [O, 'one'], [O, 'two'], [OU, 'unit'], [CN, 'next'])
     const root = parseCertificate(
@@ -152,11 +152,11 @@ describe('a request', () => {
       NotBefore: '2026-11-21T12:00:20Z',
       NotAfter: '2026-11-22T12:00:00Z',
     })
-    // Read back by our own strict reader: name and key are those of the root, and the key signed it.
+    // The strict parser of this package accepts the request, and finds the key of the root in it.
     expect(parseCsr(csr).publicKey).toEqual(root.publicKey)
   })
 
-  it('to sign a root is made for an RSA key too, and only with the key of that root', async () => {
+  it('to cross-sign a root works with an RSA key too, and needs the key of that root', async () => {
     const signer = rsaSigner()
     const root = await fakeRoot(2, signer)
     expect(await createCrossSignCsr(root, signer)).toMatch(/^-----BEGIN CERTIFICATE REQUEST-----\n/)
@@ -191,7 +191,7 @@ describe('a request', () => {
 
 describe('the token of a request', () => {
   it.each(['authsign-ok', 'authsign-badkey', 'authsign-tampered'])(
-    'is what the real server said of %s',
+    'matches the recorded token only if the real server accepted it: %s',
     async (name) => {
       const { request, status } = recorded(name)
       const { token, request: inner } = request as { readonly token: string; readonly request: string }
@@ -203,7 +203,7 @@ describe('the token of a request', () => {
     },
   )
 
-  it('is made with 16 bytes and more, and the key is neither shown nor shared', async () => {
+  it('needs a key of at least 16 bytes, which is copied and never printed', async () => {
     expect(() => hmacAuthenticator(new Uint8Array(MIN_HMAC_KEY_BYTES - 1))).toThrow(RangeError)
     const key = TOKEN_KEY.slice()
     const authenticator = hmacAuthenticator(key)
@@ -214,11 +214,11 @@ describe('the token of a request', () => {
   })
 })
 
-describe('an answer', () => {
+describe('an answer of cfssl', () => {
   const root = parseCertificate(read('root.pem'))
 
   it.each(['sign-ok', 'sign-unknown-profile', 'sign-profile-CA', 'authsign-ok'])(
-    'of the real server to %s gives the certificate in it',
+    'that was recorded for %s decodes to its certificate',
     (name) => {
       const certificate = decode(name)
       expect(certificate.issuer.der).toEqual(root.subject.der)
@@ -226,7 +226,7 @@ describe('an answer', () => {
     },
   )
 
-  it('of another endpoint, which tells of the root, is none', () => {
+  it('from the info endpoint, which returns the root, is refused', () => {
     expect(() => decode('info')).toThrowCode('EXTERNAL_CA_ANSWER_MALFORMED')
   })
 
@@ -243,14 +243,14 @@ describe('an answer', () => {
     ['authsign-badkey', 'http status 400, code 400'],
     ['authsign-notoken', 'http status 400, code 400'],
     ['authsign-tampered', 'http status 400, code 400'],
-  ])('of the real server to %s is a refusal for good, told by its numbers', (name, facts) => {
+  ])('that was recorded for %s is a final refusal, with its status and code', (name, facts) => {
     const error = caught(() => decode(name))
     expect(error.code).toBe('EXTERNAL_CA_REFUSED')
     expect(error.retryable).toBe(false)
     expect(error.message).toContain(facts)
   })
 
-  it.each([408, 425, 429, 500, 502, 503, 599])('with status %i says later', (status) => {
+  it.each([408, 425, 429, 500, 502, 503, 599])('with status %i is retryable', (status) => {
     const error = caught(() => decodeCfsslAnswer(answerOf('<html>', status)))
     expect([error.code, error.retryable]).toEqual(['EXTERNAL_CA_BUSY', true])
   })
@@ -261,7 +261,7 @@ describe('an answer', () => {
     ['the signer behind it', 400, 7400],
     ['a connection that it dials', 200, 6000],
     ['a transparency log', 400, 10_100],
-  ])('that blames %s says later, whatever its status', (_what, status, code) => {
+  ])('that blames %s is retryable, whatever its status', (_what, status, code) => {
     const answer = { success: false, result: null, errors: [{ code, message: 'no' }], messages: [] }
     const error = caught(() => decodeCfsslAnswer(answerOf(answer, status)))
     expect([error.code, error.retryable]).toEqual(['EXTERNAL_CA_BUSY', true])
@@ -269,7 +269,7 @@ describe('an answer', () => {
   })
 
   it.each([0, 101, 201, 204, 301, 302, 307, 400, 401, 403, 404, 410, 418])(
-    'with status %i is a refusal, also with a certificate in it',
+    'with status %i is a refusal, even if it contains a certificate',
     (status) => {
       const error = caught(() => decodeCfsslAnswer(answerOf(recorded('sign-ok').answer, status)))
       expect([error.code, error.retryable]).toEqual(['EXTERNAL_CA_REFUSED', false])
@@ -309,21 +309,21 @@ describe('an answer', () => {
     expect([error.code, error.retryable]).toEqual(['EXTERNAL_CA_ANSWER_MALFORMED', false])
   })
 
-  it('that is not UTF-8 is malformed, wherever the wrong byte is', () => {
+  it('that is not valid UTF-8 is malformed, even if the invalid byte is in an unused field', () => {
     const good = Buffer.from(recorded('sign-ok').answer.replace('"messages":[]', '"messages":["x"]'))
     expect(decodeCfsslAnswer({ status: 200, body: good }).dnsNames).toContain('swarm-worker')
     const body = good.map((byte, at) => (at === good.indexOf('"x"') + 1 ? 0xff : byte))
     expect(() => decodeCfsslAnswer({ status: 200, body })).toThrowCode('EXTERNAL_CA_ANSWER_MALFORMED')
   })
 
-  it('beyond its size is refused whatever it says, up to it is read', () => {
+  it('is read up to MAX_CFSSL_ANSWER_BYTES, and refused above that size', () => {
     const good = recorded('sign-ok').answer
     const fit = good + ' '.repeat(MAX_CFSSL_ANSWER_BYTES - good.length)
     expect(decodeCfsslAnswer(answerOf(fit)).dnsNames).toContain('swarm-worker')
     expect(() => decodeCfsslAnswer(answerOf(`${fit} `))).toThrowCode('EXTERNAL_CA_ANSWER_TOO_LARGE')
   })
 
-  it('is not repeated by any refusal', () => {
+  it('is not repeated in any error', () => {
     const marked = 'marked-secret-7f3a'
     const answers = [
       answerOf(`{"${marked}`),

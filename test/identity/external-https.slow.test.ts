@@ -87,7 +87,7 @@ describe('a POST over HTTPS', () => {
   const posts = (identity: () => ClientIdentity | null = () => null) =>
     httpsPost({ serverRoots: own.root.pem, identity })
 
-  it('sends JSON as the node that it is, and gives status and body', async () => {
+  it('sends JSON with the certificate of the node, and returns the status and the body', async () => {
     const seen: unknown[] = []
     const url = await serve(mutual(), (request, response, body) => {
       const socket = socketOf(request)
@@ -108,7 +108,7 @@ describe('a POST over HTTPS', () => {
     expect(seen).toEqual([sent, 'swarm-manager', 'TLSv1.3'])
   })
 
-  it('shows the identity of the moment, or none', async () => {
+  it('presents the current identity for each request, or no certificate if there is none', async () => {
     const url = await serve({ ...mutual(), rejectUnauthorized: false }, (request, response) => {
       const { subject } = socketOf(request).getPeerCertificate() as { subject?: { CN: string } }
       response.end(subject?.CN ?? 'nobody')
@@ -119,7 +119,7 @@ describe('a POST over HTTPS', () => {
     for (const node of nodes) expect(textOf((await post(asked(url))).body)).toBe(node?.nodeId ?? 'nobody')
   })
 
-  it('follows no redirection', async () => {
+  it('follows no redirect', async () => {
     const target = await serve(open(), (_, response) => response.end('reached'))
     const url = await serve(open(), (_, response) => response.writeHead(307, { location: target }).end())
     expect((await posts().post(asked(url))).status).toBe(307)
@@ -130,7 +130,7 @@ describe('a POST over HTTPS', () => {
     expect((await posts().post(asked(url))).status).toBe(200)
   })
 
-  it('reaches a server by its IPv6 address, which the certificate must bear', async () => {
+  it('reaches a server by its IPv6 address, which the certificate must contain', async () => {
     const own = await serverIdentity(ipName(0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 1))
     const url = await serve({ key: own.key, cert: own.cert }, (_, response) => response.end('ok'), '::1')
     const post = httpsPost({ serverRoots: own.root.pem, identity: () => null })
@@ -141,7 +141,7 @@ describe('a POST over HTTPS', () => {
     expect((await refusal(distrusting.post(asked(foreign)))).code).toBe('EXTERNAL_CA_UNTRUSTED')
   })
 
-  it('refuses a server under another root, and says nothing to it', async () => {
+  it('refuses a server under another root, and sends it no request', async () => {
     const other = await serverIdentity()
     let heard = 0
     const url = await serve({ key: other.key, cert: other.cert }, () => {
@@ -162,7 +162,7 @@ describe('a POST over HTTPS', () => {
     expect(inspect(error, { depth: 9 })).not.toMatch(/<Buffer|BEGIN/)
   })
 
-  it('has no use for a protocol before TLS 1.2', async () => {
+  it('refuses TLS versions before 1.2', async () => {
     const old = { minVersion: 'TLSv1', maxVersion: 'TLSv1.1', ciphers: 'ALL@SECLEVEL=0' } as const
     const url = await serve({ ...open(), ...old }, (_, response) => response.end())
     expect((await refusal(posts().post(asked(url)))).code).toBe('EXTERNAL_CA_UNREACHABLE')
@@ -176,24 +176,24 @@ describe('a POST over HTTPS', () => {
     ['ERR_SSL_TLSV1_ALERT_INTERNAL_ERROR', 'EXTERNAL_CA_UNREACHABLE', true],
     ['ECONNRESET', 'EXTERNAL_CA_UNREACHABLE', true],
     [undefined, 'EXTERNAL_CA_UNREACHABLE', true],
-  ])('that breaks with %s is %s', (code, expected, retryable) => {
+  ])('that fails with %s gives %s', (code, expected, retryable) => {
     const broken = Object.assign(new Error('x'), code === undefined ? {} : { code })
     const error = connectionFailure(broken, null)
     expect([error.code, error.retryable, error.cause]).toEqual([expected, retryable, broken])
   })
 
-  it('gets nothing from a server that wants a certificate and sees none', async () => {
+  it('fails without a client certificate if the server requires one', async () => {
     let heard = 0
     const url = await serve(mutual(), (_, response) => {
       heard += 1
       response.end()
     })
-    // Whether the alert or the end of the connection arrives first is not for this side to say.
+    // The TLS alert or the end of the connection may arrive first, so either code is possible.
     expect((await refusal(posts().post(asked(url)))).code).toMatch(/^EXTERNAL_CA_(REFUSED|UNREACHABLE)$/)
     expect(heard).toBe(0)
   })
 
-  it('waits for an answer under any deadline, also one that is longer than any timer', async () => {
+  it('accepts a deadline that exceeds the maximum delay of a timer', async () => {
     const servers = await serverIdentity()
     const url = await serve(servers, (_request, response) => {
       setImmediate(() => response.end('{}'))
@@ -203,7 +203,7 @@ describe('a POST over HTTPS', () => {
       await expect(http.post(asked(url, { deadlineMs }))).resolves.toMatchObject({ status: 200 })
   })
 
-  it('gives up a server that never answers, or never ends, after the deadline', async () => {
+  it('times out if the server never answers, or never finishes its answer', async () => {
     const silent = await serve(open(), () => undefined)
     const endless = await serve(open(), (_, response) => response.write('{'))
     const tcp = createTcpServer()
@@ -217,7 +217,7 @@ describe('a POST over HTTPS', () => {
     }
   })
 
-  it('gives up when its caller does, with his reason', async () => {
+  it('rejects with the reason of its signal', async () => {
     const controller = new AbortController()
     const reason = { not: 'an error' }
     const url = await serve(open(), () => {
@@ -227,7 +227,7 @@ describe('a POST over HTTPS', () => {
     await expect(posts().post(asked(url, { signal: controller.signal }))).rejects.toBe(reason)
   })
 
-  it('reads an answer up to its size, and nothing after it', async () => {
+  it('reads an answer up to maxAnswerBytes, and refuses a longer one', async () => {
     const url = await serve(open(), (request, response) => {
       const more = (): void => {
         while (response.write('x'.repeat(1000)));
@@ -241,7 +241,7 @@ describe('a POST over HTTPS', () => {
     expect([error.code, error.retryable]).toEqual(['EXTERNAL_CA_ANSWER_TOO_LARGE', false])
   })
 
-  it('takes no half answer', async () => {
+  it('refuses a truncated answer with a retryable error', async () => {
     const url = await serve(open(), (_, response) => {
       response.writeHead(200, { 'content-length': 10 })
       response.write('{}', () => response.socket?.destroy())
@@ -250,7 +250,7 @@ describe('a POST over HTTPS', () => {
     expect([error.code, error.retryable]).toEqual(['EXTERNAL_CA_UNREACHABLE', true])
   })
 
-  it('says of a server that is not there that it may come back', async () => {
+  it('gives a retryable error if the connection is refused', async () => {
     const tcp = createTcpServer()
     const port = await listen(tcp)
     tcp.close()

@@ -63,7 +63,7 @@ const unknown = (type: string, critical?: true): ForgedExtension => ({
   value: encodeSequence(),
 })
 
-/** Critical constraints on names: one subtree, permitted (0xa0) or excluded (0xa1). */
+/** Builds critical name constraints with one subtree, which is permitted (0xa0) or excluded (0xa1). */
 const boundTo = (tag: number, base: Uint8Array): ForgedExtension => ({
   type: '2.5.29.30',
   critical: true,
@@ -97,7 +97,7 @@ describe('a node certificate from an external CA', () => {
   const verify = async (certificate: Certificate, grant: Grant = worker): Promise<Certificate> =>
     await verifyIssued(certificate, { csr, grant, now: NOW, roots: [ca.root], verifier })
 
-  it.each(['worker', 'manager'] as const)('of a %s that is what was asked for is given back', async (role) => {
+  it.each(['worker', 'manager'] as const)('is accepted for a %s if it matches the request', async (role) => {
     const grant = grantOf({ role })
     const certificate = await sign(undefined, grant)
     expect(await verify(certificate, grant)).toBe(certificate)
@@ -113,15 +113,18 @@ describe('a node certificate from an external CA', () => {
       (forgery) => withoutExtension('2.5.29.35')(withoutExtension('2.5.29.14')(forgery, null!), null!),
     ],
     [
-      'places to look things up',
+      'CRL distribution points, policies and authority information access',
       withExtensions(unknown('2.5.29.31'), unknown('2.5.29.32'), unknown('1.3.6.1.5.5.7.1.1')),
     ],
     ['no basic constraints', withoutExtension('2.5.29.19')],
-    ['less time', ends(NOW + DAY_MS)],
-    ['the tolerance used up', ends(Math.floor((NOW + worker.lifetimeMs + ISSUED_TOLERANCE_MS) / 1000) * 1000)],
-    ['a start as far back as the tolerance lets it', starts(NOW - MAX_BACKDATE_MS - ISSUED_TOLERANCE_MS)],
-    ['a clock that is a little ahead', starts(NOW + ISSUED_TOLERANCE_MS)],
-    ['just the least life', (forgery) => ({ ...forgery, notBefore: NOW - 5000, notAfter: MINIMUM_END })],
+    ['a shorter lifetime', ends(NOW + DAY_MS)],
+    [
+      'the latest end that the tolerance allows',
+      ends(Math.floor((NOW + worker.lifetimeMs + ISSUED_TOLERANCE_MS) / 1000) * 1000),
+    ],
+    ['the earliest start that the tolerance allows', starts(NOW - MAX_BACKDATE_MS - ISSUED_TOLERANCE_MS)],
+    ['a start slightly in the future', starts(NOW + ISSUED_TOLERANCE_MS)],
+    ['exactly the minimum lifetime', (forgery) => ({ ...forgery, notBefore: NOW - 5000, notAfter: MINIMUM_END })],
   ])('may have %s', async (_, bend) => {
     const certificate = await sign(bend)
     expect(await verify(certificate)).toBe(certificate)
@@ -161,26 +164,26 @@ describe('a node certificate from an external CA', () => {
       named([O, testClusterId(3)], [OU, 'swarm-worker'], [CN, testNodeId(7)], ['2.5.4.6', 'NL']),
     ],
     ['no names', 'ISSUED_NAMES_MISMATCH', withoutExtension('2.5.29.17')],
-    ['a name less', 'ISSUED_NAMES_MISMATCH', withExtensions(altNames('swarm-worker'))],
-    ['a name more', 'ISSUED_NAMES_MISMATCH', withExtensions(altNames('swarm-worker', testNodeId(7), 'swarm-ca'))],
+    ['a missing name', 'ISSUED_NAMES_MISMATCH', withExtensions(altNames('swarm-worker'))],
+    ['an extra name', 'ISSUED_NAMES_MISMATCH', withExtensions(altNames('swarm-worker', testNodeId(7), 'swarm-ca'))],
     ['a name twice', 'ISSUED_NAMES_MISMATCH', withExtensions(altNames('swarm-worker', 'swarm-worker'))],
     ['the names of a manager', 'ISSUED_NAMES_MISMATCH', withExtensions(altNames('swarm-manager', testNodeId(7)))],
     [
-      'an address more',
+      'an extra IP address',
       'ISSUED_NAMES_MISMATCH',
       withExtensions(altNames('swarm-worker', testNodeId(7), ipName(10, 0, 0, 1))),
     ],
     [
-      'an identity of SPIFFE more',
+      'an extra SPIFFE ID',
       'ISSUED_NAMES_MISMATCH',
       withExtensions(altNames('swarm-worker', testNodeId(7), uriName('spiffe://a/b'))),
     ],
     ['the right to sign certificates', 'ISSUED_CONSTRAINTS_MISMATCH', withExtensions(basicConstraints(true))],
-    ['a usage more', 'ISSUED_USAGE_MISMATCH', withExtensions(keyUsage(0xe0))],
-    ['a usage less', 'ISSUED_USAGE_MISMATCH', withExtensions(keyUsage(0x80))],
+    ['an extra usage', 'ISSUED_USAGE_MISMATCH', withExtensions(keyUsage(0xe0))],
+    ['a missing usage', 'ISSUED_USAGE_MISMATCH', withExtensions(keyUsage(0x80))],
     ['the usage of a CA', 'ISSUED_USAGE_MISMATCH', withExtensions(keyUsage(0x06))],
     ['no usages', 'ISSUED_USAGE_MISMATCH', withoutExtension('2.5.29.15')],
-    ['one side of TLS alone', 'ISSUED_USAGE_MISMATCH', withExtensions(extKeyUsage(SERVER))],
+    ['serverAuth without clientAuth', 'ISSUED_USAGE_MISMATCH', withExtensions(extKeyUsage(SERVER))],
     [
       'code signing beside TLS',
       'ISSUED_USAGE_MISMATCH',
@@ -189,8 +192,12 @@ describe('a node certificate from an external CA', () => {
     ['any purpose', 'ISSUED_USAGE_MISMATCH', withExtensions(extKeyUsage('2.5.29.37.0'))],
     ['no purposes', 'ISSUED_USAGE_MISMATCH', withoutExtension('2.5.29.37')],
     ['an unknown extension', 'ISSUED_EXTENSION_UNEXPECTED', withExtensions(unknown('1.3.6.1.4.1.99999.1'))],
-    ['a critical one', 'ISSUED_EXTENSION_UNEXPECTED', withExtensions(unknown('1.3.6.1.4.1.99999.1', true))],
-    ['policies that must be understood', 'ISSUED_EXTENSION_UNEXPECTED', withExtensions(unknown('2.5.29.32', true))],
+    [
+      'an unknown critical extension',
+      'ISSUED_EXTENSION_UNEXPECTED',
+      withExtensions(unknown('1.3.6.1.4.1.99999.1', true)),
+    ],
+    ['critical policies', 'ISSUED_EXTENSION_UNEXPECTED', withExtensions(unknown('2.5.29.32', true))],
     ['name constraints', 'ISSUED_EXTENSION_UNEXPECTED', withExtensions(unknown('2.5.29.30'))],
     [
       'more time than the tolerance',
@@ -203,7 +210,7 @@ describe('a node certificate from an external CA', () => {
       (forgery) => ({ ...forgery, notBefore: NOW - MAX_BACKDATE_MS - ISSUED_TOLERANCE_MS, notAfter: NOW - 1000 }),
     ],
     [
-      'less than the least life',
+      'less than the minimum lifetime',
       'ISSUED_LIFETIME_MISMATCH',
       (forgery) => ({ ...forgery, notBefore: NOW - 5000, notAfter: MINIMUM_END - 1000 }),
     ],
@@ -211,17 +218,17 @@ describe('a node certificate from an external CA', () => {
     ['a start in the future', 'ISSUED_LIFETIME_MISMATCH', starts(NOW + ISSUED_TOLERANCE_MS + 1000)],
     ['another issuer', 'ISSUED_ISSUER_UNTRUSTED', (forgery) => ({ ...forgery, issuer: forgeName([CN, 'ca-9']) })],
     [
-      'extended usages that must be understood',
+      'critical extended usages',
       'ISSUED_EXTENSION_UNEXPECTED',
       withExtensions({ ...extKeyUsage(SERVER, CLIENT), critical: true }),
     ],
     [
-      'names that must be understood, beside a subject',
+      'critical alternative names beside a subject',
       'ISSUED_EXTENSION_UNEXPECTED',
       withExtensions({ ...altNames('swarm-worker', testNodeId(7)), critical: true }),
     ],
     [
-      'a key identifier that must be understood',
+      'a critical key identifier',
       'ISSUED_EXTENSION_UNEXPECTED',
       withExtensions({ ...subjectKeyId(keyId(9)), critical: true }),
     ],
@@ -233,7 +240,7 @@ describe('a node certificate from an external CA', () => {
     await expect(verify(certificate)).rejects.toMatchObject({ retryable: false })
   })
 
-  it('of a short life is taken when the grant allows it, and not longer than it says', async () => {
+  it('may have a short lifetime if the grant allows it, but no longer than the grant says', async () => {
     const short = grantOf({ lifetimeMs: 60_000, [allowShortLifetime]: true })
     const certificate = await sign(ends(NOW + 60_000), short)
     expect(await verify(certificate, short)).toBe(certificate)
@@ -241,7 +248,7 @@ describe('a node certificate from an external CA', () => {
     await expect(verify(longer, short)).rejects.toThrowCode('ISSUED_LIFETIME_MISMATCH')
   })
 
-  it('may say that an Ed25519 key signs alone, and of no other key', async () => {
+  it('may have digitalSignature as its only key usage for an Ed25519 key, but not for P-256', async () => {
     const signing = withExtensions(keyUsage(0x80))
     const ed25519 = await createCsr(createNodeKey('ed25519'))
     const asked = askedOf(encodeCfsslRequest(ed25519, worker, { now: NOW }))
@@ -263,7 +270,7 @@ describe('a node certificate from an external CA', () => {
     await expect(verifyIssued(beyond, expected)).rejects.toThrowCode('ISSUED_LIFETIME_MISMATCH')
   })
 
-  it('may come through an intermediate that was named, and only then', async () => {
+  it('may come from an intermediate only if that intermediate is configured', async () => {
     const key = createNodeKey()
     const next = await fakeRoot(2, key)
     const cross = await ca.sign(askedOf(encodeCrossSignRequest(next, '')), key.publicKey)
@@ -279,15 +286,15 @@ describe('a node certificate from an external CA', () => {
   })
 
   it.each<readonly [string, string, string, ForgedExtension]>([
-    ['for half of TLS', 'ISSUED_ISSUER_UNTRUSTED', 'PEER_ISSUER_UNFIT', extKeyUsage(SERVER)],
+    ['for serverAuth only', 'ISSUED_ISSUER_UNTRUSTED', 'PEER_ISSUER_UNFIT', extKeyUsage(SERVER)],
     [
-      'that may give no mail address',
+      'with a constraint on email addresses',
       'ISSUED_NAMES_MISMATCH',
       'PEER_NAMES_INVALID',
       boundTo(0xa1, encodeText(0x81, 'example.org')),
     ],
     [
-      'that may give other names',
+      'that permits only other DNS names',
       'ISSUED_ISSUER_UNTRUSTED',
       'PEER_NAMES_FORBIDDEN',
       boundTo(0xa0, encodeText(0x82, 'example.org')),
@@ -314,7 +321,7 @@ describe('a node certificate from an external CA', () => {
     await expect(verifyPeer([below, cross], { ...trust, clusterId })).rejects.toThrowCode(peers)
   })
 
-  it('is accepted by every peer when it passes, whatever was bent', async () => {
+  it('passes exactly if verifyPeer accepts it, whichever extension is critical', async () => {
     const { clusterId } = worker
     const marks = [keyUsage(0xa0), extKeyUsage(SERVER, CLIENT), basicConstraints(false), subjectKeyId(keyId(9))]
     for (const mark of [...marks, authorityKeyId(keyId(1)), altNames('swarm-worker', testNodeId(7))]) {
@@ -334,7 +341,7 @@ describe('a node certificate from an external CA', () => {
     }
   })
 
-  it('that a real server made passes, and with the wrong grant does not', async () => {
+  it('that a real server issued passes only if it matches the request and the grant', async () => {
     const read = (name: string): string =>
       readFileSync(new URL(`../vectors/identity/cfssl/${name}`, import.meta.url), 'utf8')
     const answers = JSON.parse(read('answers.json')) as Readonly<
@@ -359,14 +366,14 @@ describe('a node certificate from an external CA', () => {
     )
   })
 
-  it('leaves nothing of itself in a refusal', async () => {
+  it('does not appear in the error that refuses it', async () => {
     const certificate = await sign(named([CN, 'marked-secret-91c']))
     const error: unknown = await verify(certificate).catch((thrown: unknown) => thrown)
     expect(inspect(error, { depth: 9 })).not.toContain('marked-secret-91c')
   })
 })
 
-describe('a root that an external CA signed once more', () => {
+describe('a root that an external CA has cross-signed', () => {
   let old: FakeCa
   let key: Signer
   let root: Certificate
@@ -380,7 +387,7 @@ describe('a root that an external CA signed once more', () => {
   const verify = async (certificate: Certificate): Promise<Certificate> =>
     await verifyCrossSigned(certificate, { root, now: NOW, roots: [old.root], verifier })
 
-  it('is given back when it is that root', async () => {
+  it('is accepted if it matches the original root', async () => {
     const certificate = await sign()
     expect(await verify(certificate)).toBe(certificate)
   })
@@ -388,7 +395,7 @@ describe('a root that an external CA signed once more', () => {
   it.each<readonly [string, Bend]>([
     ['the usages of TLS, and may sign', withExtensions(extKeyUsage(SERVER, CLIENT), keyUsage(0x86))],
     ['the end of the root itself', (forgery) => ({ ...forgery, notAfter: root.notAfter })],
-    ['a place to look things up', withExtensions(unknown('2.5.29.31'))],
+    ['CRL distribution points', withExtensions(unknown('2.5.29.31'))],
   ])('may have %s', async (_, bend) => {
     const certificate = await sign(bend)
     expect(await verify(certificate)).toBe(certificate)
@@ -401,14 +408,14 @@ describe('a root that an external CA signed once more', () => {
     ['no constraints', 'ISSUED_CONSTRAINTS_MISMATCH', withoutExtension('2.5.29.19')],
     ['a path length', 'ISSUED_CONSTRAINTS_MISMATCH', withExtensions(basicConstraints(true, 0))],
     [
-      'constraints that need not be understood',
+      'basic constraints that are not critical',
       'ISSUED_CONSTRAINTS_MISMATCH',
       withExtensions({ type: '2.5.29.19', value: basicConstraints(true).value }),
     ],
     ['the usages of a leaf', 'ISSUED_USAGE_MISMATCH', withExtensions(keyUsage(0xa0))],
     ['no usages', 'ISSUED_USAGE_MISMATCH', withoutExtension('2.5.29.15')],
-    ['a usage more', 'ISSUED_USAGE_MISMATCH', withExtensions(keyUsage(0x26))],
-    ['half of TLS', 'ISSUED_USAGE_MISMATCH', withExtensions(extKeyUsage(SERVER))],
+    ['an extra usage', 'ISSUED_USAGE_MISMATCH', withExtensions(keyUsage(0x26))],
+    ['serverAuth without clientAuth', 'ISSUED_USAGE_MISMATCH', withExtensions(extKeyUsage(SERVER))],
     ['a name of a node', 'ISSUED_NAMES_MISMATCH', withExtensions(altNames('swarm-manager'))],
     ['an unknown extension', 'ISSUED_EXTENSION_UNEXPECTED', withExtensions(unknown('1.3.6.1.4.1.99999.1'))],
     ['no identifier of its issuer', 'ISSUED_KEY_ID_MISMATCH', withoutExtension('2.5.29.35')],

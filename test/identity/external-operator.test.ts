@@ -36,7 +36,7 @@ import { basicConstraints, CLIENT, CN, extKeyUsage, forgeName, keyUsage, O, OU, 
 
 const grant = { operatorId: testNodeId(7), clusterId: testClusterId(3) }
 
-/** What the profile for operators makes of it. */
+/** Changes a certificate as the cfssl profile for operators does. */
 const narrow: Bend = (forgery, asked) => ({
   ...withExtensions(keyUsage(0x80), extKeyUsage(CLIENT))(forgery, asked),
   notAfter: forgery.notBefore + 5 * MINUTE_MS + 8 * HOUR_MS,
@@ -72,7 +72,7 @@ describe('an operator with an external CA', () => {
     await expect(verifyPeer([certificate], against)).rejects.toThrowCode('PEER_PROFILE_INVALID')
   })
 
-  it('is asked for without names, in the profile for operators, for eight hours', async () => {
+  it('has its certificate requested without DNS names, with the operator profile, for eight hours', async () => {
     const http = server()
     await open(http).issueOperator(csr, grant, asking())
     const asked = askedOf(http.asked[0]!.body)
@@ -94,7 +94,7 @@ describe('an operator with an external CA', () => {
 
   it.each<[string, string, Bend]>([
     ['the default profile, which is for nodes', 'ISSUED_USAGE_MISMATCH', (forgery) => forgery],
-    ['a server’s use beside', 'ISSUED_USAGE_MISMATCH', then(withExtensions(extKeyUsage(SERVER, CLIENT)))],
+    ['serverAuth in addition', 'ISSUED_USAGE_MISMATCH', then(withExtensions(extKeyUsage(SERVER, CLIENT)))],
     ['another use of the key', 'ISSUED_USAGE_MISMATCH', then(withExtensions(keyUsage(0xa0)))],
     ['a name', 'ISSUED_NAMES_MISMATCH', then(withExtensions(altNames('swarm-manager')))],
     ['the rights of a ca', 'ISSUED_CONSTRAINTS_MISMATCH', then(withExtensions(basicConstraints(true)))],
@@ -125,11 +125,11 @@ describe('an operator with an external CA', () => {
       'ISSUED_LIFETIME_MISMATCH',
       then((forgery) => ({ ...forgery, notAfter: NOW - MINUTE_MS })),
     ],
-  ])('is not given what has %s: %s', async (_what, code, bend) => {
+  ])('gets no certificate that has %s: %s', async (_what, code, bend) => {
     await expect(issued(bend)).rejects.toThrowCode(code)
   })
 
-  it('is not given what is for another key, or under another root', async () => {
+  it('gets no certificate that is for another key, or under another root', async () => {
     const key = createNodeKey().publicKey
     await expect(open(server(narrow, ca, key)).issueOperator(csr, grant, asking())).rejects.toThrowCode(
       'ISSUED_KEY_MISMATCH',

@@ -51,7 +51,7 @@ export const asking = (more: Partial<SigningOptions> = {}): SigningOptions => ({
   ...more,
 })
 
-/** What the protocol's request says. */
+/** The body of a cfssl signing request. */
 export interface Asked {
   readonly hosts: readonly string[]
   readonly certificate_request: string
@@ -63,7 +63,7 @@ export interface Asked {
   readonly extensions?: readonly { readonly id: string; readonly critical: boolean; readonly value: string }[]
 }
 
-/** The members of a subject alternative name: DNS names, or whole elements of another kind. */
+/** Builds the subject alternative names. A string is a DNS name, and bytes are an encoded name of another kind. */
 export const altNames = (...names: readonly (string | Uint8Array)[]): ForgedExtension => ({
   type: '2.5.29.17',
   value: encodeSequence(...names.map((name) => (typeof name === 'string' ? encodeText(0x82, name) : name))),
@@ -75,11 +75,11 @@ const TYPES: Readonly<Record<string, string>> = { O, OU, CN, C: '2.5.4.6', ST: '
 
 export const keyId = (number: number): Uint8Array => new Uint8Array(20).fill(number)
 
-/** An external CA in memory: a root, its key, and how it signs. */
+/** An external CA in memory. */
 export interface FakeCa {
   readonly root: Certificate
   readonly signer: Signer
-  /** Signs as a stock server would; `bend` changes what it signs. */
+  /** Signs as a standard cfssl server does. `bend` changes the certificate before it is signed. */
   readonly sign: (asked: Asked, publicKey: Uint8Array, bend?: Bend) => Promise<Certificate>
 }
 
@@ -116,7 +116,7 @@ export async function fakeRoot(number: number, signer: Signer, lifetimeMs = 20 *
   )
 }
 
-/** Rounded to the minute and five minutes back, as the stock server does it. */
+/** Returns `notBefore` as a standard cfssl server sets it: rounded to the minute, minus five minutes. */
 const begins = (): number => Math.round(NOW / MINUTE_MS) * MINUTE_MS - 5 * MINUTE_MS
 
 export async function fakeCa(options: FakeCaOptions = {}): Promise<FakeCa> {
@@ -154,7 +154,7 @@ export async function fakeCa(options: FakeCaOptions = {}): Promise<FakeCa> {
   }
 }
 
-/** Replaces or adds extensions of the same types. */
+/** Adds the extensions, and removes existing extensions of the same types. */
 export const withExtensions =
   (...extensions: readonly ForgedExtension[]): Bend =>
   (forgery) => ({
@@ -179,7 +179,7 @@ export const goodAnswer = (certificate: Certificate) =>
 
 export const askedOf = (body: Uint8Array): Asked => JSON.parse(new TextDecoder().decode(body)) as Asked
 
-/** A server in memory that remembers what it was asked. */
+/** A server in memory that records its requests. */
 export interface FakeServer extends HttpPost {
   readonly asked: HttpRequest[]
 }

@@ -10,7 +10,7 @@ import { memoryDisk } from './memory-disk.ts'
 filesContract('system', () => ({ files: systemFiles, directory: tempDir() }))
 filesContract('memory disk of the crash tests', () => ({ files: memoryDisk().files(), directory: '/disk' }))
 
-it('reads no link, and neither a directory nor a pipe as a file', async () => {
+it('systemFiles.read refuses a symbolic link, and returns no bytes for a directory or a pipe', async () => {
   const directory = tempDir()
   writeFileSync(join(directory, 'file'), 'x')
   symlinkSync('file', join(directory, 'link'))
@@ -21,7 +21,7 @@ it('reads no link, and neither a directory nor a pipe as a file', async () => {
   expect(await systemFiles.read(join(directory, 'pipe'), 10)).toMatchObject({ kind: 'other', bytes: null })
 })
 
-it('holds a directory, whatever is put in its place', async () => {
+it('systemFiles.hold keeps using a directory after another directory takes its path', async () => {
   const directory = tempDir()
   const [home, moved] = [join(directory, 'home'), join(directory, 'moved')]
   expect(await systemFiles.hold?.(home)).toBeNull()

@@ -21,7 +21,7 @@ export interface ForgedExtension {
   readonly value: Uint8Array
 }
 
-/** What a forged certificate says; everything may be wrong. */
+/** The fields of a forged certificate. Any of them may be invalid. */
 export interface Forgery {
   readonly issuer: Uint8Array
   readonly subject: Uint8Array
@@ -56,7 +56,7 @@ export const basicConstraints = (ca: boolean, pathLength?: number): ForgedExtens
     ...(pathLength === undefined ? [] : [encodeUnsigned(Uint8Array.of(pathLength))]),
   ),
 })
-/** Bits as in the standard: 0xa0 is digitalSignature and keyEncipherment, 0x06 signs certificates and lists. */
+/** Builds the key usage extension. 0xa0 is digitalSignature and keyEncipherment. 0x06 is keyCertSign and cRLSign. */
 export const keyUsage = (bits: number): ForgedExtension => ({
   type: '2.5.29.15',
   critical: true,
@@ -78,7 +78,7 @@ export const authorityKeyId = (id: Uint8Array): ForgedExtension => ({
 export const LEAF: readonly ForgedExtension[] = [keyUsage(0xa0), extKeyUsage(SERVER, CLIENT), basicConstraints(false)]
 export const CA: readonly ForgedExtension[] = [keyUsage(0x06), basicConstraints(true)]
 
-/** A certificate with a true signature over whatever it says. */
+/** Builds a certificate with a valid signature over any content. */
 export async function forge(forgery: Forgery): Promise<Uint8Array<ArrayBuffer>> {
   const algorithm = encodeSignatureAlgorithm(forgery.algorithm ?? signatureAlgorithmOf(forgery.signer.keyType))
   const tbs = encodeSequence(
@@ -102,7 +102,7 @@ export async function forge(forgery: Forgery): Promise<Uint8Array<ArrayBuffer>> 
   return encodeSequence(tbs, outer, encodeBitString(await forgery.signer.sign(tbs)))
 }
 
-/** The parts of `certificate` that another one of the same subject and key repeats. */
+/** Returns the subject, the key and the validity of `certificate`, to forge another certificate with them. */
 export const twinOf = (
   certificate: Certificate,
 ): Pick<Forgery, 'subject' | 'publicKey' | 'notBefore' | 'notAfter'> => ({
@@ -142,14 +142,14 @@ export const OPENSSL = vector('openssl') as {
   readonly roots: { readonly accepted: readonly Kind[]; readonly unsupported: readonly Refused[] }
 }
 
-/** Inside the validity of every vector. */
+/** A time at which the certificates of all test vectors are valid. */
 export const VECTOR_NOW = Date.UTC(2026, 11, 1)
 
 /** PEM to DER, independently of the code under test. */
 export const derOf = (pem: string): Uint8Array<ArrayBuffer> =>
   Uint8Array.from(Buffer.from(pem.replaceAll(/-----[^-]+-----|\s/gu, ''), 'base64'))
 
-/** Runs `act` and gives its code, or `ok`; anything thrown without a code is rethrown. */
+/** Runs `act`, and returns `ok` or the code of its IdentityError. Any other error is rethrown. */
 export function codeOf(act: () => unknown): string {
   try {
     act()

@@ -6,10 +6,10 @@ import { lastLineOf, leavesAfterFirstCall } from '../support/leaving-peer.ts'
 import { testCluster } from '../support/test-authority.ts'
 import { identityOf } from './tls-support.ts'
 
-// Where streams are reset at once, the client hangs in one of the first ten.
+// If streams are reset immediately, the client hangs within the first ten rounds.
 const ROUNDS = 30
 
-// connect-node resets the streams of calls that are given up.
+// connect-node resets the stream of a call that is aborted.
 const CLIENT = `
   import { EmptySchema } from '@bufbuild/protobuf/wkt'
   import { createGrpcTransport } from '@connectrpc/connect-node'
@@ -36,7 +36,7 @@ const CLIENT = `
   process.exit(0)
 `
 
-it('a client whose server goes away while it asks for more resets its other streams, and goes on', {
+it('a client resets its other streams and does not hang if its server goes away during a new call', {
   timeout: 30_000,
 }, async () => {
   const cluster = await testCluster()
@@ -46,11 +46,11 @@ it('a client whose server goes away while it asks for more resets its other stre
   const told = { ...identity, privateKey: [...identity.privateKey] }
   const ended = await lastLineOf(CLIENT, { authority, identity: told, rounds: ROUNDS })
   expect(ended).toEqual({ done: true, refused: expect.any(Number) as number })
-  // Otherwise nothing was proven.
+  // The test proves nothing unless some calls were refused.
   expect((ended as { readonly refused: number }).refused).toBeGreaterThan(ROUNDS / 10)
 })
 
-describe('one stream', () => {
+describe('a stream that resetsApart wraps', () => {
   const turn = async (): Promise<void> => {
     await new Promise(setImmediate)
   }
@@ -61,7 +61,7 @@ describe('one stream', () => {
     return { calls, socket, stream, reset: resetsApart(stream as never) as ClientHttp2Stream }
   }
 
-  it('is closed in the next turn', async () => {
+  it('is closed in the next turn of the event loop', async () => {
     const { calls, reset } = fake()
     reset.close(8)
     expect(calls).toEqual([])
@@ -69,7 +69,7 @@ describe('one stream', () => {
     expect(calls).toEqual([8])
   })
 
-  it('that was closed meanwhile is not closed again, and still calls the callback', async () => {
+  it('is not closed again if it has closed meanwhile, and still calls the callback', async () => {
     const { calls, stream, reset } = fake()
     const heard = new Promise<void>((resolve) => {
       reset.close(8, resolve)

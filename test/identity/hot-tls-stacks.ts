@@ -11,7 +11,10 @@ import { Agent, request as undiciRequest } from 'undici'
 import { Dispatcher } from '../../packages/swarm/src/gen/docker/swarmkit/v1/dispatcher_pb.ts'
 import { type Gate, listening, type Stack } from './hot-tls-support.ts'
 
-/** Says `hello` at once and ` bye` when the gate opens, or `ok` to a client that does not want to wait. */
+/**
+ * A network library under test. Its server answers `ok`, unless the client asks it to wait. Then it sends `hello` at
+ * once, and ` bye` when the gate opens.
+ */
 export interface StackKind {
   readonly name: string
   readonly serve: (hot: HotTls, gate: Gate) => Promise<number>
@@ -26,7 +29,7 @@ async function textOf(chunks: AsyncIterable<unknown>, first = ''): Promise<strin
   return text
 }
 
-/** Reads the beginning, and leaves the rest for when it comes. */
+/** Reads the first chunk. `finish` reads the rest, and returns the whole text. */
 async function begun(chunks: AsyncIterable<unknown>) {
   const iterator = chunks[Symbol.asyncIterator]()
   const first = await iterator.next()

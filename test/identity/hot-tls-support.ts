@@ -15,15 +15,17 @@ import { identityOf } from './tls-support.ts'
 
 const DAY_MS = 86_400_000
 
-/** A process of a node: one identity for all its connections, and a registry that cuts whom it evicts. */
+/**
+ * The process of a node. It has one identity for all its connections, and a registry that disconnects evicted peers.
+ */
 export interface Side {
   readonly hot: HotTls
   readonly registry: ConnectionRegistry<PeerIdentity>
-  /** The serial numbers that the peers showed, in the order of the connections. */
+  /** The serial numbers that the peers presented, in the order of the connections. */
   readonly shown: readonly string[]
-  /** Evicts a node and cuts it. */
+  /** Evicts a node and closes its connections. */
   readonly evict: (node: TestNode) => readonly PeerIdentity[]
-  /** A new certificate of the same node from now on. */
+  /** Issues a new certificate for the same node, and switches to it. */
   readonly renew: () => Promise<TestNode>
 }
 
@@ -92,19 +94,21 @@ export async function listening(server: Server): Promise<number> {
   return (server.address() as AddressInfo).port
 }
 
-/** How a stack is spoken with: the same steps for each of them. */
+/** A client with the same methods for each network library. */
 export interface Stack {
-  /** One whole exchange. Rejects when it fails. */
+  /** Sends a request and returns the whole answer. Rejects if the request fails. */
   readonly ask: () => Promise<string>
-  /** An exchange whose answer has begun; `finish` lets it end and gives the whole of it. */
+  /**
+   * Sends a request and waits for the start of the answer. `finish` waits for the end, and returns the whole answer.
+   */
   readonly begin: () => Promise<{ readonly finish: () => Promise<string> }>
-  /** Releases what the client holds. */
+  /** Releases the resources of the client. */
   readonly close: () => void | Promise<void>
 }
 
-/** Lets answers begin, and end when they are told to. */
+/** Keeps the answers of a server unfinished until the test opens the gate. */
 export interface Gate {
-  /** Called by the server with what ends its answer. */
+  /** The server calls this with a function that ends its answer. */
   readonly hold: (end: () => void) => void
   /** Ends all answers that are held. */
   readonly open: () => void

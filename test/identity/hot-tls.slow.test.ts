@@ -15,7 +15,7 @@ import { identityOf } from './tls-support.ts'
 const never = new AbortController().signal
 const DEADLINE_MS = 10_000
 
-/** Some stacks say that an answer was cut, with others it just ends. */
+/** Returns the answer, or `cut` after an error. Some libraries reject an interrupted answer, and others just end it. */
 const ended = async (answer: Promise<string>): Promise<string> => await answer.catch(() => 'cut')
 
 describe.each(STACKS)('$name', ({ serve, connect }) => {
@@ -34,7 +34,7 @@ describe.each(STACKS)('$name', ({ serve, connect }) => {
   }
   const last = (serials: readonly string[]): string | undefined => serials.at(-1)
 
-  it('both sides see each other, and a renewed client is seen as renewed by its next request', async () => {
+  it('both sides see each other’s certificate, and a renewed client uses its new one at once', async () => {
     const { server, client, manager, worker, stack } = await start()
     expect(await stack.ask()).toBe('ok')
     expect(server.shown).toEqual([worker.certificate.serial])
@@ -44,7 +44,7 @@ describe.each(STACKS)('$name', ({ serve, connect }) => {
     expect(last(server.shown)).toBe(renewed.certificate.serial)
   })
 
-  it('what was under way at a client when its identity changed comes to its end, and then the connection is gone', async () => {
+  it('a request in progress finishes after the client renews, and then its connection closes', async () => {
     const { server, client, gate: held, stack } = await start()
     const begun = await stack.begin()
     const renewed = await client.renew()
@@ -65,11 +65,11 @@ describe.each(STACKS)('$name', ({ serve, connect }) => {
     expect(clock.sleepers()).toBe(0)
   })
 
-  it('no request fails because its client changes over, however far it has come', async () => {
+  it('no request fails when its client renews, at any stage of the request', async () => {
     const { client, stack } = await start()
     const asked: Promise<string>[] = []
     for (let round = 0; round < 5; round += 1) {
-      // Some have no connection yet, some wait for their answer, and some come after.
+      // At the renewal, some requests have no connection yet, some wait for their answer, and some have not started.
       asked.push(stack.ask(), stack.ask())
       await client.renew()
       asked.push(stack.ask())
@@ -78,7 +78,7 @@ describe.each(STACKS)('$name', ({ serve, connect }) => {
     expect(await Promise.all(asked)).toEqual(asked.map(() => 'ok'))
   })
 
-  it('what does not end before the deadline is cut', async () => {
+  it('a request that does not finish before the drain deadline is cut', async () => {
     const { client, stack } = await start()
     const begun = await stack.begin()
     await client.renew()
@@ -92,7 +92,7 @@ describe.each(STACKS)('$name', ({ serve, connect }) => {
     expect(await broken).not.toContain('bye')
   })
 
-  it('a server that drains lets an answer end, and its clients come back to the new identity', async () => {
+  it('a draining server finishes its answer, and its clients reconnect to the new identity', async () => {
     const { server, client, gate: held, stack } = await start()
     const begun = await stack.begin()
     const renewed = await server.renew()
@@ -105,7 +105,7 @@ describe.each(STACKS)('$name', ({ serve, connect }) => {
     expect(last(client.shown)).toBe(renewed.certificate.serial)
   })
 
-  it('a node that is evicted is cut in the middle, and is not let in again', async () => {
+  it('an evicted client is disconnected during an answer, and cannot connect again', async () => {
     const { server, worker, stack } = await start()
     const begun = await stack.begin()
     const broken = ended(begun.finish())
@@ -115,7 +115,7 @@ describe.each(STACKS)('$name', ({ serve, connect }) => {
     expect(server.registry.size).toBe(0)
   })
 
-  it('a server that is evicted is cut by its client, which does not ask it again', async () => {
+  it('a client disconnects from an evicted server, and sends it no further request', async () => {
     const { client, manager, stack } = await start()
     const begun = await stack.begin()
     const broken = ended(begun.finish())
@@ -138,7 +138,7 @@ describe.each(STACKS.filter(({ name }) => name === 'node:https' || name === 'und
         const renewed = identityOf(await cluster.issue({ role: 'manager', nodeId: manager.nodeId }))
         expect(await stack.ask()).toBe('ok')
         const asked = stack.ask()
-        // Until the client has written it, and before the server can have read it.
+        // Waits until the client has written the request, but not until the server can have read it.
         for (let tick = 0; tick < ticks; tick += 1)
           await new Promise<void>((resolve) => {
             process.nextTick(resolve)
@@ -165,7 +165,10 @@ it('a connection ends with its certificate after a test of the host has used fak
 describe('when a certificate expires soon', () => {
   const DAY_MS = 86_400_000
 
-  /** Sets the clock, and opens a connection that is about to expire: that makes the watcher look at all of them now. */
+  /**
+   * Sets the clock, and registers a connection that is about to expire. That makes the watcher check all connections at
+   * once.
+   */
   function jumpTo(instant: number): void {
     vi.spyOn(Date, 'now').mockReturnValue(instant)
     onTestFinished(() => {
@@ -196,7 +199,7 @@ describe('when a certificate expires soon', () => {
     },
   )
 
-  it('a server that drains by itself cuts a caller without a certificate at the end of its own', async () => {
+  it('a server with drains: true cuts an anonymous caller when its own certificate expires', async () => {
     const { manager } = await pair()
     const hot = hotTls(identityOf(manager), { drains: true })
     const listener = createServer(hot.serverOptions())
@@ -247,7 +250,7 @@ describe('draining', () => {
     return { server, client, dial }
   }
 
-  it('is over at once when nothing is left of former identities, and leaves the others alone', async () => {
+  it('ends at once if no connection has a former identity, and leaves current connections open', async () => {
     const { client, dial } = await open()
     const socket = await dial()
     expect(await client.hot.drain({ clock: manualClock(), deadlineMs: DEADLINE_MS, signal: never })).toEqual({
@@ -294,7 +297,7 @@ describe('draining', () => {
     expect(client.hot.connections()).toEqual({ open: 0, former: 0 })
   })
 
-  it('does not wait for a connection that was refused or is never answered', async () => {
+  it('does not wait for a connection that was refused', async () => {
     const { client } = await pair()
     const closed = createServer()
     const port = await listening(closed)
@@ -307,7 +310,7 @@ describe('draining', () => {
     expect(await drain).toEqual({ finished: 1, cut: 0 })
   })
 
-  it('ends connections of any protocol in the way that the host says', async () => {
+  it('ends a connection of any protocol with the function that was given to finishWith', async () => {
     const { client, dial } = await open()
     const [told, untold] = [await dial(), await dial()]
     client.hot.finishWith(told, () => {
@@ -336,7 +339,7 @@ describe('draining', () => {
     expect(socket.destroyed).toBe(false)
   })
 
-  it('a connection that was begun before an update is a former one, and ends with its first answer if others were asked to', async () => {
+  it('closes a connection that was accepted before the update after its first answer', async () => {
     const { server, client, cluster, manager } = await pair()
     const listener = createHttpsServer(server.hot.serverOptions(['http/1.1']), (_, response) => {
       response.end('ok')
@@ -345,7 +348,7 @@ describe('draining', () => {
     const port = await listening(listener)
     const renewed = identityOf(await cluster.issue({ role: 'manager', nodeId: manager.nodeId }))
     const drains: Promise<DrainReport>[] = []
-    // Its context is chosen by then, and nothing was said on it yet.
+    // At this event, the TLS context of the connection is chosen already, and no data has been exchanged.
     listener.once('connection', () => {
       server.hot.update(renewed)
       drains.push(server.hot.drain({ clock: manualClock(), deadlineMs: DEADLINE_MS, signal: never }))
@@ -363,7 +366,7 @@ describe('draining', () => {
   })
 })
 
-it('nothing is admitted to a server whose connections cannot be seen', async () => {
+it('serve refuses a server that is not a tls.Server if the option admit is set', async () => {
   const { manager } = await pair()
   const blind = { setSecureContext: () => undefined }
   const strict = hotTls(identityOf(manager), { admit: () => undefined })

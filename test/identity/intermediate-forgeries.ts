@@ -27,13 +27,13 @@ import {
   withManagers,
 } from './intermediate-support.ts'
 
-/** A chain that the holder of an intermediate's key can present, and who refuses it. */
+/** A chain that the holder of an intermediate's key can present, with the verdict of each verifier. */
 export interface Forged {
   readonly name: string
   readonly chain: readonly Certificate[]
   /** The key of the leaf. */
   readonly signer: LocalSigner
-  /** What our validator says. */
+  /** The result of this package's verifier: `ok` or an error code. */
   readonly ours: string
   /** Whether TLS libraries refuse it by themselves. */
   readonly openssl: 'accepts' | 'refuses'
@@ -43,7 +43,7 @@ export interface Forged {
 const ZONE = parseZone('zone-a')
 const node = testNodeId(1)
 
-/** All of them are a manager's server certificates, so that every client asks the same of them. */
+/** Builds the forged chains. Each leaf is a manager's server certificate, so all clients apply the same checks. */
 export async function forgeries(cluster: TestCluster): Promise<readonly Forged[]> {
   const { clusterId: c } = cluster
   const zoned = await issuingManager({
@@ -160,7 +160,7 @@ async function below(
   return { chain: [leaf, ca, issuer.intermediate], signer }
 }
 
-/** The other shape that was thought of: constraints on the subject itself. */
+/** Builds a chain in an alternative design, whose intermediate constrains the subject with a directory name. */
 async function withDirectoryName(
   cluster: TestCluster,
   names: readonly string[],

@@ -39,7 +39,7 @@ export interface IssuingManager {
   /** Issues from the intermediate. */
   readonly authority: Authority
   readonly issue: (changes?: Partial<Grant>) => Promise<Certificate>
-  /** What the holder of the intermediate's key can sign by hand: anything. */
+  /** Signs any content with the intermediate's key, without the checks of `issue`. */
   readonly forge: (changes?: Partial<Forgery>) => Promise<Certificate>
 }
 
@@ -103,7 +103,7 @@ export const subjectOf = (cluster: string, role: string, node: string): Uint8Arr
 
 const DNS = 0x82
 
-/** Names of a leaf: DNS names as texts, others as they are encoded. */
+/** Builds the alternative names of a leaf. A string is a DNS name, and bytes are an encoded name of another kind. */
 export const altNames = (...names: readonly (string | Uint8Array)[]): ForgedExtension => ({
   type: '2.5.29.17',
   value: encodeSequence(...names.map((name) => (typeof name === 'string' ? encodeText(DNS, name) : name))),

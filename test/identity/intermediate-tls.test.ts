@@ -50,7 +50,7 @@ async function nodeOf(role: 'worker' | 'manager', number: number): Promise<TlsId
 }
 
 describe('leaf and intermediate in TLS', () => {
-  it('are known on both sides, and to peers whose certificate is from the root', async () => {
+  it('are accepted on both sides, and by peers whose certificate is from the root', async () => {
     const knownIssuers = () => [issuer.intermediate]
     const trust = { roots: [cluster.root], clusterId: cluster.clusterId, now: Date.now(), knownIssuers }
     const server = await listen(serverContextOptions(await nodeOf('manager', 20)))
@@ -67,13 +67,13 @@ describe('leaf and intermediate in TLS', () => {
     expect(peerOf(direct, trust)).toMatchObject({ role: 'manager' })
     expect(peerOf(await next, trust)).toMatchObject({ role: 'worker' })
 
-    // An intermediate that is withdrawn is so on connections that are open, too.
+    // Revoking an intermediate also affects connections that are open already.
     const revoking = { ...trust, isRevokedIssuer: ({ serial }: Certificate) => serial === issuer.intermediate.serial }
     expect(() => peerOf(seen, revoking)).toThrowCode('PEER_ISSUER_REVOKED')
     expect(() => peerOf(client, revoking)).toThrowCode('PEER_ISSUER_REVOKED')
   })
 
-  it('are known to a server that TLS tells the leaf alone, by the issuers that it knows itself', async () => {
+  it('are verified with knownIssuers if TLS reports only the leaf to the server', async () => {
     const old = await testCluster({ commonName: 'old' })
     const cross = await crossed(rootOfCluster(cluster), rootOfCluster(old), Date.now())
     const node = await nodeOf('worker', 22)
@@ -91,12 +91,12 @@ describe('leaf and intermediate in TLS', () => {
     expect(() => judged(issuer.intermediate)).toThrowCode('PEER_UNTRUSTED')
     expect(() => judged(old.root, cluster.root, cross)).toThrowCode('PEER_UNTRUSTED')
     expect(judged(cross, old.root, issuer.intermediate)).toMatchObject({ nodeId: testNodeId(22), role: 'worker' })
-    // Its root is seen by the same chain.
+    // `observePeer` finds the root of the peer through the same chain.
     const observed = observePeer(seen, { ...trust, roots: [cluster.root, old.root] })
     expect(observed?.rootId).toBe(rootIdOf(cluster.root))
   })
 
-  it('are refused by our validator and by TLS as the table of intermediates says', async () => {
+  it('get the expected verdicts from verifyPeerSync and from TLS for each forged chain', async () => {
     for (const { name, chain, signer, ours, openssl } of forged) {
       const options = { roots: [cluster.root], now: Date.now(), clusterId: cluster.clusterId, verifier: systemVerifier }
       expect({ name, ours: codeOf(() => verifyPeerSync(chain, options)) }).toEqual({ name, ours })

@@ -84,7 +84,7 @@ const verify = (chain: readonly Certificate[], changes: Partial<SyncVerifyPeerOp
 const outcome = (...args: Parameters<typeof verify>): string => codeOf(() => verify(...args))
 
 describe('an intermediate', () => {
-  it('is a CA for leaves alone, for days, bound to cluster, role and zone, with nothing else critical', () => {
+  it('is a CA for leaves only, lasts seven days, and is constrained to its cluster, role and zone', () => {
     const { intermediate, manager } = zoned
     expect(intermediate).toMatchObject({
       isCa: true,
@@ -117,7 +117,7 @@ describe('an intermediate', () => {
     expect(parseCertificate(intermediate.pem).der).toEqual(intermediate.der)
   })
 
-  it('issues workers, whose names say cluster and zone', async () => {
+  it('issues worker certificates whose names contain the cluster and the zone', async () => {
     const plain = await whole.issue()
     expect(plain.dnsNames).toEqual(['swarm-worker', `${testNodeId(1)}.${cluster.clusterId}`])
     const peer = verify([plain, whole.intermediate])
@@ -131,7 +131,7 @@ describe('an intermediate', () => {
     expect(verify([await whole.issue({ zone: ZONE_B }), whole.intermediate]).zone).toBe(ZONE_B)
   })
 
-  it('issues managers and SPIFFE IDs only when the root says so', async () => {
+  it('issues manager certificates and SPIFFE IDs only if its grant allows them', async () => {
     const chain = [await trusted.issue({ role: 'manager' }), trusted.intermediate]
     expect(verify(chain)).toMatchObject({ role: 'manager' })
     expect(chain[0]?.dnsNames).toEqual(['swarm-manager', `${testNodeId(1)}.${cluster.clusterId}`, 'swarm-ca'])
@@ -150,12 +150,12 @@ describe('an intermediate', () => {
     await expect(zoned.issue({ zone: ZONE_B })).rejects.toThrowCode('GRANT_OUTSIDE_ISSUER')
     await expect(whole.issue({ clusterId: testClusterId(2) })).rejects.toThrowCode('GRANT_OUTSIDE_ISSUER')
     await expect(whole.issue({ lifetimeMs: 8 * DAY })).rejects.toThrowCode('LIFETIME_EXCEEDS_ISSUER')
-    // What was refused is not remembered as a template.
+    // A refused grant is not cached as a template.
     await expect(whole.issue()).resolves.toBeDefined()
     await expect(zoned.issue({ zone: ZONE_A })).resolves.toBeDefined()
   })
 
-  it('serves through a rotation: leaf, intermediate, and the new root signed by the old', async () => {
+  it('works during a root rotation, with the cross-signed new root in the chain', async () => {
     const next = await testCluster({ now: NOW, commonName: 'swarm-ca-2' })
     const issuer = await issuingManager({ cluster: next })
     const twin = parseCertificate(
@@ -183,7 +183,7 @@ describe('an intermediate', () => {
 })
 
 describe('a changed intermediate', () => {
-  it('vouches for nothing, whichever bit was flipped and wherever it was cut off', async () => {
+  it('is refused if any bit is flipped, or if it is truncated at any byte', async () => {
     const leaf = await whole.issue()
     const { der } = whole.intermediate
     const judged = (bytes: Uint8Array): string => codeOf(() => verify([leaf, parseCertificate(bytes)]))
@@ -198,7 +198,7 @@ describe('a changed intermediate', () => {
   })
 })
 
-describe('who holds the key of an intermediate', () => {
+describe('an attacker with the key of an intermediate', () => {
   const node = testNodeId(1)
   const c = (): string => cluster.clusterId
   const forged = async (
@@ -209,7 +209,7 @@ describe('who holds the key of an intermediate', () => {
   ): Promise<string> =>
     outcome([await issuer.forge({ subject, extensions: leafNamed(issuer.intermediate, names) }), issuer.intermediate])
 
-  it('can make what the grant says', async () => {
+  it('can issue the certificates that its grant allows', async () => {
     expect(await forged(whole, 'swarm-worker', ['swarm-worker', `${node}.${c()}`])).toBe('ok')
     expect(await forged(whole, 'swarm-worker', ['swarm-worker', `${node}.zone-q.${c()}`])).toBe('ok')
     expect(await forged(zoned, 'swarm-worker', ['swarm-worker', `${node}.zone-a.${c()}`])).toBe('ok')
@@ -225,18 +225,18 @@ describe('who holds the key of an intermediate', () => {
     expect(await forged(trusted, 'swarm-manager', names)).toBe('ok')
   })
 
-  it('cannot leave its zone or its cluster', async () => {
+  it('cannot issue outside its zone or its cluster', async () => {
     const other = testClusterId(2)
     expect(await forged(zoned, 'swarm-worker', ['swarm-worker', `${node}.zone-b.${c()}`])).toBe('PEER_NAMES_FORBIDDEN')
     expect(await forged(zoned, 'swarm-worker', ['swarm-worker', `${node}.${c()}`])).toBe('PEER_NAMES_FORBIDDEN')
     expect(await forged(zoned, 'swarm-worker', ['swarm-worker', `${node}.xzone-a.${c()}`])).toBe('PEER_NAMES_FORBIDDEN')
     const subject = subjectOf(other, 'swarm-worker', node)
     expect(await forged(whole, '', ['swarm-worker', `${node}.${other}`], subject)).toBe('PEER_NAMES_FORBIDDEN')
-    // Named for this cluster, and by its subject of the other one.
+    // The DNS names belong to this cluster, but the subject names the other cluster.
     expect(await forged(whole, '', ['swarm-worker', `${node}.${c()}`], subject)).toBe('PEER_NAMES_INVALID')
   })
 
-  it('cannot say one thing in the subject and another in the names, nor leave names out', async () => {
+  it('cannot make the subject and the DNS names disagree, or omit names', async () => {
     const subject = subjectOf(c(), 'swarm-worker', testNodeId(2))
     expect(await forged(whole, '', ['swarm-worker', `${node}.${c()}`], subject)).toBe('PEER_NAMES_INVALID')
     expect(await forged(whole, 'swarm-worker', ['swarm-worker'])).toBe('PEER_NAMES_INVALID')
@@ -250,11 +250,11 @@ describe('who holds the key of an intermediate', () => {
     expect(outcome([nameless, whole.intermediate])).toBe('PEER_NAMES_INVALID')
   })
 
-  it('cannot give names of other kinds', async () => {
+  it('cannot add alternative names of other kinds', async () => {
     const names = ['swarm-worker', `${node}.${c()}`]
     for (const more of [uri('spiffe://prod.example/worker'), uri('urn:x:y'), email('a@b.example'), ip(10, 0, 0, 1)])
       expect(await forged(whole, 'swarm-worker', [...names, more])).toBe('PEER_NAMES_FORBIDDEN')
-    // Kinds that no constraint is for: a registered identifier, and a directory name.
+    // No constraint covers these kinds of name: a registered identifier, and a directory name.
     const registered = Uint8Array.of(0x88, 2, 42, 3)
     const directory = Uint8Array.of(0xa4, 2, 0x30, 0)
     for (const more of [registered, directory])
@@ -287,7 +287,7 @@ describe('who holds the key of an intermediate', () => {
       extensions: leafNamed(ca, ['swarm-worker', `${node}.${c()}`]),
     })
     expect(outcome([below, ca, whole.intermediate])).toBe('PEER_ISSUER_UNFIT')
-    // Also none that bears the name of its issuer, which RFC 5280 would not count against the path length.
+    // A CA with the name of its issuer is refused too, although RFC 5280 does not count it against the path length.
     const twin = await whole.forge({
       subject: whole.intermediate.subject.der,
       publicKey: key.publicKey,
@@ -305,8 +305,8 @@ describe('who holds the key of an intermediate', () => {
 const apply = (state: Membership, command: MembershipCommand): Membership =>
   membership.decide(state, command).reduce(membership.evolve, state)
 
-describe('an intermediate that is withdrawn', () => {
-  it('takes with it what it has issued, and nothing else', async () => {
+describe('a revoked intermediate', () => {
+  it('invalidates the certificates that it issued, and no others', async () => {
     const isRevokedIssuer = ({ serial }: Certificate): boolean => serial === whole.intermediate.serial
     const other = await issuingManager({ cluster, managerNumber: 903 })
     expect(outcome([await whole.issue(), whole.intermediate], { isRevokedIssuer })).toBe('PEER_ISSUER_REVOKED')
@@ -314,7 +314,7 @@ describe('an intermediate that is withdrawn', () => {
     expect(outcome([(await cluster.issue()).certificate], { isRevokedIssuer })).toBe('ok')
   })
 
-  it('is that of an evicted manager', async () => {
+  it('results from the eviction of its manager', async () => {
     const { nodeId } = whole.manager
     const admitted: readonly MembershipCommand[] = [
       { type: 'admit', nodeId, role: 'manager', csr: 'csr', publicKeyHash: 'key', now: NOW },
@@ -342,7 +342,7 @@ describe('an intermediate that is withdrawn', () => {
 })
 
 describe('the eviction of a manager', () => {
-  it('is remembered for as long as an intermediate of it can live, however short its own certificate lived', async () => {
+  it('is kept as long as its intermediate can be valid, even if its own certificate expires sooner', async () => {
     const { cluster, manager, intermediate, issue } = await issuingManager({
       cluster: await testCluster({ now: NOW, clusterId: testClusterId(1) }),
       grant: { lifetimeMs: MAX_INTERMEDIATE_LIFETIME_MS },
@@ -399,13 +399,13 @@ describe('issueIntermediate', () => {
       deps(NOW),
     )
 
-  it('issues none for a worker, or for a certificate that is not a node’s', async () => {
+  it('refuses a worker, and a certificate that is not a node’s', async () => {
     const worker = await cluster.issue({ role: 'worker' })
     await expect(ask({ manager: worker.certificate })).rejects.toThrowCode('PEER_WRONG_ROLE')
     await expect(ask({ manager: cluster.root })).rejects.toThrowCode('PEER_SUBJECT_INVALID')
   })
 
-  it('issues none without proof of possession of its key', async () => {
+  it('refuses a request without proof of possession of its key', async () => {
     const csr = await createCsr(createNodeKey())
     const flipped = Uint8Array.from(csr.der)
     flipped[flipped.length - 1]! ^= 1
@@ -415,18 +415,18 @@ describe('issueIntermediate', () => {
     )
   })
 
-  it('makes none for a key that is in use', async () => {
+  it('refuses the TLS key of the manager, and the key of the root', async () => {
     const tls = openSigner(whole.manager.privateKey)
     const root = openSigner(cluster.rootKey)
     for (const key of [tls, root])
       await expect(ask({}, cluster.authority, key)).rejects.toThrowCode('INTERMEDIATE_KEY_REUSED')
   })
 
-  it('makes none below an intermediate', async () => {
+  it('refuses to issue below another intermediate', async () => {
     await expect(ask({}, whole.authority)).rejects.toThrowCode('AUTHORITY_UNFIT')
   })
 
-  it('keeps to its bounds', async () => {
+  it('enforces its limits on the lifetime, the zones and the trust domain', async () => {
     await expect(ask({ lifetimeMs: HOUR - 1 })).rejects.toThrowCode('LIFETIME_TOO_SHORT')
     await expect(ask({ lifetimeMs: HOUR })).resolves.toBeDefined()
     await expect(ask({ lifetimeMs: MAX_INTERMEDIATE_LIFETIME_MS })).resolves.toBeDefined()
@@ -451,7 +451,7 @@ describe('issueIntermediate', () => {
 })
 
 describe('zones', () => {
-  it('are single labels', () => {
+  it('are single DNS labels', () => {
     for (const text of ['a', 'zone-a', 'z9', `a${'b'.repeat(39)}`]) expect(parseZone(text)).toBe(text)
     for (const text of ['', 'A', '9a', '-a', 'a-', 'a.b', 'a_b', `a${'b'.repeat(40)}`, 'ä'])
       expect(() => parseZone(text)).toThrowCode('ZONE_MALFORMED')

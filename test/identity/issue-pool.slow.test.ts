@@ -54,7 +54,7 @@ const namesOf = (results: readonly BatchResult[]): readonly (string | undefined)
 const namesAsked = (requests: readonly BatchRequest[]): readonly string[] => requests.map(({ grant }) => grant.nodeId)
 
 describe.each(KINDS)('a pool of $name', ({ workers }) => {
-  it('issues what one at a time would, in the order of the requests', async () => {
+  it('issues valid certificates in the order of the requests', async () => {
     const issuer = pool(workers)
     expect(issuer.workers).toBe(workers)
     const requests = many(100)
@@ -75,7 +75,7 @@ describe.each(KINDS)('a pool of $name', ({ workers }) => {
     }
   })
 
-  it('says of each request why it was refused, and issues the others', async () => {
+  it('returns an error for each refused request, and issues the others', async () => {
     const forged = await createCsr(createNodeKey())
     const broken = new Uint8Array(forged.der)
     broken[broken.length - 1]! ^= 1
@@ -115,7 +115,7 @@ describe.each(KINDS)('a pool of $name', ({ workers }) => {
     expect(await serials()).toEqual(await serials())
   })
 
-  it('refuses a batch for which there is no room, and has room again later', async () => {
+  it('refuses a batch that exceeds maxQueued, and accepts batches again later', async () => {
     const issuer = pool(workers, cluster.authority, 50)
     const options = { now: cluster.now, signal: SIGNAL }
     const first = issuer.issue(many(40), options)
@@ -139,7 +139,7 @@ describe.each(KINDS)('a pool of $name', ({ workers }) => {
     expect(await issuer.issue(many(20), { now: cluster.now, signal: SIGNAL })).toHaveLength(20)
   })
 
-  it('finishes what it has when it is closed, and goes on alone', async () => {
+  it('finishes its queue when it is closed, and then issues without worker threads', async () => {
     const issuer = createIssuePool(cluster.authority, { workers, random: systemRandom })
     const requests = many(200)
     const batch = issuer.issue(requests, { now: cluster.now, signal: SIGNAL })
@@ -149,7 +149,7 @@ describe.each(KINDS)('a pool of $name', ({ workers }) => {
     expect(await issuer.issue(many(3), { now: cluster.now, signal: SIGNAL })).toHaveLength(3)
   })
 
-  it('issues what many calls of one turn ask for, each with its own time, and tells each its own', async () => {
+  it('gives each of many concurrent calls its own result, based on its own time', async () => {
     const issuer = pool(workers)
     const answers = await Promise.all(
       Array.from({ length: 60 }, async (_, index) => {
@@ -170,7 +170,7 @@ describe.each(KINDS)('a pool of $name', ({ workers }) => {
     expect(issuer.queued).toBe(0)
   })
 
-  it('calls off one batch and not its neighbours', async () => {
+  it('aborts one batch without affecting the others', async () => {
     const issuer = pool(workers)
     const stop = new AbortController()
     const reason = new Error('that host has gone')
@@ -183,7 +183,7 @@ describe.each(KINDS)('a pool of $name', ({ workers }) => {
     expect(issuer.queued).toBe(0)
   })
 
-  it('a grant of no sensible type is refused, and what comes later is not', async () => {
+  it('refuses a grant with a field of the wrong type, and still issues later requests', async () => {
     const issuer = pool(workers)
     const wrong = { csr, grant: { ...request(testNodeId(1)).grant, nodeId: (() => 'a') as unknown as NodeId } }
     const [refused] = await issuer.issue([wrong], { now: cluster.now, signal: SIGNAL })
@@ -201,12 +201,12 @@ describe.each(KINDS)('a pool of $name', ({ workers }) => {
     expect(namesOf(results)).toEqual([testNodeId(1)])
   })
 
-  it('takes an empty batch', async () => {
+  it('accepts an empty batch', async () => {
     expect(await pool(workers).issue([], { now: cluster.now, signal: SIGNAL })).toEqual([])
   })
 })
 
-it('issues below an intermediate, whose chain every thread opens', async () => {
+it('a worker thread issues from an intermediate, within its constraints', async () => {
   const { authority, cluster: own, intermediate } = await issuingManager()
   const grant = { nodeId: testNodeId(1), clusterId: own.clusterId, role: 'worker', lifetimeMs: 2 * HOUR } as const
   const requests = [
@@ -218,9 +218,9 @@ it('issues below an intermediate, whose chain every thread opens', async () => {
   expect(manager?.error).toMatchObject({ code: 'GRANT_OUTSIDE_ISSUER' })
 })
 
-it('what a thread had when it died is issued by those that are left', async () => {
+it('the requests of a worker thread that dies are issued by the remaining threads', async () => {
   const [own, other] = [await testCluster(), await testCluster()]
-  // A thread that is given a certificate of another key refuses it and ends.
+  // A worker thread exits if the certificate does not match the key.
   Object.assign(own.authority, { certificate: other.root })
   const issuer = pool(2, own.authority)
   const requests = many(100)
@@ -228,7 +228,7 @@ it('what a thread had when it died is issued by those that are left', async () =
   expect(issuer.workers).toBe(0)
 })
 
-it('a key that is not in this process stays where it is: this thread issues', async () => {
+it('a pool with an external signer starts no worker threads, and issues on the calling thread', async () => {
   const { signer } = cluster.authority
   const elsewhere = {
     keyType: signer.keyType,
@@ -241,7 +241,7 @@ it('a key that is not in this process stays where it is: this thread issues', as
   expect(namesOf(await issuer.issue(many(20), { now: cluster.now, signal: SIGNAL }))).toEqual(namesAsked(many(20)))
 })
 
-it('nothing of the key is in the pool or in its refusals', async () => {
+it('printing the pool or its errors reveals no part of the key', async () => {
   const issuer = pool(1)
   const key = Buffer.from(cluster.rootKey).toString('hex')
   expect(exportPrivateKey(cluster.authority.signer)).toEqual(cluster.rootKey)
@@ -250,7 +250,7 @@ it('nothing of the key is in the pool or in its refusals', async () => {
   for (let at = 0; at + 16 <= key.length; at += 16) expect(text.includes(key.slice(at, at + 16))).toBe(false)
 })
 
-it('while this thread issues, others have their turns of it', async () => {
+it('a pool without worker threads yields to the event loop after at most eight certificates', async () => {
   const issuer = pool(0)
   let left = 100
   const answeredBy: number[] = []
@@ -268,7 +268,7 @@ it('while this thread issues, others have their turns of it', async () => {
   expect(Math.max(...answeredBy)).toBeLessThanOrEqual(8)
 })
 
-it('numbers out of range are mistakes', () => {
+it('createIssuePool throws a RangeError for workers or maxQueued out of range', () => {
   for (const workers of [-1, 1.5, 65])
     expect(() => createIssuePool(cluster.authority, { workers, random: systemRandom })).toThrow(RangeError)
   expect(() => createIssuePool(cluster.authority, { workers: 0, random: systemRandom, maxQueued: 0 })).toThrow(

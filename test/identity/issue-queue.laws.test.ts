@@ -45,7 +45,7 @@ const steps: fc.Arbitrary<readonly Step[]> = fc.array(
 const lengthOf = (shares: readonly Share[]): number => shares.reduce((sum, { from, to }) => sum + to - from, 0)
 
 describe('the queue of an issuer', () => {
-  it('loses nothing, gives nothing twice, and ends every batch once', () => {
+  it('loses no request, hands out none twice, and completes every batch once', () => {
     fc.assert(
       fc.property(steps, (all) => {
         const queue = createIssueQueue()
@@ -86,7 +86,7 @@ describe('the queue of an issuer', () => {
     )
   })
 
-  it('gives in the order in which it was asked, over the ends of batches', () => {
+  it('hands out requests in the order of their arrival, across batches', () => {
     fc.assert(
       fc.property(fc.array(fc.integer({ min: 1, max: 20 })), fc.integer({ min: 1, max: 9 }), (counts, most) => {
         const queue = createIssueQueue()

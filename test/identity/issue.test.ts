@@ -82,7 +82,7 @@ describe('issueCertificate', () => {
     expect(systemVerifier.verify(root, leaf.signatureAlgorithm, leaf.tbs, leaf.signature)).toBe(true)
   })
 
-  it('lets no key encipher that can only sign (RFC 9295 section 3)', async () => {
+  it('omits keyEncipherment for a key that can only sign (RFC 9295 section 3)', async () => {
     for (const [keyType, usage] of [
       ['ed25519', ['digitalSignature']],
       ['p384', ['digitalSignature', 'keyEncipherment']],
@@ -93,7 +93,7 @@ describe('issueCertificate', () => {
     }
   })
 
-  it('lets a manager answer for the CA too', async () => {
+  it('gives a manager the DNS name swarm-ca too', async () => {
     const leaf = await issueCertificate(
       authority,
       await createCsr(createNodeKey()),
@@ -105,7 +105,7 @@ describe('issueCertificate', () => {
   })
 
   it.each([...OPENSSL.requests.accepted.slice(3), { keyType: 'p256', pem: CFSSL.csr }])(
-    'takes the key of a request and nothing of its wishes ($keyType)',
+    'takes only the key from a request, and ignores its subject and extensions ($keyType)',
     async ({ keyType, pem }) => {
       const csr = parseCsr(pem)
       const asked = await issueCertificate(authority, csr, worker, deps())
@@ -119,7 +119,7 @@ describe('issueCertificate', () => {
     },
   )
 
-  it('gives the same certificate for a request with wishes as for one without, but for the key', async () => {
+  it('gives the same certificate for requests with and without a subject', async () => {
     const signer = createNodeKey('ed25519')
     const plain = await createCsr(signer)
     const name = encodeSequence(
@@ -139,7 +139,7 @@ describe('issueCertificate', () => {
     expect(one.tbs).toEqual(other.tbs)
   })
 
-  it('refuses a request without proof of its key, before anything is drawn or signed', async () => {
+  it('refuses a request with an invalid signature before it draws a serial number', async () => {
     const good = await createCsr(createNodeKey())
     const signature = Uint8Array.from((await createCsr(createNodeKey())).signature)
     const algorithm = Uint8Array.of(0x30, 10, 6, 8, 42, 134, 72, 206, 61, 4, 3, 2)
@@ -151,7 +151,7 @@ describe('issueCertificate', () => {
     expect(random.draws).toEqual([])
   })
 
-  it('draws 20 bytes once; the serial number is positive and of full length whatever they are', async () => {
+  it('draws 20 random bytes once, and always makes a positive serial number of full length', async () => {
     const csr = await createCsr(createNodeKey())
     for (const byte of [0x00, 0x7f, 0x80, 0xff]) {
       const draws: number[] = []
@@ -169,7 +169,7 @@ describe('issueCertificate', () => {
     await expect(issueCertificate(authority, csr, worker, { ...deps(), random: short })).rejects.toThrow(RangeError)
   })
 
-  it('holds lifetimes between one hour and the end of the issuer', async () => {
+  it('accepts lifetimes from one hour up to the expiry of the issuer', async () => {
     const csr = await createCsr(createNodeKey())
     const issue = async (grant: Partial<Grant>): Promise<Certificate> =>
       await issueCertificate(authority, csr, { ...worker, ...grant }, deps())
@@ -185,7 +185,7 @@ describe('issueCertificate', () => {
     )
   })
 
-  it('takes the start back by an hour, less for short lives, or as told', async () => {
+  it('backdates by an hour, by less for a short lifetime, or by backdateMs', async () => {
     const csr = await createCsr(createNodeKey())
     const backdateOf = async (grant: Partial<Grant>): Promise<number> =>
       second(NOW) -
@@ -197,7 +197,7 @@ describe('issueCertificate', () => {
     expect(await backdateOf({ backdateMs: MAX_BACKDATE_MS })).toBe(HOUR)
   })
 
-  it('refuses durations and instants that are no numbers', async () => {
+  it('refuses invalid durations and times, and a copy of an authority', async () => {
     const csr = await createCsr(createNodeKey())
     const bad: readonly Partial<Grant>[] = [
       { lifetimeMs: Number.NaN },
@@ -214,7 +214,7 @@ describe('issueCertificate', () => {
     await expect(issueCertificate({ ...authority }, csr, worker, deps())).rejects.toThrow(TypeError)
   })
 
-  it('leaves frozen inputs alone and works with a signer and a verifier that take their time', async () => {
+  it('works with frozen inputs, and with an asynchronous signer and verifier', async () => {
     const slow: Signer = {
       keyType: 'p256',
       publicKey: rootSigner.publicKey,
@@ -233,7 +233,7 @@ describe('issueCertificate', () => {
     expect(systemVerifier.verify(root, leaf.signatureAlgorithm, leaf.tbs, leaf.signature)).toBe(true)
   })
 
-  it('issues under any kind of authority key', async () => {
+  it('issues with a P-384 or Ed25519 authority key', async () => {
     for (const signer of [createNodeKey('p384'), createNodeKey('ed25519')]) {
       const certificate = await parseForged(signer)
       const opened = await openAuthority({ certificate, signer }, { verifier: systemVerifier })
@@ -242,7 +242,7 @@ describe('issueCertificate', () => {
     }
   })
 
-  it('never reaches past the issuer and always covers the present, whatever is granted', async () => {
+  it('issues only certificates that are valid at once and do not outlive the issuer', async () => {
     const csr = await createCsr(createNodeKey())
     await fc.assert(
       fc.asyncProperty(
@@ -279,7 +279,7 @@ const parseForged = async (signer: Signer): Promise<Certificate> => {
 }
 
 describe.skipIf(!hasOpenssl)('OpenSSL (skipped when it is not on the path)', () => {
-  it('accepts what is issued, strictly, as server and as client', async () => {
+  it('accepts issued certificates in strict mode, for servers and for clients', async () => {
     const dir = tempDir()
     const now = Date.now()
     const made = await createRoot({ now, serial: seededRandom(4).bytes(20) })
@@ -309,7 +309,7 @@ describe.skipIf(!hasOpenssl)('OpenSSL (skipped when it is not on the path)', () 
     }
   })
 
-  it('reads our requests', async () => {
+  it('verifies the requests that createCsr makes', async () => {
     const file = join(tempDir(), 'csr.pem')
     for (const keyType of ['p256', 'p384', 'ed25519'] as const) {
       writeFileSync(file, (await createCsr(createNodeKey(keyType))).pem)

@@ -38,7 +38,7 @@ const opened = async (disk: MemoryDisk): Promise<KeyFileContent | null> =>
 describe.each(['nothing', 'an older content'] as const)('a save over %s', (before) => {
   const old = (): KeyFileContent | null => (before === 'nothing' ? null : older)
 
-  it('cut off by a power failure at any step leaves old or new, whatever the disk kept; nothing stays beside it', async () => {
+  it('leaves the old or the new content, and no temporary file, after a power failure at any step', async () => {
     const steps = await stepsOfASave(old())
     expect(steps).toBe(6)
     const outcomes = new Set<string>()
@@ -60,7 +60,7 @@ describe.each(['nothing', 'an older content'] as const)('a save over %s', (befor
     expect(outcomes).toEqual(new Set(['old', 'new']))
   })
 
-  it('in which any one step fails leaves old or new in the same process, no temporary file, and can be repeated', async () => {
+  it('leaves the old or the new content and no temporary file if a step fails, and can be repeated', async () => {
     const steps = await stepsOfASave(old())
     for (let at = 0; at < steps; at += 1) {
       const disk = await diskWith(old())

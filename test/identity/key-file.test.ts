@@ -40,7 +40,7 @@ beforeAll(async () => {
   }
 })
 
-/** Good enough to tell keys apart; what it wraps is 32 bytes, always. */
+/** Returns a toy wrapper that can only tell keys apart. It always wraps 32 bytes. */
 function wrapper(id: string, key: number): KeyWrapper {
   const tag = Uint8Array.of(key, 0x77)
   return {
@@ -65,7 +65,7 @@ describe('a key file', () => {
     await expect(file.update((each) => each, clearWrapper)).rejects.toThrowCode('KEY_FILE_MISSING')
   })
 
-  it('gives back what was saved, under a key and without one', async () => {
+  it('loads the saved content, with and without an unlock key', async () => {
     for (const each of [clearWrapper, unlockKey]) {
       const { path, file } = await fresh()
       await file.save(content, each)
@@ -77,7 +77,7 @@ describe('a key file', () => {
     }
   })
 
-  it('stays in its directory when another is put in the place of one above it', async () => {
+  it('stays in its directory if a parent directory is replaced', async () => {
     const directory = tempDir()
     const [home, moved] = [join(directory, 'home'), join(directory, 'moved')]
     mkdirSync(join(home, 'w'), { recursive: true, mode: 0o700 })
@@ -89,14 +89,14 @@ describe('a key file', () => {
     expect((await file.load(clearWrapper))?.privateKey).toEqual(content.privateKey)
   })
 
-  it('may wait for its first certificate', async () => {
+  it('can be saved before it has a certificate', async () => {
     const { file } = await fresh()
     const waiting = { ...content, certificateChain: null }
     await file.save(waiting, clearWrapper)
     expect(await file.load(clearWrapper)).toEqual(waiting)
   })
 
-  it('refuses a chain that is for another key, and leaves what was there', async () => {
+  it('refuses a chain for another key, and keeps the earlier content', async () => {
     const { file } = await fresh()
     await file.save(content, clearWrapper)
     const other = await cluster.issue()
@@ -109,7 +109,7 @@ describe('a key file', () => {
     expect(await file.load(clearWrapper)).toEqual(content)
   })
 
-  it('is sealed under a fresh key at each save, and holds no private key in the open, locked or not', async () => {
+  it('is sealed under a fresh key at each save, and does not contain the private key in plaintext', async () => {
     const { path, file } = await fresh()
     await file.save(content, unlockKey)
     const first = readFileSync(path, 'utf8')
@@ -128,7 +128,7 @@ describe('a key file', () => {
 })
 
 describe('update', () => {
-  it('changes one part and keeps the rest; updates at the same time are not lost', async () => {
+  it('changes one part and keeps the rest, and loses no concurrent update', async () => {
     const { file } = await fresh()
     await file.save(content, clearWrapper)
     const next = await cluster.issue()
@@ -150,7 +150,7 @@ describe('update', () => {
     })
   })
 
-  it('locks, changes the key and unlocks; an old key opens nothing any more', async () => {
+  it('locks the file, changes its key and unlocks it, and a replaced key does not open it', async () => {
     const { file } = await fresh()
     await file.save(content, clearWrapper)
     await file.update((each) => each, clearWrapper, unlockKey)
@@ -162,7 +162,7 @@ describe('update', () => {
     expect(await file.load(clearWrapper)).toEqual(content)
   })
 
-  it('that fails changes nothing and does not block the next one', async () => {
+  it('changes nothing if it fails, and does not block the next call', async () => {
     const { file } = await fresh()
     await file.save(content, clearWrapper)
     await expect(
@@ -174,8 +174,8 @@ describe('update', () => {
   })
 })
 
-describe('keys', () => {
-  it('one face for a wrong key, whatever is wrong about it', async () => {
+describe('loading and saving with a key wrapper', () => {
+  it('gives the same error for every kind of wrong key', async () => {
     const { file } = await fresh()
     await file.save(content, unlockKey)
     const short: KeyWrapper = { ...unlockKey, unwrap: () => Uint8Array.of(1) }
@@ -184,13 +184,13 @@ describe('keys', () => {
     await expect(file.load(clearWrapper)).rejects.toThrowCode('KEY_FILE_LOCKED')
   })
 
-  it('a clear file is not taken in the place of a locked one', async () => {
+  it('refuses an unlocked file if a key is given', async () => {
     const { file } = await fresh()
     await file.save(content, clearWrapper)
     await expect(file.load(unlockKey)).rejects.toThrowCode('KEY_FILE_WRONG_KEY')
   })
 
-  it('errors of the wrapper come through as they are', async () => {
+  it('passes on the errors of the wrapper unchanged', async () => {
     const { file } = await fresh()
     const away: KeyWrapper = {
       id: 'kms',
@@ -202,7 +202,7 @@ describe('keys', () => {
     await expect(file.save(content, away)).rejects.toThrow('kms is away')
   })
 
-  it('nothing secret is in what a refusal prints', async () => {
+  it('reveals no secret in an error', async () => {
     const disk = memoryDisk()
     const random = seededRandom(1)
     const file = await openKeyFile('/disk/node.key', { files: disk.files(), random })
@@ -232,7 +232,7 @@ describe('keys', () => {
 })
 
 describe('a damaged file', () => {
-  it('is refused at every byte where it is cut off, and for every changed byte', async () => {
+  it('is refused if it is truncated at any byte, or if any byte is changed', async () => {
     for (const each of [clearWrapper, unlockKey]) {
       const disk = memoryDisk()
       const file = await openKeyFile('/disk/node.key', { files: disk.files() })
@@ -257,7 +257,7 @@ describe('a damaged file', () => {
     }
   })
 
-  it('is refused in any other spelling, and with parts of another save', async () => {
+  it('is refused if its JSON is not canonical, or contains parts of another save', async () => {
     const disk = memoryDisk()
     const file = await openKeyFile('/disk/node.key', { files: disk.files() })
     await file.save(content, clearWrapper)
@@ -296,14 +296,14 @@ describe('a damaged file', () => {
       disk.put('/disk/node.key', Uint8Array.from(Buffer.from(text)))
       await expect(file.load(clearWrapper), text.slice(0, 60)).rejects.toThrowCode('KEY_FILE_MALFORMED')
     }
-    // What a later release wrote is no damage.
+    // A file of a later release is reported as unsupported, and not as damaged.
     disk.put('/disk/node.key', Uint8Array.from(Buffer.from(spelled({ ...members, version: 2, more: true }))))
     await expect(file.load(clearWrapper)).rejects.toThrowCode('KEY_FILE_UNSUPPORTED_VERSION')
     disk.put('/disk/node.key', Uint8Array.from(Buffer.from(good)))
     expect(await file.load(clearWrapper)).toEqual(content)
   })
 
-  it('is not even read when it is too large', async () => {
+  it('is not read if it is too large', async () => {
     const disk = memoryDisk()
     disk.put('/disk/node.key', new Uint8Array(MAX_KEY_FILE_BYTES + 1))
     const file = await openKeyFile('/disk/node.key', { files: disk.files() })
@@ -311,7 +311,7 @@ describe('a damaged file', () => {
   })
 })
 
-it('what does not belong in a key file is a mistake of the caller', async () => {
+it('save throws a RangeError for content that a key file cannot hold', async () => {
   const { file } = await fresh()
   const many = Object.fromEntries(Array.from({ length: MAX_COMPANIONS + 1 }, (_, at) => [`c${at}`, new Uint8Array()]))
   const wrong: readonly KeyFileContent[] = [
@@ -325,8 +325,8 @@ it('what does not belong in a key file is a mistake of the caller', async () => 
   expect(await file.inspect()).toBeNull()
 })
 
-describe('an unsafe place', () => {
-  it('a file that others may read, or that is a link or a directory', async () => {
+describe('KEY_FILE_UNSAFE', () => {
+  it('is thrown for a file that others may access, a symbolic link, or a directory', async () => {
     const { path, file } = await fresh()
     await file.save(content, clearWrapper)
     for (const mode of [0o640, 0o604, 0o660, 0o601]) {
@@ -342,7 +342,7 @@ describe('an unsafe place', () => {
     await expect((await openKeyFile(directory)).inspect()).rejects.toThrowCode('KEY_FILE_UNSAFE')
   })
 
-  it('a file or a directory of another user', async () => {
+  it('is thrown for a file or a directory of another user', async () => {
     const disk = memoryDisk()
     disk.put('/disk/node.key', Uint8Array.of(1), { owner: DISK_USER + 1 })
     await expect((await openKeyFile('/disk/node.key', { files: disk.files() })).inspect()).rejects.toThrowCode(
@@ -354,7 +354,7 @@ describe('an unsafe place', () => {
     await expect(openKeyFile('/disk/node.key', { files: disk.files() })).resolves.toBeDefined()
   })
 
-  it('a directory in which others may write, unless it is sticky', async () => {
+  it('is thrown for a directory that others may write to, unless it is sticky', async () => {
     const directory = tempDir()
     chmodSync(directory, 0o777)
     await expect(openKeyFile(join(directory, 'node.key'))).rejects.toThrowCode('KEY_FILE_UNSAFE')
@@ -363,7 +363,7 @@ describe('an unsafe place', () => {
   })
 })
 
-describe('a disk that does not do its work', () => {
+describe('a disk error', () => {
   it.each([
     ['ENOSPC', 'no space is left'],
     ['EDQUOT', 'quota'],
@@ -371,7 +371,7 @@ describe('a disk that does not do its work', () => {
     ['EPERM', 'no right'],
     ['EROFS', 'read-only'],
     ['EIO', 'the system reported an error'],
-  ])('%s is told in words of its own, with the cause', async (code, words) => {
+  ])('%s gets its own message, and is kept as the cause', async (code, words) => {
     const disk = memoryDisk()
     const file = await openKeyFile('/disk/node.key', { files: disk.files({ at: 1, kind: 'fail', code }) })
     const error = await file.save(content, clearWrapper).catch((each: unknown) => each)
@@ -380,7 +380,7 @@ describe('a disk that does not do its work', () => {
     expect(disk.names()).toEqual([])
   })
 
-  it('a missing directory is told when the file is saved, and one that cannot be looked at when it is opened', async () => {
+  it('is reported by save for a missing directory, and by open for an unusable one', async () => {
     const missing = await openKeyFile(join(tempDir(), 'missing', 'node.key'))
     expect(await missing.inspect()).toBeNull()
     await expect(missing.save(content, clearWrapper)).rejects.toThrowCode('KEY_FILE_WRITE_FAILED')
@@ -390,7 +390,7 @@ describe('a disk that does not do its work', () => {
   })
 })
 
-it('clears away what interrupted writes left, and nothing else', async () => {
+it('openKeyFile removes the temporary files of its interrupted writes, and no other file', async () => {
   const directory = tempDir()
   for (const name of ['.node.key.tmp-0011', '.other.key.tmp-0011', 'node.key.old'])
     writeFileSync(join(directory, name), '')

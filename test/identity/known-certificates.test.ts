@@ -25,7 +25,7 @@ const b = testNodeId(2)
 const apply = (state: Membership, ...commands: readonly MembershipCommand[]): Membership =>
   commands.reduce((each, command) => membership.decide(each, command).reduce(membership.evolve, each), state)
 
-/** A certificate as its holder shows it. */
+/** Returns the identity of a peer that presents the certificate with this serial number. */
 const shown = (serial: string, role: Role = 'worker'): PeerIdentity => ({
   nodeId: a,
   role,
@@ -45,7 +45,7 @@ const ask = (serial: string, by: string, now = NOW): MembershipCommand => {
   const request = { type: 'renew', nodeId: a, csr: `csr ${serial}`, publicKeyHash: `key ${serial}` } as const
   return { ...request, by: shown(by), now }
 }
-/** Renews by one certificate and gets the next. */
+/** Renews with the certificate `by`, and records the new certificate `serial`. */
 const renewed = (state: Membership, serial: string, by: string, now = NOW): Membership => {
   const asked = apply(state, ask(serial, by, now))
   return apply(asked, answer(asked, serial, now))
@@ -78,15 +78,15 @@ describe('a certificate that is not recorded', () => {
 })
 
 describe('a certificate that is presented without a fingerprint', () => {
-  it('is known by serial number and end, and by both of them', () => {
+  it('is accepted only if both its serial number and its expiry match the record', () => {
     const { fingerprint: _, ...bare } = shown('01')
     expect(judge(joined, bare)).not.toThrow()
     expect(judge(joined, { ...bare, notAfter: END - 1 })).toThrowCode('PEER_UNKNOWN')
   })
 })
 
-describe('of the keys of one node', () => {
-  it('the one that renews and the one that it gets count, until the second is used', () => {
+describe('the certificates of one node', () => {
+  it('the old and the new certificate are both accepted, until the new one is used', () => {
     const both = renewed(joined, '02', '01')
     expect(judge(both, shown('01'))).not.toThrow()
     expect(judge(both, shown('02'))).not.toThrow()
@@ -97,7 +97,7 @@ describe('of the keys of one node', () => {
     expect(membership.decide(one, use('02'))).toEqual([])
   })
 
-  it('an earlier one ends nothing by being used', () => {
+  it('using the old certificate does not invalidate the new one', () => {
     expect(membership.decide(renewed(joined, '02', '01'), use('01'))).toEqual([])
   })
 
@@ -110,7 +110,7 @@ describe('of the keys of one node', () => {
     expect(() => membership.decide(next, ask('04', '01'))).toThrowCode('PEER_UNKNOWN')
   })
 
-  it('the one before stays when the answer was lost, also over a snapshot', () => {
+  it('the old certificate can renew again if the answer was lost, also after a snapshot', () => {
     const lost = renewed(joined, '02', '01')
     const events = JSON.parse(JSON.stringify([...membershipEvents(lost)])) as MembershipEvent[]
     const restored = events.reduce(membership.evolve, membership.initial)
@@ -128,7 +128,7 @@ describe('a change of role', () => {
   }
   const promoted = apply(joined, other, certified, { type: 'set-role', nodeId: a, role: 'manager', now: NOW })
 
-  it('lets the node get its new role by the certificate that it has', () => {
+  it('lets the node renew with its current certificate to get its new role', () => {
     expect(judge(promoted, shown('01'))).toThrowCode('PEER_WRONG_ROLE')
     const back = apply(promoted, { type: 'set-role', nodeId: a, role: 'worker', now: NOW })
     expect(judge(back, shown('01'))).toThrowCode('PEER_ROLE_STALE')
@@ -139,14 +139,14 @@ describe('a change of role', () => {
     const manager = renewed(promoted, '02', '01')
     expect(() => membership.decide(manager, ask('bad', '01'))).toThrowCode('PEER_ROLE_STALE')
     expect(() => membership.decide(apply(manager, use('02')), ask('bad', '01'))).toThrowCode('PEER_UNKNOWN')
-    // When the node has lost it, the operator changes the role once more.
+    // If the node has lost the new certificate, the operator changes the role once more.
     const again = apply(manager, { type: 'set-role', nodeId: a, role: 'worker', now: NOW })
     expect(judge(renewed(again, '03', '01'), shown('03'))).not.toThrow()
   })
 })
 
-describe('a key that lay open', () => {
-  it('ends with the first use of the next key, and is evicted by serial number for peers without the membership', () => {
+describe('an exposed key', () => {
+  it('is refused once the next key is used, and its certificate is evicted by serial number', () => {
     const both = renewed(joined, '02', '01')
     const [event] = membership.decide(both, use('02', true))
     expect(evictionsFrom(both, event!, NOW)).toMatchObject([
@@ -156,12 +156,13 @@ describe('a key that lay open', () => {
     expect(nodeOf(one, a)?.certificates.map(({ serial }) => serial)).toEqual(['02'])
     expect(judge(one, shown('01'))).toThrowCode('PEER_UNKNOWN')
     expect(membership.decide(one, use('02', true))).toEqual([])
-    // Without that it stays good for others until it ends, as every earlier certificate of a node.
+    // The eviction is for peers without the membership. If the key was not exposed, they accept its certificate until
+    // it expires, like every earlier certificate of a node.
     expect(evictionsFrom(both, membership.decide(both, use('02'))[0]!, NOW)).toEqual([])
   })
 })
 
-describe('a node that renews without end', () => {
+describe('a node that renews too often', () => {
   const many = (): Membership => {
     let state = joined
     for (let number = 2; number <= MAX_LIVE_CERTIFICATES; number += 1)
@@ -170,12 +171,12 @@ describe('a node that renews without end', () => {
   }
   const last = `a${MAX_LIVE_CERTIFICATES}`
 
-  it('is refused before its certificates are too many to be evicted by number', () => {
+  it('is refused before it has too many certificates to evict by serial number', () => {
     expect(() => membership.decide(many(), ask('next', last))).toThrowCode('RENEWALS_TOO_MANY')
     expect(judge(many(), shown(last))).not.toThrow()
   })
 
-  it('gets the next one when half of a life is over, and whenever the cluster asks it to renew', () => {
+  it('may renew after half of the lifetime, and whenever the cluster asks it to', () => {
     expect(membership.decide(many(), ask('next', last, NOW + 45 * DAY_MS))).toHaveLength(1)
     const asked = apply(many(), { type: 'request-renewal', nodeId: a })
     expect(membership.decide(asked, ask('next', last))).toHaveLength(1)
@@ -185,7 +186,7 @@ describe('a node that renews without end', () => {
   })
 })
 
-describe('a certificate with the number of another', () => {
+describe('a certificate with the serial number of another node’s certificate', () => {
   it('is not recorded', () => {
     const two = apply(joined, {
       ...{ type: 'admit', nodeId: b, role: 'worker', csr: 'csr b', publicKeyHash: 'key b', now: NOW },
@@ -235,7 +236,7 @@ describe('a record of the first release', () => {
     }).toThrowCode('PEER_UNKNOWN')
   })
 
-  it('lets a node go on that has not fetched its last certificate, and one that waits to renew for its new role', () => {
+  it('accepts a node that has not fetched its last certificate, and lets a node renew for a new role', () => {
     const lost = renewed(joined, '02', '01')
     const { accepted: _, ...node } = nodeOf(lost, a)!
     const restored = membership.evolve(membership.initial, { type: 'node-restored', node })

@@ -11,7 +11,7 @@ import {
 } from '@leastwise/identity'
 import { systemVerifier } from '@leastwise/identity/node'
 
-/** One native case of x509-limbo, as the vectors keep it; certificates are given by their place in a list. */
+/** One native case of x509-limbo, as the test vectors store it. Certificates are indexes into a shared list. */
 export interface LimboCase {
   readonly id: string
   readonly expected: 'success' | 'failure'
@@ -59,24 +59,24 @@ function nameOf({ kind, value }: LimboCase['names'][number]): AltName {
   return { kind: kind === 'DNS' ? 'dns' : 'email', value }
 }
 
-/** How a case is put to the validator. */
+/** Options for running a case against the validator. */
 export interface Asked {
   readonly keyIdentifiers?: 'required' | 'optional'
-  /** Whether the names that a case asks for are asked of the validator, or left to its caller. */
+  /** Whether the validator checks the expected names of a case, or leaves that to its caller. */
   readonly names?: 'asked' | 'left'
 }
 
-// What is said of a chain that leads nowhere; any other choice of intermediates says more.
+// These codes only say that no path to a root was found. Any other code is more informative.
 const NOWHERE = ['PEER_UNTRUSTED', 'PEER_CHAIN_INVALID']
 
 /**
- * What the validator says: `ok`, or its code. Anything thrown without a code fails the test that asked.
+ * Returns the validator's verdict: `ok`, or an error code. An error without a code fails the test.
  *
- * A case gives a set of intermediates, a peer of ours presents a chain in order. So every ordered choice of up to two of the set is presented, and one that is
- * accepted accepts the case: no way of presenting may lead to a false accept.
+ * A case has a set of intermediates, but a peer presents an ordered chain. So each ordered choice of up to two
+ * intermediates is tried. The case is accepted if any choice is, because no order may cause a false accept.
  */
 export function judge(limbo: LimboCase, asked: Asked = {}): string {
-  // The validator reads no revocation lists, so who must go by one cannot ask it, and must refuse.
+  // The validator reads no CRLs. A caller that must check a CRL cannot use the validator, and must refuse.
   if (limbo.crls > 0) return 'CRL_NOT_READ'
   const leaf = readOrCode(limbo.leaf)
   if (typeof leaf === 'string') return leaf
@@ -131,7 +131,7 @@ function verdict(
     verifyPathSync(chain, {
       roots,
       now: Date.parse(limbo.time ?? GENERATION.generatedAt),
-      // The purpose of a server's or a client's certificate; the cases that ask for one ask for the same.
+      // The purpose follows from the kind of the case. Cases that name a purpose name the same one.
       purposes: [limbo.kind === 'server' ? SERVER_AUTH : CLIENT_AUTH],
       ...(names === 'asked' ? { names: limbo.names.map(nameOf) } : {}),
       keyIdentifiers,

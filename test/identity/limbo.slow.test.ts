@@ -5,7 +5,7 @@ import { judge, LIMBO, type LimboCase } from './limbo-cases.ts'
 interface Refused {
   readonly id: string
   readonly code: string
-  /** What the validator says when the names are left to its caller; the same as `code` unless said otherwise. */
+  /** The validator's verdict if the names are left to its caller. The default is `code`. */
   readonly alone?: string
   readonly reason: string
 }
@@ -21,7 +21,7 @@ const good = LIMBO.filter(({ expected }) => expected === 'success')
 const verdicts = new Map(LIMBO.map((limbo) => [limbo, judge(limbo)]))
 
 describe('x509-limbo', () => {
-  it('is there whole: every native case', () => {
+  it('has all 194 native cases', () => {
     expect({ bad: bad.length, good: good.length }).toEqual({ bad: 145, good: 49 })
     expect(new Set(idsOf(LIMBO)).size).toBe(194)
   })
@@ -41,7 +41,7 @@ describe('x509-limbo', () => {
     for (const { reason } of REFUSED) expect(reason.length).toBeGreaterThan(20)
   })
 
-  it('meets the same verdicts when the names are left to the caller, but for what is about names alone', () => {
+  it('gets the same verdicts if the names are left to the caller, except in cases about names', () => {
     for (const { id, code, alone = code } of REFUSED) {
       const limbo = LIMBO.find((each) => each.id === id)
       expect({ id, alone: limbo === undefined ? null : judge(limbo, { names: 'left' }) }).toEqual({ id, alone })
@@ -53,7 +53,7 @@ describe('x509-limbo', () => {
     expect(turned.length).toBeGreaterThan(10)
   })
 
-  it('shows what is let pass for the chains of Docker: certificates without key identifiers, nothing more', () => {
+  it('has only four false accepts if key identifiers are optional, as they are for Docker’s chains', () => {
     const turned = bad.filter((limbo) => judge(limbo, { keyIdentifiers: 'optional' }) === 'ok')
     expect(idsOf(turned)).toEqual([
       'rfc5280::aki::leaf-missing-aki',

@@ -46,7 +46,7 @@ const serverOf = async (chain: readonly Certificate[], signer: LocalSigner): Pro
   return (await listen(serverContextOptions(identity))).port
 }
 
-/** What every kind of client says to the server at `port`. */
+/** Connects each kind of client to the server at `port`. Returns `believed` or the error code for each. */
 async function judged(port: number, trust: ManagerTrust = {}): Promise<readonly string[]> {
   const clients: readonly ConnectionOptions[] = [
     clientContextOptions(identityOf(worker), 'swarm-manager', trust),
@@ -64,12 +64,12 @@ async function judged(port: number, trust: ManagerTrust = {}): Promise<readonly 
   return said
 }
 
-describe('who has the name of a manager and is none', () => {
-  it('is refused when an issuer of workers has signed him', async () => {
+describe('a server that poses as a manager', () => {
+  it('is refused if an intermediate for workers has signed its certificate', async () => {
     const { clusterId } = cluster
     const { forge, intermediate } = await issuingManager({ cluster, managerNumber: 901 })
     const signer = createNodeKey()
-    // No constraint on names looks at the subject, and TLS does when there is nothing else.
+    // Name constraints do not cover the subject, but TLS uses the subject if there are no alternative names.
     const leaf = await forge({
       subject: subjectOf(clusterId, 'swarm-manager', 'swarm-manager'),
       publicKey: signer.publicKey,
@@ -81,7 +81,7 @@ describe('who has the name of a manager and is none', () => {
     expect(new Set(await judged(port))).toEqual(new Set(['PEER_SUBJECT_INVALID']))
   })
 
-  it('is refused when he is a worker, whatever name TLS was asked for', async () => {
+  it('is refused if it is a worker, even if TLS has not checked its name', async () => {
     const port = await serverOf([worker.certificate], openSigner(worker.privateKey))
     const socket = await dial(port, { ca: cluster.root.pem, checkServerIdentity: () => undefined })
     const rules = { roots: [cluster.root], clusterId: cluster.clusterId, now: Date.now() }
@@ -90,18 +90,18 @@ describe('who has the name of a manager and is none', () => {
     expect(managerBehind(presented, { ...rules, role: 'worker' }).nodeId).toBe(worker.nodeId)
   })
 
-  it('is refused when he manages another cluster under the same root', async () => {
+  it('is refused if it is a manager of another cluster under the same root', async () => {
     const signer = createNodeKey()
     const grant = { nodeId: testNodeId(70), role: 'manager', clusterId: testClusterId(9), lifetimeMs: DAY } as const
     const leaf = await issueCertificate(cluster.authority, await createCsr(signer), grant, deps(Date.now()))
     const port = await serverOf([leaf], signer)
-    // Who joins does not know yet which cluster it is.
+    // A joining client does not know the cluster id yet.
     expect(await judged(port)).toEqual(['PEER_WRONG_CLUSTER', 'believed', 'PEER_WRONG_CLUSTER'])
     expect(await judged(port, { clusterId: cluster.clusterId })).toContain('PEER_WRONG_CLUSTER')
     expect(await judged(port, { clusterId: cluster.clusterId })).not.toContain('believed')
   })
 
-  it('is refused when he was evicted, and so are managers that he has signed', async () => {
+  it('is refused if it was evicted, or if an evicted manager has signed its certificate', async () => {
     const { port } = await listen(serverContextOptions(identityOf(manager)))
     const issuing = await issuingManager({ cluster, managerNumber: 902, grant: withManagers })
     const signer = createNodeKey()
@@ -119,7 +119,7 @@ describe('who has the name of a manager and is none', () => {
 })
 
 describe('a connection', () => {
-  it('ends with the certificate of its peer, by the clock that judged it', async () => {
+  it('closes when the certificate of its peer expires, by the clock that verified the peer', async () => {
     const { nextSocket, port } = await listen(serverContextOptions(identityOf(manager)))
     const arrived = nextSocket()
     const client = await dial(port, clientContextOptions(identityOf(worker)))
@@ -131,7 +131,7 @@ describe('a connection', () => {
     expect(seen.destroyed).toBe(true)
   })
 
-  it('that is hot ends so without a gate', async () => {
+  it('of hotTls closes when the certificate of its peer expires, even without a gate', async () => {
     const life = { lifetimeMs: 2000, backdateMs: 0 }
     const short = await cluster.issue({ ...life, now: Date.now() })
     const hot = hotTls(identityOf(manager))

@@ -16,7 +16,7 @@ import fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { testNodeId } from '../support/test-authority.ts'
 
-/** The same rules, written with the least wit: flat maps that are copied whole. */
+/** A simple model of the membership rules, with flat maps. */
 interface Oracle {
   readonly nodes: Map<
     string,
@@ -73,12 +73,12 @@ const command: fc.Arbitrary<Ordered> = fc.oneof(
   fc.record({ type: fc.constant('prune' as const), now }),
 )
 
-/** Whether no manager would be left. */
+/** Returns whether the node is a manager, and no other manager has a certificate. */
 const isLastManager = (nodes: Oracle['nodes'], nodeId: string): boolean =>
   nodes.get(nodeId)?.role === 'manager' &&
   ![...nodes].some(([id, each]) => id !== nodeId && each.role === 'manager' && each.latest !== null)
 
-/** The refusal's code, or `null`; changes the oracle. */
+/** Applies the command to the oracle. Returns the code of the refusal, or `null`. */
 function obey({ nodes, evicted }: Oracle, command: Ordered): string | null {
   if (command.type === 'prune') {
     for (const [id, until] of evicted) if (until < command.now) evicted.delete(id)
@@ -137,7 +137,7 @@ function obey({ nodes, evicted }: Oracle, command: Ordered): string | null {
   } else {
     if (isLastManager(nodes, command.nodeId)) return 'LAST_MANAGER'
     nodes.delete(command.nodeId)
-    // Who is or was a manager may have an intermediate of its own.
+    // A current or former manager may have an intermediate of its own.
     const issues = node.role === 'manager' || node.epoch > 0 ? MAX_INTERMEDIATE_LIFETIME_MS : 0
     evicted.set(command.nodeId, Math.max(command.now + issues, node.latest ?? 0) + EVICTION_MARGIN_MS)
   }
@@ -169,7 +169,7 @@ function agree(state: Membership, { nodes, evicted }: Oracle): void {
   expect(new Set(listEvictions(state).map((each) => each.nodeId as string))).toEqual(new Set(evicted.keys()))
 }
 
-it('does what the dumb version does, for any commands; replaying the events, and the snapshot, gives the same state', () => {
+it('the membership matches a simple model for any commands, also after a replay and from a snapshot', () => {
   fc.assert(
     fc.property(fc.array(command, { maxLength: 60 }), (commands) => {
       const oracle: Oracle = { nodes: new Map(), evicted: new Map() }

@@ -71,7 +71,7 @@ describe('a node that joins', () => {
     expect(membership.decide(issued, admit)).toEqual([])
   })
 
-  it('cannot take the id of another', () => {
+  it('cannot take the id of another node', () => {
     expectRefusal(issued, { ...admit, csr: 'csr 9', publicKeyHash: 'key 9' }, 'NODE_EXISTS')
     expectRefusal(issued, { ...admit, role: 'manager' }, 'NODE_EXISTS')
   })
@@ -116,14 +116,14 @@ describe('renewal', () => {
     })
   })
 
-  it('that comes twice is taken once, before and after it was signed', () => {
+  it('ignores a repeated request, before and after it was signed', () => {
     const renewing = apply(issued, renew)
     expect(membership.decide(renewing, renew)).toEqual([])
     const done = apply(renewing, { ...record, csr: 'csr 2', certificate: 'cert 2' })
     expect(membership.decide(done, renew)).toEqual([])
   })
 
-  it('must bring a new key', () => {
+  it('needs a new key', () => {
     expectRefusal(issued, { ...renew, publicKeyHash: 'key 1' }, 'NODE_KEY_REUSED')
     expectRefusal(
       apply(issued, { type: 'request-renewal', nodeId: a }),
@@ -132,12 +132,12 @@ describe('renewal', () => {
     )
   })
 
-  it('may bring the same key where others know the node by that', () => {
+  it('may keep the key with keepsKey, for a node that others know by its key', () => {
     const next = { ...renew, publicKeyHash: 'key 1', keepsKey: true } as const
     expect(nodeOf(apply(issued, next), a)).toMatchObject({ status: 'renew', csr: 'csr 2', publicKeyHash: 'key 1' })
   })
 
-  it('replaces a request that was not answered; the answer to the old one is refused', () => {
+  it('replaces an unanswered request, and refuses a certificate for the old one', () => {
     const renewing = apply(issued, renew, { ...renew, csr: 'csr 3', publicKeyHash: 'key 3' })
     expectRefusal(renewing, { ...record, csr: 'csr 2', certificate: 'cert 2' }, 'CSR_SUPERSEDED')
     expect(nodeOf(apply(renewing, { ...record, csr: 'csr 3', certificate: 'cert 3' }), a)?.status).toBe('issued')
@@ -149,11 +149,11 @@ describe('renewal', () => {
 })
 
 describe('recording a certificate', () => {
-  it('twice changes nothing', () => {
+  it('changes nothing the second time', () => {
     expect(membership.decide(issued, record)).toEqual([])
   })
 
-  it('is refused when another one answers the CSR already', () => {
+  it('is refused if the CSR has another certificate already', () => {
     expectRefusal(issued, { ...record, certificate: 'cert other' }, 'CSR_SUPERSEDED')
   })
 })
@@ -174,7 +174,7 @@ describe('eviction', () => {
       expectRefusal(gone, command, 'NODE_EVICTED')
   })
 
-  it('outlives the longest certificate that the node ever got, and what the host asks for', () => {
+  it('outlasts the longest certificate of the node, or lasts longer if the host asks for that', () => {
     const shorter = apply(issued, renew, { ...record, csr: 'csr 2', certificate: 'cert 2', notAfter: NOW + 10 })
     expect(evictionOf(apply(shorter, evict), a)?.until).toBe(NOW + 1000 + EVICTION_MARGIN_MS)
     expect(evictionOf(apply(shorter, { ...evict, until: NOW }), a)?.until).toBe(NOW + 1000 + EVICTION_MARGIN_MS)
@@ -186,7 +186,7 @@ describe('eviction', () => {
     expect(evictionOf(apply(membership.initial, admit, evict), a)?.until).toBe(NOW + EVICTION_MARGIN_MS)
   })
 
-  it('is forgotten by itself, never before its end', () => {
+  it('is pruned after its end, and never before', () => {
     const gone = apply(issued, evict)
     const { until } = evictionOf(gone, a)!
     expect(membership.decide(gone, { type: 'prune', now: until })).toEqual([])
@@ -195,12 +195,12 @@ describe('eviction', () => {
     expect(pruned).toEqual(membership.initial)
   })
 
-  it('takes a reason of bounded length', () => {
+  it('refuses a reason that is too long', () => {
     expect(() => membership.decide(issued, { ...evict, reason: 'x'.repeat(MAX_REASON_LENGTH + 1) })).toThrow(RangeError)
   })
 })
 
-it('knows nothing of nodes that were never admitted', () => {
+it('the membership refuses commands for a node that was never admitted', () => {
   const commands: readonly MembershipCommand[] = [evict, renew, record, { type: 'request-renewal', nodeId: a }]
   for (const command of commands) expectRefusal(membership.initial, command, 'NODE_UNKNOWN')
   expect(nodeOf(membership.initial, a)).toBeNull()
@@ -215,7 +215,7 @@ it('lists nodes and evictions by age', () => {
   )
 })
 
-it('keeps ten thousand nodes and a hundred thousand evictions, each change cheap and sharing the rest', () => {
+it('a change to 10,000 nodes and 100,000 evictions copies only a small part of the state', () => {
   let state = membership.initial
   for (let number = 0; number < 100_000; number += 1) {
     state = membership.evolve(state, {
@@ -261,7 +261,7 @@ it('keeps ten thousand nodes and a hundred thousand evictions, each change cheap
   expect(isEvicted(pruned, testNodeId(2500))).toBe(true)
 })
 
-it('is rebuilt from a snapshot of events', () => {
+it('the membership is rebuilt from the events of its snapshot', () => {
   const state = apply(issued, { ...admit, nodeId: b, role: 'manager' }, evict)
   const events = [...membershipEvents(state)]
   expect(JSON.parse(JSON.stringify(events))).toEqual(events)

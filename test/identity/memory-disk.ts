@@ -3,13 +3,13 @@ import type { Files } from '@leastwise/identity/node'
 
 interface Inode {
   bytes: Uint8Array<ArrayBuffer>
-  /** What survives a power failure for certain. */
+  /** The bytes that are certain to survive a power failure. */
   synced: Uint8Array<ArrayBuffer>
   mode: number
   owner: number
 }
 
-/** What a power failure leaves of what was not made durable. */
+/** Says which unsynced names and contents survive a power failure. */
 export interface Aftermath {
   readonly names: 'as-synced' | 'as-seen'
   readonly content: 'synced' | 'half' | 'seen'
@@ -19,18 +19,21 @@ export const AFTERMATHS: readonly Aftermath[] = (['as-synced', 'as-seen'] as con
   (['synced', 'half', 'seen'] as const).map((content) => ({ names, content })),
 )
 
-/** What goes wrong at step number `at`, counted from 0. */
+/** A fault to inject at step number `at`, counted from 0. */
 export interface Trouble {
   readonly at: number
-  /** `fail`: this step alone fails, with EIO or `code`. `power`: nothing works from this step on; a write is done by half. */
+  /**
+   * With `fail`, only this step fails, with EIO or `code`. With `power`, this step and all later steps fail, and an
+   * interrupted write stores half of its bytes.
+   */
   readonly kind: 'fail' | 'power'
   readonly code?: string
 }
 
-/** A disk in memory which knows what would survive a power failure. One directory, `/disk`. */
+/** A disk in memory that can simulate a power failure. Its only directory is `/disk`. */
 export interface MemoryDisk {
   readonly files: (trouble?: Trouble) => Files & { readonly steps: () => number }
-  /** A disk as it may be after a power failure now. */
+  /** Returns a copy of the disk as a power failure at this moment could leave it. */
   readonly after: (aftermath: Aftermath) => MemoryDisk
   readonly names: () => readonly string[]
   readonly bytesOf: (path: string) => Uint8Array<ArrayBuffer> | null
@@ -80,7 +83,7 @@ export function memoryDisk(seen: ReadonlyMap<string, Inode> = new Map()): Memory
     files: (trouble) => {
       let step = -1
       let off = false
-      /** Runs before each step; says whether this is the one during which power fails. */
+      /** Runs before each step. Returns whether the power fails during this step. */
       const next = (): boolean => {
         if (off) throw systemError('EIO')
         step += 1

@@ -34,7 +34,7 @@ describe('ca.sign', () => {
     expect(await other.sign(csr, peer)).toContain('BEGIN CERTIFICATE')
   })
 
-  it('signs nothing before its root begins', async () => {
+  it('signs nothing before its root is valid', async () => {
     const [directory, clock] = [tempDir(), manualClock()]
     await (await openCa({ directory, clock: { ...clock, now: () => clock.now() + 30 * DAY_MS } })).close()
     const ca = await testCa({ directory, clock })
@@ -87,7 +87,7 @@ describe('ca.sign', () => {
     expect(readFileSync(join(directory, 'ca.state'))).toEqual(before)
   })
 
-  it('gives a node no other role, and limits its renewals', async () => {
+  it('refuses to change the role of a node, and limits its renewals', async () => {
     const clock = manualClock()
     const [ca, csr, grant] = [await testCa({ clock }), await newCsr(), newGrant()]
     for (let count = 0; count < 16; count += 1) await ca.sign(csr, grant)
@@ -97,7 +97,7 @@ describe('ca.sign', () => {
     await ca.sign(csr, grant)
   })
 
-  it('ends a certificate with the root, and signs nothing after that', async () => {
+  it('limits a certificate to the expiry of the root, and signs nothing after that', async () => {
     const clock = manualClock()
     const ca = await testCa({ clock })
     const { notAfter } = parseCertificate(ca.trustBundle)
@@ -138,7 +138,7 @@ describe('ca.evict', () => {
     await expect(last.sign(csr, grant)).rejects.toThrowCode('NODE_EVICTED')
   })
 
-  it('leaves no certificate unrevoked that is signed at the same time', async () => {
+  it('refuses a signing request for the node that is still in progress', async () => {
     const [ca, csr, grant] = [await testCa(), await newCsr(), newGrant()]
     const signing = ca.sign(csr, grant)
     await ca.evict(grant.nodeId)
@@ -202,7 +202,7 @@ describe('a CA with a given root or key', () => {
     await expect(testCa({ key: key.privateKey, ...provider })).rejects.toThrow(TypeError)
   })
 
-  it('signs with a signer, and refuses a root that ends too soon', async () => {
+  it('signs with a signer, and refuses a root that expires too soon', async () => {
     const key = createNodeKey('ed25519')
     await expectSigns(await testCa({ key }))
     const needs = { now: Date.now(), random: systemRandom, verifier: systemVerifier }

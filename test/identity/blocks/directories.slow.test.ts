@@ -27,7 +27,7 @@ interface Options {
   readonly waitForDirectoryMs?: number
 }
 
-/** Each block, with a text that shows its state. */
+/** Opens each block. `shown` is a text that identifies its state. */
 const BLOCKS = {
   openCa: () => async (options: Options) => {
     const ca = await openCa(options)
@@ -158,7 +158,7 @@ describe('a state file', () => {
   it.each([
     ['cut off', 'QUJD'],
     ['filled with zeros', 'QUJD\0\0\0'],
-  ])('ignores a last write that is %s, and goes on', async (_title, tail) => {
+  ])('ignores a last write that is %s, and keeps working', async (_title, tail) => {
     const { options, path, token } = await withTwoTokens()
     appendFileSync(path, tail)
     writeFileSync(`${path}.tmp`, 'an interrupted snapshot')

@@ -77,7 +77,7 @@ describe('a join', () => {
     expect([machine.join.mock.calls.length, trustBundle.mock.calls.length]).toEqual([1, 0])
   })
 
-  it('takes the right bundle from any server, also with other line ends, and sends it no credential', async () => {
+  it('downloads the bundle from any server, also with CRLF line ends, and sends no credential', async () => {
     const { ca, machine } = await hostAndMachine()
     const seen: unknown[] = []
     const url = await anyServer(({ method, url: path, headers }, response) => {
@@ -88,7 +88,7 @@ describe('a join', () => {
     expect(seen).toEqual([['GET', '/ca.pem', ['connection', 'host']]])
   })
 
-  it('sends nothing if the bundle is another one, or has another root added', async () => {
+  it('sends nothing if the bundle does not match the token, or has an extra root', async () => {
     const { ca, machine } = await hostAndMachine()
     const other = (await testCa()).trustBundle
     for (const bundle of [other, ca.trustBundle + other]) {
@@ -128,7 +128,7 @@ describe('a join', () => {
       await expect(openIdentity({ ...machine, trustBundle })).rejects.toThrow(TypeError)
   })
 
-  it('can be repeated with a token for one use after its answer was lost', async () => {
+  it('can be repeated with a single-use token after its answer was lost', async () => {
     const { machine, tokens } = await hostAndMachine()
     const lost: typeof machine.renew = async (csr, options) => {
       await machine.join(csr, options)
@@ -183,7 +183,7 @@ describe('a renewal', () => {
     return { clock, ca, renew, onRenewed, onRenewalFailed, options, me: closedAtEnd(await openIdentity(options)) }
   }
 
-  it('comes in time, is tried again after a failure, and survives a listener that throws', async () => {
+  it('starts before expiry, is retried after a failure, and survives a listener that throws', async () => {
     const { clock, me, renew, onRenewed, onRenewalFailed } = await renewing()
     using warning = vi.spyOn(process, 'emitWarning').mockReturnValue()
     const { certificate, expiresAt } = me
@@ -208,7 +208,7 @@ describe('a renewal', () => {
     expect(me.certificate).toBe(certificate)
   })
 
-  it.each(['a minute', 'close'])('that never answers ends with %s', async (end) => {
+  it.each(['a minute', 'close'])('that gets no answer ends after %s', async (end) => {
     const { clock, me, renew } = await renewing()
     renew.mockReturnValueOnce(new Promise(() => undefined))
     const renewal = me.renewNow()

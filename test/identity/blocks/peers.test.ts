@@ -47,7 +47,7 @@ async function shownCertificate(port: number, servername = ''): Promise<string> 
 }
 
 describe('identity.peerOf', () => {
-  it('tells the node and checks its role, and refuses a stranger', async () => {
+  it('identifies the node, checks its role, and refuses an unknown peer', async () => {
     const { manager, worker, url } = await managerAndWorker()
     expect(await ask(url, worker.clientOptions())).toBe(worker.nodeId)
     expect(await ask(`${url}/admin`, worker.clientOptions())).toBe('PEER_WRONG_ROLE')
@@ -157,7 +157,7 @@ describe('identity.updateEvictions', () => {
     )
   })
 
-  it('goes on after the CA was restored from a backup, and forgets no eviction', async () => {
+  it('accepts lists after the CA was restored from a backup, and forgets no eviction', async () => {
     const [directory, backup, clock] = [tempDir(), tempDir(), manualClock(Date.now())]
     const ca = await testCa({ directory, clock })
     copyFileSync(join(directory, 'ca.state'), join(backup, 'ca.state'))
