@@ -23,7 +23,7 @@ const encoded = (tag: number, bases: readonly (readonly string[])[]): Uint8Array
   encodeElement(explicit(tag), ...bases.map((base) => encodeSequence(encodeText(0x82, base.join('.')))))
 
 const lower = (labels: readonly string[]): readonly string[] => labels.map((each) => each.toLowerCase())
-/** Label by label from the end: nothing of the code under test. */
+/** Compares two names label by label from the end. It uses none of the code under test. */
 const below = (labels: readonly string[], base: readonly string[]): boolean =>
   base.length <= labels.length &&
   lower(base)
@@ -31,7 +31,7 @@ const below = (labels: readonly string[], base: readonly string[]): boolean =>
     .every((each, at) => lower(labels).at(-1 - at) === each)
 
 describe('name constraints', () => {
-  it('are read or not, whatever the bytes are, and the reader stands at their end', () => {
+  it('are parsed or rejected without an error for any bytes, and the reader consumes all bytes', () => {
     const wellFormed = name.map((base) => encodeSequence(encoded(0, [base])))
     const changed = fc
       .tuple(wellFormed, fc.nat(), fc.nat({ max: 255 }))
@@ -47,7 +47,7 @@ describe('name constraints', () => {
     )
   })
 
-  it('let DNS names pass which are below what is permitted and not below what is excluded', () => {
+  it('permit exactly the DNS names that are in a permitted subtree and in no excluded subtree', () => {
     const bases = fc.array(name, { maxLength: 3 })
     fc.assert(
       fc.property(name, bases, bases, (labels, permitted, excluded) => {
@@ -66,7 +66,7 @@ describe('name constraints', () => {
     )
   })
 
-  it('that are not understood never hide from who reads the certificate', async () => {
+  it('are listed as an unknown critical extension exactly if they cannot be parsed', async () => {
     const noise = fc.uint8Array({ maxLength: 40 })
     await fc.assert(
       fc.asyncProperty(noise, fc.boolean(), async (raw, critical) => {

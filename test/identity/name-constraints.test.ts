@@ -52,7 +52,7 @@ const constraintsOf = async (
 }
 
 describe('name constraints', () => {
-  it('are read in every kind that is understood', async () => {
+  it('are parsed for each supported kind of name', async () => {
     const base = forgeName([O, 'cluster'], [OU, 'unit'])
     const network = encodeElement(0x87, Uint8Array.of(10, 1, 0, 0, 255, 255, 0, 0))
     const read = await constraintsOf(
@@ -71,7 +71,7 @@ describe('name constraints', () => {
     ])
   })
 
-  it('that cannot be applied are not understood, critical or not', async () => {
+  it('count as an unknown critical extension if they cannot be applied, even if not marked critical', async () => {
     const good = dns('a.example')
     const many = Array.from({ length: MAX_NAME_SUBTREES }, (_, index) => dns(`n${index}.example`))
     await expect(constraintsOf(many)).resolves.toBeDefined()
@@ -113,7 +113,7 @@ describe('name constraints', () => {
     }
   })
 
-  it('of an empty list of networks mean every address', async () => {
+  it('match every IP address if the mask is all zeros', async () => {
     const none = await constraintsOf(
       [dns('a')],
       [4, 16].map((size) => encodeElement(0x87, new Uint8Array(2 * size))),
@@ -123,7 +123,7 @@ describe('name constraints', () => {
   })
 })
 
-describe('a name is permitted', () => {
+describe('the check of a name against name constraints', () => {
   const text = (kind: 'dns' | 'email' | 'uri', name: string): AltName => ({ kind, value: name })
   type Row = readonly [
     kind: 'dns' | 'email' | 'uri',
@@ -165,7 +165,7 @@ describe('a name is permitted', () => {
     ],
     ['uri', '.a.example', ['spiffe://b.a.example/x'], ['spiffe://a.example/x']],
   ]
-  it.each(rows)('within its subtree: %s %s', async (kind, base, inside, outside) => {
+  it.each(rows)('matches exactly the names within the subtree: %s %s', async (kind, base, inside, outside) => {
     const encoded = { dns, email, uri }[kind](base)
     const only = await constraintsOf([encoded])
     const not = await constraintsOf([], [encoded])
@@ -177,7 +177,7 @@ describe('a name is permitted', () => {
       expect({ name, permitted: isNamePermitted(text(kind, name), only) }).toEqual({ name, permitted: false })
   })
 
-  it('unless it cannot be told from one that is excluded', async () => {
+  it('refuses a name that could match an excluded subtree', async () => {
     const not = await constraintsOf([], [dns('a.example'), email('x@a.example'), uri('a.example')])
     const refused: readonly AltName[] = [
       text('dns', '*.example'),
@@ -194,13 +194,13 @@ describe('a name is permitted', () => {
       expect({ name, ok: isNamePermitted(name, not) }).toEqual({ name, ok: true })
   })
 
-  it('by its kind alone', async () => {
+  it('applies only the constraints for the same kind of name', async () => {
     const only = await constraintsOf([dns('a.example')])
     for (const name of [text('email', 'x@b.example'), text('uri', 'urn:x'), { kind: 'other' } as const])
       expect(isNamePermitted(name, only)).toBe(true)
   })
 
-  it('when it is an address in the network', async () => {
+  it('permits an IP address only if it is in the permitted network', async () => {
     const only = await constraintsOf([encodeElement(0x87, Uint8Array.of(10, 1, 0x80, 0, 255, 255, 0xc0, 0))])
     const at = (...bytes: readonly number[]): boolean =>
       isNamePermitted({ kind: 'ip', value: Uint8Array.from(bytes) }, only)
@@ -209,7 +209,7 @@ describe('a name is permitted', () => {
     expect(at(...new Array<number>(16).fill(0))).toBe(false)
   })
 
-  it('when its subject begins with what is permitted, to the letter; what is excluded counts in any spelling', async () => {
+  it('matches a prefix of the subject: exactly if it is permitted, and in any spelling if it is excluded', async () => {
     const base = forgeName([O, 'Cluster'], [OU, 'worker'])
     const only = await constraintsOf([directory(base)])
     const not = await constraintsOf([], [directory(base)])
@@ -226,7 +226,7 @@ describe('a name is permitted', () => {
     expect(await subject()).toEqual([true, true])
   })
 
-  it('also where it stands in the subject as a mail address', async () => {
+  it('applies email constraints to an email address in the subject', async () => {
     const only = await constraintsOf([email('a.example')])
     const leaf = async (address: string): Promise<boolean> =>
       isPermitted(await certificate(LEAF, forgeName([CN, 'x'], ['1.2.840.113549.1.9.1', address])), only)
@@ -234,7 +234,7 @@ describe('a name is permitted', () => {
     expect(await leaf('x@b.example')).toBe(false)
   })
 
-  it('only together with every other name of the certificate', async () => {
+  it('permits a certificate only if all of its names are permitted', async () => {
     const only = await constraintsOf([dns('a.example')], [encodeElement(0x87, new Uint8Array(8))])
     const leaf = async (...names: readonly (string | Uint8Array)[]): Promise<boolean> =>
       isPermitted(await certificate([...LEAF, altNames(...names)]), only)

@@ -12,8 +12,8 @@ const id = fc.string({
   maxLength: 25,
 })
 
-describe('ids', () => {
-  it('are 25 characters of 0-9 and a-z; a cluster may be one of FIPS', () => {
+describe('node ids and cluster ids', () => {
+  it('are 25 characters of 0-9 and a-z, and a cluster id may have the prefix FIPS', () => {
     fc.assert(
       fc.property(id, (text) => {
         expect(parseNodeId(text)).toBe(text)
@@ -24,7 +24,7 @@ describe('ids', () => {
     )
   })
 
-  it('are nothing else', () => {
+  it('are refused in any other form', () => {
     const good = 'a'.repeat(25)
     for (const bad of [
       '',
@@ -53,7 +53,7 @@ describe('the subject of a node', () => {
     }
   })
 
-  it('reads back to what was written', () => {
+  it('is unchanged after encoding and parsing', () => {
     fc.assert(
       fc.property(
         id,

@@ -13,7 +13,7 @@ import { identityOf } from './tls-support.ts'
 const CLIENTS = 40
 const PATIENCE_MS = 30
 
-/** Says everything at once, and goes when it likes. */
+/** Sends all bytes at once, and disconnects at most `stayMs` after the handshake. */
 async function converse(port: number, options: ConnectionOptions, words: Uint8Array, stayMs: number): Promise<void> {
   const socket = connectTls({ host: '127.0.0.1', port, ...options, rejectUnauthorized: false })
   socket.on('error', () => undefined)
@@ -26,7 +26,7 @@ async function converse(port: number, options: ConnectionOptions, words: Uint8Ar
 }
 
 describe.each(STACKS)('a host that serves with $name', ({ name, serve, connect: connectStack }) => {
-  it('goes on, whatever its clients send', async () => {
+  it('keeps serving after clients send malformed data', async () => {
     const { server, client, worker } = await pair()
     const port = await serve(server.hot, gate())
     const isHttp1 = ['node:https', 'undici'].includes(name)
@@ -43,7 +43,7 @@ describe.each(STACKS)('a host that serves with $name', ({ name, serve, connect: 
   })
 })
 
-describe('a host with a server of HTTP/2 that reads streams', () => {
+describe('a host with an HTTP/2 server that handles the stream event', () => {
   const start = async (host = '127.0.0.1') => {
     const cluster = await testCluster()
     const hot = hotTls(identityOf(await cluster.issue({ role: 'manager' })))
@@ -52,7 +52,7 @@ describe('a host with a server of HTTP/2 that reads streams', () => {
     const asked: IncomingHttpHeaders[] = []
     server.on('stream', (stream, headers) => {
       asked.push(headers)
-      // A host that thinks of nothing: neither that it may be answered already, nor that the client may be gone.
+      // This careless handler does not check whether the stream has a response already, or whether the client has left.
       stream.respond({ ':status': 200 })
       stream.write('hello')
       setTimeout(() => {
@@ -67,7 +67,7 @@ describe('a host with a server of HTTP/2 that reads streams', () => {
     return { hot, port, asked }
   }
 
-  it('alone answers them, and bears that clients reset them', async () => {
+  it('is the only one to answer each stream, and survives a reset by the client', async () => {
     const { hot, port } = await start()
     const session = connect(`https://localhost:${port}`, {
       createConnection: () => hot.dial({ host: '127.0.0.1', port }),
@@ -92,7 +92,7 @@ describe('a host with a server of HTTP/2 that reads streams', () => {
     await once(session, 'close')
   })
 
-  it('is named by its URL, in brackets when that is an address of IPv6', async () => {
+  it('gets its IPv6 address in brackets as the :authority of a request', async () => {
     const { hot, port, asked } = await start('::1')
     const client = hotHttp2(hot, `https://[::1]:${port}`)
     const stream = await client.request('GET', '/', {}, {})

@@ -13,7 +13,7 @@ beforeAll(async () => {
   next = await testCluster({ commonName: 'swarm-ca-2' })
 })
 
-/** The next root's twin under the old root. */
+/** Returns the next root, cross-signed by the old root. */
 const twin = async (changes: Partial<Forgery> = {}): Promise<Certificate> =>
   parseCertificate(
     await forge({
@@ -31,7 +31,7 @@ describe('openAuthority', () => {
     await expect(openAuthority(parts, { verifier })).rejects.toThrowCode('AUTHORITY_KEY_MISMATCH')
   })
 
-  it('refuses a signer that shows the right public key and holds another private one', async () => {
+  it('refuses a signer that reports the right public key, but has another private key or key type', async () => {
     const liar: Signer = { keyType: 'p256', publicKey: old.root.publicKey, sign: createNodeKey().sign }
     await expect(openAuthority({ certificate: old.root, signer: liar }, { verifier })).rejects.toThrowCode(
       'AUTHORITY_KEY_MISMATCH',
@@ -68,7 +68,7 @@ describe('openAuthority', () => {
     ).rejects.toThrowCode('AUTHORITY_UNFIT')
   })
 
-  it('takes a root without a key usage, which may be used for anything', async () => {
+  it('accepts a root without a key usage, which allows every use', async () => {
     const signer = createNodeKey()
     const name = forgeName([CN, 'a'])
     const { notBefore, notAfter } = old.root
@@ -86,7 +86,7 @@ describe('openAuthority', () => {
     expect((await openAuthority({ certificate, signer }, { verifier })).certificate).toEqual(certificate)
   })
 
-  it('takes a chain that continues it', async () => {
+  it('accepts a chain of intermediates that leads up from the certificate', async () => {
     const cross = await twin()
     const parts = { certificate: next.root, signer: openSigner(next.rootKey), intermediates: [cross] }
     expect((await openAuthority(parts, { verifier })).intermediates).toEqual([cross])
@@ -94,7 +94,7 @@ describe('openAuthority', () => {
     expect((await openAuthority(withRoot, { verifier })).intermediates).toHaveLength(2)
   })
 
-  it('refuses a chain of another name, another key, no CA, a false signature, or too great length', async () => {
+  it('refuses a chain with another name, key or signer, with a non-CA, or with too many certificates', async () => {
     const cross = await twin()
     const stranger = await testCluster()
     const chains = [

@@ -92,7 +92,7 @@ const trust = () => ({
 
 const OPERATOR: readonly ForgedExtension[] = [keyUsage(0x80), extKeyUsage(CLIENT), basicConstraints(false)]
 
-/** What a CA can sign by hand for Alice. */
+/** Signs a certificate for Alice directly with a CA key, without the checks of `issueOperatorCertificate`. */
 const forged = async (by: {
   readonly issuer?: Certificate
   readonly signer?: Signer
@@ -113,7 +113,7 @@ const forged = async (by: {
 }
 
 describe('the certificate of an operator', () => {
-  it('is for a client alone, has a unit of its own, and lives for hours', async () => {
+  it('is valid only for a client, has its own organizational unit, and lives for hours', async () => {
     const { certificate } = await issue()
     expect(certificate.subject.attributes.map(({ value }) => value)).toEqual([cluster.clusterId, OPERATOR_UNIT, ALICE])
     expect(['swarm-manager', 'swarm-worker', 'swarm-ca']).not.toContain(OPERATOR_UNIT)
@@ -129,14 +129,14 @@ describe('the certificate of an operator', () => {
     })
   })
 
-  it('is no certificate of a node, and that of a node is none of an operator', async () => {
+  it('is refused as a node certificate, and a node certificate is refused as an operator certificate', async () => {
     const { certificate } = await issue()
     expect(() => verifyPeerSync([certificate], trust())).toThrowCode('PEER_PROFILE_INVALID')
     for (const node of [manager, await cluster.issue()])
       expect(() => verifyOperator([node.certificate], trust())).toThrowCode('PEER_SUBJECT_INVALID')
   })
 
-  it('is refused outside its time, under another root, in another cluster, and without a chain', async () => {
+  it('is refused outside its validity, under another root, in another cluster, and without a chain', async () => {
     const { certificate } = await issue()
     const at = (now: number) => () => verifyOperator([certificate], { ...trust(), now })
     expect(at(certificate.notAfter)).not.toThrow()
@@ -150,7 +150,7 @@ describe('the certificate of an operator', () => {
     expect(() => verifyOperator([], trust())).toThrowCode('PEER_CHAIN_INVALID')
   })
 
-  it('from an issuing intermediate is none, and none is made there', async () => {
+  it('is neither issued by an issuing intermediate nor accepted from one', async () => {
     const key = createNodeKey()
     const made = options(cluster.now)
     const grant = { manager: manager.certificate }
@@ -168,7 +168,7 @@ describe('the certificate of an operator', () => {
     expect(() => verifyOperator([leaf], { ...trust(), roots: [above] })).toThrowCode('PEER_ISSUER_UNFIT')
   })
 
-  it('says nothing beyond what was issued: no other use, no name of any kind', async () => {
+  it('is refused if it has an additional key usage or any alternative name', async () => {
     expect(verifyOperator([await forged({})], trust())).toMatchObject({ operatorId: ALICE })
     const more: readonly (readonly ForgedExtension[])[] = [
       [keyUsage(0x80), extKeyUsage(SERVER, CLIENT), basicConstraints(false)],
@@ -183,7 +183,7 @@ describe('the certificate of an operator', () => {
     }
   })
 
-  it('takes the key from the request and nothing else, after proof that the asker has it', async () => {
+  it('is issued only for a validly signed request, with a valid lifetime and enough random bytes', async () => {
     const csr = await createCsr(createNodeKey())
     const grant = { operatorId: ALICE, clusterId: cluster.clusterId }
     const broken = csr.der.slice()
@@ -204,8 +204,8 @@ describe('the certificate of an operator', () => {
   })
 })
 
-describe('over TLS', () => {
-  it('must be believed by TLS as well', async () => {
+describe('operators over TLS', () => {
+  it('an operator is refused if TLS has not verified the certificate', async () => {
     const { identity } = await issue()
     const other = await testCluster({ clusterId: cluster.clusterId })
     const options = operatorServerOptions({ ...identityOf(manager), trustBundle: other.root.pem })
@@ -217,7 +217,7 @@ describe('over TLS', () => {
     expect(() => operatorOf(seen, trust())).toThrowCode('PEER_UNTRUSTED')
   })
 
-  it('an operator reaches a manager, is told apart, and has no right of a node there', async () => {
+  it('an operator connects to a manager, is identified as an operator, and is refused as a node', async () => {
     const { identity } = await issue()
     const server = await listen(operatorServerOptions(identityOf(manager)))
     const arriving = server.nextSocket()
@@ -225,14 +225,14 @@ describe('over TLS', () => {
     const seen = await arriving
     expect(operatorOf(seen, trust())).toMatchObject({ operatorId: ALICE })
     expect(await echo(client, 'hello')).toBe('hello')
-    // The same connection on a server for nodes.
+    // A server for nodes would refuse the same connection.
     expect(() => peerOf(seen, trust())).toThrowCode('PEER_PROFILE_INVALID')
     seen.destroy()
     await once(seen, 'close')
     expect(() => operatorOf(seen, trust())).toThrowCode('PEER_DISCONNECTED')
   })
 
-  it('a node is no operator, a stranger does not get in, and an operator cannot play the manager', async () => {
+  it('a node and the operator of another CA are refused, and an operator cannot pose as a manager', async () => {
     const worker = await cluster.issue()
     const server = await listen(operatorServerOptions(identityOf(manager)))
     const arriving = server.nextSocket()
@@ -273,7 +273,7 @@ describe('the operators of a cluster', () => {
       activeOperator(() => state)(who)
     }
 
-  it('are listed, with the certificates that are theirs', () => {
+  it('are listed with their certificates', () => {
     const state = apply(active, { ...admit, operatorId: bob, name: 'Bob', now: NOW - 1 })
     expect(listOperators(state).map(({ name }) => name)).toEqual(['Bob', 'Alice'])
     expect(operatorWithId(state, ALICE)).toEqual({
@@ -287,14 +287,14 @@ describe('the operators of a cluster', () => {
     expect(operators.decide(active, record)).toEqual([])
   })
 
-  it('pass with a certificate that was recorded for them, and with no other', () => {
+  it('are accepted only with a certificate that was recorded for them', () => {
     expect(judge(active, ALICE, '4a01')).not.toThrow()
     expect(judge(active, ALICE, '4a02')).toThrowCode('PEER_UNKNOWN')
     expect(judge(active, bob, '4a01')).toThrowCode('PEER_UNKNOWN')
     expect(judge(apply(active, evict), ALICE, '4a01')).toThrowCode('PEER_EVICTED')
   })
 
-  it('are not who has another certificate with the number of theirs', () => {
+  it('are refused with another certificate that has the same serial number', () => {
     expect(judge(active, ALICE, '4a01', { notAfter: NOW + 2 * DAY_MS })).toThrowCode('PEER_UNKNOWN')
     const known = apply(operators.initial, admit, { ...record, fingerprint: 'aa' })
     expect(judge(known, ALICE, '4a01', { fingerprint: 'aa' })).not.toThrow()
@@ -303,7 +303,7 @@ describe('the operators of a cluster', () => {
     expect(() => operators.decide(both, { ...record, operatorId: bob })).toThrowCode('ISSUED_SERIAL_REPEATED')
   })
 
-  it('who are evicted stay so until nothing of theirs is valid, and are on the lists of every peer', () => {
+  it('stay evicted until a week after their last certificate expires, and are put on the eviction list', () => {
     const events = operators.decide(active, evict)
     const gone = events.reduce(operators.evolve, active)
     const until = NOW + DAY_MS + 7 * DAY_MS
@@ -318,7 +318,7 @@ describe('the operators of a cluster', () => {
     expect(apply(gone, { type: 'prune', now: until + 1 })).toEqual(operators.initial)
   })
 
-  it('refuse what does not fit', () => {
+  it('refuse a command with a duplicate or unknown id, too long a text, or too many operators', () => {
     expect(() => operators.decide(active, { ...admit, name: 'Mallory' })).toThrowCode('OPERATOR_EXISTS')
     for (const command of [record, evict])
       expect(() => operators.decide(operators.initial, command)).toThrowCode('OPERATOR_UNKNOWN')

@@ -45,7 +45,7 @@ beforeAll(async () => {
   ;[a, b, c] = [await cluster.issue(), await cluster.issue(), await cluster.issue()]
 })
 
-/** A service of one worker, which listens on loopback and echoes to peers that its gate lets in. */
+/** Starts an echo service of a worker on loopback. It serves only the peers that its gate admits. */
 async function serviceOf(node: TestNode, options: Partial<PeerGateOptions> & { readonly evictions: HeldEvictions }) {
   const refusals: string[] = []
   const trusted = [cluster.root]
@@ -76,7 +76,7 @@ async function serviceOf(node: TestNode, options: Partial<PeerGateOptions> & { r
     gate[Symbol.dispose]()
   })
   const { port } = server.address() as AddressInfo
-  /** One worker's own connection to the service of the other. */
+  /** Connects directly to this service as another worker. */
   const connectAs = async (peer: TlsIdentity): Promise<TLSSocket> => await dial(port, asWorker(peer))
   /** Returns the error code for a refused peer. Its TLS handshake succeeds, and then the connection closes. */
   const refused = async (peer: TlsIdentity | null): Promise<string | undefined> => {
@@ -93,7 +93,7 @@ const asWorker = (peer: TlsIdentity): ConnectionOptions => ({
   servername: 'swarm-worker',
 })
 
-/** What the managers push: each call gives the list with which `who` is evicted, too. */
+/** Makes the eviction lists that managers push. `evict` adds a node, and returns the new list. */
 function pushing() {
   let book: EvictionBook = evictionBook.initial
   const listFor = async (lifeMs = 3_600_000): Promise<Uint8Array> => {
@@ -121,7 +121,7 @@ const holding = (): HeldEvictions =>
   holdEvictions({ clusterId: cluster.clusterId, verifier: systemVerifier, digest: systemDigest })
 
 describe('two workers that talk to each other directly', () => {
-  it('refuse an evicted one at its next handshake, and cut its open connections with the list', async () => {
+  it('refuse an evicted worker at its next handshake, and close its connections when the list arrives', async () => {
     const evictions = holding()
     const { evict, listFor } = pushing()
     await evictions.take(await listFor(), trust())
@@ -140,7 +140,7 @@ describe('two workers that talk to each other directly', () => {
     expect(await service.refused(b)).toBe('PEER_EVICTED')
   })
 
-  it('remember it over a restart, also while no manager can be reached', async () => {
+  it('remember an eviction after a restart, even if no manager is reachable', async () => {
     const path = `${tempDir()}/evictions`
     const { clusterId } = cluster
     const file = await openEvictionFile(path, { clusterId })
@@ -178,7 +178,7 @@ describe('two workers that talk to each other directly', () => {
     expect(await fresh.refused(c)).toBe('EVICTIONS_STALE')
   })
 
-  it('end what an evicted manager has issued, also on open connections', async () => {
+  it('refuse the certificates that an evicted manager has issued, also on open connections', async () => {
     const whole = await issuingManager({ cluster, managerNumber: 901 })
     const evictions = holding()
     const { evict, listFor } = pushing()
@@ -200,7 +200,7 @@ describe('two workers that talk to each other directly', () => {
     expect(await service.refused(node)).toBe('PEER_ISSUER_REVOKED')
   })
 
-  it('ask what else the host wants to know, and want a certificate', async () => {
+  it('apply the option authorize of the host, and require a client certificate', async () => {
     const evictions = holding()
     await evictions.take(await pushing().listFor(), trust())
     const service = await serviceOf(a, { evictions, authorize: allowRoles('manager') })
@@ -219,7 +219,7 @@ describe('two workers that talk to each other directly', () => {
     const [socket] = service.sockets
     expect(service.gate.peerOf(socket!).nodeId).toBe(b.nodeId)
     service.gate[Symbol.dispose]()
-    // It follows no more, but asks what holds now.
+    // A disposed gate does not react to new lists, but each call still checks the current list.
     await evictions.take(await evict(b), trust())
     expect(() => service.gate.peerOf(socket!)).toThrowCode('PEER_EVICTED')
     expect(service.gate.recheck()).toMatchObject([{ nodeId: b.nodeId }])

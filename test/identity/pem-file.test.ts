@@ -40,7 +40,7 @@ describe('a certificate in a file', () => {
     expect(pemInFile('certificate', file)).toBe(one)
   })
 
-  it('keeps its place among others, and the strict reader takes them all', () => {
+  it('keeps its position among other certificates, and parseTrustBundle accepts the result', () => {
     expect(parseTrustBundle(pemInFile('certificate', `${two}\n# older\n${one}`)).roots.map(({ pem }) => pem)).toEqual([
       two,
       one,
@@ -61,7 +61,7 @@ describe('a request or a key in a file', () => {
   })
 })
 
-describe('a file that holds nothing of the kind', () => {
+describe('a file without usable content of the expected kind', () => {
   it.each<[string, PemFileKind, string | Uint8Array, RegExp]>([
     ['is empty', 'certificate', '\r\n', /^ca\.crt is empty/],
     ['is cut off', 'certificate', one.slice(0, 300), /is cut off or damaged; copy it again/],

@@ -8,13 +8,13 @@ import type {
   P11Slot,
 } from '../../packages/identity/src/node/pkcs11/p11-shape.ts'
 
-/** What a token holds and how it behaves; a test changes it as it likes. */
+/** The content and the behaviour of a token. A test may change them at any time. */
 export interface FakeToken {
   readonly label: string
   readonly serialNumber: string
   readonly pin: string
   flags: number
-  /** Added to what the token says of the keys it makes. */
+  /** These override the attributes of each private or secret key that the token generates. */
   attributes: Readonly<Record<string, boolean>>
   readonly keys: FakeKey[]
   loggedIn: boolean
@@ -39,16 +39,16 @@ export const fakeToken = (label: string, changes: Partial<FakeToken> = {}): Fake
   ...changes,
 })
 
-/** An HSM in memory whose faults a test chooses. Sessions and logins behave as in the standard: the login is the process's. */
+/** An HSM in memory, with faults that a test injects. As in PKCS #11, all sessions of a process share one login. */
 export interface FakeHsm {
   readonly p11: P11Package
-  /** What was called, in order, without arguments. */
+  /** The names of the calls so far, in order. */
   readonly calls: string[]
   /** Ends every session, and with them the login. */
   readonly closeAll: () => void
-  /** The next calls of this name fail with these errors, one each. */
+  /** Makes the next calls with this name fail. Each call throws one of the errors. */
   readonly fail: (call: string, ...errors: readonly Error[]) => void
-  /** How many operations ran at the same time at most. */
+  /** Returns the highest number of operations that have run at the same time. */
   readonly mostAtOnce: () => number
 }
 

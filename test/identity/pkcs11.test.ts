@@ -15,7 +15,7 @@ import { testClusterId, testNodeId } from '../support/test-authority.ts'
 import { type FakeHsm, type FakeToken, fakeHsm, fakeToken, returned } from './pkcs11-fake.ts'
 
 const DATA = new TextEncoder().encode('signed')
-// By name: its types are not ours to check.
+// The name is in a variable, so that the compiler does not check the types of this package.
 const PACKAGE = 'node-webcrypto-p11'
 const LOST = returned('SESSION_HANDLE_INVALID', 0xb3)
 
@@ -30,7 +30,7 @@ async function opened(
 }
 
 describe('a key in a token', () => {
-  it('is made, found again, and signs a root and its leaves', async () => {
+  it('is created, is found by its label, and signs a root and a leaf', async () => {
     const { token } = await opened()
     const made = await token.createSigner({ label: 'root' })
     expect(made.facts).toMatchObject({ label: 'root', kind: 'signing', extractable: false, bornInside: true })
@@ -46,7 +46,7 @@ describe('a key in a token', () => {
     expect(peer.nodeId).toBe(grant.nodeId)
   })
 
-  it('may be of P-384, and found by its id', async () => {
+  it('may be a P-384 key, and is found by its id', async () => {
     const { token } = await opened()
     const { facts } = await token.createSigner({ label: 'root', keyType: 'p384' })
     const signer = await token.openSigner({ id: facts.id })
@@ -63,7 +63,7 @@ describe('a key in a token', () => {
     expect(new Uint8Array(plain)).toEqual(new Uint8Array(32).fill(7))
   })
 
-  it('is refused and removed at once if the token would give it out', async () => {
+  it('is refused and removed right after its creation if the token could export it', async () => {
     for (const lie of ['extractable', 'sensitive', 'local', 'neverExtractable', 'alwaysSensitive']) {
       const one = fakeToken('one', { attributes: { [lie]: lie === 'extractable' } })
       const { token } = await opened(one)
@@ -74,7 +74,7 @@ describe('a key in a token', () => {
     }
   })
 
-  it('that exists already is refused if the token would give it out, and used if it was brought in and stays', async () => {
+  it('is refused on opening if it is exportable, and accepted if it was imported but is not exportable', async () => {
     const one = fakeToken('one')
     const { token } = await opened(one)
     await token.createSigner({ label: 'root' })
@@ -91,7 +91,7 @@ describe('a key in a token', () => {
     expect(await token.listKeys()).toMatchObject([{ label: 'root', extractable: true, bornInside: false }])
   })
 
-  it('has a label of its own, and is named without doubt', async () => {
+  it('needs a unique, valid label, and is opened only if exactly one key matches', async () => {
     const one = fakeToken('one')
     const { token } = await opened(one)
     const { facts } = await token.createSigner({ label: 'root' })
@@ -107,7 +107,7 @@ describe('a key in a token', () => {
     expect((await token.openSigner({ label: 'root', id: facts.id })).facts).toEqual(facts)
   })
 
-  it('is absent without its public half, or without an id', async () => {
+  it('counts as absent if it has no public key or no id', async () => {
     const one = fakeToken('one')
     const { token } = await opened(one)
     await token.createSigner({ label: 'root' })
@@ -121,7 +121,7 @@ describe('a key in a token', () => {
     await expect(token.removeKey('')).rejects.toThrowCode('HSM_KEY_ABSENT')
   })
 
-  it('is removed with both halves', async () => {
+  it('is removed together with its public key', async () => {
     const one = fakeToken('one')
     const { token } = await opened(one)
     const { facts } = await token.createSigner({ label: 'root' })
@@ -130,7 +130,7 @@ describe('a key in a token', () => {
     await expect(token.removeKey(facts.id)).rejects.toThrowCode('HSM_KEY_ABSENT')
   })
 
-  it('does one thing after the other', async () => {
+  it('runs only one operation at a time', async () => {
     const { hsm, token } = await opened()
     const signer = await token.createSigner({ label: 'root' })
     const signatures = await Promise.all(Array.from({ length: 6 }, async () => await signer.sign(DATA)))
@@ -159,7 +159,7 @@ describe('a session that is lost', () => {
     expect(await signer.sign(DATA)).toBeInstanceOf(Uint8Array)
   })
 
-  it('makes no key twice', async () => {
+  it('does not cause a second attempt to generate a key', async () => {
     const one = fakeToken('one')
     const { hsm, token } = await opened(one)
     hsm.fail('generateKey', LOST)
@@ -169,7 +169,7 @@ describe('a session that is lost', () => {
     expect(one.keys).toHaveLength(2)
   })
 
-  it('waits for a token that was taken out, and finds it wherever it is put back', async () => {
+  it('gives a retryable error while the token is out, and is reopened when it is back in any slot', async () => {
     const [zero, one] = [fakeToken('zero'), fakeToken('one')]
     const { hsm, token } = await opened(zero, one)
     const signer = await token.createSigner({ label: 'root' })
@@ -181,7 +181,7 @@ describe('a session that is lost', () => {
     expect(systemVerifier.verify(signer, 'ecdsa-sha256', DATA, await signer.sign(DATA))).toBe(true)
   })
 
-  it('asks for the PIN again, and never tries a refused one twice', async () => {
+  it('asks for the PIN again, and never retries a refused PIN', async () => {
     const hsm = fakeHsm(fakeToken('one'))
     const pins = ['1234', '1234', 'marked-wrong']
     const token = await open(hsm, { pin: async () => pins.shift() ?? 'marked-none' })
@@ -196,7 +196,7 @@ describe('a session that is lost', () => {
     expect(hsm.calls.filter((call) => call === 'login')).toHaveLength(tries)
   })
 
-  it('leaves the last try to an operator', async () => {
+  it('does not use the last PIN attempt, which is left to an operator', async () => {
     const one = fakeToken('one')
     const { hsm, token } = await opened(one)
     const signer = await token.createSigner({ label: 'root' })
@@ -206,7 +206,7 @@ describe('a session that is lost', () => {
     await expect(signer.sign(DATA)).rejects.toThrowCode('HSM_PIN_REFUSED')
     expect(hsm.calls.filter((call) => call === 'login')).toHaveLength(tries)
     await token.close()
-    // A text comes from a setting, and a service may be started again with it any number of times.
+    // A PIN given as a string comes from a setting, and a service may restart with that setting any number of times.
     await expect(open(hsm, { pin: 'marked-wrong' })).rejects.toThrowCode('HSM_PIN_REFUSED')
     expect(hsm.calls.filter((call) => call === 'login')).toHaveLength(tries)
     expect((await open(hsm, { pin: async () => await Promise.resolve('1234') })).label).toBe('one')
@@ -221,7 +221,7 @@ describe('a session that is lost', () => {
     expect(await signer.sign(DATA)).toBeInstanceOf(Uint8Array)
   })
 
-  it('is not blamed for other faults', async () => {
+  it('is not assumed for other faults, whose errors omit the text of the vendor', async () => {
     const { hsm, token } = await opened()
     const signer = await token.createSigner({ label: 'root' })
     hsm.fail('sign', returned('DEVICE_MEMORY', 0x31), new Error('vendor text with marked-pin'))
@@ -233,11 +233,11 @@ describe('a session that is lost', () => {
 })
 
 describe('opening a token', () => {
-  it('needs to be told which', async () => {
+  it('requires a label, a serial number or a slot', async () => {
     await expect(open(fakeHsm(fakeToken('one')), { token: {} })).rejects.toThrow(TypeError)
   })
 
-  it('takes label, serial number and slot together', async () => {
+  it('selects the only token that matches all of the given label, serial number and slot', async () => {
     const tokens = [fakeToken('one'), fakeToken('one', { serialNumber: '2' }), fakeToken('three')]
     const found = async (token: Pkcs11Options['token']): Promise<string> => {
       await using one = await open(fakeHsm(...tokens), { token })
@@ -251,7 +251,7 @@ describe('opening a token', () => {
     await expect(found({ slot: 3 })).rejects.toThrowCode('HSM_TOKEN_ABSENT')
   })
 
-  it('is for one in a process at a time', async () => {
+  it('is refused while the token is open in the same process', async () => {
     const { hsm, token } = await opened()
     await expect(open(hsm)).rejects.toThrowCode('HSM_BUSY')
     await token.close()
@@ -261,7 +261,7 @@ describe('opening a token', () => {
     expect(again.label).toBe('one')
   })
 
-  it('is for the first of two who ask at the same time, who need not have given the PIN yet', async () => {
+  it('succeeds for the first of two concurrent callers, even if that caller is still waiting for its PIN', async () => {
     const hsm = fakeHsm(fakeToken('one'))
     let give: ((pin: string) => void) | null = null
     const first = open(hsm, {
@@ -279,7 +279,7 @@ describe('opening a token', () => {
     await expect(open(fakeHsm(fakeToken('one', { loggedIn: true })))).rejects.toThrowCode('HSM_BUSY')
   })
 
-  it('refuses a wrong, locked or unusable PIN, and shows none', async () => {
+  it('refuses a wrong, locked or invalid PIN, and never reveals a PIN', async () => {
     const attempt = async (token: FakeToken, pin: Pkcs11Options['pin']): Promise<unknown> =>
       await open(fakeHsm(token), { pin }).catch((error: unknown) => error)
     const wrong = await attempt(fakeToken('one'), 'marked-wrong')
@@ -293,14 +293,14 @@ describe('opening a token', () => {
     expect(inspect(token, { depth: 9, showHidden: true, getters: true })).not.toContain('marked')
   })
 
-  it('after a refusal starts from the beginning', async () => {
+  it('succeeds with the right PIN after an attempt with a wrong PIN', async () => {
     const hsm = fakeHsm(fakeToken('one'))
     await expect(open(hsm, { pin: 'wrong' })).rejects.toThrowCode('HSM_PIN_REFUSED')
     await using token = await open(hsm)
     expect(token.label).toBe('one')
   })
 
-  it('loads a library once, and says what is wrong with it', async () => {
+  it('loads a library only once, and reports each failure to load it with its own code', async () => {
     const { hsm, token } = await opened()
     await token.close()
     await using again = await open(hsm)
@@ -316,14 +316,14 @@ describe('opening a token', () => {
     expect(await open(fakeHsm()).catch((error: unknown) => error)).toMatchObject({ code: 'HSM_TOKEN_ABSENT' })
   })
 
-  it('passes over slots whose token is not initialized', async () => {
+  it('skips slots whose token is not initialized', async () => {
     const hsm = fakeHsm(fakeToken('one'), fakeToken('two'))
     hsm.fail('load', returned('TOKEN_NOT_RECOGNIZED', 0xe1))
     await using token = await open(hsm)
     expect(token.label).toBe('one')
   })
 
-  it('says what to install, and does not take another failure for that', async () => {
+  it('reports a missing package as HSM_NOT_INSTALLED, but not any other failure to load', async () => {
     const missing = openPkcs11With(
       { library: 'fake', token: { label: 'one' }, pin: '1' },
       async () => await Promise.reject(new RangeError('from the loader')),
@@ -337,7 +337,7 @@ describe('opening a token', () => {
     )
   })
 
-  it('ends with the logout, after what is under way', async () => {
+  it('gives a token whose close waits for running operations and then logs out', async () => {
     const one = fakeToken('one')
     const { hsm, token } = await opened(one)
     const signer = await token.createSigner({ label: 'root' })

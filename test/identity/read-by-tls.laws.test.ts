@@ -26,7 +26,7 @@ const rootWith = async (extension: ForgedExtension): Promise<Certificate> =>
     }),
   )
 
-/** TLS looks into every extension that it knows, and believes nothing of a certificate in which one is malformed. */
+/** TLS parses every extension that it knows. It rejects the whole certificate if one of them is malformed. */
 const isReadByTls = ({ der }: Certificate): boolean => {
   const read = new X509Certificate(der)
   return read.checkIssued(read)
@@ -38,7 +38,7 @@ const uri = encodeElement(0x86, new TextEncoder().encode('http://ca.test/crl'))
 const point = (...parts: readonly Uint8Array[]): Uint8Array => encodeSequence(encodeSequence(...parts))
 const fullName = encodeElement(0xa0, encodeElement(0xa0, uri))
 
-it('places of a CRL are taken as CAs write them, and refused when TLS could not read them', async () => {
+it('CRL distribution points are accepted as CAs write them, and refused if TLS cannot read them', async () => {
   for (const value of [encodeSequence(), point(fullName), point(fullName, encodeElement(0x81, Uint8Array.of(1, 0x06)))])
     expect(isReadByTls(await rootWith({ type: CRL_POINTS, value }))).toBe(true)
   const bad = [point(), point(uri), point(encodeElement(0xa0, uri)), encodeSequence(uri), uri]
@@ -46,7 +46,7 @@ it('places of a CRL are taken as CAs write them, and refused when TLS could not 
     await expect(rootWith({ type: CRL_POINTS, value })).rejects.toThrowCode('CERTIFICATE_MALFORMED')
 })
 
-it('law: whatever stands in an extension that TLS reads, TLS reads what is accepted', async () => {
+it('law: TLS can read every accepted certificate, for any content of an extension that TLS parses', async () => {
   const tags = [
     0x02, 0x03, 0x04, 0x05, 0x06, 0x0c, 0x16, 0x30, 0x31, 0x80, 0x81, 0x82, 0x86, 0x87, 0xa0, 0xa1, 0xa2, 0xa3, 0xa4,
     0xa5,
@@ -70,14 +70,14 @@ it('law: whatever stands in an extension that TLS reads, TLS reads what is accep
         expect(error).toBeInstanceOf(IdentityError)
         return null
       })
-      // What is not understood is refused by every verification.
+      // Every verification refuses a certificate with an unknown critical extension.
       if (root?.unknownCritical.length === 0) expect(isReadByTls(root)).toBe(true)
     }),
     { numRuns: 1000 },
   )
 })
 
-it('a key that is no point of its curve gets no certificate', async () => {
+it('a request is refused if its key is not a point on the curve', async () => {
   const { der, publicKey } = await createCsr(key)
   const changed = Uint8Array.from(der)
   const at = Buffer.from(der).indexOf(publicKey) + publicKey.length - 1
@@ -105,7 +105,7 @@ it.each(['P-256', 'P-384', 'P-521'])(
     const good = await verified(publicKey)
     expect(good.openssl).not.toThrow()
     expect(good.ours).not.toThrow()
-    // Each of both coordinates has at least 32 bytes.
+    // Each of the two coordinates has at least 32 bytes.
     for (const back of [1, 20, 40, 60]) {
       const changed = Uint8Array.from(publicKey)
       changed[changed.length - back]! ^= 1

@@ -26,7 +26,7 @@ import { type TestCluster, type TestNode, testCluster, testNodeId } from '../sup
 
 export const hashOf = (publicKey: Uint8Array): string => hashPublicKey(publicKey, systemDigest)
 
-/** What a node holds whose certificate the cluster recorded. */
+/** The key of a node, and the facts about its certificate that the cluster has recorded. */
 export interface Held {
   readonly nodeId: NodeId
   readonly serial: string
@@ -41,13 +41,13 @@ export interface RecoveryScene {
   readonly state: () => Membership
   readonly order: (...commands: readonly MembershipCommand[]) => void
   readonly join: (options?: { readonly role?: Role }) => Promise<Held>
-  /** Signs what is pending, with the node's next certificate. */
+  /** Issues and records the next certificate of the node. */
   readonly renew: (nodeId: NodeId) => Promise<Held>
   readonly request: (held: Held, changes?: Partial<RecoveryRequest>, signed?: SignedParts) => Promise<RecoveryRequest>
   readonly prove: (request: RecoveryRequest, now: number) => Promise<ProvenRecovery>
 }
 
-/** Parts of the statement that are signed instead of the true ones. */
+/** Values that replace the true parts of the statement before it is signed. */
 export interface SignedParts {
   readonly clusterId?: string
   readonly nodeId?: string

@@ -45,8 +45,8 @@ const plan = (
     now,
   })
 
-describe('a node that slept past its expiry', () => {
-  it('gets its identity again by its last key, to the last instant of the grace, without a token', async () => {
+describe('a node that was offline until its certificate expired', () => {
+  it('recovers with its latest key and without a token, up to the last millisecond of the grace period', async () => {
     const scene = await recoveryScene()
     const held = await scene.join()
     const request = await scene.request(held)
@@ -59,7 +59,7 @@ describe('a node that slept past its expiry', () => {
     expect(after(recoveries.initial, ...granted.recoveries)).toEqual(recoveries.initial)
   })
 
-  it('waits for approval one instant later, and comes in when an operator approves', async () => {
+  it('waits for approval after the grace period, and recovers when an operator approves', async () => {
     const scene = await recoveryScene()
     const held = await scene.join()
     const proven = await scene.prove(await scene.request(held), scene.cluster.now)
@@ -73,7 +73,7 @@ describe('a node that slept past its expiry', () => {
     expect(listRecoveryClaims(waiting)).toEqual([
       { nodeId: held.nodeId, serial: held.serial, askedAt: late, approvedUntil: null },
     ])
-    // Asking again changes nothing: the log does not grow with each try.
+    // A repeated request changes nothing, so retries do not make the log grow.
     expect(after(waiting, ...plan(scene, proven, late + 60_000, waiting).recoveries)).toEqual(waiting)
     const approved = after(waiting, { type: 'approve-recovery', nodeId: held.nodeId, now: late })
     expect(plan(scene, proven, late + RECOVERY_APPROVAL_MS, approved).refusal).toBe(null)
@@ -83,7 +83,7 @@ describe('a node that slept past its expiry', () => {
     expect(listRecoveryClaims(after(approved, ...granted.recoveries))).toEqual([])
   })
 
-  it('was approved as the holder of one key: an approval does not carry over to another', async () => {
+  it('cannot use the approval for one key to recover with another key', async () => {
     const scene = await recoveryScene()
     const held = await scene.join()
     const late = held.notAfter + 10 * MAX_RECOVERY_GRACE_MS
@@ -103,14 +103,14 @@ describe('a node that slept past its expiry', () => {
     })
   })
 
-  it('that is a manager always waits for approval', async () => {
+  it('always waits for approval if it is a manager', async () => {
     const scene = await recoveryScene()
     const held = await scene.join({ role: 'manager' })
     const proven = await scene.prove(await scene.request(held), scene.cluster.now)
     expect(plan(scene, proven, scene.cluster.now).refusal).toMatchObject({ code: 'RECOVERY_AWAITS_APPROVAL' })
   })
 
-  it('gets the role that it has now, not the one that it slept in with', async () => {
+  it('waits for approval if it has been promoted to manager in the meantime', async () => {
     const scene = await recoveryScene()
     const held = await scene.join()
     const proven = await scene.prove(await scene.request(held), scene.cluster.now)
@@ -118,7 +118,7 @@ describe('a node that slept past its expiry', () => {
     expect(plan(scene, proven, scene.cluster.now).refusal).toMatchObject({ code: 'RECOVERY_AWAITS_APPROVAL' })
   })
 
-  it('may ask again when the answer was lost, and gets nothing new', async () => {
+  it('may repeat its request if the answer was lost, and the repetition changes nothing', async () => {
     const scene = await recoveryScene()
     const held = await scene.join()
     const request = await scene.request(held)
@@ -130,7 +130,7 @@ describe('a node that slept past its expiry', () => {
     const facts = { certificate: certificateChain, serial: '0c', notAfter: scene.cluster.now + HOUR_MS } as const
     scene.order({ type: 'record-certificate', nodeId, csr: request.csr, ...facts })
     expect(await scene.prove(request, scene.cluster.now)).toMatchObject({ nodeId })
-    // What has ended in turn is not handed out once more.
+    // After the new certificate has expired too, the same request is refused.
     const { challenge } = await scene.request(held, { challenge: scene.challenges.create(facts.notAfter + 1) })
     const late = { ...request, challenge }
     await expect(scene.prove(late, facts.notAfter + 1)).rejects.toThrowCode('RECOVERY_KEY_SUPERSEDED')
@@ -138,7 +138,7 @@ describe('a node that slept past its expiry', () => {
 })
 
 describe('a recovery is refused', () => {
-  it('with an older key than the last, also with the key of a recovery that was granted', async () => {
+  it('with any key but the latest, even if that key has proven a recovery before', async () => {
     const scene = await recoveryScene()
     const old = await scene.join()
     const replayed = await scene.request(old)
@@ -159,7 +159,7 @@ describe('a recovery is refused', () => {
     await expect(scene.prove(request, scene.cluster.now)).rejects.toThrowCode('RECOVERY_KEY_SUPERSEDED')
   })
 
-  it('of a node that was removed, by node or by certificate, and of one that never was', async () => {
+  it('for an evicted node, an evicted certificate, and an unknown node', async () => {
     const scene = await recoveryScene()
     const held = await scene.join()
     const request = await scene.request(held)
@@ -186,7 +186,7 @@ describe('a recovery is refused', () => {
     expect(() =>
       planRecovery(proven, { ...options, recoveries: recoveries.initial, publicKeyHash: 'other' }),
     ).toThrowCode('NODE_EVICTED')
-    // What a change of its role evicted is to be replaced.
+    // A certificate that was evicted by a change of role can still prove a recovery.
     const changed = booked('affiliation-changed')
     expect(await proveRecovery(request, { ...options, evictions: changed, ...rest })).toEqual(proven)
     scene.order({ type: 'evict', nodeId: held.nodeId, reason: 'lost', now })
@@ -196,7 +196,7 @@ describe('a recovery is refused', () => {
     await expect(scene.prove({ ...request, nodeId: 'x'.repeat(1000) }, now)).rejects.toThrowCode('NODE_UNKNOWN')
   })
 
-  it('when any part of what is signed is another', async () => {
+  it('when the signed statement differs from the request in any part, or another key has signed it', async () => {
     const scene = await recoveryScene()
     const held = await scene.join()
     const { now } = scene.cluster
@@ -223,7 +223,7 @@ describe('a recovery is refused', () => {
     )
   })
 
-  it('when the signature is cut or any of its bits is flipped', async () => {
+  it('when the signature is truncated or has a flipped bit', async () => {
     const scene = await recoveryScene()
     const held = await scene.join()
     const request = await scene.request(held)
@@ -237,7 +237,7 @@ describe('a recovery is refused', () => {
     }
   })
 
-  it('when the request for the new key is none, or is not signed by that key', async () => {
+  it('when the CSR for the new key is malformed, or is not signed by that key', async () => {
     const scene = await recoveryScene()
     const held = await scene.join()
     const { now } = scene.cluster
@@ -248,7 +248,7 @@ describe('a recovery is refused', () => {
     await expect(scene.prove(forged, now)).rejects.toThrowCode('CSR_SIGNATURE_INVALID')
   })
 
-  it('with a challenge that is too old, of another manager, cut, or changed', async () => {
+  it('with a challenge that has expired, comes from another manager, is truncated, or is changed', async () => {
     const scene = await recoveryScene()
     const held = await scene.join()
     const { now } = scene.cluster
@@ -273,7 +273,7 @@ describe('a recovery is refused', () => {
     }
   })
 
-  it('with words that hold nothing of what was sent', async () => {
+  it('with an error that contains no part of the request', async () => {
     const scene = await recoveryScene()
     const held = await scene.join()
     const marked = 'MARKED-SECRET'
@@ -293,7 +293,7 @@ describe('the recoveries of a cluster', () => {
       ...ids.map((nodeId, at) => ({ type: 'claim-recovery', nodeId, serial: `0${at}`, now: 1000 + at }) as const),
     )
 
-  it('have a grace of a week, as long as evictions are remembered, that can be set shorter, or to none', () => {
+  it('have a grace period from zero to a week, which is the default and equals the eviction margin', () => {
     const set = (graceMs: number): Recoveries => after(recoveries.initial, { type: 'set-recovery-grace', graceMs })
     expect(recoveries.initial.graceMs).toBe(7 * 24 * HOUR_MS)
     expect(set(0).graceMs).toBe(0)
@@ -312,7 +312,7 @@ describe('the recoveries of a cluster', () => {
     expect(plan(scene, proven, held.notAfter + 1, strict).refusal).not.toBe(null)
   })
 
-  it('approve only whom they know to wait, and forget once', () => {
+  it('can be approved only for a waiting node, and forgetting one twice changes nothing', () => {
     const nodeId = testNodeId(1)
     const state = waiting(nodeId)
     expect(() => recoveries.decide(recoveries.initial, { type: 'approve-recovery', nodeId, now: 0 })).toThrowCode(
@@ -324,7 +324,7 @@ describe('the recoveries of a cluster', () => {
     expect(recoveries.evolve(gone, { type: 'recovery-approved', nodeId, until: 5 })).toEqual(gone)
   })
 
-  it('are the same again after a snapshot, and list the oldest first', () => {
+  it('are restored from a snapshot, and are listed oldest first', () => {
     const [a, b] = [parseNodeId('b'.repeat(25)), parseNodeId('a'.repeat(25))]
     const state = after(
       waiting(a, b),

@@ -41,7 +41,7 @@ async function diskWithFirst(): Promise<MemoryDisk> {
   return disk
 }
 
-/** What a node would start with: key and certificate of one another, and of this cluster. */
+/** Checks that the stored key and certificate match and belong to this cluster. Returns the serial number. */
 async function usablePair(disk: MemoryDisk): Promise<string> {
   const content = await (await openKeyFile(PATH, { files: disk.files() })).load(clearWrapper)
   const chain = parseCertificateChain(content!.certificateChain!)
@@ -56,7 +56,7 @@ async function usablePair(disk: MemoryDisk): Promise<string> {
   return peer.serial
 }
 
-/** Renews until `wanted` renewals are done or the disk has died, and says what the process used at each moment. */
+/** Renews until `wanted` renewals are done or the disk has failed. Returns the pairs that the process has used. */
 async function renewing(disk: MemoryDisk, trouble: Parameters<MemoryDisk['files']>[0], wanted: number) {
   const files = disk.files(trouble)
   const file = await openKeyFile(PATH, { files })
@@ -90,7 +90,7 @@ async function renewing(disk: MemoryDisk, trouble: Parameters<MemoryDisk['files'
 }
 
 describe('a renewal', () => {
-  it('cut off by a power failure at any write leaves a pair to start with: the one in use, or its successor', async () => {
+  it('leaves the current pair or its successor on disk after a power failure at any write', async () => {
     const { steps } = await renewing(await diskWithFirst(), undefined, 1)
     expect(steps).toBeGreaterThan(3)
     const seen = new Set<string>()
@@ -99,7 +99,7 @@ describe('a renewal', () => {
         const disk = await diskWithFirst()
         const { inUse, handedIn } = await renewing(disk, { at, kind: 'power' }, 1)
         const serial = await usablePair(disk.after(aftermath))
-        // Nothing is used before it is durable: what was in use last is there, or something newer that was never used.
+        // A pair is durable before its use. So the disk has the last used pair, or a newer pair that was never used.
         if (inUse.length > 1) expect(serial).toBe(inUse.at(-1)!.certificate.serial)
         else expect(new Set(handedIn)).toEqual(new Set([first]))
         seen.add(serial === first.certificate.serial ? 'old' : 'new')
@@ -108,7 +108,7 @@ describe('a renewal', () => {
     expect(seen).toEqual(new Set(['old', 'new']))
   })
 
-  it('of which any one write fails goes on with the old pair, and comes through at the next attempt', async () => {
+  it('keeps the old pair in use if any one write fails, and succeeds at the next attempt', async () => {
     const { steps } = await renewing(await diskWithFirst(), undefined, 1)
     for (let at = 0; at < steps; at += 1) {
       const disk = await diskWithFirst()
@@ -119,7 +119,7 @@ describe('a renewal', () => {
     }
   })
 
-  it('that cannot be written is told by its code, and the key in use is untouched', async () => {
+  it('fails with KEY_FILE_WRITE_FAILED if it cannot write, and leaves the current key unchanged', async () => {
     const disk = await diskWithFirst()
     const file = await openKeyFile(PATH, { files: disk.files({ at: 0, kind: 'power' }) })
     const answer = await file.save(contentOf(nexts[0]!), clearWrapper).then(() => 'saved', codeOf)

@@ -15,10 +15,10 @@ const DAY_MS = 86_400_000
 interface Run {
   readonly schedule: Schedule
   readonly clock: ManualClock
-  /** Sets the clock by so much, in either direction, with no time passing. */
+  /** Moves the clock forward or back by `ms`. No real time passes. */
   readonly jump: (ms: number) => void
   readonly start: number
-  /** Each batch with how much time really passed before it. */
+  /** Each batch, with the real time that has passed since the start. */
   readonly batches: { readonly after: number; readonly ids: readonly number[] }[]
   readonly slept: number[]
   readonly stop: () => void
@@ -64,7 +64,7 @@ function run(options: Partial<DueOptions> & { readonly work?: (ids: readonly num
 }
 
 describe('renewals that are due', () => {
-  it('come at their instants, the earliest first, on one timer', async () => {
+  it('are yielded at their times, the earliest first, with a single timer', async () => {
     const { schedule, clock, start, batches, stop, ended } = run({ spacingMs: 1 })
     for (const [id, after] of [
       [7, 3000],
@@ -86,7 +86,7 @@ describe('renewals that are due', () => {
     expect(clock.sleepers()).toBe(0)
   })
 
-  it('never sleep longer than a minute, however far the next one is', async () => {
+  it('are checked at least once a minute, however far away the next renewal is', async () => {
     const { schedule, clock, start, slept, batches, stop } = run()
     schedule.add(0, start + 30 * DAY_MS)
     await clock.advance(DAY_MS)
@@ -95,7 +95,7 @@ describe('renewals that are due', () => {
     stop()
   })
 
-  it('are woken by an earlier one that is added meanwhile', async () => {
+  it('include, on time, an earlier renewal that is added during a wait', async () => {
     const { schedule, clock, start, batches, stop } = run()
     schedule.add(0, start + 50_000)
     await clock.advance(1000)
@@ -105,7 +105,7 @@ describe('renewals that are due', () => {
     stop()
   })
 
-  it('that were moved or cancelled come at their new time, or not at all', async () => {
+  it('are yielded at their new time if they were moved, and never if they were cancelled', async () => {
     const { schedule, clock, start, batches, stop } = run()
     for (const id of [0, 1, 2]) schedule.add(id, start + 1000)
     schedule.add(1, start + 5000)
@@ -118,7 +118,7 @@ describe('renewals that are due', () => {
     stop()
   })
 
-  it('after a jump ahead, or a long sleep of the machine, come in order and paced, never all at once', async () => {
+  it('are yielded in order and in spaced batches after the clock jumps ahead or the machine sleeps', async () => {
     const { schedule, clock, start, jump, batches, stop } = run()
     const count = 10 * DEFAULT_BATCH_SIZE
     for (let id = 0; id < count; id += 1) schedule.add(id, start + DAY_MS + (count - id) * 60_000)
@@ -134,7 +134,7 @@ describe('renewals that are due', () => {
     stop()
   })
 
-  it('after a jump back never come twice, and wait no longer than the clock says', async () => {
+  it('are not repeated after the clock jumps back, and are yielded when the clock reaches their time', async () => {
     const { schedule, clock, start, jump, batches, stop } = run()
     schedule.add(0, start + 5000)
     schedule.add(1, start + 20_000)
@@ -148,7 +148,7 @@ describe('renewals that are due', () => {
     stop()
   })
 
-  it('a jump back between two batches does not lengthen the pause', async () => {
+  it('are not delayed if the clock jumps back between two batches', async () => {
     const { schedule, clock, start, jump, batches, stop } = run({ batchSize: 1, spacingMs: 500 })
     for (const id of [0, 1]) schedule.add(id, start - DAY_MS)
     await clock.advance(0)
@@ -158,7 +158,7 @@ describe('renewals that are due', () => {
     stop()
   })
 
-  it('leave as much time between batches as is asked for, and count the work as part of it', async () => {
+  it('have the requested spacing between batches, which includes the time for the work', async () => {
     let busyMs = 0
     const { schedule, clock, start, batches, stop } = run({
       batchSize: 2,
@@ -178,7 +178,7 @@ describe('renewals that are due', () => {
     stop()
   })
 
-  it('wants a batch of one or more, and some time between two', async () => {
+  it('require a whole batch size of at least one, and a positive spacing', async () => {
     for (const wrong of [{ batchSize: 0 }, { batchSize: 1.5 }, { spacingMs: 0 }, { spacingMs: Number.NaN }])
       expect(await run(wrong).ended).toBeInstanceOf(RangeError)
   })

@@ -19,7 +19,7 @@ const NOW = Date.UTC(2026, 10, 21, 12)
 const after = (state: Membership, ...commands: readonly MembershipCommand[]): Membership =>
   commands.reduce((held, command) => membership.decide(held, command).reduce(membership.evolve, held), state)
 
-/** Node `number`, with a certificate that ends at `notAfter`. */
+/** Adds the node `number`, with a certificate that expires at `notAfter`. */
 const joined = (state: Membership, number: number, notAfter: number): Membership => {
   const nodeId = testNodeId(number)
   const facts = { nodeId, csr: `csr ${number}`, publicKeyHash: `key ${number}` } as const
@@ -34,7 +34,7 @@ const ends = (...days: readonly number[]): Membership =>
 const everybody = { isReachable: () => true }
 
 describe('a shorter lifetime', () => {
-  it('concerns the nodes whose certificate ends later than a new one would, the latest first', () => {
+  it('affects the nodes whose certificate expires later than a new one would, the latest first', () => {
     const state = ends(90, 10, 31, 60, 30)
     const found = overlongNodes(state, { lifetimeMs: 30 * DAY_MS, now: NOW })
     expect(found.map(({ nodeId }) => nodeId)).toEqual([0, 3, 2].map(testNodeId))
@@ -48,7 +48,7 @@ describe('a shorter lifetime', () => {
     expect(overlongNodes(end(SKEW_TOLERANCE_MS + 1), options).length).toBe(1)
   })
 
-  it('does not concern a node that has no certificate yet', () => {
+  it('does not affect a node that has no certificate yet', () => {
     const nodeId = testNodeId(1)
     const state = after(membership.initial, {
       type: 'admit',
@@ -87,7 +87,7 @@ describe('a shorter lifetime', () => {
     expect(new Set(asked).size).toBe(130)
   })
 
-  it('asks only whom it can reach; nodes that are away do not hold up the others', () => {
+  it('is applied only to reachable nodes, and unreachable nodes do not delay the others', () => {
     let state = ends(90, 90, 90, 90)
     const away = new Set<string>([0, 1].map(testNodeId))
     for (const nodeId of [0, 1].map(testNodeId)) state = after(state, { type: 'request-renewal', nodeId })
@@ -97,7 +97,7 @@ describe('a shorter lifetime', () => {
     expect(nextToShorten(state, options)).toEqual([])
   })
 
-  it('goes on after ten seconds when those who were asked keep silent, and asks none of them twice', () => {
+  it('moves on to other nodes if the asked nodes do not renew in ten seconds, and asks no node twice', () => {
     let state = ends(90, 90, 90, 90, 90)
     const next = (now: number) => nextToShorten(state, { lifetimeMs: DAY_MS, now, window: 2, ...everybody })
     for (const [round, now] of [NOW, NOW + 10_000, NOW + 20_000].entries()) {
@@ -109,7 +109,7 @@ describe('a shorter lifetime', () => {
     expect(next(NOW + 60_000)).toEqual([])
   })
 
-  it('wants a window of one or more', () => {
+  it('requires a window that is a whole number of at least one', () => {
     for (const window of [0, 1.5, Number.NaN])
       expect(() => nextToShorten(membership.initial, { lifetimeMs: 1, now: 1, window, ...everybody })).toThrow(
         RangeError,
@@ -117,7 +117,7 @@ describe('a shorter lifetime', () => {
   })
 })
 
-it('law: after any history the next ones are those that a walk over all nodes gives', () => {
+it('law: after any history, nextToShorten selects the same nodes as a scan of all nodes', () => {
   const step = fc.tuple(fc.constantFrom('join', 'join', 'ask', 'renew', 'evict'), fc.nat(7), fc.nat(60))
   let chosen = 0
   fc.assert(

@@ -6,7 +6,7 @@ const unit = fc.double({ min: 0, max: 1, maxExcluded: true, noNaN: true })
 const instant = fc.integer({ min: 0, max: Date.UTC(2100, 0) })
 const life = fc.integer({ min: 1000, max: 20 * 365 * 86_400_000 })
 
-it('renews between 50 % and 80 % of life, or at once when that has passed', () => {
+it('a renewal is due between 50 % and 80 % of the lifetime, or at once if that time has passed', () => {
   fc.assert(
     fc.property(
       instant,
@@ -29,12 +29,12 @@ it('renews between 50 % and 80 % of life, or at once when that has passed', () =
   )
 })
 
-it('spreads renewals evenly over the window', () => {
+it('renewalDelay spreads renewals evenly over the renewal window', () => {
   const at = (draw: number): number => renewalDelay({ notBefore: 0, notAfter: 1000 }, 0, draw)
   expect([0, 0.25, 0.5, 0.75].map(at)).toEqual([500, 575, 650, 725])
 })
 
-it('pauses after every failure: never short, never past the cap, never sleeping away what is left of life', () => {
+it('the retry delay stays between its minimum and its cap, and is limited by the remaining lifetime', () => {
   fc.assert(
     fc.property(
       fc.integer({ min: 1, max: 1_000_000 }),
@@ -51,7 +51,7 @@ it('pauses after every failure: never short, never past the cap, never sleeping 
   )
 })
 
-it('wants a draw in [0, 1) and a failure to retry after', () => {
+it('the delays require a random number in [0, 1), and retryDelay requires at least one failure', () => {
   for (const draw of [-0.1, 1, Number.NaN]) {
     expect(() => renewalDelay({ notBefore: 0, notAfter: 1 }, 0, draw)).toThrow(RangeError)
     expect(() => retryDelay({ failures: 1, remainingMs: 1, unit: draw })).toThrow(RangeError)

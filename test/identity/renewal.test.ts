@@ -67,8 +67,8 @@ function run(
   }
 }
 
-describe('the schedule', () => {
-  it('renews at the drawn point of each life', async () => {
+describe('the renewal schedule', () => {
+  it('renews each certificate at the randomly chosen point of its lifetime', async () => {
     const { clock, renewed, attemptsAt, stop } = run((now) => from(now, 90 * DAY_MS), { jitter: () => 0.5 })
     const start = clock.now()
     await clock.advance(90 * DAY_MS * 0.65 - 1)
@@ -80,14 +80,14 @@ describe('the schedule', () => {
     stop()
   })
 
-  it('renews at once what is past its point', async () => {
+  it('renews at once if the time for the renewal has passed', async () => {
     const { clock, renewed, stop } = run((now) => from(now - 89 * DAY_MS, 90 * DAY_MS))
     await clock.advance(0)
     expect(renewed.length).toBe(1)
     stop()
   })
 
-  it('says when the next renewal is, and nothing while one runs', async () => {
+  it('reports the time of the next renewal, and null while a renewal runs', async () => {
     const { clock, states, stop } = run((now) => from(now, 90 * DAY_MS))
     const start = clock.now()
     await clock.advance(45 * DAY_MS)
@@ -120,7 +120,7 @@ describe('the schedule', () => {
     stop()
   })
 
-  it('is not put off by a clock that is set back', async () => {
+  it('is not delayed by a clock that is set back', async () => {
     const clock = manualClock()
     let behind = 0
     const jumping: ManualClock = { ...clock, now: () => clock.now() - behind }
@@ -133,8 +133,8 @@ describe('the schedule', () => {
   })
 })
 
-describe('failure', () => {
-  it('is tried again with growing pauses for ever, and forgotten by a success', async () => {
+describe('a failed renewal', () => {
+  it('is retried forever with growing pauses, and a success clears the error', async () => {
     let failing = true
     const { clock, renewed, states, attemptsAt, stop } = run((now) => from(now, 90 * DAY_MS), {
       jitter: () => 0.999999,
@@ -156,7 +156,7 @@ describe('failure', () => {
     stop()
   })
 
-  it('hands the identity in use to each attempt', async () => {
+  it('is retried with the identity that is still in use', async () => {
     const seen: Validity[] = []
     const { clock, stop } = run((now) => from(now - 90 * DAY_MS, 90 * DAY_MS), {
       renew: async (current) => {
@@ -171,8 +171,8 @@ describe('failure', () => {
   })
 })
 
-describe('no hot loop', () => {
-  it('when new certificates are past their point from the start, or over', async () => {
+describe('renewals do not run in a busy loop', () => {
+  it('when new certificates are already due for renewal, or already expired', async () => {
     for (const life of [60_000, -60_000]) {
       const { clock, attemptsAt, stop } = run((now) => from(now - HOUR_MS, HOUR_MS + life), {
         renew: async () => from(clock.now() - HOUR_MS, HOUR_MS + life),
@@ -185,7 +185,7 @@ describe('no hot loop', () => {
     }
   })
 
-  it('when the issuer lives in the past for weeks: pauses grow as after failures, and it is over when its clock is set', async () => {
+  it('when the clock of the issuer is weeks behind: pauses grow as after failures, until it is corrected', async () => {
     let behindMs = 100 * DAY_MS
     const { clock, renewed, attemptsAt, stop } = run((now) => from(now - 80 * DAY_MS, 90 * DAY_MS), {
       renew: async () => from(clock.now() - behindMs, 90 * DAY_MS),
@@ -206,8 +206,8 @@ describe('no hot loop', () => {
     stop()
   })
 
-  it('which leaves a short life its time: pauses are an eighth of what remains at most', async () => {
-    // As an engine's shortest life is: an hour, after the hour before it. Each draw is the earliest, so that all are due at once.
+  it('when certificates are short-lived, but a pause is at most an eighth of the remaining lifetime', async () => {
+    // Docker's shortest certificate is valid from an hour ago for two hours. With a jitter of 0, it is due at once.
     const { clock, attemptsAt, renewed, stop } = run((now) => from(now - HOUR_MS, 2 * HOUR_MS), {
       renew: async () => from(clock.now() - HOUR_MS, 2 * HOUR_MS),
     })
@@ -219,7 +219,7 @@ describe('no hot loop', () => {
     stop()
   })
 
-  it('when the wake port always wakes', async () => {
+  it('when the option wake always resolves at once', async () => {
     const { clock, attemptsAt, stop } = run((now) => from(now, 90 * DAY_MS), {
       wake: async () => {
         await Promise.resolve()
@@ -231,8 +231,8 @@ describe('no hot loop', () => {
   })
 })
 
-describe('a request', () => {
-  it('renews at once, also out of a pause after a failure', async () => {
+describe('a renewal request', () => {
+  it('starts a renewal at once, even during the pause after a failure', async () => {
     const { request, wake } = createTrigger()
     let failing = false
     const { clock, renewed, attemptsAt, stop } = run((now) => from(now, 90 * DAY_MS), {
@@ -259,7 +259,7 @@ describe('a request', () => {
     stop()
   })
 
-  it('that came while a renewal ran is not lost', async () => {
+  it('is not lost if it arrives during a renewal', async () => {
     const { request, wake } = createTrigger()
     const { clock, attemptsAt, stop } = run((now) => from(now, 90 * DAY_MS), {
       wake,
@@ -278,7 +278,7 @@ describe('a request', () => {
     stop()
   })
 
-  it('leaves no sleeper behind', async () => {
+  it('leaves no timer behind', async () => {
     const { request, wake } = createTrigger()
     const { clock, stop, ended } = run((now) => from(now, 90 * DAY_MS), { wake })
     await clock.advance(0)
@@ -291,8 +291,8 @@ describe('a request', () => {
   })
 })
 
-describe('the signal', () => {
-  it('ends a wait, an attempt and an iterator that never began, with its reason', async () => {
+describe('the abort signal', () => {
+  it('ends the iterator with its reason during a wait, during an attempt, and before the start', async () => {
     const waiting = run((now) => from(now, 90 * DAY_MS))
     await waiting.clock.advance(0)
     waiting.stop()
@@ -319,7 +319,7 @@ describe('the signal', () => {
     expect(await never.ended).toEqual(new Error('before'))
   })
 
-  it('aborts a wake without using the request up', async () => {
+  it('aborts a call of wake without consuming the pending request', async () => {
     const { request, wake } = createTrigger()
     const stop = new AbortController()
     const waiting = wake({ signal: stop.signal })
@@ -330,7 +330,7 @@ describe('the signal', () => {
     await expect(wake({ signal: new AbortController().signal })).resolves.toBeUndefined()
   })
 
-  it('aborts one wake while the next begins, which still hears a request', async () => {
+  it('aborts one call of wake, and the next call still receives a request', async () => {
     const { request, wake } = createTrigger()
     const stop = new AbortController()
     const first = wake({ signal: stop.signal })
@@ -342,7 +342,7 @@ describe('the signal', () => {
   })
 })
 
-it('a wake port that fails ends the iterator with its error', async () => {
+it('the renewal iterator ends with the error of a wake function that rejects', async () => {
   const { ended } = run((now) => from(now, DAY_MS), {
     wake: async () => {
       throw new Error('broken')

@@ -35,7 +35,7 @@ const joined = (state: Membership, nodeId: typeof a, role: Role, serial: string)
     { type: 'record-certificate', nodeId, csr, certificate: csr, serial, notAfter: NOW + 90 * DAY_MS },
   )
 }
-/** Renews under the present epoch. */
+/** Renews the certificate of a node in its current role epoch. */
 const renewed = (state: Membership, nodeId: typeof a, serial: string): Membership => {
   drawn += 1
   const csr = `csr ${drawn}`
@@ -68,7 +68,7 @@ describe('a change of role', () => {
     expect(membership.decide(demoted, { type: 'set-role', nodeId: b, role: 'worker', now: NOW })).toEqual([])
   })
 
-  it('makes the old certificate worthless at once, not at its expiry', () => {
+  it('makes the old certificate invalid at once, and not only at its expiry', () => {
     const demoted = setRole(two, b, 'worker')
     expect(judge(two, peer(b, 'manager', 'bb01'))).not.toThrow()
     expect(judge(demoted, peer(b, 'manager', 'bb01'))).toThrowCode('PEER_WRONG_ROLE')
@@ -77,7 +77,7 @@ describe('a change of role', () => {
     expect(judge(again, peer(b, 'manager', 'bb01'))).toThrowCode('PEER_WRONG_ROLE')
   })
 
-  it('there and back does not revive a certificate of the first time', () => {
+  it('does not make an old certificate valid again when the role is changed back', () => {
     const back = renewed(setRole(renewed(setRole(two, b, 'worker'), b, 'bb02'), b, 'manager'), b, 'bb03')
     expect(nodeOf(back, b)?.roleEpoch).toBe(2)
     expect(judge(back, peer(b, 'manager', 'bb03'))).not.toThrow()
@@ -85,7 +85,7 @@ describe('a change of role', () => {
     expect(judge(back, peer(b, 'worker', 'bb02'))).toThrowCode('PEER_WRONG_ROLE')
   })
 
-  it('leaves a node with an old certificate the way to a new one, and nothing else', () => {
+  it('lets a node ask for a renewal with its old certificate, unless the node is unknown or evicted', () => {
     const demoted = setRole(two, b, 'worker')
     const renewing = mayRenew(() => demoted)
     expect(() => {
@@ -117,14 +117,14 @@ describe('a change of role', () => {
     expect(nodeOf(apply(demoted, { ...record, roleEpoch: 1 }), b)?.status).toBe('issued')
   })
 
-  it('never takes the last manager away', () => {
+  it('cannot demote the last manager, which cannot be evicted either', () => {
     const one = setRole(two, b, 'worker')
     const last = { type: 'set-role', nodeId: a, role: 'worker', now: NOW } as const
     const gone = { type: 'evict', nodeId: a, reason: 'stolen', now: NOW } as const
     expect(() => membership.decide(one, last)).toThrowCode('LAST_MANAGER')
     expect(() => membership.decide(one, gone)).toThrowCode('LAST_MANAGER')
     expect(membership.decide(two, gone)).toMatchObject([{ type: 'node-evicted', nodeId: a }])
-    // One that waits for its first certificate manages nothing yet.
+    // A manager that is waiting for its first certificate does not count.
     const waiting = apply(one, {
       type: 'admit',
       nodeId: testNodeId(3),
@@ -138,7 +138,7 @@ describe('a change of role', () => {
     expect(() => membership.decide(two, { ...last, nodeId: testNodeId(9) })).toThrowCode('NODE_UNKNOWN')
   })
 
-  it('is in the snapshot, and snapshots from before it are read', () => {
+  it('is restored from a snapshot, and snapshots without a list of certificates are still read', () => {
     const state = renewed(setRole(two, b, 'worker'), b, 'bb02')
     const events = JSON.parse(JSON.stringify([...membershipEvents(state)])) as MembershipEvent[]
     expect(events.reduce(membership.evolve, membership.initial)).toEqual(state)
@@ -148,12 +148,12 @@ describe('a change of role', () => {
   })
 })
 
-describe('what the membership means for the eviction lists', () => {
+describe('the evictions that follow from membership events', () => {
   const MARGIN_MS = 7 * DAY_MS
   const after = (state: Membership, command: MembershipCommand): readonly Eviction[] =>
     membership.decide(state, command).flatMap((event) => evictionsFrom(state, event, NOW + 1))
 
-  it('a change of role evicts by number what was issued in the epoch that ends', () => {
+  it('a change of role evicts all certificates of the old epoch by serial number', () => {
     const state = renewed(two, b, 'bb02')
     expect(after(state, { type: 'set-role', nodeId: b, role: 'worker', now: NOW })).toEqual(
       ['bb01', 'bb02'].map((serial) => ({
@@ -167,18 +167,18 @@ describe('what the membership means for the eviction lists', () => {
     )
   })
 
-  it('an eviction evicts the node, and its certificates for CRLs', () => {
+  it('the eviction of a node also evicts its certificates, for the CRLs', () => {
     const evictions = after(two, { type: 'evict', nodeId: b, reason: 'stolen', now: NOW })
     expect(evictions).toMatchObject([
       { kind: 'node', nodeId: b, until: NOW + 90 * DAY_MS + MARGIN_MS },
       { kind: 'certificate', serial: 'bb01', reason: 'privilege-withdrawn' },
     ])
-    // What has ended by this clock, too: it may be ahead.
+    // Certificates that have expired by this clock are evicted too, because the clock may be ahead.
     const late = membership.decide(two, { type: 'evict', nodeId: b, reason: '', now: NOW })
     expect(late.flatMap((event) => evictionsFrom(two, event, NOW + 91 * DAY_MS))).toHaveLength(2)
   })
 
-  it('a node cannot renew until an old certificate is forgotten: what falls off the list is evicted', () => {
+  it('a renewal beyond the limit of live certificates evicts the oldest certificate', () => {
     let state = two
     for (let number = 2; number <= MAX_LIVE_CERTIFICATES; number += 1) state = renewed(state, b, `bb${10 + number}`)
     expect(nodeOf(state, b)?.certificates).toHaveLength(MAX_LIVE_CERTIFICATES)
@@ -198,7 +198,7 @@ describe('what the membership means for the eviction lists', () => {
     expect(serials).not.toContain('bb01')
   })
 
-  it('nothing else means anything', () => {
+  it('no other event causes an eviction', () => {
     expect(after(two, { type: 'request-renewal', nodeId: a })).toEqual([])
     expect(after(two, { type: 'renew', nodeId: a, csr: 'n', publicKeyHash: 'n' })).toEqual([])
     expect(

@@ -12,7 +12,7 @@ const serial = seededRandom(2).bytes(20)
 const second = (instant: number): number => Math.floor(instant / 1000) * 1000
 
 describe('createRoot', () => {
-  it('makes a root in the profile of Docker’s', async () => {
+  it('creates a root with the same profile as Docker’s root', async () => {
     const { certificate, privateKey } = await createRoot({ now: NOW, serial })
     expect(certificate).toMatchObject({
       isCa: true,
@@ -48,7 +48,7 @@ describe('createRoot', () => {
     ).resolves.toBeDefined()
   })
 
-  it('takes name, cluster, lifetime and serial number as told', async () => {
+  it('uses the given name, cluster id, lifetime and serial number', async () => {
     const clusterId = testClusterId(4)
     const { certificate } = await createRoot({
       now: NOW,
@@ -66,16 +66,16 @@ describe('createRoot', () => {
     expect((await createRoot({ now: NOW, serial: new Uint8Array(20) })).certificate.serial).toBe(`40${'00'.repeat(19)}`)
   })
 
-  it('makes another key each time', async () => {
+  it('generates a new key each time', async () => {
     const [one, other] = await Promise.all([createRoot({ now: NOW, serial }), createRoot({ now: NOW, serial })])
     expect(one.certificate.publicKey).not.toEqual(other.certificate.publicKey)
   })
 
-  it('refuses arguments that make no root', async () => {
+  it('refuses an invalid serial number, lifetime, time or name', async () => {
     await expect(createRoot({ now: NOW, serial: new Uint8Array(19) })).rejects.toThrow(RangeError)
     await expect(createRoot({ now: NOW, serial, lifetimeMs: 0 })).rejects.toThrow(RangeError)
     await expect(createRoot({ now: Number.NaN, serial })).rejects.toThrow(RangeError)
-    // No certificate can name such years.
+    // A certificate cannot encode these years.
     await expect(createRoot({ now: Date.UTC(1940, 0), serial })).rejects.toThrow(RangeError)
     await expect(createRoot({ now: Date.UTC(9990, 0), serial })).rejects.toThrow(RangeError)
     const last = Date.UTC(9999, 11, 31, 23, 59, 59)

@@ -33,7 +33,7 @@ beforeAll(async () => {
   next = await testRoot('swarm-ca-2', NOW)
 })
 
-/** The root `next` once more, with whatever differs. */
+/** Returns a copy of the root `next` with the given changes. */
 const variant = async (change: Partial<Forgery>): Promise<Certificate> => {
   const signer = openSigner(next.privateKey)
   const subject = next.certificate.subject.der
@@ -66,7 +66,7 @@ describe('a cross-signed root', () => {
     expect(made.pathLength).toBe(1)
   })
 
-  it('ends with either root at the latest', async () => {
+  it('expires no later than either root', async () => {
     const brief = await variant({ notAfter: NOW + DAY_MS })
     const made = await crossed({ certificate: brief, privateKey: next.privateKey }, old, NOW)
     expect(made.notAfter).toBe(NOW + DAY_MS)
@@ -75,7 +75,7 @@ describe('a cross-signed root', () => {
   it.each([
     ['has ended', 8000],
     ['was made while a clock was ahead', -400],
-  ])('shows the way out of a root that %s', async (_, days) => {
+  ])('can replace a root that %s', async (_, days) => {
     const then = NOW + days * DAY_MS
     const fresh = await testRoot('fresh', then)
     const made = await crossed(fresh, old, then)
@@ -84,7 +84,7 @@ describe('a cross-signed root', () => {
     expect(made.notBefore).toBeLessThan(made.notAfter)
   })
 
-  it('is made of two different roots, with the key of the one in force', async () => {
+  it('requires two different, suitable roots, and the key of the current root', async () => {
     const options = { serial: systemRandom.bytes(20), now: NOW, verifier: systemVerifier, issuer: old.certificate }
     const sign = async (root: Certificate, key = old.privateKey): Promise<unknown> =>
       await crossSignRoot({ ...options, root, signer: openSigner(key) })
@@ -105,7 +105,7 @@ describe('a cross-signed root', () => {
   })
 })
 
-describe('an import', () => {
+describe('importAuthority', () => {
   const take = async (chain: readonly Certificate[], key = next.privateKey, lifetimeMs = DEFAULT_LIFETIME_MS) =>
     await importAuthority({
       chain: chain.map(({ pem }) => pem),
@@ -116,14 +116,14 @@ describe('an import', () => {
       verifier: systemVerifier,
     })
 
-  it('of a root gives it with a copy of its key', async () => {
+  it('returns a root with a copy of its key', async () => {
     const key = next.privateKey.slice()
     const taken = await take([next.certificate], key)
     key.fill(0)
     expect(taken).toEqual({ certificate: next.certificate.pem, privateKey: next.privateKey })
   })
 
-  it('of a key that stays where it is gives none', async () => {
+  it('returns no private key if the key stays in its signer', async () => {
     const { pem } = next.certificate
     const signer = openSigner(next.privateKey)
     const options = { now: NOW, lifetimeMs: HOUR_MS, verifier: systemVerifier }
@@ -131,17 +131,17 @@ describe('an import', () => {
     expect(taken).toEqual({ certificate: pem, privateKey: null })
   })
 
-  it('takes each kind of root that is strong enough, and refuses the others', async () => {
+  it('accepts each kind of root that is strong enough, and refuses the others', async () => {
     const signer = openSigner(next.privateKey)
     const options = { signer, privateKey: null, now: NOW, lifetimeMs: HOUR_MS, verifier: systemVerifier }
     for (const { pem } of OPENSSL.roots.unsupported)
       await expect(importAuthority({ chain: [pem], ...options })).rejects.toThrowCode('CERTIFICATE_UNSUPPORTED')
-    // All well but for the key, which is that of another one.
+    // These roots pass every check except the last: the signer has the key of another root.
     for (const { pem } of OPENSSL.roots.accepted)
       await expect(importAuthority({ chain: [pem], ...options })).rejects.toThrowCode('AUTHORITY_KEY_MISMATCH')
   })
 
-  it('of an intermediate gives the root that nodes trust, and what stands below', async () => {
+  it('returns the root that nodes trust and the intermediates below it, if given an intermediate', async () => {
     const company = await testRoot('Company Root', NOW)
     const below = async (change: Partial<Forgery> = {}): Promise<Certificate> =>
       await variant({
@@ -162,7 +162,7 @@ describe('an import', () => {
     await expect(take([intermediate, company.certificate, company.certificate])).rejects.toThrowCode(
       'AUTHORITY_CHAIN_INVALID',
     )
-    // The signature decides, not the name.
+    // The issuer's name is right, but the signature is not.
     const forged = await below({ signer: openSigner(next.privateKey) })
     await expect(take([forged, company.certificate])).rejects.toThrowCode('AUTHORITY_CHAIN_INVALID')
     const brief = await below({ notAfter: NOW + DAY_MS })
@@ -179,7 +179,7 @@ describe('an import', () => {
     await expect(take([intermediate, root])).rejects.toThrowCode('AUTHORITY_UNFIT')
   })
 
-  it('refuses what may not issue, what TLS could not tell apart, what is not understood, and what ends', async () => {
+  it('refuses an unsuitable or invalid root, a root that expires too soon, and the wrong key', async () => {
     const node = await cluster.issue()
     await expect(take([node.certificate])).rejects.toThrowCode('AUTHORITY_UNFIT')
     const unfit: readonly (readonly Forgery['extensions'][number][])[] = [

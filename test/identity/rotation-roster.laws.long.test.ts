@@ -53,14 +53,14 @@ beforeAll(async () => {
         crossings.set(old.certificate.pem + next.certificate.pem, await crossed(next, old, START, 2000 * DAY_MS))
 })
 
-/** A moment of a cluster. */
+/** The state of a cluster at one time. */
 interface Moment {
   readonly authority: FoundedAuthority
   readonly members: Membership
   readonly now: number
 }
 
-/** Everything that is decided by who is behind; a refusal by its message, which has the numbers. */
+/** Returns all decisions that depend on which nodes are behind. A refusal is its message, which has the counts. */
 function answers({ authority, now }: Moment, members: readonly RotationMember[] | RotationMembers): unknown {
   const decided = (command: AuthorityCommand): unknown => {
     try {
@@ -106,12 +106,12 @@ class Cluster {
     this.moment = { ...this.moment, members: next }
   }
 
-  /** All members, as a host lists them for a full walk. */
+  /** Lists all members, as a host does for a full scan. */
   listed({ members }: Moment): readonly RotationMember[] {
     return listNodes(members).map(({ nodeId }) => ({ nodeId, reachable: this.isReachable(nodeId) }))
   }
 
-  /** What the roster says is what the full walk says. */
+  /** Checks that the roster gives the same answers as a full scan. */
   check(roster: RotationRoster, moment: Moment): void {
     const walked = answers(moment, this.listed(moment))
     expect(answers(moment, roster.of(moment.members))).toEqual(walked)
@@ -123,7 +123,7 @@ class Cluster {
     const nodeId = testNodeId(which % NODES)
     switch (kind) {
       case 'admit':
-        // Of two ages, so that neither age nor id alone makes the order.
+        // Nodes get one of two admission times, so that neither the time nor the id alone determines their order.
         if (nodeOf(members, nodeId) === null) {
           const at = START + (which % 2)
           this.change({ type: 'admit', nodeId, role: 'worker', csr: 'a', publicKeyHash: 'b', now: at })
@@ -164,7 +164,7 @@ class Cluster {
         this.moment = { ...this.moment, now: now + [1, RETRY_MS - 1, RETRY_MS, DAY_MS][which % 4]! }
         break
       case 'back':
-        // Another manager goes on, whose clock is behind.
+        // Another manager takes over, and its clock is behind.
         this.moment = { ...this.moment, now: Math.max(START, now - [1, RETRY_MS][which % 2]!) }
         break
       case 'plan': {
@@ -209,7 +209,7 @@ class Cluster {
   }
 }
 
-/** Three nodes, and a rotation that asks them. */
+/** The first steps: three nodes join, and a rotation begins to reissue their certificates. */
 const BEGIN = [
   ...([0, 1, 2] as const).map((node) => ['admit', node] as const),
   ...([
@@ -223,14 +223,14 @@ const sometimes = ['start', 'touch', 'evict', 'switch', 'observe', 'back', 'plan
 const kinds = [...often, ...sometimes]
 const steps = fc.array(fc.tuple(fc.constantFrom(...kinds), fc.nat(11), fc.nat(9)), { minLength: 20, maxLength: 80 })
 
-it('law: after any history a roster says what a walk over all members says, whichever state it was asked about before', () => {
+it('law: after any history, a roster agrees with a scan of all members, whichever state it saw before', () => {
   const seen = { asked: 0, due: 0, behind: 0, finished: 0 }
   fc.assert(
     fc.property(steps, (sequence) => {
       const cluster = new Cluster()
       for (const first of BEGIN) cluster.step(first)
       const { isReachable } = cluster
-      // One is asked after each step; one now and then, and about the past, too.
+      // `eager` is queried after each step. `lazy` is queried only sometimes, and also about past states.
       const [eager, lazy] = [createRotationRoster({ isReachable }), createRotationRoster({ isReachable })]
       for (const [kind, which, look] of sequence) {
         cluster.step([kind, which])
@@ -238,7 +238,7 @@ it('law: after any history a roster says what a walk over all members says, whic
         cluster.check(eager, moment)
         if (look === 0) cluster.check(lazy, moment)
         if (look === 1) cluster.check(lazy, past[Math.floor(past.length / 2)]!)
-        // Who begins with nothing, as after a restart, says the same.
+        // A new roster, as after a restart, gives the same answers.
         if (look === 2) cluster.check(createRotationRoster({ isReachable }), moment)
         const { authority, members, now } = moment
         const all = eager.of(members)
@@ -250,6 +250,6 @@ it('law: after any history a roster says what a walk over all members says, whic
     }),
     { numRuns: 150 },
   )
-  // The histories were not idle.
+  // Checks that the histories have reached each of these cases often enough.
   for (const [what, count] of Object.entries(seen)) expect({ what, enough: count > 25 }).toEqual({ what, enough: true })
 })

@@ -32,7 +32,7 @@ export async function testRoot(commonName: string, now: number): Promise<TestRoo
   return await createRoot({ now: now - HOUR_MS, serial: systemRandom.bytes(20), commonName })
 }
 
-/** The root of `next` under the key of `old`. */
+/** Returns the root `next`, cross-signed with the key of `old`. */
 export const crossed = async (next: TestRoot, old: TestRoot, now: number, lifetimeMs?: number): Promise<Certificate> =>
   await crossSignRoot({
     root: next.certificate,
@@ -44,7 +44,7 @@ export const crossed = async (next: TestRoot, old: TestRoot, now: number, lifeti
     verifier: systemVerifier,
   })
 
-/** The same in Docker's shape: named like its issuer, and without an authority key identifier. */
+/** Cross-signs as Docker does: the result has the same name as its issuer, and no authority key identifier. */
 export async function dockerCrossed(next: TestRoot, old: TestRoot): Promise<Certificate> {
   const der = await forge({
     ...twinOf(next.certificate),
@@ -63,7 +63,7 @@ export const apply = (state: AuthorityState, ...commands: readonly AuthorityComm
 export const replay = (events: readonly AuthorityEvent[]): AuthorityState =>
   events.reduce(clusterAuthority.evolve, clusterAuthority.initial)
 
-/** What a snapshot of `state` leads to. */
+/** Returns the state that is restored from a snapshot of `state`. */
 export const restored = (state: AuthorityState): AuthorityState => replay(authorityEvents(state))
 
 export function founded(state: AuthorityState): FoundedAuthority {

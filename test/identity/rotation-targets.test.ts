@@ -50,7 +50,7 @@ beforeAll(async () => {
   crossThird = await crossed(third, old, NOW)
 })
 
-/** A root over the key of another one, with whatever differs. */
+/** Returns a root with the key of the given root, and with the given changes. */
 async function variant({ certificate, privateKey }: TestRoot, change: Partial<Forgery>): Promise<TestRoot> {
   const subject = change.subject ?? certificate.subject.der
   const made = await forge({
@@ -63,7 +63,7 @@ async function variant({ certificate, privateKey }: TestRoot, change: Partial<Fo
   return { certificate: parseCertificate(made), privateKey }
 }
 
-/** What an honest signer would not make. */
+/** Cross-signs `of` with the key of `by`, without the checks of `crossSignRoot`. */
 async function forcedTwin(
   of: TestRoot,
   by: TestRoot,
@@ -81,10 +81,10 @@ const refused = (state: AuthorityState, command: AuthorityCommand, code = 'ROTAT
   expect(() => clusterAuthority.decide(state, command)).toThrowCode(code)
 }
 
-describe('a target after another one was given up', () => {
+describe('a new target root after an abandoned target', () => {
   const begin: AuthorityCommand = { type: 'begin-reissue', now: NOW }
 
-  it('may not share name, key or key identifier with it: nodes that hang on the first would count as come over', async () => {
+  it('must differ from it in name, key and key identifier, or its nodes would count as migrated', async () => {
     const reissued = apply(foundedOn(old, NOW), start(next, crossNext, NOW), begin)
     const renamed = await variant(next, { subject: forgeName([CN, 'swarm-ca-9']) })
     const sameId = await variant(third, { extensions: [...CA, subjectKeyId(next.certificate.subjectKeyId!)] })
@@ -98,26 +98,26 @@ describe('a target after another one was given up', () => {
     }
     const command = start(renamed, await forcedTwin(renamed, old), NOW)
     refused(stale, command)
-    // Where nothing was issued under it, it does not matter.
+    // The similarity is allowed if the abandoned target has issued nothing.
     expect(() =>
       clusterAuthority.decide(apply(foundedOn(old, NOW), start(next, crossNext, NOW)), command),
     ).not.toThrow()
   })
 
-  it('may be the very one that was given up', () => {
+  it('may be the abandoned target itself', () => {
     const state = apply(foundedOn(old, NOW), start(next, crossNext, NOW), begin, start(third, crossThird, NOW), begin)
     const back = founded(apply(state, start(next, crossNext, NOW)))
     expect(back.rotation?.target?.root.certificate).toBe(next.certificate.pem)
   })
 })
 
-describe('a root in force that may have no CA below it, or binds names', () => {
+describe('a current root with a path length limit or name constraints', () => {
   const SHAPES: readonly (readonly ForgedExtension[])[] = [
     [keyUsage(0x06), basicConstraints(true, 0)],
     [...CA, BOUND],
   ]
 
-  it('vouches for no other root, and the plan says so', async () => {
+  it('cannot cross-sign with a path length of zero or name constraints, and the plan reports it', async () => {
     for (const extensions of SHAPES) {
       const narrow = await variant(old, { extensions: [...extensions, subjectKeyId(old.certificate.subjectKeyId!)] })
       const state = foundedOn(narrow, NOW)
@@ -130,7 +130,7 @@ describe('a root in force that may have no CA below it, or binds names', () => {
     expect(blockers).toEqual([])
   })
 
-  it('has room for as many as it says', async () => {
+  it('allows only as many CAs below it as its path length', async () => {
     const extensions = [keyUsage(0x06), basicConstraints(true, 1), subjectKeyId(old.certificate.subjectKeyId!)]
     const narrow = await variant(old, { extensions })
     const signed = await crossed(next, narrow, NOW)
@@ -141,14 +141,14 @@ describe('a root in force that may have no CA below it, or binds names', () => {
     refused(foundedOn(narrow, NOW), { ...command, root })
     const wide = start(next, crossNext, NOW)
     expect(() => clusterAuthority.decide(foundedOn(old, NOW), { ...wide, root })).not.toThrow()
-    // The twin counts as well, whatever the root behind it says.
+    // The path length of the cross-signed certificate applies too, even if the new root has no limit.
     const tight = start(next, await forcedTwin(next, old, [keyUsage(0x06), basicConstraints(true, 0)]), NOW)
     refused(foundedOn(old, NOW), { ...tight, root })
     expect(() => clusterAuthority.decide(foundedOn(old, NOW), tight)).not.toThrow()
   })
 })
 
-/** An intermediate of a root, with whatever differs. */
+/** Returns an intermediate that `root` has signed, with the given changes. */
 async function below(root: TestRoot, change: Partial<Forgery> = {}): Promise<Certificate> {
   const made = await forge({
     subject: forgeName([CN, 'Issuing CA']),
@@ -163,7 +163,7 @@ async function below(root: TestRoot, change: Partial<Forgery> = {}): Promise<Cer
   return parseCertificate(made)
 }
 
-describe('a target that no peer would go by', () => {
+describe('a target root that no peer would accept', () => {
   it('is refused before anything is issued under it', async () => {
     const state = foundedOn(old, NOW)
     const id = subjectKeyId(next.certificate.subjectKeyId!)
@@ -179,7 +179,7 @@ describe('a target that no peer would go by', () => {
     refused(state, start(next, await forcedTwin(next, old, [...CA, extKeyUsage(EMAIL_USE)]), NOW))
   })
 
-  it('is refused with an intermediate that it did not make, or that cannot issue', async () => {
+  it('is refused with an intermediate that it has not signed, or that cannot issue', async () => {
     const state = foundedOn(old, NOW)
     const command = start(next, crossNext, NOW)
     const withIntermediate = (pem: string): AuthorityCommand => ({
@@ -204,14 +204,14 @@ describe('an import of an intermediate', () => {
       verifier: systemVerifier,
     })
 
-  it('is refused when no peer would believe what it issues', async () => {
+  it('is refused if no peer would accept the certificates that it issues', async () => {
     await expect(take(await below(next))).resolves.toBeDefined()
     const ids = [subjectKeyId(new Uint8Array(20).fill(7)), authorityKeyId(next.certificate.subjectKeyId!)]
     const both = await below(next, { extensions: [...CA, extKeyUsage(SERVER, CLIENT), ...ids] })
     await expect(take(both)).resolves.toBeDefined()
     const uses = await below(next, { extensions: [...CA, extKeyUsage(EMAIL_USE), ...ids] })
     await expect(take(uses)).rejects.toThrowCode('AUTHORITY_UNFIT')
-    // Signed by the root, and saying that another key did.
+    // The root has signed this certificate, but its authority key identifier names another key.
     const other = [...CA, subjectKeyId(new Uint8Array(20).fill(7)), authorityKeyId(new Uint8Array(20).fill(1))]
     await expect(take(await below(next, { extensions: other }))).rejects.toThrowCode('AUTHORITY_CHAIN_INVALID')
     const bound = await variant(next, { extensions: [...CA, BOUND, subjectKeyId(next.certificate.subjectKeyId!)] })

@@ -26,7 +26,7 @@ beforeAll(async () => {
   threeByTwo = await crossed(rootOfCluster(three), rootOfCluster(two), now)
 })
 
-/** A node with what it presents and what it trusts. */
+/** Returns a node that presents its certificate with the chain `above`, and trusts the roots of `trusts`. */
 const node = async (
   under: TestCluster,
   role: 'worker' | 'manager',
@@ -42,7 +42,7 @@ const node = async (
 }
 
 describe('while the root rotates', () => {
-  it('each node shakes hands with each other one over TLS, whatever either presents and trusts', async () => {
+  it('any two nodes complete a TLS handshake, for each possible combination of chain and trusted roots', async () => {
     const presents = {
       old: [one, []],
       new: [two, [twoByOne]],
@@ -73,7 +73,7 @@ describe('while the root rotates', () => {
         expect(peerOf(socket, { ...trust, roots: roots(trusts[clientTrusts]) })).toMatchObject({
           nodeId: server.nodeId,
         })
-        // What counts is under which root it presents its certificate.
+        // The observed root is the root that has issued the client's certificate.
         const shown = observePeer(far, { ...trust, roots: roots([two, one]) })
         expect(shown?.rootId).toBe(rootIdOf(clientShows === 'new' ? two.root : one.root))
         socket.destroy()
@@ -81,7 +81,7 @@ describe('while the root rotates', () => {
     }
   })
 
-  it('a second rotation does not lock out who heard of neither', async () => {
+  it('a node that trusts only the oldest root can still connect after two rotations', async () => {
     const server = await node(three, 'manager', [threeByTwo, twoByOne], [three])
     const { port, sockets } = await listen(serverContextOptions(identityOf(server)))
     for (const [under, above, trusts] of [
@@ -108,7 +108,7 @@ describe('while the root rotates', () => {
   })
 })
 
-describe('a cross-signed root of Docker’s shape', () => {
+describe('a cross-signed root in Docker’s form', () => {
   const dockerLike = async (old: TestCluster, next: TestCluster, key = old.rootKey): Promise<Certificate> =>
     await dockerCrossed(rootOfCluster(next), { ...rootOfCluster(old), privateKey: key })
   const look = async (port: number, old: TestCluster, signal = new AbortController().signal) =>
@@ -123,7 +123,7 @@ describe('a cross-signed root of Docker’s shape', () => {
       signal,
     })
 
-  it('is refused by TLS, and believed once it has been proven and told to TLS', async () => {
+  it('is refused by TLS, and accepted once learnBridges has verified it and TLS trusts it', async () => {
     const old = await testCluster()
     const next = await testCluster()
     const cross = await dockerLike(old, next)
@@ -137,7 +137,7 @@ describe('a cross-signed root of Docker’s shape', () => {
     expect(await echo(socket, 'hello')).toBe('hello')
   })
 
-  it('teaches nothing when a stranger signed it, or when a worker shows it', async () => {
+  it('is not learned if an unknown key has signed it, or if a worker presents it', async () => {
     const old = await testCluster()
     const next = await testCluster()
     const stranger = await dockerLike(old, next, next.rootKey)
@@ -152,13 +152,13 @@ describe('a cross-signed root of Docker’s shape', () => {
     expect(selfIssuedBridges([leaf, cross], { ...options, roots: [] })).toEqual([])
     expect(selfIssuedBridges([cross], options)).toEqual([])
     expect(selfIssuedBridges([leaf, old.root], options)).toEqual([])
-    // Ours has a name of its own, which TLS walks.
+    // A cross-signed root of Leastwise has its own name, so TLS follows it without help.
     expect(selfIssuedBridges([leaf, twoByOne], { ...options, roots: [one.root] })).toEqual([])
     const worker = await listen(serverContextOptions(identityOf(await node(next, 'worker', [cross], [old]))))
     await expect(look(worker.port, old)).rejects.toThrowCode('PEER_WRONG_ROLE')
   })
 
-  it('is not waited for longer than wanted', async () => {
+  it('is not fetched after the signal has aborted', async () => {
     const old = await testCluster()
     const server = await listen(serverContextOptions(identityOf(await node(old, 'manager', [], [old]))))
     const reason = new Error('enough')

@@ -67,7 +67,7 @@ beforeAll(async () => {
       { certificate: old.certificate, signer: openSigner(old.privateKey) },
       { verifier: systemVerifier },
     )
-    // One leaf of each root stands for all: whose it is makes no difference to who vouches for it. Its dates are played by the model.
+    // One leaf per root serves all nodes, since verification does not depend on the node. The model tracks expiry.
     const grant = { nodeId: testNodeId(1), role: 'worker', clusterId, lifetimeMs: 2000 * DAY_MS } as const
     const options = { random: systemRandom, now: START, verifier: systemVerifier, digest: systemDigest }
     const key = rootIdOf(old.certificate)
@@ -75,7 +75,7 @@ beforeAll(async () => {
   }
 })
 
-/** Whether a chain verifies against that bundle. It uses the real validator, once for each pair. */
+/** Returns whether a chain verifies against the bundle. It runs the real validator once for each pair. */
 function verifies(chain: readonly Certificate[], bundle: string): boolean {
   const key = `${chain.map(({ serial }) => serial).join()} ${bundle}`
   const known = verdicts.get(key)
@@ -100,7 +100,7 @@ interface SimNode {
   evicted: boolean
 }
 
-/** A cluster of which each part does what it does when it can, and a log. */
+/** A simulated cluster with its event log. Its nodes and its CA act in any order. */
 class Simulation {
   now = START
   state: AuthorityState
@@ -183,7 +183,7 @@ class Simulation {
     this.order({ type: 'observe', nodes: [{ nodeId: node.nodeId, rootId, notAfter: node.notAfter }], now: this.now })
   }
 
-  /** Each pair of nodes can complete a mutual handshake. */
+  /** Checks that each pair of nodes can complete a mutual handshake. */
   check(): void {
     const living = this.living()
     for (const one of living)
@@ -215,7 +215,7 @@ class Simulation {
         if (node !== null) this.present(node)
         break
       case 'come':
-        // What a node does that is asked, all at once.
+        // A node that is asked renews and presents its new certificate, here in one step.
         if (node !== null) {
           this.renew(node)
           this.present(node)
@@ -232,7 +232,7 @@ class Simulation {
         break
       case 'wait':
         this.now += [HOUR_MS, DAY_MS, 20 * DAY_MS][which % 3]!
-        // Who is there renews in time; who is not may expire.
+        // Online nodes renew in time. The certificates of offline nodes may expire.
         for (const each of this.living())
           if (each.online && each.notAfter - this.now < DEFAULT_LIFETIME_MS / 2) this.renew(each)
         break
@@ -273,7 +273,7 @@ class Simulation {
         this.order({ type: 'close-rotation', now, ...(which % 2 === 0 ? {} : { early: true as const }) })
         break
       case 'evict': {
-        // Who slept past his expiry is let in again elsewhere, as a new node.
+        // A node whose certificate has expired leaves this simulation. It would join again as a new node.
         for (const each of this.members()) if (this.now > each.notAfter) each.evicted = true
         const members = this.members().map(({ nodeId, online }) => member(nodeId, online))
         for (const nodeId of evictionsDue(current, members, now))
@@ -333,7 +333,7 @@ it('law: at no step is there a pair of nodes that cannot complete a mutual hands
     }),
     { numRuns: 250 },
   )
-  // The runs were not idle: rotations began, were given up, and ended.
+  // Checks that the runs have started, aborted and finished rotations.
   for (const type of [
     'rotation-started',
     'reissue-begun',
@@ -344,7 +344,7 @@ it('law: at no step is there a pair of nodes that cannot complete a mutual hands
     expect({ type, happened: happened.has(type) }).toEqual({ type, happened: true })
 })
 
-it('law: whatever came before, a rotation with all nodes there ends with the new root alone', () => {
+it('law: after any history, a rotation reaches a stable state once all nodes are online', () => {
   fc.assert(
     fc.property(steps, (sequence) => {
       const simulation = new Simulation()
@@ -352,7 +352,7 @@ it('law: whatever came before, a rotation with all nodes there ends with the new
       const run = (): void => {
         for (const node of simulation.members()) {
           node.online = true
-          // Who slept past his expiry is let in again elsewhere.
+          // A node whose certificate has expired leaves this simulation. It would join again as a new node.
           if (simulation.now > node.notAfter) node.evicted = true
         }
         for (const node of simulation.members()) {

@@ -115,7 +115,7 @@ async function testNodeUnder({ certificate, privateKey }: TestRoot) {
 }
 
 describe('a rotation', () => {
-  it('is planned, trusts both, re-issues, finishes and ends, and each step has its roots', () => {
+  it('goes through all of its phases, each with the right trust bundles, issuer and chain', () => {
     const pem = { old: old.certificate.pem, next: next.certificate.pem }
     const issuer = (state: AuthorityState): Certificate => issuingPartsOf(founded(state), NOW).certificate
     const chain = (state: AuthorityState): readonly string[] =>
@@ -155,7 +155,7 @@ describe('a rotation', () => {
     expect(issuingPartsOf(founded(over), at(DEFAULT_LIFETIME_MS)).intermediates).toEqual([])
   })
 
-  it('keeps the key of the new root as a copy, and none of the root that has gone', () => {
+  it('stores a copy of the new root’s key, and drops the key of the retired root', () => {
     const mine = next.privateKey.slice()
     const command = start(next, crossNext, NOW)
     const started = apply(stable, { ...command, root: { ...command.root, privateKey: mine } })
@@ -170,7 +170,7 @@ describe('a rotation', () => {
     expect(kept).not.toContain(hex(old.privateKey))
   })
 
-  it('names what issues, so that a certificate of yesterday’s issuer is not recorded', () => {
+  it('changes the issuer id when reissuing begins, so that a certificate of the old issuer is not recorded', () => {
     const ids = [stable, apply(stable, start(next, crossNext, NOW)), reissuing()].map(
       (state) => issuingPartsOf(founded(state), NOW).issuerId,
     )
@@ -178,12 +178,12 @@ describe('a rotation', () => {
     expect(ids[2]).not.toBe(ids[0])
   })
 
-  it('asks nothing of a log that has no cluster', () => {
+  it('is refused if no cluster has been founded', () => {
     for (const command of [plan(), begin, abort, close, batch(1), finish([])])
       expect(() => clusterAuthority.decide(clusterAuthority.initial, command)).toThrowCode('CLUSTER_MISSING')
   })
 
-  it('refuses what does not fit its phase', () => {
+  it('refuses commands that do not fit its phase', () => {
     for (const command of [begin, abort, close, batch(1), finish([])])
       expect(() => clusterAuthority.decide(stable, command)).toThrowCode('ROTATION_NONE')
     const planned = apply(stable, plan())
@@ -201,7 +201,7 @@ describe('a rotation', () => {
     expect(decided(stable, seen(nodes(1), next))).toEqual([])
   })
 
-  it('refuses an instant that is none, and settings with which it could not end', () => {
+  it('refuses an invalid time, and settings with which it could not finish', () => {
     expect(() => clusterAuthority.decide(stable, { type: 'abort-rotation', now: 0.5 })).toThrow(RangeError)
     const wrong: readonly Partial<RotationPolicy>[] = [
       { minWindow: 0 },
@@ -219,21 +219,21 @@ describe('a rotation', () => {
     for (const change of wrong) expect(() => clusterAuthority.decide(stable, plan(change))).toThrow(RangeError)
   })
 
-  it('counts a node when it presents a certificate of the new root, whatever it was told', () => {
+  it('counts a node as converged only when it presents a certificate of the new root', () => {
     const state = apply(reissuing(), batch(3))
     expect(rotationOf(state).converged).toBe(0)
     const [first = '', second = ''] = nodes(3)
     const came = apply(state, seen([first], next), seen([second], old))
     expect(rotationOf(came).converged).toBe(1)
     expect(decided(came, seen([first], next))).toEqual([])
-    // It came back with its old certificate, from a backup for example.
+    // The node returns with its old certificate, for example from a backup.
     expect(rotationOf(apply(came, seen([first], old))).converged).toBe(0)
     expect(() => apply(came, finish(nodes(3)))).toThrowCode('ROTATION_INCOMPLETE')
-    // Who was evicted is no member any more.
+    // An evicted node is not a member, so it does not block the rotation.
     expect(rotationOf(apply(came, finish([first]))).phase).toBe('finishing')
   })
 
-  it('keeps tokens of the old root good until told, and no longer', () => {
+  it('keeps tokens of the old root valid until the overlap ends or the rotation is closed early', () => {
     const finishing = founded(apply(reissuing({ tokenOverlapMs: HOUR_MS }), finish([])))
     expect(joinBundlesOf(finishing, at(HOUR_MS - 1))).toHaveLength(2)
     expect(joinBundlesOf(finishing, at(HOUR_MS))).toEqual([next.certificate.pem])
@@ -241,42 +241,42 @@ describe('a rotation', () => {
       'ROTATION_INCOMPLETE',
     )
     expect(founded(apply(finishing, { ...close, early: true })).phase).toBe('stable')
-    // Five questions, two seconds apart, as a stock engine asks: each bundle comes up, whenever they begin.
+    // A Docker engine asks five times, two seconds apart. It gets each bundle at least once, whenever it starts.
     for (let first = 0; first < 2 * JOIN_BUNDLE_TURN_MS; first += 100) {
       const served = new Set([0, 2, 4, 6, 8].map((second) => joinBundleAt(finishing, at(first + second * 1000))))
       expect(served.size).toBe(2)
     }
   })
 
-  it('lets lifetimes change only as far as all that they hang on', () => {
+  it('refuses a certificate lifetime that exceeds the lifetime of an issuer', () => {
     const lifetime = (lifetimeMs: number): AuthorityCommand => ({ type: 'set-lifetime', lifetimeMs })
     expect(() => apply(reissuing(), lifetime(401 * DAY_MS))).toThrowCode('LIFETIME_EXCEEDS_ISSUER')
     expect(apply(reissuing(), lifetime(100 * DAY_MS))).toMatchObject({ lifetimeMs: 100 * DAY_MS, phase: 'rotating' })
   })
 })
 
-describe('giving up', () => {
-  it('costs nothing before the new root issues', () => {
+describe('aborting a rotation', () => {
+  it('restores the earlier state at once if the new root has not begun to issue', () => {
     expect(founded(apply(stable, plan(), abort))).toEqual(stable)
     const back = founded(apply(stable, start(next, crossNext, NOW), abort))
     expect(back).toEqual({ ...stable, aims: 1 })
   })
 
-  it('brings nodes back once it does, under the old root, which vouched for them all the time', () => {
+  it('moves nodes back to the old root if the new root has begun to issue', () => {
     const [first = '', second = ''] = nodes(2)
     const reverting = apply(reissuing(), seen([first], next), seen([second], old), abort)
     expect(rotationOf(reverting)).toMatchObject({ phase: 'reverting', target: null, converged: 0 })
     expect(trustBundleOf(founded(reverting))).toBe(old.certificate.pem)
     expect(issuingPartsOf(founded(reverting), NOW)).toMatchObject({ intermediates: [] })
     expect(decided(reverting, abort)).toEqual([])
-    // What was presented before the change counts for nothing.
+    // Observations from before the abort do not count.
     expect(() => apply(reverting, seen([first], old), finish([first, second]))).toThrowCode('ROTATION_INCOMPLETE')
     const over = founded(apply(reverting, seen([first, second], old), finish([first, second])))
     expect(over).toMatchObject({ phase: 'stable', bridges: [] })
     expect(over.roots).toEqual(stable.roots)
   })
 
-  it('can be another target, at any point', () => {
+  it('is possible in any phase by starting a rotation to another root', () => {
     const again = start(third, crossThird, NOW)
     for (const before of [
       apply(stable, start(next, crossNext, NOW)),
@@ -290,14 +290,14 @@ describe('giving up', () => {
       expect(over.roots[0].certificate).toBe(third.certificate.pem)
       expect(issuingPartsOf(over, NOW).intermediates.map(({ pem }) => pem)).toEqual([crossThird.pem])
     }
-    // When the old root has gone, the one in force signs the next.
+    // After the old root is retired, its successor signs the next root.
     const finishing = apply(reissuing(), seen(nodes(1), next), finish(nodes(1)))
     const state = founded(apply(finishing, start(third, thirdByNext, NOW), begin))
     expect(issuingPartsOf(state, NOW).intermediates.map(({ pem }) => pem)).toEqual([thirdByNext.pem, crossNext.pem])
   })
 })
 
-describe('the bridge to the root that has gone', () => {
+describe('the bridge to the retired root', () => {
   const seenUntil = (notAfter: number): AuthorityCommand => ({
     type: 'observe',
     nodes: [{ nodeId: testNodeId(1), rootId: rootIdOf(next.certificate), notAfter }],
@@ -306,12 +306,12 @@ describe('the bridge to the root that has gone', () => {
   const bridgedUntil = (...commands: readonly AuthorityCommand[]): number | undefined =>
     founded(apply(reissuing(), ...commands, finish(nodes(1)))).bridges[0]?.until
 
-  it('lasts for as long as any certificate that was seen, also where the same node renewed and lifetimes fell since', () => {
+  it('lasts until the latest expiry of any observed certificate, even if the lifetime was shortened since', () => {
     const shorter: AuthorityCommand = { type: 'set-lifetime', lifetimeMs: HOUR_MS }
     expect(bridgedUntil(seenUntil(at(DAY_MS)), shorter)).toBe(at(DAY_MS))
     expect(bridgedUntil(seenUntil(at(HOUR_MS)), seenUntil(at(90 * DAY_MS)), shorter)).toBe(at(90 * DAY_MS))
     expect(bridgedUntil(seenUntil(at(HOUR_MS)), shorter)).toBe(at(HOUR_MS))
-    // What is known already makes no event.
+    // An observation with an earlier expiry causes no event.
     expect(decided(apply(reissuing(), seenUntil(at(DAY_MS))), seenUntil(at(HOUR_MS)))).toEqual([])
   })
 })
@@ -321,12 +321,12 @@ describe('a new root is refused', () => {
     expect(() => clusterAuthority.decide(stable, start(target, crossSigned, now))).toThrowCode('ROTATION_TARGET_UNFIT')
   }
 
-  it('with the name or the key of the one in force', async () => {
+  it('with the name or the key of the current root', async () => {
     unfit(old, crossNext)
     unfit(await testRoot('swarm-ca', NOW), crossNext)
   })
 
-  it('when it is no CA', async () => {
+  it('when it is not a CA', async () => {
     const { certificate, privateKey } = await cluster.issue()
     unfit({ certificate, privateKey: Uint8Array.from(privateKey) }, crossNext)
   })
@@ -337,7 +337,7 @@ describe('a new root is refused', () => {
     unfit(next, next.certificate)
   })
 
-  it('when what new certificates hang on ends before they do', async () => {
+  it('when its cross-signed certificate would expire before new node certificates', async () => {
     unfit(next, await crossed(next, old, NOW, DEFAULT_LIFETIME_MS - 1000))
     unfit(next, crossNext, at(400 * DAY_MS))
   })
@@ -355,7 +355,7 @@ describe('a new root is refused', () => {
   })
 })
 
-describe('batches', () => {
+describe('the batches of a rotation', () => {
   const asked = (state: AuthorityState, command: AuthorityCommand): readonly string[] =>
     decided(state, command).flatMap((event) => (event.type === 'batch-asked' ? event.nodes : []))
 
@@ -363,12 +363,12 @@ describe('batches', () => {
     const state = reissuing({ startWindow: 2, windowStep: 1 })
     expect(asked(state, batch(5))).toEqual(nodes(2))
     const once = apply(state, batch(5))
-    // The window was used up without strain, so it grows by one.
+    // The window was full and the load was low, so the window grows by one.
     expect(asked(once, batch(5, at(1)))).toEqual(nodes(3).slice(2))
     expect(decided(apply(once, batch(2, at(1))), batch(2, at(2)))).toEqual([])
   })
 
-  it('shrink to half under strain, and never below the least', () => {
+  it('shrink by half under high load, but never below minWindow', () => {
     let state: AuthorityState = reissuing({ startWindow: 8, minWindow: 3 })
     for (const expected of [4, 3, 3]) {
       state = apply(state, batch(100, NOW, strain))
@@ -378,7 +378,7 @@ describe('batches', () => {
     expect(decided(state, batch(100, NOW, strain))).toEqual([])
   })
 
-  it('grow up to the most', () => {
+  it('grow up to maxWindow', () => {
     let state: AuthorityState = reissuing({ startWindow: 10, windowStep: 10, maxWindow: 25 })
     for (const expected of [10, 20, 25, 25]) {
       state = apply(state, batch(100, NOW, calm))
@@ -386,7 +386,7 @@ describe('batches', () => {
     }
   })
 
-  it('leave out who is not there, and come again to who did not answer', () => {
+  it('skip unreachable nodes, and ask a silent node again after retryMs', () => {
     const [first = '', second = ''] = nodes(2)
     const list = [member(first, false), member(second)]
     const state = reissuing({ retryMs: 1000 })
@@ -399,7 +399,7 @@ describe('batches', () => {
   })
 })
 
-describe('who is behind', () => {
+describe('a node that is behind in a rotation', () => {
   it('is listed with the reason', () => {
     const [one = '', two = '', three = '', four = '', five = ''] = nodes(5)
     const state = founded(
@@ -421,7 +421,7 @@ describe('who is behind', () => {
     expect(stragglersOf(stable, all, NOW)).toEqual([])
   })
 
-  it('is waited for, or evicted at the deadline, unless that would hit too many', () => {
+  it('is waited for, or is evicted at the deadline unless too many nodes would be evicted', () => {
     const [one = '', two = ''] = nodes(2)
     const list = [member(one), member(two, false)]
     const waiting = founded(apply(reissuing(), seen([one], next)))
@@ -436,7 +436,7 @@ describe('who is behind', () => {
     expect(planRotation(careful, { members: list, load: calm, now: at(DAY_MS) }).blockers).toContainEqual(
       expect.objectContaining({ code: 'too-many-stragglers', fatal: true, nodes: [two] }),
     )
-    // Who is there is evicted after a whole turn, not before: the managers may have been away until the deadline.
+    // A reachable node is evicted only `retryMs` after it was asked. The managers may have been down until then.
     const there = [member(one), member(two)]
     const askedAt = (now: number): AuthorityCommand => ({ type: 'next-batch', members: there, load: calm, now })
     const late = at(2 * DAY_MS)
@@ -452,14 +452,14 @@ describe('who is behind', () => {
   })
 })
 
-describe('the plan', () => {
+describe('planRotation', () => {
   const codes = (
     state: FoundedAuthority,
     change: Partial<Parameters<typeof planRotation>[1]> = {},
   ): readonly string[] =>
     planRotation(state, { members: members(3), load: calm, now: NOW, ...change }).blockers.map(({ code }) => code)
 
-  it('says before anything happens how many, how fast and until when', () => {
+  it('estimates the number of nodes, the pace and the duration before a rotation starts', () => {
     const before = planRotation(stable, { members: members(3000), load: calm, now: NOW })
     expect(before).toMatchObject({
       phase: 'idle',
@@ -481,7 +481,7 @@ describe('the plan', () => {
     expect(slow).toMatchObject({ window: 60, pacePerSecond: 30 })
   })
 
-  it('measures once nodes have come', () => {
+  it('uses the measured pace once nodes have converged', () => {
     const state = founded(apply(reissuing(), seen(nodes(20), next)))
     const running = planRotation(state, { members: members(100), load: calm, now: at(10_000) })
     expect(running).toMatchObject({ converged: 20, remaining: 80, pacePerSecond: 2, etaMs: 40_000, abort: 'reverts' })
@@ -489,7 +489,7 @@ describe('the plan', () => {
     expect(done).toMatchObject({ phase: 'finishing', converged: 20, remaining: 0, etaMs: 0, abort: 'too-late' })
   })
 
-  it('names dead nodes, and knows no end while they are waited for', () => {
+  it('lists unreachable nodes, and gives no estimate of the duration if the policy waits for them', () => {
     const list = [member(testNodeId(1)), member(testNodeId(2), false)]
     const waiting = planRotation(stable, { members: list, load: calm, now: NOW })
     expect(waiting.etaMs).toBeNull()
@@ -505,7 +505,7 @@ describe('the plan', () => {
     expect(running).toMatchObject({ etaMs: DAY_MS - HOUR_MS, blockers: [{ until: at(DAY_MS) }] })
   })
 
-  it('names whatever else stands in the way', () => {
+  it('lists all other blockers', () => {
     expect(codes(stable, { externalAuthority: { reachable: false } })).toEqual(['external-ca-unreachable'])
     expect(codes(stable, { externalAuthority: { reachable: true } })).toEqual([])
     const keyless = foundedOn({ ...old, privateKey: null as unknown as TestRoot['privateKey'] }, NOW)
@@ -519,7 +519,7 @@ describe('the plan', () => {
   })
 })
 
-describe('what a peer presents', () => {
+describe('the chain that a peer presents', () => {
   const options = (...roots: readonly TestRoot[]) => ({
     roots: roots.map(({ certificate }) => certificate),
     clusterId: testClusterId(1),
@@ -527,22 +527,22 @@ describe('what a peer presents', () => {
     verifier: systemVerifier,
   })
 
-  it('is held against each root alone, the new one first', async () => {
+  it('is verified against each root separately, the new root first', async () => {
     const node = await cluster.issue()
     expect(observePresented([node.certificate], options(next, old))).toEqual({
       nodeId: node.nodeId,
       rootId: rootIdOf(old.certificate),
       notAfter: node.certificate.notAfter,
     })
-    // A cross-signed certificate beside an old leaf makes it no newer one.
+    // A leaf of the old root still counts for the old root if it comes with a cross-signed certificate.
     expect(observePresented([node.certificate, crossNext], options(next, old)).rootId).toBe(rootIdOf(old.certificate))
     expect(() => observePresented([node.certificate], options(next))).toThrowCode('PEER_UNTRUSTED')
     expect(() => observePresented([node.certificate], options())).toThrowCode('PEER_UNTRUSTED')
   })
 })
 
-describe('what a peer presents while nodes are called back', () => {
-  it('under a root that was given up is not taken for one of the root in force, which vouches for it, too', async () => {
+describe('the chain that a peer presents while a rotation is reverted', () => {
+  it('counts for the abandoned root that issued it, although the current root verifies it too', async () => {
     const { certificate, nodeId } = await testNodeUnder(next)
     const reverting = founded(apply(reissuing(), seen([nodeId], next), abort))
     const options = {
@@ -558,8 +558,8 @@ describe('what a peer presents while nodes are called back', () => {
   })
 })
 
-describe('a manager that dies', () => {
-  it('at any event is followed by another one with the same state, and the same end', () => {
+describe('a manager that crashes during a rotation', () => {
+  it('is replaced at any step by a manager that has the same state and reaches the same result', () => {
     const commands: readonly AuthorityCommand[] = [
       plan({ startWindow: 2 }),
       start(next, crossNext, NOW),
@@ -587,7 +587,7 @@ describe('a manager that dies', () => {
       }
       for (const heir of [replay(log), restored(state)]) {
         expect(heir).toEqual(state)
-        // The last command may have been heard already: its answer was lost.
+        // The answer to the last command may have been lost, so the command may arrive twice.
         const repeated = commands[crash - 1]
         const again = repeated?.type === 'observe' || repeated?.type === 'begin-reissue' ? [repeated] : []
         expect(apply(heir, ...again, ...commands.slice(crash))).toEqual(straight)
@@ -595,7 +595,7 @@ describe('a manager that dies', () => {
     }
   })
 
-  it('loses nothing of ten thousand nodes in a snapshot', () => {
+  it('keeps the progress of ten thousand nodes in a snapshot', () => {
     const many = nodes(10_000)
     let state: AuthorityState = reissuing({ startWindow: 2000, maxWindow: 10_000, windowStep: 2000 })
     for (let turn = 0; turn < 4; turn += 1) state = apply(state, batch(10_000, at(turn)))

@@ -23,7 +23,7 @@ export interface ServerIdentity {
 const pemKey = (der: Uint8Array): string =>
   `-----BEGIN PRIVATE KEY-----\n${Buffer.from(der).toString('base64')}\n-----END PRIVATE KEY-----\n`
 
-/** A server certificate for 127.0.0.1 and `localhost` unless told otherwise, under a root of its own. */
+/** Returns a server certificate with its own root. It is for `localhost` and `name`, by default 127.0.0.1. */
 export async function serverIdentity(name: Uint8Array = ipName(127, 0, 0, 1)): Promise<ServerIdentity> {
   const [rootKey, key] = [createNodeKey(), createNodeKey()]
   const rootName = forgeName([CN, 'servers'])

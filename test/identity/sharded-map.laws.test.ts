@@ -12,7 +12,7 @@ import {
 
 const step = fc.record({ key: fc.string({ maxLength: 2 }), value: fc.option(fc.nat(99), { nil: null }) })
 
-it('is a map, leaves the map before alone, and has one shape for one content', () => {
+it('a sharded map behaves like a Map, is immutable, and has the same structure for the same entries', () => {
   fc.assert(
     fc.property(fc.array(step, { maxLength: 60 }), (steps) => {
       const oracle = new Map<string, number>()
@@ -35,7 +35,7 @@ it('is a map, leaves the map before alone, and has one shape for one content', (
   )
 })
 
-it('law: says which keys differ between any two maps, each once, and looks into nothing that both share', () => {
+it('law: changedKeys lists each differing key once, and does not read the rows that both maps share', () => {
   const steps = fc.array(step, { maxLength: 40 })
   fc.assert(
     fc.property(steps, steps, fc.boolean(), (one, other, isNext) => {
@@ -45,7 +45,7 @@ it('law: says which keys differ between any two maps, each once, and looks into 
           map,
         )
       const before = play(emptyShardedMap(), one)
-      // One that came of the other, with which it shares most, or one with a history of its own.
+      // The second map is either derived from the first and shares most of its rows, or is built independently.
       const after = play(isNext ? before : emptyShardedMap(), other)
       const keys = [...one, ...other].map(({ key }) => key)
       const differ = new Set(keys.filter((key) => lookUp(before, key) !== lookUp(after, key)))
@@ -70,7 +70,7 @@ it('law: says which keys differ between any two maps, each once, and looks into 
   expect([...changedKeys(untouchable, { ...untouchable })]).toEqual([])
 })
 
-it('spreads keys that differ in few letters', () => {
+it('a sharded map spreads similar keys evenly over its shards', () => {
   let map: ShardedMap<number> = emptyShardedMap()
   for (let number = 0; number < 20_000; number += 1) map = withEntry(map, `node-${number}`, number)
   const sizes = map.rows.flatMap((row) => row?.map((shard) => shard?.size ?? 0) ?? [])

@@ -22,12 +22,12 @@ import { encodeElement, encodeOctets, encodeOid, encodeSequence, TRUE } from '..
 import { codePoint } from '../support/code-point.ts'
 import { codeOf } from './forge.ts'
 
-// What is compared at once in its usual form must mean the same as when it is read element by element, whatever comes.
+// The fast paths match the usual encodings in one step. For any input, they must agree with the general parser.
 
 const refusal = { code: 'CERTIFICATE_MALFORMED', document: 'sample' } as const
 type Bytes = Uint8Array<ArrayBuffer>
 
-/** What a way of reading gives, and where it leaves the reader. */
+/** Returns the result of a read function and the reader's position after it, or only the error code. */
 const outcome = (bytes: Bytes, end: number, read: (reader: DerReader) => unknown): readonly unknown[] => {
   const reader = openDer(bytes, refusal)
   reader.end = end
@@ -38,7 +38,7 @@ const outcome = (bytes: Bytes, end: number, read: (reader: DerReader) => unknown
   return code === 'ok' ? [code, value, reader.at, reader.end] : [code]
 }
 
-/** The short way agrees with the long one or steps back; gives whether it was taken. */
+/** Checks that the fast path agrees with the general parser, or consumes nothing. Returns whether it was taken. */
 function agree(
   bytes: Bytes,
   end: number,
@@ -70,10 +70,10 @@ const attribute = (type: string, tag: number, text: string): Bytes =>
 const extension = (type: string, critical: boolean, value: Uint8Array): Bytes =>
   encodeSequence(encodeOid(type), ...(critical ? [TRUE] : []), encodeOctets(value))
 
-/** All of a head, the first bytes after it, and the last. */
+/** Returns whether the byte is significant: a byte of the header or shortly after it, or one of the last two. */
 const isTelling = (at: number, length: number): boolean => at < 20 || at >= length - 2
 
-/** Every other value of every telling byte, one more or less of it, and every place at which what is around it may end. */
+/** Yields variants in which a significant byte is changed, removed or inserted, or in which the input ends there. */
 function* variants(usual: Bytes): Generator<readonly [Bytes, number]> {
   for (let at = 0; at < usual.length; at += 1) {
     if (!isTelling(at, usual.length)) continue
@@ -110,19 +110,19 @@ describe('an attribute of a name', () => {
     attribute('2.5.4.200', UTF8_STRING, 'a'),
   ]
 
-  it('as nodes have it is taken at once, a long one or one of another type is not', () => {
+  it('takes the fast path in the form that nodes use, but not if it is long or has an unusual type', () => {
     for (const bytes of usual) expect(agreeOnAttribute(followed(bytes))).toBe(true)
     for (const bytes of others) expect(agreeOnAttribute(followed(bytes))).toBe(false)
   })
 
-  it('means the same as element by element, whatever byte is changed, added, left out or cut off', () => {
+  it('is read alike by the fast path and the general parser if any byte is changed, added, removed or cut off', () => {
     let taken = 0
     for (const bytes of [...usual, ...others])
       for (const [variant, end] of variants(bytes)) if (agreeOnAttribute(variant, end)) taken += 1
     expect(taken).toBeGreaterThan(1000)
   })
 
-  it('means the same in a jumble of its parts', () => {
+  it('is read alike by the fast path and the general parser from random mixes of its parts', () => {
     fc.assert(
       fc.property(jumble, (bytes) => {
         agreeOnAttribute(bytes)
@@ -150,7 +150,7 @@ describe('a name', () => {
     fc.record({ type, tag: fc.constant(UTF8_STRING), value: fc.string({ unit: codePoint, maxLength: 40 }) }),
   )
 
-  it('of any types and texts reads back, letter by letter', () => {
+  it('is parsed exactly, for any attribute types and values', () => {
     fc.assert(
       fc.property(fc.array(one, { maxLength: 5 }), fc.nat(3), (attributes, before) => {
         const der = encodeSequence(...attributes.map((each) => attribute(each.type, each.tag, each.value)))
@@ -169,7 +169,7 @@ describe('a name', () => {
     )
   })
 
-  it('of broken letters is refused, also where as many letters come out as bytes went in', () => {
+  it('is refused with invalid characters, even if they decode to one character per byte', () => {
     for (const text of [[0xff], [0x80], [0xc3], [0xe2, 0x82], [0xed, 0xa0, 0x80], [0xf0, 0x9f, 0x98]]) {
       for (const tag of [UTF8_STRING, PRINTABLE_STRING, IA5_STRING]) {
         const der = encodeSequence(
@@ -199,19 +199,19 @@ describe('an extension', () => {
     extension('2.5.29.200', true, encodeSequence()),
   ]
 
-  it('as nodes have it is entered at once, a long one or one of another type is not', () => {
+  it('takes the fast path in the form that nodes use, but not if it is long or has an unusual type', () => {
     for (const bytes of usual) expect(agreeOnExtension(followed(bytes))).toBe(true)
     for (const bytes of others) expect(agreeOnExtension(followed(bytes))).toBe(false)
   })
 
-  it('means the same as element by element, whatever byte is changed, added, left out or cut off', () => {
+  it('is read alike by the fast path and the general parser if any byte is changed, added, removed or cut off', () => {
     let taken = 0
     for (const bytes of [...usual, ...others])
       for (const [variant, end] of variants(bytes)) if (agreeOnExtension(variant, end)) taken += 1
     expect(taken).toBeGreaterThan(1000)
   })
 
-  it('means the same in a jumble of its parts', () => {
+  it('is read alike by the fast path and the general parser from random mixes of its parts', () => {
     fc.assert(
       fc.property(jumble, (bytes) => {
         agreeOnExtension(bytes)
@@ -220,7 +220,7 @@ describe('an extension', () => {
     )
   })
 
-  it('with anything behind its value is refused, in both ways', () => {
+  it('is refused by the fast path and the general parser if data follows its value, or if it is repeated', () => {
     for (const type of ['2.5.29.14', '1.2.3']) {
       const more = encodeSequence(encodeOid(type), encodeOctets(Uint8Array.of(4, 1, 7)), TRUE)
       const less = encodeSequence(encodeOid(type), encodeOctets(Uint8Array.of(4, 1, 7)))

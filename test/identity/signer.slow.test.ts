@@ -29,7 +29,7 @@ const KINDS: readonly {
 
 describe('a signer', () => {
   it.each(KINDS)(
-    'signs with a $keyType key what the verifier takes, and nothing else',
+    'makes a $keyType signature that verifies only with the same key, data and algorithm',
     ({ keyType, algorithm, make }) => {
       const signer = openSigner(make())
       expect(signer.keyType).toBe(keyType)
@@ -52,7 +52,7 @@ describe('a signer', () => {
     },
   )
 
-  it('is fresh each time, and comes back from its export', () => {
+  it('has a new key each time, and is restored from its exported key', () => {
     const [one, other] = [createNodeKey(), createNodeKey()]
     expect(one.publicKey).not.toEqual(other.publicKey)
     const back = openSigner(exportPrivateKey(one))
@@ -60,7 +60,7 @@ describe('a signer', () => {
     expect(exportPrivateKey(back)).toEqual(exportPrivateKey(one))
   })
 
-  it('exports only a key of its own making', () => {
+  it('can be exported only if it is the original object, and not a copy', () => {
     expect(() => exportPrivateKey({ ...createNodeKey() })).toThrow(TypeError)
   })
 
@@ -80,7 +80,7 @@ describe('a signer', () => {
     }
   })
 
-  it('refuses what is no key, and says nothing of it', () => {
+  it('refuses a malformed key, and does not reveal it in the error', () => {
     const whole = exportPrivateKey(createNodeKey())
     for (let length = 0; length < whole.length; length += 1) {
       expect(() => openSigner(whole.subarray(0, length)), `cut at ${length}`).toThrowCode('PRIVATE_KEY_MALFORMED')
@@ -94,7 +94,7 @@ describe('a signer', () => {
     }
   })
 
-  it('wipes nothing of the caller’s and keeps nothing of it', () => {
+  it('neither wipes nor retains the caller’s key buffer', () => {
     const key = exportPrivateKey(createNodeKey())
     const copy = Uint8Array.from(key)
     const signer = openSigner(key)
@@ -104,11 +104,11 @@ describe('a signer', () => {
   })
 })
 
-describe('systemVerifier, of a key that is used once', () => {
+describe('systemVerifier.verifyOnce', () => {
   const once: NonNullable<SignatureVerifier['verifyOnce']> = async (...parts) =>
     (await systemVerifier.verifyOnce?.(...parts)) ?? expect.unreachable()
 
-  it.each(KINDS)('answers as of one that is used often ($keyType)', async ({ algorithm, make }) => {
+  it.each(KINDS)('gives the same results as verify ($keyType)', async ({ algorithm, make }) => {
     const signer = openSigner(make())
     const signature = signer.sign(DATA)
     expect(await once(signer, algorithm, DATA, signature)).toBe(true)
@@ -119,7 +119,7 @@ describe('systemVerifier, of a key that is used once', () => {
       if (other !== algorithm) expect(await once(signer, other, DATA, signature), other).toBe(false)
   })
 
-  it.each(['p256', 'p384', 'ed25519'] as const)('takes no %s key with a flipped bit', async (keyType) => {
+  it.each(['p256', 'p384', 'ed25519'] as const)('refuses a %s key with a flipped bit', async (keyType) => {
     const signer = createNodeKey(keyType)
     const algorithm = KINDS.find((kind) => kind.keyType === keyType)!.algorithm
     const signature = signer.sign(DATA)
@@ -132,7 +132,7 @@ describe('systemVerifier, of a key that is used once', () => {
     }
   })
 
-  it('answers no to what is no key, without a throw', async () => {
+  it('returns false for a malformed key, and does not throw', async () => {
     const signer = createNodeKey()
     const signature = signer.sign(DATA)
     const infinity = Uint8Array.from(signer.publicKey).fill(0, 26)
@@ -145,14 +145,14 @@ describe('systemVerifier, of a key that is used once', () => {
     }
   })
 
-  it('takes a key in shared memory', async () => {
+  it('accepts a key in shared memory', async () => {
     const signer = createNodeKey()
     const publicKey = new Uint8Array(new SharedArrayBuffer(signer.publicKey.length))
     publicKey.set(signer.publicKey)
     expect(await once({ keyType: 'p256', publicKey }, 'ecdsa-sha256', DATA, signer.sign(DATA))).toBe(true)
   })
 
-  it('is asked for the key of a request, and verify where it is not there', async () => {
+  it('is used by verifyCsr, which falls back to verify if a verifier lacks it', async () => {
     const csr = await createCsr(createNodeKey())
     const asked: string[] = []
     const verify: SignatureVerifier['verify'] = (...parts) => {
@@ -170,7 +170,7 @@ describe('systemVerifier, of a key that is used once', () => {
 })
 
 describe('systemVerifier', () => {
-  it('answers no to keys and signatures that are none, without a throw', () => {
+  it('returns false for malformed keys and signatures, and does not throw', () => {
     const signer = createNodeKey()
     const signature = signer.sign(DATA)
     for (const publicKey of [new Uint8Array(91), new Uint8Array(0), signer.publicKey.slice(0, 60)]) {

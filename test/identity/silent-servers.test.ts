@@ -41,10 +41,10 @@ async function open(server: Server): Promise<number> {
   return (server.address() as AddressInfo).port
 }
 
-/** Takes every connection and says nothing. */
+/** Starts a server that accepts every connection and sends nothing. */
 const mute = async (): Promise<number> => await open(createServer((socket) => socket.resume()))
 
-/** Hangs with the first connection, and leads every later one to `port`. */
+/** Starts a proxy that never answers the first connection, and forwards all later connections to `port`. */
 async function firstMute(port: number): Promise<{ readonly port: number; readonly hangs: Promise<unknown> }> {
   let isFirst = true
   const server = createServer((client) => {
@@ -61,8 +61,8 @@ async function firstMute(port: number): Promise<{ readonly port: number; readonl
 
 const codeOf = (error: unknown): unknown => (error as { readonly code?: unknown }).code
 
-describe('a server that takes a connection and never finishes the handshake', () => {
-  it('holds no request of hotAgent longer than its time, that of the agent, or its signal', async () => {
+describe('a server that accepts a connection and never finishes the handshake', () => {
+  it('blocks a request of hotAgent only until the request or the agent times out, or the signal aborts', async () => {
     const port = await mute()
     const identity = hot()
     const heard = async (agent: ReturnType<typeof hotAgent>, more: { timeout?: number; signal?: AbortSignal } = {}) => {
@@ -85,7 +85,7 @@ describe('a server that takes a connection and never finishes the handshake', ()
     await expect.poll(() => identity.connections().open, { timeout: 20_000 }).toBe(0)
   })
 
-  it('is given up by every client after the time for a handshake', async () => {
+  it('causes ETIMEDOUT in dial and hotDispatcher after handshakeTimeoutMs', async () => {
     const port = await mute()
     const identity = hot({ handshakeTimeoutMs: 30 })
     const socket = identity.dial({ host: '127.0.0.1', port })
@@ -121,9 +121,9 @@ describe('a server that takes a connection and never finishes the handshake', ()
     client.close()
   })
 
-  it('is left by hotGrpcChannel, whose next call reaches another one', async () => {
+  it('is abandoned by hotGrpcChannel, which reaches another server with a later call', async () => {
     const identity = hot({ handshakeTimeoutMs: 50 })
-    // A server of streams stays one when it is served hot: requests are not answered a second time by another interface.
+    // `serve` must not add a request handler to a server that handles streams, or each request is answered twice.
     const server = createSecureServer(identity.serverOptions())
     server.on('stream', (stream) => {
       stream.resume().respond({ 'content-type': 'application/grpc' }, { waitForTrailers: true })
@@ -150,7 +150,7 @@ describe('a server that takes a connection and never finishes the handshake', ()
   })
 })
 
-it('hotAgent opens no more connections than it may have', async () => {
+it('hotAgent opens no more connections than maxSockets', async () => {
   const identity = hot()
   let connections = 0
   const server = createHttpsServer(identity.serverOptions(['http/1.1']), (_, response) => response.end('hello'))
@@ -171,6 +171,6 @@ it('hotAgent opens no more connections than it may have', async () => {
   close()
 })
 
-it('each address of a name is tried for longer than the way to a far manager takes', () => {
+it('a client tries each address of a host name for two seconds, which is enough for a distant manager', () => {
   expect(clientContextOptions(identityOf(node))).toHaveProperty('autoSelectFamilyAttemptTimeout', 2000)
 })

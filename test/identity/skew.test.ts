@@ -16,7 +16,7 @@ import { testCluster } from '../support/test-authority.ts'
 const HOUR_MS = 3_600_000
 const holds = ({ leastMs, mostMs }: ClockSkew, trueMs: number): boolean => leastMs <= trueMs && trueMs <= mostMs
 
-/** What an issuer of `rule` writes at `now`, in whole seconds. */
+/** Returns the validity that an issuer writes at `now`, in whole seconds. */
 const certified = (now: number, lifetimeMs: number, backdateMs: number) => ({
   notBefore: Math.floor((now - backdateMs) / 1000) * 1000,
   notAfter: Math.floor((now + lifetimeMs) / 1000) * 1000,
@@ -43,12 +43,12 @@ describe('the measured skew', () => {
     )
   })
 
-  it('is none when the own clock was set back in between', () => {
+  it('is null if the local clock was set back during the measurement', () => {
     expect(measureSkew({ askedAt: 1000, answeredAt: 999, saidAt: 0, toleranceMs: 0 })).toBe(null)
     expect(measureSkew({ askedAt: Number.NaN, answeredAt: 999, saidAt: 0, toleranceMs: 0 })).toBe(null)
   })
 
-  it('is certain only outside the bounds, and a warning only beyond five minutes', () => {
+  it('is certain only if its bounds exclude zero, and causes a warning only beyond five minutes', () => {
     expect(certainSkewMs({ leastMs: -3, mostMs: 4 })).toBe(0)
     expect(certainSkewMs({ leastMs: 3, mostMs: 4 })).toBe(3)
     expect(certainSkewMs({ leastMs: -4, mostMs: -3 })).toBe(-3)
@@ -58,7 +58,7 @@ describe('the measured skew', () => {
     expect(isSkewed({ leastMs: -1e9, mostMs: 1e9 })).toBe(false)
   })
 
-  it('fits what our own issuer writes, for long and short lives', async () => {
+  it('matches the validity that the issuer of Leastwise writes, for long and short lifetimes', async () => {
     const cluster = await testCluster({ now: Date.UTC(2026, 10, 21, 12, 0, 0, 617) })
     for (const lifetimeMs of [60_000, HOUR_MS, 3 * HOUR_MS, 90 * 24 * HOUR_MS]) {
       const { certificate } = await cluster.issue({ lifetimeMs })
@@ -67,7 +67,7 @@ describe('the measured skew', () => {
     }
   })
 
-  it('stands in the state of a renewal, after the first one and with the next', async () => {
+  it('appears in the renewal state after the first renewal', async () => {
     const clock = manualClock()
     const states: RenewalState[] = []
     const stop = new AbortController()

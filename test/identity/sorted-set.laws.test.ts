@@ -4,8 +4,8 @@ import { createSortedSet } from '../../packages/identity/src/sorted-set.ts'
 
 const numbers = (a: number, b: number): number => a - b
 
-it('law: holds what was added and not removed, in order, however many there are', () => {
-  // Few keys meet often, many fill several chunks.
+it('law: a sorted set of any size holds, in order, the values that were added and not removed', () => {
+  // A small range of keys causes many repeats. A large range fills several chunks.
   for (const [most, steps] of [
     [20, 200],
     [2000, 3000],
@@ -37,13 +37,13 @@ it('law: holds what was added and not removed, in order, however many there are'
   }
 })
 
-it('compares little where ten thousand are', () => {
+it('a sorted set of ten thousand values needs few comparisons for a removal', () => {
   let compared = 0
   const set = createSortedSet<number>((a, b) => {
     compared += 1
     return a - b
   })
-  // In an order in which they come to lie everywhere.
+  // This order scatters the insertions over the whole set.
   for (let number = 0; number < 10_000; number += 1) set.add((number * 7919) % 10_007)
   compared = 0
   for (let number = 0; number < 100; number += 1) set.remove((number * 7919) % 10_007)

@@ -17,7 +17,7 @@ import { createRoot } from '@leastwise/identity/x509'
 import { beforeAll, describe, expect, it } from 'vitest'
 import { seededRandom } from '../support/seeded-random.ts'
 
-// What is remembered, put off or copied from a template must never show: these are the ways on which it could.
+// Caches, lazy fields and templates must never change a result. These tests cover the cases in which they could.
 
 const NOW = Date.UTC(2026, 10, 25, 12)
 
@@ -39,7 +39,7 @@ describe('a compiled authority', () => {
       )
   })
 
-  it('serves clusters, roles, nodes and both forms of time in any order', async () => {
+  it('issues correctly for any order of clusters, roles, nodes and both time encodings', async () => {
     const clusters = ['c'.repeat(25), `FIPS.${'c'.repeat(25)}`, 'd'.repeat(25)]
     const orders = [clusters, clusters.toReversed(), clusters]
     for (const order of orders) {
@@ -58,7 +58,7 @@ describe('a compiled authority', () => {
     }
   })
 
-  it('gives a certificate that says the same as when it is read', async () => {
+  it('returns a certificate whose fields equal those of the parsed certificate', async () => {
     const leaf = await issue('c'.repeat(25), 'manager', 'n'.repeat(25))
     const read = parseCertificate(leaf.pem)
     const fields: readonly Extract<keyof Certificate, string>[] = [
@@ -91,7 +91,7 @@ describe('a compiled authority', () => {
     expect(leaf.authorityKeyId).toEqual(root.subjectKeyId)
   })
 
-  it('takes no node id of another length than its template has room for', async () => {
+  it('refuses a node id whose length does not fit its template', async () => {
     const made = await createRoot({ now: NOW, serial: seededRandom(1).bytes(20) })
     const parts = { certificate: made.certificate, signer: openSigner(made.privateKey) }
     const authority = await openAuthority(parts, { verifier: systemVerifier })
@@ -116,7 +116,7 @@ describe('a compiled authority', () => {
 })
 
 describe('keys', () => {
-  it.each(['p256', 'p384', 'ed25519'] as const)('are written as the platform writes them (%s)', (keyType) => {
+  it.each(['p256', 'p384', 'ed25519'] as const)('are encoded exactly as node:crypto encodes them (%s)', (keyType) => {
     for (let round = 0; round < 20; round += 1) {
       const { publicKey } = createNodeKey(keyType)
       const key = createPublicKey({ key: Buffer.from(publicKey), format: 'der', type: 'spki' })
@@ -124,7 +124,7 @@ describe('keys', () => {
     }
   })
 
-  it('that a verifier remembers answer as at the first time', () => {
+  it('give the same results after the verifier has cached them', () => {
     const data = Uint8Array.of(1, 2, 3)
     const signers = Array.from({ length: 40 }, () => createNodeKey())
     const signatures = signers.map((signer) => signer.sign(data))
@@ -139,7 +139,7 @@ describe('keys', () => {
     }
   })
 
-  it('that are no point of their curve verify nothing, however often they are tried', () => {
+  it('never verify a signature if they are not a point on their curve, even on repeated attempts', () => {
     const signer = createNodeKey()
     const publicKey = Uint8Array.from(signer.publicKey).fill(0x55, 27)
     const signature = signer.sign(Uint8Array.of(1))
@@ -150,8 +150,8 @@ describe('keys', () => {
   })
 })
 
-describe('PEM of whole lines', () => {
-  it('has no empty line before its end', async () => {
+describe('a request in PEM', () => {
+  it('is refused with an empty line before its END line', async () => {
     const { pem } = await createCsr(createNodeKey())
     const lines = pem.split('\n')
     const whole = [lines[0], lines[1], '', lines.at(-2), ''].join('\n')

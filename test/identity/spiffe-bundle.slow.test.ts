@@ -41,7 +41,7 @@ const documentOf = (...keys: readonly unknown[]): string => JSON.stringify({ spi
 const ders = ({ roots: found }: SpiffeBundle): readonly string[] => found.map(base64)
 
 describe('a spiffe bundle', () => {
-  it('is written in one form, which any other reader understands', () => {
+  it('is written in one canonical form, which standard JSON and JWK parsers can read', () => {
     const text = formatSpiffeBundle({ sequence: 7n, refreshHintMs: 300_000, roots })
     const read = JSON.parse(text) as {
       readonly spiffe_sequence: number
@@ -74,7 +74,7 @@ describe('a spiffe bundle', () => {
     )
   })
 
-  it('passes over what it is not about: other keys, members and roots of unknown kinds', () => {
+  it('is parsed without its keys for other uses, its unknown members, and its roots of unknown key types', () => {
     const document = JSON.stringify({
       other: { deep: [1, 'two', null, true, { three: -1.5e3 }] },
       keys: [
@@ -95,7 +95,7 @@ describe('a spiffe bundle', () => {
     expect(parseSpiffeBundle(new TextEncoder().encode(document)).roots).toHaveLength(1)
   })
 
-  it('may be empty: then nothing is trusted', () => {
+  it('may be empty, and then has no trusted root', () => {
     expect(parseSpiffeBundle('{"keys":[]}').roots).toEqual([])
   })
 
@@ -133,7 +133,7 @@ describe('a spiffe bundle', () => {
     ['a key that is not spelled out', () => documentOf(keyOf(roots[0]!, { y: undefined }))],
     ['a key of another curve', () => documentOf(keyOf(roots[1]!, { crv: 'P-256' }))],
     ['another RSA exponent', () => documentOf(keyOf(roots[3]!, { e: 'Aw' }))],
-  ])('is not %s', (_, document) => {
+  ])('is refused as malformed for %s', (_, document) => {
     expect(() => parseSpiffeBundle(document())).toThrowCode('SPIFFE_BUNDLE_MALFORMED')
   })
 
@@ -156,7 +156,7 @@ describe('a spiffe bundle', () => {
     expect(() => formatSpiffeBundle({ sequence: null, refreshHintMs: null, roots: many })).toThrow(RangeError)
   })
 
-  it('has as many roots as a trust domain has servers, and a limit', async () => {
+  it('may have up to MAX_SPIFFE_BUNDLE_ROOTS different roots', async () => {
     const needs = { now: Date.now(), random: systemRandom, digest: systemDigest, verifier: systemVerifier }
     const signer = createNodeKey()
     const many = await Promise.all(
@@ -170,7 +170,7 @@ describe('a spiffe bundle', () => {
     )
   })
 
-  it('law: is read or refused, cut at every byte and with every bit turned', () => {
+  it('law: is parsed or refused with a code after any truncation or a flipped bit', () => {
     const text = formatSpiffeBundle({ sequence: 7n, refreshHintMs: 300_000, roots: roots.slice(0, 1) })
     const bytes = new TextEncoder().encode(text)
     const attempt = (changed: Uint8Array): SpiffeBundle | null => {
@@ -186,13 +186,13 @@ describe('a spiffe bundle', () => {
       const changed = bytes.slice()
       changed[bit >> 3]! ^= 1 << (bit & 7)
       const bundle = attempt(changed)
-      // A turned bit may make a member unknown, or another number; it never makes another root of it, unless only the signature is another.
+      // A flipped bit may change a member's name, a number or a root's signature. It never changes a root's key.
       for (const root of bundle?.roots ?? []) expect(root.publicKey).toEqual(roots[0]!.publicKey)
     }
   })
 })
 
-describe('law: the reader of json', () => {
+describe('law: readStrictJson', () => {
   const plain = (value: unknown): unknown => {
     if (value instanceof Map) return Object.fromEntries(Array.from(value, ([name, member]) => [name, plain(member)]))
     if (Array.isArray(value)) return value.map(plain)
@@ -206,18 +206,18 @@ describe('law: the reader of json', () => {
     }
   }
 
-  it('reads what the platform reads', () => {
+  it('returns the same values as JSON.parse', () => {
     fc.assert(
       fc.property(fc.json({ maxDepth: 6, stringUnit: codePoint }), (text) => {
         const own = readStrictJson(text)
-        // Repeated names cannot come out of a value.
+        // Generated JSON has no repeated names, so the strict reader must accept it.
         expect(own).not.toBeUndefined()
         expect(JSON.stringify(plain(own))).toBe(JSON.stringify(JSON.parse(text)))
       }),
     )
   })
 
-  it('refuses what the platform refuses', () => {
+  it('refuses every text that JSON.parse refuses', () => {
     const pieces = fc.constantFrom(
       '{',
       '}',

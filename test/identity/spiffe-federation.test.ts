@@ -49,7 +49,7 @@ const verifies = async (state: Federation, by: TestDomain, id: string): Promise<
 }
 
 describe('two clusters that exchange bundles', () => {
-  it('know each other’s workloads, and only by their own roots', async () => {
+  it('verify each other’s workloads, each only with the roots of its own trust domain', async () => {
     const state = run(initial, federate(documentOf(1n, foreign)))
     expect(await verifies(state, own, 'spiffe://own.test/a')).toBe('spiffe://own.test/a')
     expect(await verifies(state, foreign, 'spiffe://foreign.test/b')).toBe('spiffe://foreign.test/b')
@@ -59,7 +59,7 @@ describe('two clusters that exchange bundles', () => {
     expect(await verifies(initial, foreign, 'spiffe://foreign.test/b')).toBe('PEER_WRONG_TRUST_DOMAIN')
   })
 
-  it('follow a rotation, and a revocation of everything', async () => {
+  it('follow a rotation of the root, and the removal of all roots', async () => {
     const state = run(initial, federate(documentOf(1n, foreign)), refresh(documentOf(2n, foreign, successor)))
     expect(await verifies(state, foreign, 'spiffe://foreign.test/b')).toBe('spiffe://foreign.test/b')
     expect(await verifies(state, successor, 'spiffe://foreign.test/b')).toBe('spiffe://foreign.test/b')
@@ -80,7 +80,7 @@ describe('two clusters that exchange bundles', () => {
     expect(run(unnumbered, refresh(documentOf(0n, successor))).get(FOREIGN)?.bundle.sequence).toBe(0n)
   })
 
-  it('begin by decision, not by a refresh', () => {
+  it('start to federate only by the command federate, and not by a refresh', () => {
     expect(() => run(initial, refresh(documentOf(1n, foreign)))).toThrowCode('FEDERATION_UNKNOWN')
     expect(() => run(initial, { type: 'end', trustDomain: FOREIGN })).toThrowCode('FEDERATION_UNKNOWN')
     const state = run(initial, federate(documentOf(1n, foreign)))
@@ -90,7 +90,7 @@ describe('two clusters that exchange bundles', () => {
     expect(run(ended, federate(documentOf(1n, successor))).get(FOREIGN)?.updatedAt).toBe(NOW)
   })
 
-  it('never take a bundle for the own trust domain, and its own roots come first in any case', () => {
+  it('never accept a bundle for their own trust domain, and always use their own roots for it', () => {
     expect(() => run(initial, federate(documentOf(1n, own), OWN))).toThrowCode('FEDERATION_OWN_DOMAIN')
     const forged = new Map(run(initial, federate(documentOf(1n, foreign))))
     forged.set(OWN, forged.get(FOREIGN)!)
@@ -106,7 +106,7 @@ describe('two clusters that exchange bundles', () => {
     expect(() => run(initial, federate(documentOf(1n, workload)))).toThrowCode('SPIFFE_BUNDLE_FOREIGN')
   })
 
-  it('refuse what is no bundle, and change nothing then', () => {
+  it('refuse a malformed or foreign bundle, and keep their state', () => {
     const state = run(initial, federate(documentOf(1n, foreign)))
     const before = federationEvents(state)
     expect(() => run(state, refresh('{}'))).toThrowCode('SPIFFE_BUNDLE_MALFORMED')
@@ -114,7 +114,7 @@ describe('two clusters that exchange bundles', () => {
     expect(federationEvents(state)).toEqual(before)
   })
 
-  it('are bounded in number', () => {
+  it('are limited to MAX_FEDERATED_DOMAINS trust domains', () => {
     const document = documentOf(null)
     let state = initial
     for (let number = 0; number < MAX_FEDERATED_DOMAINS; number += 1)
@@ -123,7 +123,7 @@ describe('two clusters that exchange bundles', () => {
     expect(run(state, refresh(document, parseTrustDomain('d0.test'))).size).toBe(MAX_FEDERATED_DOMAINS)
   })
 
-  it('come back from their events, which are plain data', () => {
+  it('restore their federation from its events, which are plain data', () => {
     const state = run(
       initial,
       federate(documentOf(1n, foreign)),
@@ -136,7 +136,7 @@ describe('two clusters that exchange bundles', () => {
     expect([...again.keys()]).toEqual([...state.keys()])
   })
 
-  it('law: a sequence number never falls, whatever arrives in which order', () => {
+  it('law: a sequence number never decreases, in whatever order bundles arrive', () => {
     const sequences = fc.array(fc.option(fc.bigInt(0n, 6n)), { minLength: 1, maxLength: 12 })
     fc.assert(
       fc.property(sequences, ([first = null, ...rest]) => {

@@ -59,7 +59,7 @@ describe('a spiffe id', () => {
     ['a space before it', ' spiffe://example.com/x'],
     ['a backslash', 'spiffe://example.com/x\\y'],
     ['a trust domain that is too long', `spiffe://${'a'.repeat(256)}/x`],
-  ])('is not %s', (_, text) => {
+  ])('is refused as malformed for %s', (_, text) => {
     expect(() => parseSpiffeId(text)).toThrowCode('SPIFFE_ID_MALFORMED')
   })
 
@@ -74,12 +74,12 @@ describe('a spiffe id', () => {
       expect(() => parseTrustDomain(text)).toThrowCode('TRUST_DOMAIN_MALFORMED')
   })
 
-  it('is not shown when it is refused', () => {
+  it('does not appear in the error that refuses it', () => {
     expect(() => parseSpiffeId('spiffe://marked@secret')).toThrow(/^(?!.*marked).*$/)
     expect(() => parseTrustDomain('MARKED')).toThrow(/^(?!.*MARKED).*$/)
   })
 
-  it('law: whatever is read is its own only text, and is made of its parts', () => {
+  it('law: every accepted id is canonical, and consists of its trust domain and its path', () => {
     const letters = fc.constantFrom(...Array.from('abzAZ09.-_/%:@?#\\ \n'))
     fc.assert(
       fc.property(fc.string({ unit: letters, maxLength: 24 }), (rest) => {
@@ -94,7 +94,7 @@ describe('a spiffe id', () => {
         expect(id).toBe(text)
         const domain = trustDomainOf(id)
         expect(`spiffe://${parseTrustDomain(domain)}${spiffePathOf(id)}`).toBe(text)
-        // What another reader of URIs makes of it is the same.
+        // The URL parser finds the same parts.
         const url = new URL(text)
         expect([url.protocol, url.host, url.pathname]).toEqual(['spiffe:', domain, spiffePathOf(id)])
       }),
@@ -107,7 +107,7 @@ describe('authorizers of spiffe ids', () => {
   const one = parseSpiffeId('spiffe://one.test/ns/prod/web')
   const peer = (spiffeId: string): SpiffePeer => ({ spiffeId: parseSpiffeId(spiffeId) })
 
-  it('know the trust domain', () => {
+  it('inTrustDomain accepts only ids of the given trust domain', () => {
     const authorize = inTrustDomain(parseTrustDomain('one.test'))
     authorize({ spiffeId: one })
     for (const other of ['spiffe://two.test/ns/prod/web', 'spiffe://one.test.evil/x', 'spiffe://one.tes/x'])
@@ -116,7 +116,7 @@ describe('authorizers of spiffe ids', () => {
       }).toThrowCode('PEER_WRONG_TRUST_DOMAIN')
   })
 
-  it('know exact ids', () => {
+  it('allowSpiffeIds accepts only the exact ids', () => {
     const authorize = allowSpiffeIds(one, parseSpiffeId('spiffe://two.test/x'))
     authorize({ spiffeId: one })
     authorize(peer('spiffe://two.test/x'))
@@ -127,7 +127,7 @@ describe('authorizers of spiffe ids', () => {
     expect(() => allowSpiffeIds()).toThrow(RangeError)
   })
 
-  it('know paths by whole segments', () => {
+  it('underSpiffePath matches only whole path segments', () => {
     const authorize = underSpiffePath(parseSpiffeId('spiffe://one.test/ns/prod'))
     authorize({ spiffeId: one })
     authorize(peer('spiffe://one.test/ns/prod'))

@@ -17,11 +17,11 @@ export const uris = (...texts: readonly string[]): ForgedExtension => ({
   value: encodeSequence(...texts.map((text) => encodeElement(0x86, new TextEncoder().encode(text)))),
 })
 
-/** A certification authority of a trust domain, which signs whatever it is told to. */
+/** A certificate authority of a trust domain. It signs any certificate without checks. */
 export interface TestDomain {
   readonly root: Certificate
   readonly key: Signer
-  /** A leaf with these names and this profile under `by`, its own root unless said otherwise. */
+  /** Issues a leaf with the given names and profile. */
   readonly leaf: (options: LeafOptions) => Promise<Certificate>
   /** An intermediate under the root. */
   readonly intermediate: (...names: readonly string[]) => Promise<TestDomain>
@@ -78,6 +78,6 @@ async function domainOf(name: string, names: readonly string[], by: TestDomain |
   return self
 }
 
-/** A fresh trust domain; its root carries `names`, as a rule the id of the trust domain or none. */
+/** Creates a trust domain. Its root has the URIs `names`, which are usually the trust domain's id or empty. */
 export const testDomain = async (name: string, ...names: readonly string[]): Promise<TestDomain> =>
   await domainOf(name, names, null)

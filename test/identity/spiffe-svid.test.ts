@@ -31,7 +31,7 @@ beforeAll(async () => {
   two = await testDomain('two', 'spiffe://two.test')
 })
 
-/** One trust domain each, as a federation has them. */
+/** Returns separate roots for each trust domain, as in a federation. */
 const domains = (): SyncVerifySvidOptions['domains'] => {
   const known = new Map<TrustDomain, readonly Certificate[]>([
     [parseTrustDomain('one.test'), [one.root]],
@@ -47,7 +47,7 @@ const verify = (chain: readonly Certificate[], changes: Partial<SyncVerifySvidOp
   verifySvidSync(chain, options(changes))
 
 describe('an x509-svid', () => {
-  it('proves a workload of its trust domain', async () => {
+  it('identifies a workload of its trust domain', async () => {
     const leaf = await one.leaf({ names: [`${ONE}/ns/prod/web`] })
     const expected = {
       ...{ spiffeId: `${ONE}/ns/prod/web`, trustDomain: 'one.test', serial: leaf.serial },
@@ -60,18 +60,18 @@ describe('an x509-svid', () => {
     expect(verify([other]).trustDomain).toBe('two.test')
   })
 
-  it('needs no subject, when its names are marked as critical then', async () => {
+  it('may have an empty subject if its alternative names are marked as critical', async () => {
     const names = { ...uris(`${ONE}/x`), critical: true } as const
     const leaf = await one.leaf({ subject: forgeName(), profile: [...LEAF, names] })
     expect(verify([leaf]).spiffeId).toBe(`${ONE}/x`)
   })
 
-  it('of one trust domain is not vouched for by the root of another, whatever it signs', async () => {
+  it('is refused if the root of another trust domain has signed it', async () => {
     const forged = await two.leaf({ names: [`${ONE}/ns/prod/web`] })
     expect(() => verify([forged])).toThrowCode('PEER_UNTRUSTED')
     expect(() => verify([forged, two.root])).toThrowCode('PEER_UNTRUSTED')
     await expect(verifySvid([forged], options())).rejects.toThrowCode('PEER_UNTRUSTED')
-    // Neither by an intermediate of the other, nor by one that bears the name of the right root.
+    // An intermediate of the other trust domain is refused too, and so is another CA for the same trust domain.
     const below = await two.intermediate()
     expect(() => verify([leafOfNobody])).toThrowCode('PEER_UNTRUSTED')
     const deep = await below.leaf({ names: [`${ONE}/x`] })
@@ -86,7 +86,7 @@ describe('an x509-svid', () => {
     leafOfNobody = await (await testDomain('nobody')).leaf({ names: [`${ONE}/x`] })
   })
 
-  it('of an unknown trust domain is not trusted at all, and of an empty one neither', async () => {
+  it('is refused if its trust domain is unknown or has no roots', async () => {
     const leaf = await one.leaf({ names: ['spiffe://three.test/x'] })
     expect(() => verify([leaf])).toThrowCode('PEER_WRONG_TRUST_DOMAIN')
     const mine = await one.leaf({ names: [`${ONE}/x`] })
@@ -103,7 +103,7 @@ describe('an x509-svid', () => {
     ['an id that is not canonical', ['spiffe://One.test/x']],
     ['an id with a relative path', [`${ONE}/x/../y`]],
     ['an id with a query', [`${ONE}/x?y`]],
-  ])('has one spiffe id, not %s', async (_, names) => {
+  ])('needs exactly one valid spiffe id, and is refused with %s', async (_, names) => {
     const leaf = await one.leaf({ names })
     expect(() => verify([leaf])).toThrowCode('PEER_SPIFFE_ID_INVALID')
   })
@@ -127,7 +127,7 @@ describe('an x509-svid', () => {
     expect(() => verify([leaf])).toThrowCode('PEER_PROFILE_INVALID')
   })
 
-  it('may hang on intermediates with the id of the trust domain, or without one', async () => {
+  it('may be issued by an intermediate that has the id of the trust domain, or no id', async () => {
     for (const names of [[], [ONE]]) {
       const below = await one.intermediate(...names)
       const leaf = await below.leaf({ names: [`${ONE}/x`] })
@@ -139,7 +139,7 @@ describe('an x509-svid', () => {
     }
   })
 
-  it("may hang on an issuer whose id has a slash at its end, as in the standard's example", async () => {
+  it('may have an issuer whose id ends with a slash, as in the example of the standard', async () => {
     const below = await one.intermediate(`${ONE}/`)
     const leaf = await below.leaf({ names: [`${ONE}/x`] })
     expect(verify([leaf, below.root]).spiffeId).toBe(`${ONE}/x`)
@@ -150,13 +150,13 @@ describe('an x509-svid', () => {
     ['of another trust domain', ['spiffe://two.test']],
     ['of two', [ONE, ONE]],
     ['that is none', ['https://one.test']],
-  ])('may not hang on an issuer with an id %s', async (_, names) => {
+  ])('is refused if its issuer has an id %s', async (_, names) => {
     const below = await one.intermediate(...names)
     const leaf = await below.leaf({ names: [`${ONE}/x`] })
     expect(() => verify([leaf, below.root])).toThrowCode('PEER_ISSUER_UNFIT')
   })
 
-  it('has its time, whose ends belong to it, and a chain that is not too long', async () => {
+  it('is valid from notBefore to notAfter inclusive, and is refused with an empty or overlong chain', async () => {
     const leaf = await one.leaf({ names: [`${ONE}/x`] })
     expect(verify([leaf], { now: leaf.notBefore }).spiffeId).toBe(`${ONE}/x`)
     expect(verify([leaf], { now: leaf.notAfter }).spiffeId).toBe(`${ONE}/x`)
@@ -174,7 +174,7 @@ describe('a node with a spiffe id', () => {
   const needs = { random: systemRandom, now, verifier: systemVerifier, digest: systemDigest }
   const grant = { nodeId: testNodeId(1), role: 'manager', clusterId: testClusterId(1), lifetimeMs: HOUR_MS } as const
 
-  it('is a node and a workload at once', async () => {
+  it('is verified both as a node and as a workload', async () => {
     const cluster = await testCluster({ now })
     const csr = await createCsr(createNodeKey())
     const leaf = await issueCertificate(cluster.authority, csr, { ...grant, spiffeId }, needs)
@@ -190,7 +190,7 @@ describe('a node with a spiffe id', () => {
     expect(verifySvidSync([leaf], byDomain).spiffeId).toBe(spiffeId)
   })
 
-  it('has none unless the trust domain of the cluster is given', async () => {
+  it('is verified without its spiffe id unless the trust domain of the cluster is given', async () => {
     const cluster = await testCluster({ now })
     const csr = await createCsr(createNodeKey())
     const leaf = await issueCertificate(cluster.authority, csr, { ...grant, spiffeId }, needs)
@@ -202,7 +202,7 @@ describe('a node with a spiffe id', () => {
     expect(() => verifyPeerSync([leaf], { ...trust, trustDomain: other })).toThrowCode('PEER_WRONG_TRUST_DOMAIN')
   })
 
-  it('gets it from the grant alone, and never the one of a trust domain', async () => {
+  it('gets the id from the grant, which must not be the id of a trust domain', async () => {
     const cluster = await testCluster({ now })
     const csr = await createCsr(createNodeKey())
     const domain = { ...grant, spiffeId: parseSpiffeId(ONE) }
@@ -214,7 +214,7 @@ describe('a node with a spiffe id', () => {
     ).toBe(long)
   })
 
-  it('is asked for from an external CA, which must give that one and no other', async () => {
+  it('requests the id from an external CA, which must issue exactly that id', async () => {
     const cluster = await testCluster({ now })
     const csr = await createCsr(createNodeKey())
     const request = JSON.parse(new TextDecoder().decode(encodeCfsslRequest(csr, { ...grant, spiffeId }, { now }))) as {

@@ -53,7 +53,7 @@ async function workload(
   return { privateKey: exportPrivateKey(key), certificateChain: certificate.pem, trustBundle }
 }
 
-/** Two clusters, and what the first one believes after the second has given it its bundle. */
+/** Returns two clusters, and the roots that the first cluster trusts after it has received the bundle of the second. */
 async function federated(): Promise<{
   readonly one: TestCluster
   readonly two: TestCluster
@@ -81,7 +81,7 @@ describe('workloads of two trust domains over TLS', () => {
     inTrustDomain(TWO)(peer)
     expect(svidOf(client, { domains, now })?.spiffeId).toBe('spiffe://one.test/api')
     expect(await echo(client, 'hello')).toBe('hello')
-    // A foreign workload is no node of this cluster, whatever TLS believes.
+    // A foreign workload is not a node of this cluster, although TLS has accepted it.
     const socket = server.sockets[0]!
     expect(() => peerOf(socket, { roots: [one.root], clusterId: one.clusterId, trustDomain: ONE, now })).toThrowCode(
       'PEER_UNTRUSTED',
@@ -92,7 +92,7 @@ describe('workloads of two trust domains over TLS', () => {
     expect(peerOf(client, { roots: [one.root], clusterId: one.clusterId, now })).not.toHaveProperty('spiffeId')
   })
 
-  it('cannot take a name of the other, though TLS believes both roots', async () => {
+  it('cannot claim an id of the other trust domain, although TLS trusts both roots', async () => {
     const { one, two, bundle, domains } = await federated()
     const server = await listen(serverContextOptions(await workload(one, 'spiffe://one.test/api', bundle)))
     const accepted = server.nextSocket()
@@ -102,7 +102,7 @@ describe('workloads of two trust domains over TLS', () => {
     expect(() => svidOf(socket, { domains, now: Date.now() })).toThrowCode('PEER_UNTRUSTED')
   })
 
-  it('are refused below an intermediate that was withdrawn', async () => {
+  it('are refused if their intermediate was revoked', async () => {
     const { one, two, bundle, domains } = await federated()
     const { intermediate, authority } = await issuingManager({ cluster: two, grant: { trustDomain: TWO } })
     const below = await workload({ ...two, authority }, 'spiffe://two.test/batch', bundle, 'worker')
@@ -118,7 +118,7 @@ describe('workloads of two trust domains over TLS', () => {
     expect(() => svidOf(socket, { ...trust, isRevokedIssuer })).toThrowCode('PEER_ISSUER_REVOKED')
   })
 
-  it('are refused when the node behind them was evicted, or its certificate', async () => {
+  it('are refused if their node or their certificate was evicted', async () => {
     const { one, two, bundle, domains } = await federated()
     const server = await listen(serverContextOptions(await workload(one, 'spiffe://one.test/api', bundle)))
     const accepted = server.nextSocket()
@@ -138,7 +138,7 @@ describe('workloads of two trust domains over TLS', () => {
     expect(svidOf(socket, { domains, now, evictions: others })?.serial).toBe(serial)
   })
 
-  it('must be believed by TLS as well, and show something', async () => {
+  it('have an identity only if they present a certificate that TLS has verified too', async () => {
     const { one, two, bundle, domains } = await federated()
     const server = await listen(serverContextOptions(await workload(one, 'spiffe://one.test/api', one.root.pem)))
     let accepted = server.nextSocket()

@@ -35,7 +35,7 @@ const NOW = Date.UTC(2026, 11, 1)
 const nodeIds = Array.from({ length: NODES }, (_, number) => testNodeId(number))
 let looks = 0
 
-/** A record that counts how often it is looked at. */
+/** Returns a node record that counts the reads of its `admittedAt` and `notAfter`. */
 const counting = (number: number, change: Partial<NodeRecord> = {}): NodeRecord => {
   const facts = { nodeId: testNodeId(number), role: 'worker', roleEpoch: 0, availability: 'active' } as const
   const issued = { status: 'issued', csr: 'csr', publicKeyHash: 'key', certificate: 'pem', serial: '01' } as const
@@ -74,15 +74,15 @@ beforeAll(async () => {
   )
 })
 
-/** How many records `run` looks at. */
+/** Returns the number of counted reads that `run` makes. */
 const looksOf = (run: () => void): number => {
   looks = 0
   run()
   return looks
 }
 
-describe('of ten thousand nodes, few are looked at', () => {
-  it('in a step of a rotation: those that were asked, came, joined or went since the step before', () => {
+describe('only a few of ten thousand node records are read', () => {
+  it('in a step of a rotation, which reads only the nodes that have changed since the previous step', () => {
     let reached = 0
     const roster = createRotationRoster({
       isReachable: () => {
@@ -98,7 +98,7 @@ describe('of ten thousand nodes, few are looked at', () => {
       return events.flatMap((event) => (event.type === 'batch-asked' ? event.nodes : []))
     }
     let asked: readonly string[] = []
-    // The first one looks at all of them.
+    // The first step reads all records.
     expect(looksOf(() => (asked = step(NOW)))).toBeGreaterThanOrEqual(NODES)
     expect(asked).toEqual(nodeIds.slice(0, BATCH))
     for (let turn = 1; turn <= 5; turn += 1) {
@@ -112,13 +112,13 @@ describe('of ten thousand nodes, few are looked at', () => {
         expect(countBehind(state, roster.of(members), now)).toBe(NODES + turn - turn * BATCH)
       })
       expect(asked).toEqual(nodeIds.slice(turn * BATCH, (turn + 1) * BATCH))
-      // A batch that was asked and came, the next one, and the node that joined: each a few times at most.
+      // The step reads the converged batch, the next batch and the new node, each at most a few times.
       expect(seen).toBeLessThanOrEqual(4 * BATCH)
       expect(reached).toBe(BATCH)
     }
   })
 
-  it('when lifetimes are shortened: those of the rows that have changed', () => {
+  it('by nextToShorten, which reads only the changed rows of the map', () => {
     let members = all
     const next = (): readonly string[] =>
       nextToShorten(members, { lifetimeMs: DAY_MS, now: NOW, isReachable: () => true, window: 2 })
@@ -126,7 +126,7 @@ describe('of ten thousand nodes, few are looked at', () => {
     expect(first).toBeGreaterThanOrEqual(NODES)
     expect(looksOf(next)).toBeLessThan(NODES / 20)
     members = withRecord(members, counting(17, { status: 'rotate' }))
-    // A row is one of 64.
+    // The map has 64 rows, and only one of them has changed.
     expect(looksOf(next)).toBeLessThan(first / 20)
     expect(next()).toHaveLength(1)
   })

@@ -45,7 +45,7 @@ export async function listen(options: TlsOptions): Promise<TestServer> {
   }
 }
 
-/** A client whose handshake is complete; rejects with the error of one that fails. */
+/** Connects a client, and resolves when its handshake is complete. Rejects with the error of a failed handshake. */
 export async function dial(port: number, options: ConnectionOptions): Promise<TLSSocket> {
   const socket = connect({ host: '127.0.0.1', port, ...options })
   onTestFinished(() => {

@@ -65,8 +65,8 @@ async function meet(
   return { client, seen: await seen }
 }
 
-describe('who is there', () => {
-  it('a node of the cluster is known on both sides', async () => {
+describe('the identity of a TLS peer', () => {
+  it('both sides identify a node of the cluster', async () => {
     const server = await listen(serverContextOptions(identityOf(manager)))
     const { client, seen } = await meet(server, clientContextOptions(identityOf(worker)))
     expect(peerOf(seen, trustOf(ours))).toMatchObject({
@@ -81,14 +81,14 @@ describe('who is there', () => {
     expect(await echo(client, 'hello')).toBe('hello')
   })
 
-  it('null, when no certificate is presented', async () => {
+  it('is null if the peer presents no certificate', async () => {
     const server = await listen(serverContextOptions(identityOf(manager)))
     const { client, seen } = await meet(server, anonymousContextOptions(manager.trustBundle))
     expect(peerOf(seen, trustOf(ours))).toBeNull()
     expect(peerOf(client, trustOf(ours))?.nodeId).toBe(manager.nodeId)
   })
 
-  it('a node of another cluster is refused, by our roots and by the name of the cluster', async () => {
+  it('a node of another cluster is refused, both by its root and by its cluster id', async () => {
     const server = await listen(serverContextOptions(identityOf(manager)))
     const { seen } = await meet(server, asStranger(manager.trustBundle))
     expect(() => peerOf(seen, trustOf(ours))).toThrowCode('PEER_UNTRUSTED')
@@ -99,14 +99,14 @@ describe('who is there', () => {
     expect(() => peerOf(own.seen, trusting)).toThrowCode('PEER_WRONG_CLUSTER')
   })
 
-  it('TLS must vouch too: roots that TLS does not know are not enough', async () => {
+  it('a peer is refused if TLS has not verified it, even if the given roots trust it', async () => {
     const server = await listen(serverContextOptions(identityOf(manager)))
     const { seen } = await meet(server, asStranger(manager.trustBundle))
     expect(seen.authorized).toBe(false)
     expect(() => peerOf(seen, trustOf(foreign))).toThrowCode('PEER_UNTRUSTED')
   })
 
-  it('our own check must hold too: what TLS alone believes is not enough', async () => {
+  it('a peer is refused if the given roots do not trust it, even if TLS has verified it', async () => {
     const server = await listen(
       serverContextOptions({ ...identityOf(manager), trustBundle: manager.trustBundle + stranger.trustBundle }),
     )
@@ -115,7 +115,7 @@ describe('who is there', () => {
     expect(() => peerOf(seen, trustOf(ours))).toThrowCode('PEER_UNTRUSTED')
   })
 
-  it('an expired certificate and one of the future are refused', async () => {
+  it('a certificate is refused if it has expired or is not valid yet', async () => {
     const past = await ours.issue({ now: ours.now - 3_600_000, lifetimeMs: 1_800_000, backdateMs: 0 })
     const future = await ours.issue({ now: ours.now + 3_600_000, backdateMs: 0 })
     const server = await listen(serverContextOptions(identityOf(manager)))
@@ -125,7 +125,7 @@ describe('who is there', () => {
     expect(() => peerOf(early.seen, trustOf(ours))).toThrowCode('PEER_NOT_YET_VALID')
   })
 
-  it('a CA certificate is no node, even the root with its key', async () => {
+  it('a CA certificate is not accepted as a node, not even the root with its key', async () => {
     const server = await listen(serverContextOptions(identityOf(manager)))
     const { seen } = await meet(
       server,
@@ -134,7 +134,7 @@ describe('who is there', () => {
     expect(() => peerOf(seen, trustOf(ours))).toThrowCode('PEER_PROFILE_INVALID')
   })
 
-  it('a chain with the root behind it and with strangers among it', async () => {
+  it('a chain is accepted if it also contains the root or an unrelated certificate', async () => {
     const server = await listen(serverContextOptions(identityOf(manager)))
     const withRoot = {
       ...identityOf(worker),
@@ -150,7 +150,7 @@ describe('who is there', () => {
     expect(peerOf(other.seen, trustOf(ours))?.nodeId).toBe(worker.nodeId)
   })
 
-  it('a chain through a new root that the old one signed, for a peer that trusts the old one alone', async () => {
+  it('a peer that trusts only the old root accepts a chain through a cross-signed new root', async () => {
     const next = await testCluster({ clusterId: ours.clusterId, commonName: 'swarm-ca-3' })
     const cross = await crossSigned(next, ours)
     const leaf = await next.issue()
@@ -175,7 +175,7 @@ describe('who is there', () => {
     expect(() => peerOf(seen, trustOf(ours))).toThrowCode('PEER_DISCONNECTED')
   })
 
-  it('a removed node is proven, and refused by the membership', async () => {
+  it('a removed node passes verification, but the membership refuses it', async () => {
     const { nodeId } = worker
     const commands: readonly MembershipCommand[] = [
       { type: 'admit', nodeId, role: 'worker', csr: worker.csr.pem, publicKeyHash: 'key', now: ours.now },
@@ -209,8 +209,8 @@ describe('who is there', () => {
   })
 })
 
-describe('what is bound to a socket', () => {
-  it('costs one verification, until trust changes or time passes the certificate', async () => {
+describe('the cached identity of a socket', () => {
+  it('is verified once, and again only if the trust changes or the certificate expires', async () => {
     const server = await listen(serverContextOptions(identityOf(manager)))
     const { seen } = await meet(server, clientContextOptions(identityOf(worker)))
     let checks = 0
@@ -234,7 +234,7 @@ describe('what is bound to a socket', () => {
 })
 
 describe('a client', () => {
-  it('refuses a server of another cluster, and a worker that plays manager', async () => {
+  it('refuses a server of another cluster, and a worker that poses as a manager', async () => {
     const other = await listen(serverContextOptions(identityOf(stranger)))
     await expect(dial(other.port, clientContextOptions(identityOf(worker)))).rejects.toThrowCode(
       'SELF_SIGNED_CERT_IN_CHAIN',
@@ -260,7 +260,7 @@ describe('a client', () => {
 })
 
 describe('protocols', () => {
-  it('TLS 1.2 is spoken with authenticated encryption only, TLS 1.1 not at all', async () => {
+  it('TLS 1.2 is accepted only with authenticated encryption, and TLS 1.1 is refused', async () => {
     const server = await listen(serverContextOptions(identityOf(manager)))
     const options = clientContextOptions(identityOf(worker))
     const { client } = await meet(server, { ...options, maxVersion: 'TLSv1.2' })
@@ -278,7 +278,7 @@ describe('protocols', () => {
     expect(await refused).toMatch(/NO_SHARED_CIPHER/)
   })
 
-  it('no session is resumed, so every connection shows its chain', async () => {
+  it('no session is resumed, so every connection presents its chain', async () => {
     const server = await listen(serverContextOptions(identityOf(manager)))
     for (const maxVersion of ['TLSv1.2', 'TLSv1.3'] as const) {
       const sessions: Buffer[] = []
@@ -294,8 +294,8 @@ describe('protocols', () => {
   })
 })
 
-describe('an identity that changes while connections live', () => {
-  it('is shown to new connections; old ones go on under the old one', async () => {
+describe('an identity that changes while connections are open', () => {
+  it('is presented to new connections, while open connections keep the old identity', async () => {
     const hot = hotTls(identityOf(manager))
     const server = await listen(hot.serverOptions())
     const stop = hot.serve(server.server)
@@ -326,7 +326,7 @@ describe('an identity that changes while connections live', () => {
     expect(peerOf(second.seen, trustOf(ours))?.serial).toBe(renewed.certificate.serial)
   })
 
-  it('changes trust too: a new root lets its nodes in', async () => {
+  it('also updates the trust bundle, so that nodes of a new root are accepted', async () => {
     const hot = hotTls(identityOf(manager))
     const server = await listen(hot.serverOptions())
     hot.serve(server.server)
@@ -363,7 +363,7 @@ describe('an identity that changes while connections live', () => {
     for (const client of await Promise.all(clients)) expect(client.authorized).toBe(true)
   })
 
-  it('refuses what does not go together, and changes nothing then', () => {
+  it('is refused if its key or chain is invalid, and the current identity stays', () => {
     const hot = hotTls(identityOf(manager))
     const bad = [
       { ...identityOf(manager), privateKey: worker.privateKey },
@@ -391,7 +391,7 @@ describe('an identity that changes while connections live', () => {
   })
 })
 
-it('goes through the socket that HTTP/2 gives, and survives a swap under an open session', async () => {
+it('peerOf works on the socket of an HTTP/2 session, also after the server’s identity changes', async () => {
   const hot = hotTls(identityOf(manager))
   const server = createSecureServer(hot.serverOptions())
   hot.serve(server)

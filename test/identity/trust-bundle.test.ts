@@ -42,7 +42,7 @@ const root = async (changes: Partial<Forgery> = {}): Promise<string> => {
 }
 
 describe('parseTrustBundle', () => {
-  it('keeps the bytes as they came and the roots in their order', () => {
+  it('keeps the original bytes, and the order of the roots', () => {
     const pem = ENGINES.map((engine) => engine.root).join('')
     const given = bytes(pem)
     const bundle = parseTrustBundle(given)
@@ -52,7 +52,7 @@ describe('parseTrustBundle', () => {
     expect(parseTrustBundle(pem)).toEqual(bundle)
   })
 
-  it('refuses what is around, between or in place of the blocks', () => {
+  it('refuses any other content around, between or in place of the certificates', () => {
     const pem = ENGINES[0]!.root
     for (const bad of [
       '',
@@ -76,7 +76,7 @@ describe('parseTrustBundle', () => {
   it('refuses a bundle cut at any byte', () => {
     const pem = ENGINES[0]!.root + ENGINES[1]!.root
     for (let length = 0; length < pem.length; length += 1) {
-      // A cut between two blocks leaves one whole bundle; the digest in a join token is what notices that.
+      // A cut between two blocks leaves a valid bundle. Only the digest in a join token detects that cut.
       if (length === ENGINES[0]!.root.length) continue
       expect(() => parseTrustBundle(pem.slice(0, length)), `cut at ${length}`).toThrowCode('TRUST_BUNDLE_MALFORMED')
     }
@@ -102,7 +102,7 @@ describe('verifyTrustBundleRoots', () => {
     await expect(verify(pem)).resolves.toBeUndefined()
   })
 
-  it('counts both ends of the validity in', async () => {
+  it('includes both ends of the validity period', async () => {
     const pem = await root()
     const { notBefore, notAfter } = parseCertificate(pem)
     await verify(pem, notBefore)
@@ -111,7 +111,7 @@ describe('verifyTrustBundleRoots', () => {
     await expect(verify(pem, notAfter + 1)).rejects.toThrowCode('TRUST_BUNDLE_ROOT_INVALID')
   })
 
-  it('refuses the whole bundle for one certificate that is no root', async () => {
+  it('refuses the whole bundle if one certificate is not a valid root', async () => {
     const unfit = [
       ENGINES[0]!.leaf,
       await root({ signer: createNodeKey() }),

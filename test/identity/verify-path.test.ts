@@ -101,7 +101,7 @@ async function outcome(chain: readonly Certificate[], changes: Partial<SyncVerif
 }
 
 describe('verifyPath', () => {
-  it('gives the leaf and who vouches for it', async () => {
+  it('returns the leaf and its issuers', async () => {
     const ca = await make('ca', under(root, 'root'), [signs, basicConstraints(true, 0), ...ids(2, 1)])
     const leaf = await leafWith([keyUsage(0x80), extKeyUsage(SERVER), ...ids(9, 2)], under(ca, 'ca'))
     const chain = [leaf, ca.certificate]
@@ -112,14 +112,14 @@ describe('verifyPath', () => {
     })
   })
 
-  it('needs to know what for', async () => {
+  it('requires at least one purpose, and a leaf that allows all given purposes', async () => {
     const leaf = await leafWith(LEAF)
     expect(() => verifyPathSync([leaf], options({ purposes: [] }))).toThrow(RangeError)
     expect(await outcome([leaf], { purposes: [SERVER_AUTH, CLIENT_AUTH] })).toBe('PEER_PROFILE_INVALID')
     expect(await outcome([leaf])).toBe('ok')
   })
 
-  it('says when a proven leaf is out of its time', async () => {
+  it('reports a verified leaf that has expired or is not valid yet', async () => {
     const leaf = await leafWith(LEAF, under(root, 'root'), { notBefore: NOW, notAfter: NOW + 1000 })
     expect(await outcome([leaf], { now: NOW - 1 })).toBe('PEER_NOT_YET_VALID')
     expect(await outcome([leaf], { now: NOW + 1001 })).toBe('PEER_EXPIRED')
@@ -167,14 +167,14 @@ describe('verifyPath', () => {
     expect(await outcome([await leafWith(LEAF, under(made, 'root'))], { roots: [made.certificate] })).toBe('ok')
   })
 
-  it('refuses a trusted certificate that is no root', async () => {
+  it('refuses a trusted certificate that is not a root', async () => {
     const ca = await make('ca', under(root, 'root'), [signs, basicConstraints(true), ...ids(2, 1)])
     const leaf = await leafWith([keyUsage(0x80), extKeyUsage(SERVER), ...ids(9, 2)], under(ca, 'ca'))
     expect(await outcome([leaf], { roots: [ca.certificate] })).toBe('PEER_ISSUER_UNFIT')
     expect(await outcome([leaf, ca.certificate])).toBe('ok')
   })
 
-  it('holds intermediates to the uses that they name', async () => {
+  it('limits an intermediate to its extended key usages', async () => {
     const used = async (...uses: readonly string[]): Promise<string> => {
       const extensions = [signs, basicConstraints(true), ...ids(2, 1), extKeyUsage(...uses)]
       const ca = await make('ca', under(root, 'root'), extensions)
@@ -186,7 +186,7 @@ describe('verifyPath', () => {
     expect(await used('2.5.29.37.0')).toBe('PEER_ISSUER_UNFIT')
   })
 
-  it('counts intermediates', async () => {
+  it('enforces maxIntermediates', async () => {
     const high = await make('high', under(root, 'root'), [signs, basicConstraints(true), ...ids(2, 1)])
     const low = await make('low', under(high, 'high'), [signs, basicConstraints(true), ...ids(3, 2)])
     const leaf = await leafWith([keyUsage(0x80), extKeyUsage(SERVER), ...ids(9, 3)], under(low, 'low'))
@@ -197,7 +197,7 @@ describe('verifyPath', () => {
     expect(await outcome([await leafWith(LEAF)], { maxIntermediates: 0 })).toBe('ok')
   })
 
-  it('asks whether an intermediate was withdrawn, and never that of the root', async () => {
+  it('calls isRevokedIssuer for an intermediate, but never for the root', async () => {
     const ca = await make('ca', under(root, 'root'), [signs, basicConstraints(true), ...ids(2, 1)])
     const leaf = await leafWith([keyUsage(0x80), extKeyUsage(SERVER), ...ids(9, 2)], under(ca, 'ca'))
     const asked: Certificate[] = []
@@ -208,11 +208,11 @@ describe('verifyPath', () => {
   })
 })
 
-describe('names under which a peer is met', () => {
+describe('the alternative names of a leaf', () => {
   const named = async (...names: readonly (string | Uint8Array)[]): Promise<Certificate> =>
     await leafWith([...LEAF, altNames(...names)])
 
-  it('must all be there', async () => {
+  it('must include every expected name', async () => {
     const chain = [await named('host.example', ip(10, 0, 0, 1))]
     const dns = { kind: 'dns', value: 'HOST.example' } as const
     const address = { kind: 'ip', value: Uint8Array.of(10, 0, 0, 1) } as const
@@ -223,7 +223,7 @@ describe('names under which a peer is met', () => {
     expect(await outcome([await leafWith(LEAF)], { names: [dns] })).toBe('PEER_NAMES_INVALID')
   })
 
-  it('include the common name, to the letter', async () => {
+  it('must include the exact common name if names are expected', async () => {
     const names = [{ kind: 'dns', value: 'other.example' }] as const
     expect(await outcome([await named('other.example')], { names })).toBe('PEER_NAMES_INVALID')
     expect(await outcome([await named('other.example')])).toBe('ok')
@@ -240,11 +240,11 @@ describe('names under which a peer is met', () => {
     '-a.example',
     `${'a'.repeat(64)}.example`,
     'a..b',
-  ])('are no patterns and nothing malformed: %s', async (name) => {
+  ])('must not be wildcards or malformed: %s', async (name) => {
     expect(await outcome([await named(name, 'host.example')])).toBe('PEER_NAMES_INVALID')
   })
 
-  it('are critical where there is no subject, and only there', async () => {
+  it('must be critical exactly if the subject is empty', async () => {
     const san = altNames('host.example')
     const critical: ForgedExtension = { ...san, critical: true }
     const empty = { subject: forgeName() }
@@ -254,9 +254,11 @@ describe('names under which a peer is met', () => {
   })
 })
 
-describe('a chain that none of our roots has signed', () => {
+describe('a chain that no trusted root has signed', () => {
   const full = Array.from({ length: 200 }, (_, at) => `n${at}.example`)
-  /** An issuer that calls itself the root, and may give no name of `full`. */
+  /**
+   * Returns a chain whose CA falsely names the root as its issuer. The CA's constraints exclude every name in `full`.
+   */
   const forged = async (): Promise<readonly Certificate[]> => {
     const constraints: ForgedExtension = {
       type: '2.5.29.30',
@@ -271,7 +273,7 @@ describe('a chain that none of our roots has signed', () => {
     ]
   }
 
-  it('costs one signature, that of the root, and no comparison of names', async () => {
+  it('is refused after one signature check with the root’s key, and before any names are compared', async () => {
     const chain = await forged()
     const asked: unknown[] = []
     const verifier: SyncSignatureVerifier = {

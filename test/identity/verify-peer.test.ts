@@ -53,7 +53,7 @@ const options = (changes: Partial<SyncVerifyPeerOptions> = {}): SyncVerifyPeerOp
   ...changes,
 })
 
-/** Both variants must agree; gives the code, or `ok`. */
+/** Checks that the synchronous and the asynchronous verification agree. Returns the error code, or `ok`. */
 async function outcome(chain: readonly Certificate[], changes: Partial<SyncVerifyPeerOptions> = {}): Promise<string> {
   const sync = codeOf(() => verifyPeerSync(chain, options(changes)))
   const verifier = {
@@ -73,7 +73,7 @@ const nodeName = (
   node: string = testNodeId(1),
 ): Uint8Array => forgeName([O, cluster_], [OU, role], [CN, node])
 
-/** A leaf under the cluster's root with a true signature, unless told otherwise. */
+/** Returns a leaf that the cluster's root has validly signed, with the given changes. */
 async function leaf(changes: Partial<Forgery> = {}): Promise<Certificate> {
   return parseCertificate(
     await forge({
@@ -90,7 +90,7 @@ async function leaf(changes: Partial<Forgery> = {}): Promise<Certificate> {
 }
 
 describe('verifyPeer', () => {
-  it.each(['worker', 'manager'] as const)('says whom the certificate of a %s speaks for', async (role) => {
+  it.each(['worker', 'manager'] as const)('returns the identity in the certificate of a %s', async (role) => {
     const node = await cluster.issue({ role })
     const { serial, notBefore, notAfter, der } = node.certificate
     const identity = { clusterId: cluster.clusterId, role, nodeId: node.nodeId, serial, notBefore, notAfter }
@@ -133,7 +133,7 @@ describe('verifyPeer', () => {
     expect(await outcome([certificate], { clusterId: testClusterId(2) })).toBe('ok')
   })
 
-  it('counts both ends of the validity in', async () => {
+  it('includes both ends of the validity period', async () => {
     const certificate = await leaf({ notBefore: NOW - 1000 })
     expect(await outcome([certificate], { now: certificate.notBefore })).toBe('ok')
     expect(await outcome([certificate], { now: certificate.notBefore - 1 })).toBe('PEER_NOT_YET_VALID')
@@ -141,7 +141,7 @@ describe('verifyPeer', () => {
     expect(await outcome([certificate], { now: certificate.notAfter + 1 })).toBe('PEER_EXPIRED')
   })
 
-  it('says expired only of a certificate that is proven otherwise', async () => {
+  it('reports PEER_EXPIRED only for a certificate that is otherwise valid', async () => {
     const forged = await leaf({ notAfter: NOW - 1000, signer: createNodeKey() })
     expect(await outcome([forged])).toBe('PEER_UNTRUSTED')
     expect(await outcome([await leaf({ notAfter: NOW - 1000 })])).toBe('PEER_EXPIRED')
@@ -167,7 +167,7 @@ describe('verifyPeer', () => {
     )
   })
 
-  it('refuses every subject but that of one node', async () => {
+  it('refuses every subject that does not name exactly one node', async () => {
     const [c, n] = [testClusterId(1), testNodeId(1)]
     const subjects = [
       forgeName(),
@@ -200,10 +200,10 @@ describe('verifyPeer', () => {
     expect(await outcome([certificate, foreign.root, foreign.root, cluster.root])).toBe('ok')
   })
 
-  it('refuses a certificate in any byte of which one bit is flipped', async () => {
+  it('refuses a certificate with a flipped bit in any byte', async () => {
     const { certificate } = await cluster.issue()
     const outcomes = new Map<string, number>()
-    // Two or three bits of each byte, and in the end each of the eight places in one.
+    // Every third bit is flipped. That covers two or three bits of each byte, and all eight bit positions.
     for (let bit = 0; bit < certificate.der.length * 8; bit += 3) {
       const flipped = Uint8Array.from(certificate.der)
       flipped[bit >> 3]! ^= 1 << (bit & 7)
@@ -211,7 +211,7 @@ describe('verifyPeer', () => {
       outcomes.set(code, (outcomes.get(code) ?? 0) + 1)
     }
     expect([...outcomes.keys()]).not.toContain('ok')
-    // Many of them parse, and only the signature tells: its own 512 bits, those of the key and more.
+    // Many variants parse, and only the signature check fails. These include flips in the signature and in the key.
     expect(outcomes.get('PEER_UNTRUSTED')).toBeGreaterThan(333)
   })
 })
@@ -249,7 +249,7 @@ describe('intermediates', () => {
       extensions: [...LEAF, authorityKeyId(issuer.certificate.subjectKeyId ?? keyId(0))],
     })
 
-  it('one and two are followed, in their order', async () => {
+  it('are accepted in chains of one or two, but only in the right order', async () => {
     const one = await makeCa('one', 1, null)
     const two = await makeCa('two', 2, one)
     expect(await outcome([await leafOf(one), one.certificate])).toBe('ok')
@@ -261,7 +261,7 @@ describe('intermediates', () => {
     expect(await outcome([low])).toBe('PEER_UNTRUSTED')
   })
 
-  it('may not issue unless they are CAs, may sign certificates, understand nothing critical, and live now', async () => {
+  it('must be currently valid CAs that may sign certificates and have no unknown critical extension', async () => {
     const id = [subjectKeyId(keyId(1)), authorityKeyId(cluster.root.subjectKeyId ?? keyId(0))]
     const unfit: readonly Partial<Forgery>[] = [
       { extensions: [keyUsage(0x06), basicConstraints(false), ...id] },
@@ -277,7 +277,7 @@ describe('intermediates', () => {
     }
   })
 
-  it('cannot be a node that issues', async () => {
+  it('cannot be node certificates', async () => {
     const key = createNodeKey()
     const node: Made = {
       signer: key,
@@ -289,7 +289,7 @@ describe('intermediates', () => {
     expect(await outcome([await leafOf(node), node.certificate])).toBe('PEER_ISSUER_UNFIT')
   })
 
-  it('keep to their path length', async () => {
+  it('are limited by their path length', async () => {
     const id = (byte: number, upper: Certificate = cluster.root): Forgery['extensions'] => [
       subjectKeyId(keyId(byte)),
       authorityKeyId(upper.subjectKeyId ?? keyId(0)),
@@ -303,12 +303,12 @@ describe('intermediates', () => {
     expect(await outcome([await leafOf(inner), inner.certificate, roomy.certificate])).toBe('ok')
   })
 
-  it('prove nothing with a signature of another key', async () => {
+  it('are refused if another key has signed them', async () => {
     const one = await makeCa('one', 1, null, { signer: createNodeKey() })
     expect(await outcome([await leafOf(one), one.certificate])).toBe('PEER_UNTRUSTED')
   })
 
-  it('must be named by what they signed, by name and by key identifier', async () => {
+  it('must match the issuer name and the authority key identifier of the certificates that they sign', async () => {
     const one = await makeCa('one', 1, null)
     const id = authorityKeyId(one.certificate.subjectKeyId ?? keyId(0))
     const otherName = await leaf({ issuer: forgeName([CN, 'other']), signer: one.signer, extensions: [...LEAF, id] })
@@ -317,12 +317,12 @@ describe('intermediates', () => {
     expect(await outcome([otherId])).toBe('PEER_UNTRUSTED')
   })
 
-  it('must have a key of the kind that the signature is of, whatever the verifier says', async () => {
+  it('must have a key type that matches the signature algorithm, whatever the verifier returns', async () => {
     const certificate = await leaf({ algorithm: 'ed25519' })
     expect(await outcome([certificate], { verifier: { verify: () => true } })).toBe('PEER_UNTRUSTED')
   })
 
-  it('do not count against a path length when they bear the name of their issuer', async () => {
+  it('do not count against a path length if they have the same name as their issuer', async () => {
     const name = cluster.root.subject.der
     const rootKey = createNodeKey()
     const limited = parseCertificate(
@@ -350,13 +350,13 @@ describe('intermediates', () => {
 })
 
 describe('while a root rotates', () => {
-  // The next root, and its twin signed by the present one: with a name of its own, or with the same name as Docker does it.
+  // `twin` is the next root, cross-signed by the current root. It has its own name, or the same name as in Docker.
   it.each([
     { shape: 'a name of its own', commonName: 'swarm-ca-2', withId: true },
     { shape: 'the same name and key identifiers', commonName: 'swarm-ca', withId: true },
     { shape: 'the same name and no authority key identifier in the twin', commonName: 'swarm-ca', withId: false },
   ])(
-    'a leaf of the next root is trusted by who knows the old one, the new one, or both ($shape)',
+    'a leaf of the next root is accepted by peers that trust the old root, the new root, or both ($shape)',
     async ({ commonName, withId }) => {
       const next = await testCluster({ now: NOW, commonName })
       const id = withId ? [authorityKeyId(cluster.root.subjectKeyId ?? new Uint8Array(1))] : []
@@ -377,7 +377,7 @@ describe('while a root rotates', () => {
     },
   )
 
-  it('an old root that has ended does not stand in the way of the new one', async () => {
+  it('an expired root does not prevent verification with a valid root for the same key', async () => {
     const next = await testCluster({ now: NOW })
     const ended = parseCertificate(
       await forge({

@@ -55,8 +55,8 @@ const finished = (state: FoundedAuthority): FoundedAuthority =>
     ),
   )
 
-describe('a root that the log brings', () => {
-  it('counts when the root in force has signed it, also in the shape that Docker gives it', async () => {
+describe('a new root in the log', () => {
+  it('is accepted if the current root has cross-signed it, also in Docker’s form', async () => {
     const state = foundedOn(one, now)
     expect(isLetIn(state, started(two, (await crossed(two, one, now)).pem))).toBe(true)
     expect(isLetIn(state, started(two, (await dockerCrossed(two, one)).pem))).toBe(true)
@@ -100,7 +100,7 @@ describe('a root that the log brings', () => {
     expect(isLetIn(rotating, started(three, (await crossed(three, two, now)).pem))).toBe(false)
   })
 
-  it('is not the issuing intermediate of a manager, which the root has signed, too', async () => {
+  it('is refused if its cross-signed certificate is only the issuing intermediate of a manager', async () => {
     const cluster = await testCluster({ now })
     const manager = await cluster.issue({ role: 'manager' })
     const key = createNodeKey()
@@ -124,7 +124,7 @@ describe('a root that the log brings', () => {
     expect(isLetIn(state, started(his, intermediate.pem))).toBe(false)
   })
 
-  it('is looked at in snapshots, too', async () => {
+  it('is also checked in snapshots', async () => {
     const state = foundedOn(one, now)
     const rotating = founded(apply(state, start(two, await crossed(two, one, now), now)))
     const kept = { type: 'rotation-restored', aims: 1, bridges: [], rotation: rotating.rotation } as const
@@ -134,8 +134,8 @@ describe('a root that the log brings', () => {
   })
 })
 
-describe('the root of a state that was read whole', () => {
-  it('comes from those that were trusted before, over any number of changes', async () => {
+describe('the root of a fully loaded state', () => {
+  it('is accepted only if bridges link it to a previously trusted root, over any number of rotations', async () => {
     const first = foundedOn(one, now)
     const second = finished(founded(apply(first, start(two, await crossed(two, one, now), now))))
     const third = finished(founded(apply(second, start(three, await crossed(three, two, now), now))))
@@ -151,7 +151,7 @@ describe('the root of a state that was read whole', () => {
     expect([comes(first, two), comes(second, three), comes(third), comes(foundedOn(three, now), one, two)]).toEqual(
       Array.from({ length: 4 }, () => false),
     )
-    // A bridge that the old root has not signed leads nowhere.
+    // A bridge is not followed unless the old root has signed it.
     const bridge = { certificate: one.certificate.pem, crossSigned: three.certificate.pem, until: now }
     const made = clusterAuthority.evolve(foundedOn(three, now), {
       type: 'rotation-restored',

@@ -62,7 +62,7 @@ describe('a signer over web crypto', () => {
     }
   })
 
-  it.each(KINDS)('is the key of a root and an authority with %s', async (_, algorithm) => {
+  it.each(KINDS)('can be the key of a root and of an authority (%s)', async (_, algorithm) => {
     const signer = webCryptoSigner({ subtle: webcrypto.subtle, ...(await pairOf(algorithm)) })
     const root = await selfSignedRoot(signer, rootOptions())
     const authority = await openAuthority({ certificate: root, signer }, { verifier: systemVerifier })
@@ -73,7 +73,7 @@ describe('a signer over web crypto', () => {
     expect(peer).toMatchObject({ nodeId: grant.nodeId, role: 'worker' })
   })
 
-  it('does not belong to a certificate of another key', async () => {
+  it('is refused for a certificate of another key', async () => {
     const own = await pairOf(p256)
     const root = await selfSignedRoot(webCryptoSigner({ subtle: webcrypto.subtle, ...own }), rootOptions())
     const { privateKey } = await pairOf(p256)
@@ -84,7 +84,7 @@ describe('a signer over web crypto', () => {
     await expect(selfSignedRoot(mixed, rootOptions())).rejects.toThrowCode('AUTHORITY_KEY_MISMATCH')
   })
 
-  it('takes its bytes when it is asked, and keeps its own public key', async () => {
+  it('copies the data when sign is called, and keeps its own copy of the public key', async () => {
     const pair = await pairOf(p256)
     let finish: (() => void) | null = null
     const slow: SubtleSigning<webcrypto.CryptoKey> = {
@@ -111,7 +111,7 @@ describe('a signer over web crypto', () => {
     ['one byte less', 63],
     ['one byte more', 65],
     ['a signature of a longer key', 96],
-  ])('takes %s for no signature', async (_, length) => {
+  ])('refuses %s as a signature', async (_, length) => {
     const { publicKey } = await pairOf(p256)
     const answers = (bytes: Uint8Array): Signer =>
       webCryptoSigner({
@@ -125,7 +125,7 @@ describe('a signer over web crypto', () => {
     await expect(answers(half.reverse()).sign(DATA)).rejects.toThrowCode('SIGNER_FAILED')
   })
 
-  it('says that its holder failed, with the cause, and passes coded refusals on', async () => {
+  it('reports a failure of the provider as SIGNER_FAILED with its cause, and rethrows coded errors', async () => {
     const { publicKey } = await pairOf(p256)
     const fails = (error: Error): Signer =>
       webCryptoSigner({ subtle: { sign: async () => await Promise.reject(error) }, privateKey: 0, publicKey })
@@ -147,7 +147,7 @@ describe('a signer over web crypto', () => {
     expect(() => open(small.publicKey)).toThrowCode('PRIVATE_KEY_UNSUPPORTED')
   })
 
-  it('holds nothing that can be printed', async () => {
+  it('does not reveal its private key when it is inspected', async () => {
     const privateKey = { marked: 'secret' }
     const { publicKey } = await pairOf(p256)
     const signer = webCryptoSigner({
@@ -159,8 +159,8 @@ describe('a signer over web crypto', () => {
   })
 })
 
-describe('law: signatures of two halves', () => {
-  it('become DER that another reader takes for the same numbers', async () => {
+describe('law: raw ECDSA signatures', () => {
+  it('are converted to DER that the system verifier accepts', async () => {
     const { privateKey, publicKey } = await pairOf(p256)
     const key = createPublicKey({ key: Buffer.from(publicKey), format: 'der', type: 'spki' })
     expect(key.asymmetricKeyDetails?.namedCurve).toBe('prime256v1')
@@ -174,7 +174,7 @@ describe('law: signatures of two halves', () => {
     expect(lengths.size).toBeGreaterThan(1)
   })
 
-  it('are positive integers in the fewest bytes, and read back to the halves', () => {
+  it('are encoded as two minimal positive integers that equal r and s', () => {
     fc.assert(
       fc.property(
         fc.constantFrom(32, 48, 66),
@@ -207,10 +207,10 @@ describe('law: signatures of two halves', () => {
   })
 })
 
-describe('a root for a key that exists', () => {
+describe('a root for an existing key', () => {
   const signerOf = async (): Promise<Signer> => webCryptoSigner({ subtle: webcrypto.subtle, ...(await pairOf(p256)) })
 
-  it('is like one with a fresh key, but for its key identifier', async () => {
+  it('equals a root with a new key, except for the key and its identifier', async () => {
     const mine = await selfSignedRoot(await signerOf(), rootOptions({ clusterId: testClusterId(1) }))
     const fresh = await createRoot({ now: NOW, serial: seededRandom(3).bytes(20), clusterId: testClusterId(1) })
     const said = ({ certificate }: { readonly certificate: typeof mine }): unknown => {
@@ -227,7 +227,7 @@ describe('a root for a key that exists', () => {
     expect(root.altNames).toEqual([{ kind: 'uri', value: 'spiffe://one.test' }])
   })
 
-  it('has a lifetime and a name within bounds', async () => {
+  it('is refused with an invalid lifetime, time, name or random source', async () => {
     const signer = await signerOf()
     for (const lifetimeMs of [0, -1, Number.NaN, Number.POSITIVE_INFINITY, Date.UTC(9999, 11, 31) - NOW + 86_400_000])
       await expect(selfSignedRoot(signer, rootOptions({ lifetimeMs }))).rejects.toThrow(RangeError)

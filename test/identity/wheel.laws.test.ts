@@ -2,7 +2,7 @@ import { createSchedule, MAX_SCHEDULED, type Schedule } from '@leastwise/identit
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 
-/** The same, dumb: a list that is sorted at each look. */
+/** A simple model of a schedule: a list that is sorted at each read. */
 function sortedList() {
   const entries = new Map<number, number>()
   const inOrder = (): [number, number][] => [...entries].sort(([a, x], [b, y]) => x - y || a - b)
@@ -54,7 +54,7 @@ class Cancel implements fc.Command<ReturnType<typeof sortedList>, Schedule> {
   toString = (): string => `cancel(${this.id})`
 }
 
-/** The clock of a take may be anything: it jumps in both directions. */
+/** Takes the due entries at any time, because the clock may jump in both directions. */
 class Take implements fc.Command<ReturnType<typeof sortedList>, Schedule> {
   readonly now: number
   readonly max: number
@@ -80,7 +80,7 @@ const commands = fc.commands(
 )
 
 describe('a schedule', () => {
-  it('law: gives what a sorted list gives, whatever is added, moved and cancelled, and however the clock jumps', () => {
+  it('law: agrees with a sorted list for any additions, moves, cancellations and clock jumps', () => {
     fc.assert(
       fc.property(fc.nat(40), commands, (capacity, orders) => {
         fc.modelRun(() => ({ model: sortedList(), real: createSchedule({ capacity }) }), orders)
@@ -89,7 +89,7 @@ describe('a schedule', () => {
     )
   })
 
-  it('law: what was added comes once, in order, over any batches', () => {
+  it('law: returns each entry once and in order, for any batch size', () => {
     fc.assert(
       fc.property(fc.array(at, { maxLength: 600 }), fc.integer({ min: 1, max: 50 }), (instants, max) => {
         const schedule = createSchedule()
@@ -104,7 +104,7 @@ describe('a schedule', () => {
     )
   })
 
-  it('holds instants beyond any timer', () => {
+  it('holds times that are too far away for a timer', () => {
     const schedule = createSchedule()
     const century = 100 * 365 * 86_400_000
     schedule.add(3, century)
@@ -114,7 +114,7 @@ describe('a schedule', () => {
     expect(schedule.nextAt()).toBe(null)
   })
 
-  it('wants whole numbers that it has room for, and finite instants', () => {
+  it('requires ids and capacities that are whole numbers in range, and finite times', () => {
     const schedule = createSchedule()
     for (const wrong of [-1, 1.5, Number.NaN, MAX_SCHEDULED])
       expect(() => {

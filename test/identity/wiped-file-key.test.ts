@@ -4,7 +4,7 @@ import { expect, it } from 'vitest'
 import { tempDir } from '../support/temp-dir.ts'
 import { testCluster } from '../support/test-authority.ts'
 
-it('the key of a key file is in memory no longer than it takes to save or open it', async () => {
+it('the encryption key of a key file is wiped after each save and each load', async () => {
   const node = await (await testCluster()).issue()
   const { privateKey, certificateChain, trustBundle } = node
   const content = { privateKey, certificateChain, trustBundle, companion: {} }

@@ -53,7 +53,7 @@ const first = (decider: { readonly initial: unknown }, command: object) =>
   decideOn(wrong(decider), decider.initial, command)
 const onMembers = (command: object) => decideOn(wrong(identity.membership), members, command)
 
-/** A title, a call, and the name that the error must give. */
+/** Each case has a title, a call, and the argument name that the error must contain. */
 const CASES: readonly (readonly [string, () => unknown, string])[] = [
   ['an unknown role in a grant', () => issue({ role: 'admin' }), 'role'],
   ['no role in a grant', () => issue({ role: undefined }), 'role'],
@@ -190,7 +190,7 @@ describe('a value of a wrong type', () => {
     expect(existsSync(path)).toBe(false)
   })
 
-  it('is not signed by a Web Crypto key, which still takes an ArrayBuffer as its public key', async () => {
+  it('is not signed by a Web Crypto signer, which still accepts an ArrayBuffer as its public key', async () => {
     const { subtle } = webcrypto
     const { privateKey, publicKey } = await subtle.generateKey({ name: 'ECDSA', namedCurve: 'P-256' }, false, ['sign'])
     const key = identity.webCryptoSigner({
@@ -202,11 +202,11 @@ describe('a value of a wrong type', () => {
     await identity.verifyCsr(await identity.createCsr(key), systemVerifier)
   })
 
-  it('from a signer does not become a certificate request', async () => {
+  it('is refused as the signature of a certificate request', async () => {
     await expect(identity.createCsr({ ...signer, sign: () => wrong(new ArrayBuffer(64)) })).rejects.toThrow(TypeError)
   })
 
-  it('still works where the result is right: a date is compared like a number', async () => {
+  it('is accepted if the result is still right: a date is compared like a number', async () => {
     const date = wrong(new Date(now))
     expect(identity.isNodeEvicted(evicted, nodeId, date)).toBe(true)
     const peer = await identity.verifyPeer([node.certificate], { ...needs, roots: [root], clusterId, now: date })

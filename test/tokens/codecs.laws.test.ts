@@ -19,7 +19,7 @@ const oneOf = (letters: string) => fc.nat(letters.length - 1).map((at) => letter
 const digits = (length: number) =>
   fc.string({ unit: oneOf('0123456789abcdefghijklmnopqrstuvwxyz'), minLength: length, maxLength: length })
 
-/** The value again as text, or `null` for a refusal with one of the codes; anything else that is thrown fails the law. */
+/** Returns the parsed value as text, or `null` if it is refused with one of the codes. Rethrows any other error. */
 function attempt(codes: readonly string[], parse: () => string): string | null {
   try {
     return parse()
@@ -47,7 +47,7 @@ const mangled = (text: string) =>
     .map(([at, cut, put]) => text.slice(0, at) + put + text.slice(at + cut))
 
 describe('join tokens', () => {
-  it('parse undoes format', () => {
+  it('are unchanged after formatting and parsing', () => {
     fc.assert(
       fc.property(bytes(32), bytes(16), (trustDigest, secret) => {
         const text = formatJoinToken({ trustDigest, secret: new TokenSecret(secret) })
@@ -61,7 +61,7 @@ describe('join tokens', () => {
     )
   })
 
-  it('whatever parses is its own only text, and everything else is refused with a code', () => {
+  it('are accepted only in their canonical form, and any other text is refused with a code', () => {
     const inputs = fc.oneof(
       tokenLike,
       mangled(engineVectors[0]!.tokens[0]!.text),
@@ -84,13 +84,13 @@ describe('join tokens', () => {
 })
 
 describe('unlock keys', () => {
-  it('parse undoes format', () => {
+  it('are unchanged after formatting and parsing', () => {
     fc.assert(
       fc.property(bytes(32), (key) => parseUnlockKey(formatUnlockKey(new UnlockKey(key))).expose(toHex) === toHex(key)),
     )
   })
 
-  it('whatever parses is its own only text, and everything else is refused with a code', () => {
+  it('are accepted only in their canonical form, and any other text is refused with a code', () => {
     const letters = fc.string({ unit: oneOf('ABCDwxyz0189+/=-_ \n'), maxLength: 50 })
     const inputs = fc.oneof(
       fc.string({ unit: codePoint, maxLength: 100 }),
@@ -105,7 +105,7 @@ describe('unlock keys', () => {
 })
 
 describe('ids', () => {
-  it('are accepted as made', () => {
+  it('are accepted by parseId if createId has made them', () => {
     fc.assert(
       fc.property(bytes(17), (random) => {
         const id = createId({ bytes: () => Uint8Array.from(random) })
@@ -114,7 +114,7 @@ describe('ids', () => {
     )
   })
 
-  it('everything else is refused with a code', () => {
+  it('are accepted unchanged or refused with a code, for any text', () => {
     const inputs = fc.oneof(fc.string({ unit: codePoint, maxLength: 40 }), mangled('hvy0lj3x0b883f8e30fyp2172'))
     fc.assert(
       fc.property(inputs, (text) => [text, null].includes(readId(text))),

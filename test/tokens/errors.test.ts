@@ -1,7 +1,7 @@
 import { TOKEN_ERROR_CODES, TokenError } from '@leastwise/tokens'
 import { expect, it } from 'vitest'
 
-it('an error carries its code, its facts and its cause', () => {
+it('a TokenError has its code, its details and its cause', () => {
   const cause = new Error('deeper')
   const error = new TokenError('TOKEN_EXPIRED', 'token has expired', { tokenId: 'hvy0lj3x0b883f8e30fyp2172', cause })
   expect(error).toBeInstanceOf(Error)
@@ -9,7 +9,7 @@ it('an error carries its code, its facts and its cause', () => {
   expect(error.cause).toBe(cause)
 })
 
-it('facts that do not concern an error are null, and no cause is made up', () => {
+it('a TokenError has null for the details that were not given, and no cause unless one was given', () => {
   const error = new TokenError('TOKEN_MALFORMED', 'x')
   expect([error.tokenId, error.expectedDigest, error.seenDigest]).toEqual([null, null, null])
   expect('cause' in error).toBe(false)

@@ -14,7 +14,7 @@ describe('createId', () => {
     expect(random.draws.map((draw) => draw.length)).toEqual([17])
   })
 
-  it('refuses a random source that gives too little', () => {
+  it('refuses a random source that returns too few bytes', () => {
     expect(() => createId({ bytes: () => new Uint8Array(16) })).toThrow(RangeError)
   })
 })

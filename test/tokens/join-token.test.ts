@@ -72,7 +72,7 @@ describe('parseJoinToken', () => {
     expect(() => parseJoinToken(text)).toThrowCode('TOKEN_MALFORMED')
   })
 
-  it.each(['3', '10', '9999'])('says so when the version is %s', (version) => {
+  it.each(['3', '10', '9999'])('reports version %s as unsupported', (version) => {
     expect(() => parseJoinToken(`SWMTKN-${version}-${DIGEST}-${SECRET}`)).toThrowCode('TOKEN_UNSUPPORTED_VERSION')
   })
 
@@ -82,7 +82,7 @@ describe('parseJoinToken', () => {
     }
   })
 
-  it('takes a flipped bit in any character as another token or as none, and never as the same', () => {
+  it('reads a token with a flipped bit as a different token, or refuses it', () => {
     for (const text of [V1, V2]) {
       for (let at = 0; at < text.length; at += 1) {
         for (let bit = 0; bit < 16; bit += 1) {
@@ -120,7 +120,7 @@ describe('createJoinToken', () => {
     expect(parseJoinToken(made.token)).toEqual(made)
   })
 
-  it('keeps a digest of its own', () => {
+  it('keeps its own copy of the digest', () => {
     const trustDigest = fromHex(joinTokenVectors[0]!.digestHex)
     const made = createJoinToken({ trustDigest, random: seededRandom(1) })
     const { token } = made
@@ -128,13 +128,13 @@ describe('createJoinToken', () => {
     expect(made.token).toBe(token)
   })
 
-  it('refuses a digest of another length and a random source that gives too little', () => {
+  it('refuses a digest of the wrong length, and a random source that returns too few bytes', () => {
     expect(() => createJoinToken({ trustDigest: new Uint8Array(31), random: seededRandom(1) })).toThrow(RangeError)
     const short = { bytes: () => new Uint8Array(8) }
     expect(() => createJoinToken({ trustDigest: new Uint8Array(32), random: short })).toThrow(RangeError)
   })
 
-  it('no longer gives its text once the secret is wiped', () => {
+  it('returns a token whose text cannot be read after its secret is wiped', () => {
     const made = createJoinToken({ trustDigest: new Uint8Array(32), random: seededRandom(1) })
     made.secret[Symbol.dispose]()
     expect(() => made.token).toThrow(TypeError)

@@ -33,7 +33,7 @@ const PLAIN_ENV: NodeJS.ProcessEnv = {
   GIT_CEILING_DIRECTORIES: tmpdir(),
 }
 
-/** The command as a process. Whatever it does, it prints no part of a marked secret. */
+/** Runs the command as a process, and checks that it prints no part of a marked secret. */
 function run(cwd: string, args: readonly string[], options: { readonly env?: NodeJS.ProcessEnv } = {}): Ran {
   const done = spawnSync(process.execPath, [BIN, ...args], { cwd, encoding: 'utf8', env: PLAIN_ENV, ...options })
   expect(MARKS.filter((mark) => `${done.stdout}${done.stderr}`.includes(mark))).toEqual([])
@@ -66,13 +66,13 @@ async function inProcess(args: readonly string[]): Promise<{ code: LeakExitCode;
 }
 
 describe('leastwise-scan-leaks', () => {
-  it('is silent and says 0 when there is nothing', () => {
+  it('prints nothing and exits with 0 if there is no leak', () => {
     const dir = tempDir()
     writeFileSync(join(dir, 'file'), 'SWMTKN-1-placeholder')
     expect(run(dir, ['.'])).toEqual({ status: 0, out: '', err: '' })
   })
 
-  it('says where and what, and 1', () => {
+  it('prints the location and the kind of each leak, and exits with 1', () => {
     const dir = tempDir()
     writeFileSync(join(dir, 'a b.txt'), `\n  "${MARKED_TOKEN}"\n${MARKED_KEY}`)
     expect(run(dir, ['a b.txt'])).toEqual({
@@ -82,7 +82,7 @@ describe('leastwise-scan-leaks', () => {
     })
   })
 
-  it('prints one object a line with --json', () => {
+  it('prints one JSON object per line with --json', () => {
     const dir = tempDir()
     writeFileSync(join(dir, 'file'), `${MARKED_TOKEN}\n${MARKED_KEY}`)
     const { status, out } = run(dir, ['--json', 'file', 'absent'])
@@ -118,7 +118,7 @@ describe('leastwise-scan-leaks', () => {
     ])
   })
 
-  it('says 2 when something could not be read and nothing was found, 1 when something was', async () => {
+  it('exits with 2 if a path is unreadable and no leak was found, and with 1 if a leak was found', async () => {
     const dir = tempDir()
     writeFileSync(join(dir, 'file'), MARKED_KEY)
     symlinkSync('file', join(dir, 'link'))
@@ -132,12 +132,13 @@ describe('leastwise-scan-leaks', () => {
     expect((await inProcess([absent, dir])).code).toBe(1)
   })
 
-  it('says 2 for a file that its user may not read', () => {
+  it('exits with 2 for a file that its user may not read', () => {
     const dir = tempDir()
     writeFileSync(join(dir, 'file'), MARKED_KEY)
     chmodSync(join(dir, 'file'), 0)
     chmodSync(dir, 0o755)
-    // Root reads every file, so the process changes its user. It loads the command first: that user may not reach the clone.
+    // Root can read every file, so the process changes its user. It loads the command first, because the new user may
+    // have no access to the repository.
     const asOrdinaryUser = `
       const { runLeakCommand } = await import(${JSON.stringify(BUILT)})
       process.setuid(65534)
@@ -157,20 +158,20 @@ describe('leastwise-scan-leaks', () => {
     ['an option that is a token', [`--token=${MARKED_TOKEN}`]],
     ['a value for a flag', [`--json=${MARKED_TOKEN}`, 'x']],
     ['only --json', ['--json']],
-  ])('says 2 for %s, and repeats none of it', async (_what, args) => {
+  ])('exits with 2 for %s, and does not echo the arguments', async (_what, args) => {
     const { code, out, err } = await inProcess(args)
     expect({ code, out }).toEqual({ code: 2, out: '' })
     expect(err).toMatch(/see --help\n$/)
     expect(MARKS.filter((mark) => err.includes(mark))).toEqual([])
   })
 
-  it('explains itself', async () => {
+  it('prints its usage with --help', async () => {
     const { code, out } = await inProcess(['--help'])
     expect(code).toBe(0)
     for (const word of ['PATH...', '--staged', '--json', 'Exit code']) expect(out).toContain(word)
   })
 
-  it('prints no secret that is in a path, and no path that forges a line or commands the terminal', () => {
+  it('redacts secrets in paths, and escapes line breaks and terminal control characters', () => {
     const dir = tempDir()
     mkdirSync(join(dir, MARKED_TOKEN))
     writeFileSync(join(dir, MARKED_TOKEN, 'x'), MARKED_KEY)
@@ -188,13 +189,13 @@ describe('leastwise-scan-leaks', () => {
     expect(run(dir, ['--json', '.']).status).toBe(1)
   })
 
-  it('takes what follows -- for paths', async () => {
+  it('treats the arguments after -- as paths', async () => {
     expect((await inProcess(['--', '--json'])).err).toBe('leastwise-scan-leaks: --json: is not there\n')
   })
 })
 
 describe.skipIf(!hasGit)('leastwise-scan-leaks --staged', () => {
-  it('looks at what is staged, not at the work tree', () => {
+  it('scans the staged content, and not the work tree', () => {
     const dir = repository()
     writeFileSync(join(dir, 'staged'), `\n ${MARKED_TOKEN}`)
     writeFileSync(join(dir, 'harmless'), 'x')
@@ -206,7 +207,7 @@ describe.skipIf(!hasGit)('leastwise-scan-leaks --staged', () => {
     expect(run(dir, ['--staged'])).toMatchObject({ status: 1, out: 'harmless:1:1: unlock-key\n' })
   })
 
-  it('looks below the paths that are named, and names all from the top', () => {
+  it('scans only below the given paths, and prints paths relative to the root of the repository', () => {
     const dir = repository()
     mkdirSync(join(dir, 'sub/deep'), { recursive: true })
     for (const name of ['top', 'sub/one', 'sub/deep/two']) writeFileSync(join(dir, name), MARKED_KEY)
@@ -222,7 +223,7 @@ describe.skipIf(!hasGit)('leastwise-scan-leaks --staged', () => {
     expect(run(sub, ['--staged', 'deep']).out).toBe('sub/deep/two:1:1: unlock-key\n')
   })
 
-  it('takes patterns and exact names, and refuses what names nothing', () => {
+  it('accepts patterns and exact names, and refuses a pattern that matches no file', () => {
     const dir = repository()
     mkdirSync(join(dir, 'src'))
     for (const name of ['src/a.txt', 'src/[id].txt', 'src/i.txt']) writeFileSync(join(dir, name), MARKED_KEY + name)
@@ -237,7 +238,7 @@ describe.skipIf(!hasGit)('leastwise-scan-leaks --staged', () => {
     for (const known of ['src/a.txt', 'src/i.txt', 'src']) expect(run(dir, ['--staged', known]).status).toBe(0)
   })
 
-  it('reads what Git LFS keeps, and tells what is not here', () => {
+  it('scans the content of Git LFS files, and reports content that has not been fetched', () => {
     const dir = repository()
     const content = `${MARKED_KEY}\n`
     const name = createHash('sha256').update(content).digest('hex')
@@ -250,7 +251,7 @@ describe.skipIf(!hasGit)('leastwise-scan-leaks --staged', () => {
     expect(run(dir, ['--staged'])).toMatchObject({ status: 1, out: 'dump:1:1: unlock-key\n' })
   })
 
-  it('reads changes, renames, links and names of any kind, and not what is deleted or unchanged', () => {
+  it('scans changed and renamed files, links and unusual names, but no deleted or unchanged files', () => {
     const dir = repository()
     for (const name of ['kept', 'deleted', 'before', 'changed']) writeFileSync(join(dir, name), MARKED_KEY + name)
     git(dir, 'add', '.')
@@ -272,7 +273,7 @@ describe.skipIf(!hasGit)('leastwise-scan-leaks --staged', () => {
     ])
   })
 
-  it('prints no secret of a name', () => {
+  it('redacts a secret in a file name', () => {
     const dir = repository()
     writeFileSync(join(dir, MARKED_TOKEN), '')
     git(dir, 'add', '.')
@@ -297,13 +298,13 @@ describe.skipIf(!hasGit)('leastwise-scan-leaks --staged', () => {
     ])
   })
 
-  it('passes over submodules', () => {
+  it('skips submodules', () => {
     const dir = repository()
     git(dir, 'update-index', '--add', '--cacheinfo', `160000,${'1'.repeat(40)},module`)
     expect(run(dir, ['--staged'])).toEqual({ status: 0, out: '', err: '' })
   })
 
-  it('tells of content that git has lost', () => {
+  it('reports a staged object that is missing from the repository', () => {
     const dir = repository()
     for (const name of ['a', 'b']) writeFileSync(join(dir, name), `${MARKED_KEY} ${name}`)
     git(dir, 'add', '.')
@@ -318,7 +319,7 @@ describe.skipIf(!hasGit)('leastwise-scan-leaks --staged', () => {
     })
   })
 
-  it('says 2 and the reason of git where that cannot help', () => {
+  it('exits with 2 and prints the reason if git fails or is not installed', () => {
     const dir = tempDir()
     const refusal = (cwd: string, args: readonly string[], env = PLAIN_ENV): string => {
       const { status, out, err } = run(cwd, args, { env })
@@ -328,12 +329,12 @@ describe.skipIf(!hasGit)('leastwise-scan-leaks --staged', () => {
     expect(refusal(dir, ['--staged'])).toContain('not a git repository')
     expect(refusal(repository(), ['--staged'], { PATH: dir })).toContain('not installed')
     expect(refusal(repository(), ['--staged', dir])).toContain('outside repository')
-    // Git's own switch for its tests.
+    // Git has this variable for its own tests. It makes the repository appear to belong to another user.
     const foreign = { ...PLAIN_ENV, GIT_TEST_ASSUME_DIFFERENT_OWNER: '1' }
     expect(refusal(repository(), ['--staged'], foreign)).toContain('safe.directory')
   })
 
-  it('stops a commit as a hook, and lets a clean one pass', () => {
+  it('blocks a commit with a leak as a pre-commit hook, and allows a clean commit', () => {
     const dir = repository()
     const hook = join(dir, '.git/hooks/pre-commit')
     mkdirSync(join(dir, '.git/hooks'), { recursive: true })
@@ -345,7 +346,7 @@ describe.skipIf(!hasGit)('leastwise-scan-leaks --staged', () => {
     expect(refused.status).toBe(1)
     expect(refused.out + refused.err).toContain(`file:1:1: join-token ${HINT}`)
     writeFileSync(join(dir, 'file'), 'clean')
-    // `-a` makes git use an index of its own for the commit; the hook must see that one.
+    // With `-a`, git uses a temporary index for the commit. The hook must scan that index.
     expect(git(dir, 'commit', '-a', '--message', 'x').status).toBe(0)
     writeFileSync(join(dir, 'file'), MARKED_TOKEN)
     expect(git(dir, 'commit', '-a', '--message', 'x').status).toBe(1)
@@ -361,7 +362,7 @@ describe.skipIf(!hasGit)('leastwise-scan-leaks --staged', () => {
 })
 
 describe.skipIf(!hasGit)('leastwise-scan-leaks --history', () => {
-  it('names the commit that brought a leak in, in a file, a name or a message, though it is gone by now', () => {
+  it('names the commit that introduced a leak in a file, a name or a message, even if it was removed later', () => {
     const dir = repository()
     const commit = (message: string): string => {
       git(dir, 'add', '--all')
@@ -390,7 +391,7 @@ describe.skipIf(!hasGit)('leastwise-scan-leaks --history', () => {
     expect(JSON.parse(found ?? '')).toMatchObject({ commit: two, path: 'a/notes', line: 2 })
   })
 
-  it('says 0 for a clean history, and 2 for one that is cut off or not there', () => {
+  it('exits with 0 for a clean history, and with 2 for a shallow or missing history', () => {
     const dir = repository()
     writeFileSync(join(dir, 'file'), 'clean')
     git(dir, 'add', '.')
@@ -408,7 +409,7 @@ describe.skipIf(!hasGit)('leastwise-scan-leaks --history', () => {
 })
 
 describe('leastwise-scan-leaks --allow', () => {
-  it('passes over the examples in its file, and over no other leak', () => {
+  it('skips only the leaks that its file lists', () => {
     const dir = tempDir()
     writeFileSync(join(dir, 'docs'), `${MARKED_TOKEN}\n${MARKED_KEY}`)
     writeFileSync(join(dir, 'allowed'), `# examples\n\n${fingerprintOf(MARKED_TOKEN)}  the token in the docs\r\n`)
@@ -428,12 +429,12 @@ describe('leastwise-scan-leaks --allow', () => {
 })
 
 describe('leastwise-scan-leaks in a pipe', () => {
-  it('reads what is piped in', () => {
+  it('scans its standard input', () => {
     const ran = spawnSync(process.execPath, [BIN, '-'], { input: `x\n${MARKED_KEY}`, encoding: 'utf8' })
     expect({ status: ran.status, out: ran.stdout }).toEqual({ status: 1, out: '-:2:1: unlock-key\n' })
   })
 
-  it('takes silence for no clean text: the command before it may have failed', () => {
+  it('reports empty input as an error, because the previous command may have failed', () => {
     const ran = spawnSync(process.execPath, [BIN, '-'], { input: '', encoding: 'utf8' })
     expect({ status: ran.status, err: ran.stderr }).toEqual({
       status: 2,
@@ -441,7 +442,7 @@ describe('leastwise-scan-leaks in a pipe', () => {
     })
   })
 
-  it('reads the output of a command that a shell puts in place of a file', () => {
+  it('scans the output of a process substitution', () => {
     const script = '"$0" "$1" <(echo "$2")'
     const ran = spawnSync('bash', ['-c', script, process.execPath, BIN, MARKED_KEY], { encoding: 'utf8' })
     expect(ran.status).toBe(1)

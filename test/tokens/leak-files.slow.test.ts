@@ -36,7 +36,7 @@ const brief = (findings: readonly FileFinding[], dir: string) =>
   })
 
 describe('scanFiles', () => {
-  it('walks directories in the order of names, hidden ones too, and tells each leak before the end of its file', async () => {
+  it('walks directories in name order, also hidden ones, and reports leaks before their file’s end', async () => {
     const dir = tempDir()
     mkdirSync(join(dir, 'b/.deep/er'), { recursive: true })
     mkdirSync(join(dir, 'empty'))
@@ -69,7 +69,7 @@ describe('scanFiles', () => {
     )
   })
 
-  it('finds a token across any two reads', async () => {
+  it('finds a token that spans two reads, at any split point', async () => {
     const dir = tempDir()
     const paths: string[] = []
     for (let shift = 0; shift <= TOKEN.length; shift += 1) {
@@ -99,11 +99,11 @@ describe('scanFiles', () => {
     ['UTF-32, little-endian', Buffer.concat([LITTLE, ZEROS, wider(TEXT, 4, 0)])],
     ['UTF-32, big-endian', Buffer.concat([ZEROS, BIG, wider(TEXT, 4, 3)])],
     ['other letters of UTF-16 with the byte of a line feed', Buffer.from(`\ufeffਅĊ\n  ${TOKEN}`, 'utf16le')],
-  ])('reads %s, in its own columns', async (_form, bytes) => {
+  ])('reads %s, and counts columns in that encoding', async (_form, bytes) => {
     const dir = tempDir()
     writeFileSync(join(dir, 'wide'), bytes)
     expect(brief(await scan([dir]), dir)).toEqual(['wide content 2:3 join-token', `wide ${bytes.length}`])
-    // The mark is no letter.
+    // The byte order mark does not count as a column.
     const first = bytes.subarray(0, 2).equals(LITTLE) || bytes.subarray(0, 2).equals(BIG) ? bytes.subarray(0, 2) : ZEROS
     writeFileSync(join(dir, 'wide'), Buffer.concat([first, Buffer.from(KEY, 'utf16le')]))
     const [found] = await scan([dir])
@@ -125,13 +125,13 @@ describe('scanFiles', () => {
     ['plain text behind marked UTF-16 with Chinese lines', [wide(`\ufeff${NOTES}`), Buffer.from(TOKEN)], 3],
     ['plain text behind a mark of UTF-8', [Buffer.from(`\ufeff${TOKEN}`)], 1],
     ['both by turns', [wide(`\ufeffx\r\n`), Buffer.from('plain text of some length, as it is\r\n'), wide(TOKEN)], 3],
-  ])('names the line that editors show in %s', async (_form, parts, line) => {
+  ])('reports the line number that editors show in %s', async (_form, parts, line) => {
     const dir = tempDir()
     writeFileSync(join(dir, 'notes'), Buffer.concat(parts))
     expect(brief(await scan([dir]), dir)[0]).toBe(`notes content ${line}:1 join-token`)
   })
 
-  it('finds letters of two and four bytes in the middle of a binary file, at odd places too, and everything only once', async () => {
+  it('finds each leak once in two-byte or four-byte characters at any offset of a binary file', async () => {
     const dir = tempDir()
     const parts = [Buffer.alloc(7, 1), wider(KEY, 2, 0), Buffer.from('\x01\x02'), wider(TOKEN, 4, 0), Buffer.from(KEY)]
     writeFileSync(join(dir, 'file'), Buffer.concat(parts))
@@ -150,7 +150,7 @@ describe('scanFiles', () => {
     ])
   })
 
-  it('finds letters of two bytes across any two reads', async () => {
+  it('finds a leak in two-byte characters that spans two reads', async () => {
     const dir = tempDir()
     const paths: string[] = []
     for (let shift = 0; shift <= 2 * KEY.length; shift += 7) {
@@ -161,7 +161,7 @@ describe('scanFiles', () => {
     expect(found).toEqual(paths.map((_path, at) => Math.floor(((1 << 18) - 7 * at) / 2)))
   })
 
-  it.skipIf(!onLinux)('reads files whose names are no UTF-8, and what is below such directories', async () => {
+  it.skipIf(!onLinux)('reads files and directories whose names are not UTF-8', async () => {
     const dir = tempDir()
     const named = (...parts: readonly (string | number)[]): Buffer =>
       Buffer.concat([dir, ...parts].map((part) => (typeof part === 'number' ? Buffer.of(part) : Buffer.from(part))))
@@ -176,7 +176,7 @@ describe('scanFiles', () => {
     ])
   })
 
-  it('passes over links and pipes on its way, and tells of those that were named', async () => {
+  it('skips links and pipes in a directory, and reports them if they are given as paths', async () => {
     const dir = tempDir()
     const outside = tempDir()
     writeFileSync(join(outside, 'file'), TOKEN)
@@ -195,7 +195,7 @@ describe('scanFiles', () => {
     ])
   })
 
-  it('goes on after what it cannot read', async () => {
+  it('continues after a path that it cannot read', async () => {
     const dir = tempDir()
     writeFileSync(join(dir, 'file'), KEY)
     const paths = [join(dir, 'absent'), join(dir, 'file/below'), `${dir}/zero\0byte`, '', join(dir, 'file')]
@@ -209,24 +209,24 @@ describe('scanFiles', () => {
     ])
   })
 
-  it.skipIf(!onLinux)('tells of a file that fails while it is read', async () => {
+  it.skipIf(!onLinux)('reports a file that fails while it is read', async () => {
     expect(await scan(['/proc/self/mem'])).toEqual([{ type: 'unread', path: '/proc/self/mem', reason: 'failed' }])
   })
 
-  it.skipIf(!onLinux)('is soon done with files that claim to be empty and have no end', async () => {
+  it.skipIf(!onLinux)('finishes quickly for an endless file that reports a size of zero', async () => {
     const [found, ...more] = brief(await scan(['/proc/self/pagemap']), '')
     expect(found).toMatch(/^proc\/self\/pagemap (?:too-large|denied)$/)
     expect(more).toEqual([])
   })
 
-  it('tells of content that Git LFS keeps elsewhere', async () => {
+  it('reports a Git LFS pointer, whose content is stored elsewhere', async () => {
     const dir = tempDir()
     const pointer = `version https://git-lfs.github.com/spec/v1\noid sha256:${'a'.repeat(64)}\nsize 12345\n`
     writeFileSync(join(dir, 'dump.sql'), pointer)
     expect(brief(await scan([dir]), dir)).toEqual(['dump.sql pointer'])
   })
 
-  it('gives others their turn while it reads', async () => {
+  it('yields to the event loop while it reads', async () => {
     const dir = tempDir()
     writeFileSync(join(dir, 'large'), Buffer.alloc(1 << 25, 'x'))
     let turns = 0
@@ -251,13 +251,13 @@ describe('scanFiles', () => {
     }
   })
 
-  it.skipIf(!onLinux)('keeps the limit for a file that does not say its size', async () => {
+  it.skipIf(!onLinux)('applies the limit to a file that does not report its size', async () => {
     expect(await scan(['/proc/self/maps'], { maxFileBytes: 100 })).toEqual([
       { type: 'unread', path: '/proc/self/maps', reason: 'too-large' },
     ])
   })
 
-  it('finds secrets in names, once each, and never gives such a path back', async () => {
+  it('finds each secret in a name once, and redacts it in every returned path', async () => {
     const dir = tempDir()
     mkdirSync(join(dir, MARKED_TOKEN))
     writeFileSync(join(dir, MARKED_TOKEN, 'a'), '')
@@ -295,7 +295,7 @@ describe('scanFiles', () => {
     const findings = scanFiles([dir], { signal: controller.signal })
     expect((await findings.next()).value).toMatchObject({ type: 'leak' })
     controller.abort(reason)
-    // What was read already may still be told.
+    // Findings from data that was already read may still be reported.
     await expect(
       (async () => {
         for await (const finding of findings) expect(finding.path).toBe(`${dir}/a`)
@@ -303,7 +303,7 @@ describe('scanFiles', () => {
     ).rejects.toBe(reason)
   })
 
-  it.skipIf(!onLinux)('closes the file when the caller has seen enough', async () => {
+  it.skipIf(!onLinux)('closes the file when the caller stops iterating', async () => {
     const file = join(tempDir(), 'file')
     writeFileSync(file, KEY)
     const isOpen = () =>
@@ -311,7 +311,7 @@ describe('scanFiles', () => {
         try {
           return readlinkSync(`/proc/self/fd/${fd}`) === file
         } catch {
-          return false // it was the one through which the directory was listed
+          return false // This descriptor listed the directory, and is closed already.
         }
       })
     for await (const finding of scanFiles([file], { signal: new AbortController().signal })) {
@@ -338,10 +338,10 @@ describe('the byte scanner', () => {
         Buffer.from(parts.join(''), 'utf16le').swap16(),
       ),
     )
-  // Such as text to which another program has appended.
+  // Mixed encodings occur, for example, when another program has appended to a file.
   const content = fc.array(part, { minLength: 1, maxLength: 3 }).map((parts) => Buffer.concat(parts))
 
-  it('finds the same however the bytes are cut', () => {
+  it('finds the same leaks however the bytes are split', () => {
     fc.assert(
       fc.property(content, fc.integer({ min: 1, max: 120 }), (bytes, step) => {
         const cut = createByteScanner()
@@ -359,7 +359,7 @@ describe('the byte reader', () => {
     for (let at = 0; at < bytes.length; at += step) yield bytes.subarray(at, at + step)
   }
 
-  it('takes lines and stretches apart however they come', async () => {
+  it('reads lines and byte ranges correctly for any chunk size', async () => {
     const bytes = Buffer.from('id blob 5\nab\ncd\n\nlast')
     for (let step = 1; step <= bytes.length; step += 1) {
       const reader = byteReader(cut(bytes, step))
@@ -373,7 +373,7 @@ describe('the byte reader', () => {
     }
   })
 
-  it('gives up on a line without end', async () => {
+  it('returns null for a line that is too long', async () => {
     const reader = byteReader(cut(Buffer.alloc(1 << 16, 'x'), 1000))
     expect(await reader.line()).toBeNull()
   })

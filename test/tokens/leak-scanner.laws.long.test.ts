@@ -26,7 +26,7 @@ const unlockKey = bytes(32).map((key) => ({
   digestPrefix: null,
   kind: 'unlock-key' as const,
 }))
-// Splitting a key costs more than all else here, so that the texts share some.
+// Splitting a key is the slowest step here, so all texts use the same hundred shares.
 const shares = Array.from({ length: 100 }, (_, seed) => {
   const random = seededRandom(seed)
   return splitUnlockKey(random.bytes(32), { ...(seed % 2 === 0 ? { k: 2, n: 3 } : { k: 3, n: 12 }), random }).at(-1)!
@@ -36,7 +36,7 @@ const share = fc
   .map((text) => ({ text, digestPrefix: null, kind: 'unlock-key-share' as const }))
 const planted = fc.oneof(joinToken, unlockKey, share)
 const real = planted.map(({ text }) => text)
-// An unlock key in whose last letters another leak begins.
+// An unlock key whose last characters are the beginning of another leak.
 const overlapping = fc
   .tuple(real, fc.constantFrom(3, 5, 6))
   .map(([next, shared]) => `SWMKEY-1-${'A'.repeat(43 - shared)}${next}`)
@@ -62,14 +62,14 @@ const text = fc
   )
   .map((parts) => parts.join(''))
 
-/** The text cut at the given places. */
+/** Splits the text at the given positions. */
 const pieces = (whole: string, cuts: readonly number[]): readonly string[] => {
   const ends = [...cuts.map((cut) => cut % (whole.length + 1)), whole.length].toSorted((a, b) => a - b)
   return ends.map((end, at) => whole.slice(at === 0 ? 0 : ends[at - 1], end))
 }
 
 describe('the leak scanner', () => {
-  it('finds what cutting out every stretch and parsing it finds', () => {
+  it('finds the same leaks as a naive scan that parses every candidate substring', () => {
     fc.assert(
       fc.property(text, (whole) => {
         expect(findLeaks(whole)).toEqual(naiveScan(whole))
@@ -78,7 +78,7 @@ describe('the leak scanner', () => {
     )
   })
 
-  it('finds whatever is planted into any text, in its place', () => {
+  it('finds a secret that is inserted into any text, at the right position', () => {
     fc.assert(
       fc.property(text, planted, text, (before, { text: secret, kind, digestPrefix }, after) => {
         const lines = before.split('\n')
@@ -95,7 +95,7 @@ describe('the leak scanner', () => {
     )
   })
 
-  it('finds the same however the text is cut', () => {
+  it('finds the same leaks however the text is split', () => {
     fc.assert(
       fc.property(text, fc.array(fc.nat(1000), { maxLength: 12 }), (whole, cuts) => {
         const scanner = createLeakScanner()
@@ -105,7 +105,7 @@ describe('the leak scanner', () => {
     )
   })
 
-  it('finds the same character by character, and each leak with its last one', () => {
+  it('finds the same leaks character by character, and reports each leak at its last character', () => {
     fc.assert(
       fc.property(text, (whole) => {
         const scanner = createLeakScanner()
@@ -119,7 +119,7 @@ describe('the leak scanner', () => {
 })
 
 describe('redact', () => {
-  it('leaves no leak, and nothing to do for a second time', () => {
+  it('leaves no leak, and changes nothing in a second call', () => {
     fc.assert(
       fc.property(text, (whole) => {
         const clean = redact(whole)

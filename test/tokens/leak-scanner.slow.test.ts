@@ -39,7 +39,7 @@ describe('findLeaks', () => {
     expect(redact(`${text}.`)).toMatch(/^LWSHARE-1-\d+of\d+-\d+-[0-9a-z]{25}-\[redacted\]\.$/)
   })
 
-  it('tells by the digest which cluster a token of a Docker engine is of', () => {
+  it('reports the digest prefix that identifies the cluster of a Docker token', () => {
     for (const { tokens, rootSha256 } of engineVectors) {
       for (const { text } of tokens) expect(findLeaks(text)[0]?.digestPrefix).toBe(rootSha256.slice(0, 8))
     }
@@ -135,7 +135,7 @@ describe('findLeaks', () => {
     }
   })
 
-  it('reports both of two that share letters', () => {
+  it('reports both of two overlapping leaks', () => {
     for (const [body, next] of [
       [`${'A'.repeat(37)}SWMKEY`, KEY.slice(6)],
       [`${'A'.repeat(40)}SWM`, TOKEN.slice(3)],
@@ -147,7 +147,7 @@ describe('findLeaks', () => {
     }
   })
 
-  it('holds nothing of a secret in what it returns', () => {
+  it('returns no part of a secret', () => {
     const leaks = findLeaks(`${MARKED_TOKEN} ${MARKED_KEY}`)
     expect(leaks).toHaveLength(2)
     const printed = inspect(leaks, { depth: null, showHidden: true }) + JSON.stringify(leaks)
@@ -169,7 +169,7 @@ describe('findLeaks', () => {
 })
 
 describe('createLeakScanner', () => {
-  it('finds what comes in pieces, once, with the piece that completes it', () => {
+  it('reports a leak that arrives in pieces once, with the piece that completes it', () => {
     for (const secret of [TOKEN, TOKEN_2, KEY]) {
       for (let cut = 1; cut < secret.length; cut += 1) {
         const scanner = createLeakScanner()
@@ -181,14 +181,14 @@ describe('createLeakScanner', () => {
     }
   })
 
-  it('takes nothing for a piece', () => {
+  it('accepts an empty piece', () => {
     const scanner = createLeakScanner()
     expect(scanner.push('')).toEqual([])
     expect(scanner.push(KEY)).toHaveLength(1)
     expect(scanner.push('')).toEqual([])
   })
 
-  it('knows the place behind a very long line', () => {
+  it('reports the right column after a very long line', () => {
     const scanner = createLeakScanner()
     const piece = 'x'.repeat(1 << 16)
     for (let count = 0; count < 256; count += 1) expect(scanner.push(piece)).toEqual([])
@@ -197,7 +197,7 @@ describe('createLeakScanner', () => {
 })
 
 describe('redact', () => {
-  it('takes the secret out and leaves kind, version and digest', () => {
+  it('removes the secret, and keeps the kind, the version and the digest', () => {
     expect(redact(`a ${TOKEN} b ${TOKEN_2}`)).toBe(`a SWMTKN-1-${DIGEST}-[redacted] b SWMTKN-2-1-${DIGEST}-[redacted]`)
     expect(redact(`{"key":"${KEY}"}`)).toBe('{"key":"SWMKEY-1-[redacted]"}')
   })

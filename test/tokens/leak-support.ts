@@ -11,7 +11,7 @@ export const KEYS: readonly string[] = [
   ...engineVectors.flatMap(({ unlockKey }) => (unlockKey === undefined ? [] : [unlockKey.text])),
 ]
 
-/** Shares as the log's package makes them, with numbers of one digit and of three. */
+/** Shares that raftlog has made, with numbers of one digit and of three digits. */
 export const SHARES: readonly string[] = [
   ...splitUnlockKey(new Uint8Array(32).fill(7), {
     k: 2,
@@ -26,13 +26,13 @@ export const SHARES: readonly string[] = [
 ]
 
 export const DIGEST = '27gwpqy8zrr16lkorbxjgux3bumowvt4v6hdq9lyyb887iohs3'
-/** Letters that appear in no word, so that finding a few of them anywhere means that the secret was printed. */
+/** These characters occur in no word. If a few of them appear in any output, the secret was printed. */
 export const MARKED_SECRET = '0qzxqjvkq7wq3zxqjvkq9wq5z'
 export const MARKED_TOKEN = `SWMTKN-1-${DIGEST}-${MARKED_SECRET}`
 export const MARKED_KEY_BODY = 'qZxQjvKq7wQ3zXqJVkq9wQ5zqZxQjvKq7wQ3zXqJVkA'
 export const MARKED_KEY = `SWMKEY-1-${MARKED_KEY_BODY}`
 
-/** The stretches of a marked secret that may appear nowhere. */
+/** The substrings of the marked secrets. None of them may appear in any output. */
 export const MARKS: readonly string[] = [MARKED_SECRET, MARKED_KEY_BODY].flatMap((secret) =>
   Array.from({ length: secret.length - 4 }, (_, at) => secret.slice(at, at + 5)),
 )
@@ -54,7 +54,7 @@ const valueOf = (digits: string): bigint =>
 const isNumber = (part: string | undefined): boolean =>
   part !== undefined && part.length <= 3 && String(Number.parseInt(part, 10)) === part && part !== '0'
 
-/** A share's parts one by one; its check is not compared. */
+/** Checks the form of each part of a share. It does not verify the checksum. */
 function isShare(part: string): boolean {
   const [prefix, version, counts, index, setId, value, check, ...rest] = part.split('-')
   const [k, n, ...more] = (counts ?? '').split('of')
@@ -70,7 +70,7 @@ function isShare(part: string): boolean {
   )
 }
 
-/** The deliberately dumb scanner: cuts every stretch of the right length out and asks the parser. */
+/** A deliberately simple scanner. It passes every candidate substring of the right length to the parser. */
 export function naiveScan(text: string): readonly Leak[] {
   const leaks: Leak[] = []
   for (let offset = text.indexOf('LWSHARE'); offset >= 0; offset = text.indexOf('LWSHARE', offset + 1)) {

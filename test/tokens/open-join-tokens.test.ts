@@ -18,7 +18,7 @@ async function open(options: Partial<JoinTokensOptions> = {}) {
 }
 
 describe('openJoinTokens', () => {
-  it('spends no use on an empty request', async () => {
+  it('does not consume a use for an empty certificate request', async () => {
     const tokens = await open()
     const { token } = await tokens.create({ role: 'worker' })
     for (const csr of ['', new Uint8Array(0)])
@@ -26,7 +26,7 @@ describe('openJoinTokens', () => {
     expect(tokens.list()).toMatchObject([{ state: 'live', uses: 0 }])
   })
 
-  it('gives one grant for a token with one use, also to redeems at once', async () => {
+  it('gives only one grant for a single-use token, even to concurrent calls of redeem', async () => {
     const tokens = await open()
     const { id, token } = await tokens.create({ role: 'worker' })
     const results = await Promise.allSettled(Array.from({ length: 20 }, async () => await tokens.redeem(token)))
@@ -49,7 +49,7 @@ describe('openJoinTokens', () => {
     await expect(again.redeem(token)).rejects.toThrowCode('TOKEN_EXHAUSTED')
   })
 
-  it('ends a token after an hour, by revoking it, or by a rotation of its role', async () => {
+  it('invalidates a token after an hour, on revocation, or on a rotation for its role', async () => {
     const clock = manualClock()
     const tokens = await open({ clock })
     const many = { role: 'worker', uses: Infinity } as const
@@ -73,7 +73,7 @@ describe('openJoinTokens', () => {
     expect(tokens.list().map(({ id }) => id)).toEqual([old.id, manager.id, next.id, last.id])
   })
 
-  it('stores and lists no token', async () => {
+  it('neither stores nor lists the secret of a token', async () => {
     const directory = tempDir()
     const tokens = await open({ directory })
     const { token } = await tokens.create({ role: 'worker' })

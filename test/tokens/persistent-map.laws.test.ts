@@ -2,14 +2,14 @@ import fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { emptyMap, get, type PersistentMap, put, remove, values } from '../../packages/tokens/src/persistent-map.ts'
 
-// Short keys over two letters: prefixes of each other, the empty key, long common beginnings.
+// Short keys of two letters include the empty key, keys that are prefixes of others, and long common prefixes.
 const name = fc.string({ unit: fc.constantFrom('a', '0'), maxLength: 5 })
 const edits = fc.array(
   fc.oneof(fc.tuple(fc.constant('put'), name, fc.integer()), fc.tuple(fc.constant('remove'), name, fc.constant(0))),
   { maxLength: 60 },
 )
 
-it('does what a Map does, and leaves every earlier version as it was', () => {
+it('a persistent map behaves like a Map, and leaves every earlier version unchanged', () => {
   fc.assert(
     fc.property(edits, (list) => {
       const oracle = new Map<string, number>()
@@ -29,7 +29,7 @@ it('does what a Map does, and leaves every earlier version as it was', () => {
   )
 })
 
-it('has one shape for the same entries, whatever the way there', () => {
+it('a persistent map has the same structure for the same entries, after any history', () => {
   fc.assert(
     fc.property(edits, (list) => {
       let map: PersistentMap<number> = emptyMap()
@@ -45,7 +45,7 @@ it('has one shape for the same entries, whatever the way there', () => {
   )
 })
 
-it('shares what it does not change', () => {
+it('a persistent map shares its unchanged branches with the earlier version', () => {
   const small = put(put(emptyMap<number>(), 'aa', 1), 'b0', 2)
   const grown = put(small, 'b1', 3)
   if (small.root === null || grown.root === null || 'key' in small.root || 'key' in grown.root)

@@ -1,6 +1,6 @@
 import type { Id, Role, TokenCommand, TokenErrorCode, TokenHash, TokenRecord } from '@leastwise/tokens'
 
-// The registry once more, written as plainly as possible: one list, changed in place, read from front to back.
+// A model of the registry that is as simple as possible: one list, which is changed in place and searched in order.
 
 interface OracleToken {
   id: string
@@ -18,13 +18,16 @@ const DAY = 24 * 60 * 60 * 1000
 export class RegistryOracle {
   tokens: OracleToken[] = []
 
-  /** Does it, and says with which code it is refused, or `null`. Only what random commands can reach: no limits, no malformed ids. */
+  /**
+   * Applies the command, and returns the code of its refusal or `null`. It omits the checks of limits and of malformed
+   * ids, because the random commands never reach them.
+   */
   do(command: TokenCommand): TokenErrorCode | null {
     switch (command.type) {
       case 'mint':
         return this.mint(command)
       case 'rotate': {
-        // Revocation asks no clock; an overlap shortens what is still alive.
+        // A revocation ignores the clock. An overlap shortens only the tokens that are still valid.
         const older = this.tokens.filter(
           (token) => token.role === command.role && (command.overlapMs === 0 || !this.isDead(token, command.now)),
         )

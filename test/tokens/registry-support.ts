@@ -13,7 +13,7 @@ export const NOW: number = Date.UTC(2026, 10, 21, 12)
 export const MINUTE = 60_000
 export const DAY: number = 24 * 60 * MINUTE
 
-/** Made once for each number. */
+/** Caches the result of `make` for each number. */
 function numbered<T>(make: (n: number) => T): (n: number) => T {
   const made = new Map<number, T>()
   return (n) => {
@@ -23,7 +23,7 @@ function numbered<T>(make: (n: number) => T): (n: number) => T {
   }
 }
 
-/** The n-th hash, id: made up, but of the right shape and evenly spread. */
+/** The n-th test hash. Like the keys and ids below, it has the right form and is evenly distributed. */
 export const hash: (n: number) => TokenHash = numbered(
   (n) => createHash('sha256').update(`secret ${n}`).digest('hex') as TokenHash,
 )
@@ -58,7 +58,7 @@ export const redeem = (n: number, by: number, rest: Partial<RedeemToken> = {}): 
 export const applyAll = (state: TokenRegistry, events: readonly TokenEvent[]): TokenRegistry =>
   events.reduce(tokenRegistry.evolve, state)
 
-/** The state after the commands, from the beginning. */
+/** Returns the state after the commands, starting from the initial state. */
 export const after = (...commands: readonly TokenCommand[]): TokenRegistry => next(tokenRegistry.initial, ...commands)
 export const next = (state: TokenRegistry, ...commands: readonly TokenCommand[]): TokenRegistry =>
   commands.reduce((now, command) => applyAll(now, tokenRegistry.decide(now, command)), state)

@@ -13,7 +13,8 @@ import { expect, it } from 'vitest'
 import { RegistryOracle } from './registry-oracle.ts'
 import { applyAll, DAY, hash, id, key, MINUTE, mint, NOW, nodeId, redeem } from './registry-support.ts'
 
-// A handful of names, so that commands meet; steps of time that meet lifetimes, overlaps and the day an exhausted token stays.
+// There are few ids, so that commands often affect the same token. The time steps hit the ends of lifetimes, of
+// overlaps, and of the day for which an exhausted token is kept.
 const FEW = [0, 1, 2, 3] as const
 const few = fc.constantFrom(...FEW)
 const role = fc.constantFrom('worker', 'manager')
@@ -65,7 +66,7 @@ const deepFreeze = <T>(value: T): T => {
   return value
 }
 
-it('agrees with the oracle after each command, in what it shows and in why it refuses', () => {
+it('the registry agrees with the oracle after each command, in its query results and its error codes', () => {
   const seen = new Map<string, number>()
   const note = (what: string): unknown => seen.set(what, (seen.get(what) ?? 0) + 1)
   fc.assert(
@@ -95,7 +96,7 @@ it('agrees with the oracle after each command, in what it shows and in why it re
     }),
     { numRuns: 200 },
   )
-  // The law is worth something only if the histories reach every corner.
+  // The law is meaningful only if the histories reach each of these events and refusals.
   expect([...seen.keys()].sort()).toEqual([
     'TOKEN_EXHAUSTED',
     'TOKEN_EXISTS',
@@ -111,7 +112,7 @@ it('agrees with the oracle after each command, in what it shows and in why it re
   ])
 })
 
-it('replaying the journal, also as JSON, and going on from a snapshot give the same state', () => {
+it('replaying the journal, also as JSON, and continuing from a snapshot give the same state', () => {
   fc.assert(
     fc.property(history, fc.nat(), (commands, cut) => {
       const journal: TokenEvent[] = []
@@ -136,7 +137,7 @@ it('replaying the journal, also as JSON, and going on from a snapshot give the s
   )
 })
 
-it('a clock that runs backwards revives nothing that was revoked', () => {
+it('a revoked token stays revoked if the clock runs backwards', () => {
   fc.assert(
     fc.property(history, fc.nat(3 * DAY), (commands, back) => {
       let state = tokenRegistry.initial

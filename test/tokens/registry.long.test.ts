@@ -50,7 +50,7 @@ describe('mint', () => {
     expect(states(after(mint(1), mint(2), mint(3)), NOW)).toEqual(['live', 'live', 'live'])
   })
 
-  it('refuses an id or a secret that is registered, dead or alive', () => {
+  it('refuses an id or a secret that is already registered, even for a revoked token', () => {
     const state = after(mint(1), revoke(1))
     expect(() => decide(state, mint(1, { secretHash: hash(2) }))).toThrowCode('TOKEN_EXISTS')
     expect(() => decide(state, mint(2, { secretHash: hash(1) }))).toThrowCode('TOKEN_EXISTS')
@@ -71,7 +71,7 @@ describe('mint', () => {
     expect(() => decide(initial, mint(1, { maxUses }))).toThrowCode('USES_OUT_OF_RANGE')
   })
 
-  it('refuses an id that is none, and a hash or an instant that the host got wrong', () => {
+  it('refuses a malformed id, hash or time', () => {
     expect(() => decide(initial, mint(1, { id: 'short' }))).toThrowCode('ID_MALFORMED')
     expect(() => decide(initial, mint(1, { secretHash: 'SWMTKN-1-…' as never }))).toThrow(TypeError)
     for (const now of [NaN, -1, 1.5, Infinity]) expect(() => decide(initial, mint(1, { now }))).toThrow(RangeError)
@@ -79,7 +79,7 @@ describe('mint', () => {
 })
 
 describe('redeem', () => {
-  it('counts a use and remembers who became which node', () => {
+  it('counts a use, and records the node id for the public key', () => {
     const state = after(mint(1, { role: 'manager' }), redeem(1, 7))
     expect(listTokens(state, NOW)).toMatchObject([{ uses: 1, lastUsedAt: NOW, state: 'live' }])
     expect(redemptionOf(state, hash(1), key(7), NOW)).toEqual({ tokenId: id(1), nodeId: nodeId(7), role: 'manager' })
@@ -87,20 +87,20 @@ describe('redeem', () => {
     expect(redemptionOf(state, hash(2), key(7), NOW)).toBeNull()
   })
 
-  it('again with the same key and token, costs nothing and gives the first answer', () => {
+  it('consumes no use and gives the first answer if it is repeated with the same key and token', () => {
     const state = after(mint(1, { maxUses: 1 }), redeem(1, 7))
     const again = redeem(1, 7, { nodeId: nodeId(99), now: NOW + MINUTE })
     expect(decide(state, again)).toEqual([])
     expect(redemptionOf(state, hash(1), key(7), NOW + MINUTE)).toMatchObject({ nodeId: nodeId(7) })
   })
 
-  it('with the same key but another token, is a use of that one', () => {
+  it('consumes a use if the same key redeems another token', () => {
     const state = after(mint(1), mint(2), redeem(1, 7), redeem(2, 7, { nodeId: nodeId(8) }))
     expect(listTokens(state, NOW).map((token) => token.uses)).toEqual([1, 1])
     expect(redemptionOf(state, hash(2), key(7), NOW)).toMatchObject({ nodeId: nodeId(8) })
   })
 
-  it('says why it refuses, and names the token', () => {
+  it('refuses with a specific code, and names the token', () => {
     const state = after(mint(1, { ttlMs: MINUTE }), mint(2, { maxUses: 1 }), redeem(2, 1), mint(3), revoke(3))
     const later = NOW + MINUTE
     expect(() => decide(state, redeem(9, 5))).toThrowCode('TOKEN_UNKNOWN')
@@ -115,7 +115,7 @@ describe('redeem', () => {
     }
   })
 
-  it('gives no answer again once the token is revoked, expired or pruned', () => {
+  it('does not repeat its answer once the token is revoked, expired or pruned', () => {
     const state = after(mint(1, { ttlMs: MINUTE }), redeem(1, 7))
     expect(redemptionOf(state, hash(1), key(7), NOW + MINUTE - 1)).not.toBeNull()
     expect(redemptionOf(state, hash(1), key(7), NOW + MINUTE)).toBeNull()
@@ -127,7 +127,7 @@ describe('redeem', () => {
     expect(redemptionOf(reused, hash(1), key(7), NOW)).toBeNull()
   })
 
-  it('refuses a node id that is none and a key hash that the host got wrong', () => {
+  it('refuses a malformed node id or hash', () => {
     const state = after(mint(1))
     expect(() => decide(state, redeem(1, 1, { nodeId: '../../etc' }))).toThrowCode('ID_MALFORMED')
     expect(() => decide(state, redeem(1, 1, { publicKeyHash: key(1).toUpperCase() }))).toThrow(TypeError)
@@ -136,7 +136,7 @@ describe('redeem', () => {
 })
 
 describe('rotate', () => {
-  it('that revokes reaches tokens that have expired by a clock which is ahead, also one that was never right', () => {
+  it('without overlap also revokes tokens that seem expired, because the clock may be ahead', () => {
     const state = after(mint(1, { ttlMs: MINUTE }), mint(2, { ttlMs: DAY }), mint(3))
     const ahead = NOW + 2 * DAY
     const [retired] = decide(state, rotate(4, 0, { now: ahead }))
@@ -148,25 +148,25 @@ describe('rotate', () => {
     expect(() => decide(rotated, redeem(2, 7))).toThrowCode('TOKEN_REVOKED')
   })
 
-  it('without overlap revokes every token of the role that still answers', () => {
+  it('without overlap revokes every live or exhausted token of the role', () => {
     const state = after(mint(1), mint(2, { maxUses: 1 }), redeem(2, 7), mint(3, { role: 'manager' }), rotate(4, 0))
     expect(states(state, NOW)).toEqual(['revoked', 'revoked', 'live', 'live'])
     expect(redemptionOf(state, hash(2), key(7), NOW)).toBeNull()
   })
 
-  it('with overlap lets them live on to its end, or to their own if that is sooner', () => {
+  it('with overlap lets the old tokens expire at its end, or at their own expiry if that is sooner', () => {
     const state = after(mint(1), mint(2, { ttlMs: MINUTE }), rotate(3, 2 * MINUTE, { maxUses: 5 }))
     expect(listTokens(state, NOW).map((token) => token.expiresAt)).toEqual([NOW + 2 * MINUTE, NOW + MINUTE, null])
     expect(states(state, NOW + MINUTE)).toEqual(['live', 'expired', 'live'])
     expect(states(state, NOW + 2 * MINUTE)).toEqual(['expired', 'expired', 'live'])
   })
 
-  it('never lengthens a life, nor revives a token', () => {
+  it('never extends a lifetime, and never revives a token', () => {
     const state = after(mint(1, { ttlMs: 1 }), mint(2), revoke(2), rotate(3, DAY, { now: NOW + MINUTE }))
     expect(states(state, NOW + MINUTE)).toEqual(['expired', 'revoked', 'live'])
   })
 
-  it('is a mint when there is nothing to retire', () => {
+  it('only mints a token if there is no token to retire', () => {
     expect(decide(initial, rotate(1, 0)).map((event) => event.type)).toEqual(['token-minted'])
     const others = after(mint(1, { role: 'manager' }))
     expect(decide(others, rotate(2, 0)).map((event) => event.type)).toEqual(['token-minted'])
@@ -174,7 +174,7 @@ describe('rotate', () => {
     expect(decide(dead, rotate(2, 0)).map((event) => event.type)).toEqual(['token-minted'])
   })
 
-  it('retires first, so that half of it leaves too few tokens and never too many', () => {
+  it('retires before it mints, so that a partial write never leaves too many tokens', () => {
     const events = decide(after(mint(1)), rotate(2, 0))
     expect(events.map((event) => event.type)).toEqual(['tokens-retired', 'token-minted'])
   })
@@ -183,7 +183,7 @@ describe('rotate', () => {
     expect(() => decide(initial, rotate(1, overlapMs))).toThrowCode('LIFETIME_OUT_OF_RANGE')
   })
 
-  it('refused for its new token, leaves the old ones alone', () => {
+  it('leaves the old tokens unchanged if the new token is refused', () => {
     const state = after(mint(1))
     expect(() => decide(state, rotate(1, 0))).toThrowCode('TOKEN_EXISTS')
     expect(states(state, NOW)).toEqual(['live'])
@@ -191,26 +191,26 @@ describe('rotate', () => {
 })
 
 describe('revoke', () => {
-  it('ends a token at once, and again does nothing', () => {
+  it('invalidates a token at once, and does nothing the second time', () => {
     const state = after(mint(1), revoke(1))
     expect(states(state, NOW)).toEqual(['revoked'])
     expect(findToken(state, hash(1), NOW)).toBeNull()
     expect(decide(state, revoke(1))).toEqual([])
   })
 
-  it('refuses an id that is unknown or none', () => {
+  it('refuses an unknown or malformed id', () => {
     expect(() => decide(initial, revoke(1))).toThrowCode('TOKEN_UNKNOWN')
     expect(() => decide(initial, { ...revoke(1), id: '' })).toThrowCode('ID_MALFORMED')
   })
 
-  it('holds for a manager whose clock is behind', () => {
+  it('also takes effect on a manager whose clock is behind', () => {
     const state = after(mint(1), revoke(1, NOW + DAY), mint(2), rotate(3, 0, { now: NOW + DAY, role: 'worker' }))
     expect(states(state, NOW)).toEqual(['revoked', 'revoked', 'live'])
   })
 })
 
 describe('prune', () => {
-  it('takes away what is revoked or expired, and what is exhausted a day after its last use', () => {
+  it('removes revoked and expired tokens, and exhausted tokens a day after their last use', () => {
     const state = after(mint(1), mint(2, { ttlMs: 1 }), mint(3), revoke(3), mint(4, { maxUses: 1 }), redeem(4, 7))
     const soon = next(state, prune(NOW + 1))
     expect(listTokens(soon, NOW).map((token) => token.id)).toEqual([id(1), id(4)])
@@ -220,7 +220,7 @@ describe('prune', () => {
     expect(() => decide(late, redeem(3, 1))).toThrowCode('TOKEN_UNKNOWN')
   })
 
-  it('takes away a bounded number at a time, the oldest first', () => {
+  it('removes a limited number of tokens at a time, the oldest first', () => {
     const all = Array.from({ length: MAX_PRUNED_AT_ONCE + 5 }, (_, n) => mint(n, { ttlMs: 1 }))
     const state = after(...all)
     const [event] = decide(state, prune(NOW + 1))
@@ -232,29 +232,29 @@ describe('prune', () => {
   })
 })
 
-describe('limits', () => {
+describe('the registry at its limits', () => {
   const full = after(...Array.from({ length: MAX_TOKENS }, (_, n) => mint(n, { ttlMs: n === 0 ? MINUTE : null })))
 
-  it('refuses a token too many while all others can be used', () => {
+  it('refuses a token beyond MAX_TOKENS while all others are usable', () => {
     expect(() => decide(full, mint(MAX_TOKENS))).toThrowCode('TOKEN_LIMIT')
     expect(() => decide(full, rotate(MAX_TOKENS, MINUTE))).toThrowCode('TOKEN_LIMIT')
     expect(() => decide(full, rotate(MAX_TOKENS, 0, { role: 'manager' }))).toThrowCode('TOKEN_LIMIT')
   })
 
-  it('makes room by itself when there are dead ones', () => {
+  it('prunes expired tokens automatically to make room', () => {
     const state = next(full, mint(MAX_TOKENS, { now: NOW + MINUTE }))
     expect(listTokens(state, NOW).length).toBe(MAX_TOKENS)
     expect(listTokens(state, NOW)[0]?.id).toBe(id(1))
   })
 
-  it('never stands in the way of a rotation that revokes', () => {
+  it('never blocks a rotation that revokes tokens', () => {
     const state = next(full, rotate(MAX_TOKENS, 0))
     expect(states(state, NOW).filter((one) => one === 'live').length).toBe(1)
     expect(findToken(state, hash(MAX_TOKENS), NOW)).not.toBeNull()
   })
 
-  it('bounds the memory of redemptions, and forgets the oldest first', () => {
-    // What counts is the size of the younger half; it is set instead of redeeming tens of thousands of times.
+  it('limits the number of remembered redemptions, and forgets the oldest first', () => {
+    // Only the size of the `young` half matters. The test sets it, to avoid tens of thousands of redemptions.
     const withYoung = (state: typeof initial, size: number): typeof initial => {
       const { young, old } = state.redemptions
       return { ...state, redemptions: { young: { ...young, size }, old } }
@@ -275,7 +275,7 @@ describe('limits', () => {
 })
 
 describe('the journal', () => {
-  it('is plain data that JSON keeps', () => {
+  it('is plain data that survives a round trip through JSON', () => {
     const commands: TokenCommand[] = [
       mint(1, { maxUses: 1, ttlMs: DAY }),
       redeem(1, 7),
@@ -301,7 +301,7 @@ describe('the journal', () => {
     expect(applyAll(initial, JSON.parse(JSON.stringify(journal)) as TokenEvent[])).toEqual(state)
   })
 
-  it('of another registry is refused instead of half believed', () => {
+  it('is refused with a TypeError if it belongs to another registry or has an unknown event', () => {
     const elsewhere = decide(after(mint(1)), revoke(1))
     expect(() => applyAll(initial, elsewhere)).toThrow(TypeError)
     expect(() => evolve(initial, { type: 'token-frobbed' } as never)).toThrow(TypeError)

@@ -18,7 +18,7 @@ import { seededRandom } from '../support/seeded-random.ts'
 import { thrownBy } from '../support/thrown-by.ts'
 import { toHex } from './vectors.ts'
 
-// Marked bytes: every form in which they could come out is searched for.
+// The tests search the output for these marked bytes, in every form in which they could leak.
 const MARK = new TextEncoder().encode('MARKED-16-BYTES!')
 const MARK_32 = new TextEncoder().encode('MARKED-32-BYTES!MARKED-32-BYTES!')
 const deepInspect = (value: unknown): string => inspect(value, { depth: 20, showHidden: true, getters: true })
@@ -47,14 +47,14 @@ describe.each([
     expect(Reflect.ownKeys(secret)).toEqual([])
   })
 
-  it('copies its bytes and leaves the caller those it gave', () => {
+  it('copies its bytes, and does not wipe the caller’s buffer', () => {
     const mine = Uint8Array.from(bytes)
     const secret = kind === 'unlock key' ? new UnlockKey(mine) : new TokenSecret(mine)
     secret[Symbol.dispose]()
     expect(mine).toEqual(Uint8Array.from(bytes))
   })
 
-  it('wipes, and is not usable afterwards', () => {
+  it('is wiped on disposal, and is not usable afterwards', () => {
     const secret = make()
     let live: Uint8Array = new Uint8Array(0)
     secret.expose((view) => {
@@ -69,7 +69,7 @@ describe.each([
     expect(() => secret.expose((view) => view.length)).toThrow(TypeError)
   })
 
-  it('wipes at the end of its scope', () => {
+  it('is wiped at the end of its scope', () => {
     const outer = make()
     {
       using inner = outer
@@ -79,7 +79,7 @@ describe.each([
   })
 })
 
-describe('what surrounds a secret', () => {
+describe('the code that handles a secret', () => {
   it('a parsed token shows its parts but neither secret nor text', () => {
     const made = tokenFor(MARK)
     const secretDigits = made.token.slice(-25)
@@ -91,7 +91,7 @@ describe('what surrounds a secret', () => {
     }
   })
 
-  it('wipes what it drew from the random source', () => {
+  it('wipes the bytes that it drew from the random source', () => {
     const drawn: Uint8Array[] = []
     const random = {
       bytes: (length: number) => {
@@ -105,7 +105,7 @@ describe('what surrounds a secret', () => {
     expect(drawn.flatMap((bytes) => [...bytes]).every((byte) => byte === 0)).toBe(true)
   })
 
-  it('no refusal repeats its input', () => {
+  it('no error message repeats the refused input', () => {
     const { token } = tokenFor(MARK)
     const key = formatUnlockKey(new UnlockKey(MARK_32))
     const inputs = [
@@ -139,7 +139,7 @@ describe('what surrounds a secret', () => {
     const shown = deepInspect([events, state]) + JSON.stringify([events, state])
     expect(shown).toContain(secretHash)
     for (const form of [made.token.slice(-25), toHex(MARK), 'MARKED']) expect(shown).not.toContain(form)
-    // Nor is the hash one that the digest of the bare secret would give.
+    // The stored hash also differs from the plain SHA-256 of the secret.
     expect(toHex(trustDigestOf(MARK, systemDigest))).not.toBe(secretHash)
   })
 

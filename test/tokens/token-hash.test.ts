@@ -7,7 +7,7 @@ it.each(tokenHashVectors)('the hash of secret $secretHex is $hash', ({ secretHex
   expect(hashTokenSecret(new TokenSecret(fromHex(secretHex)), systemDigest)).toBe(hash)
 })
 
-it('the hash leaves no copy of the secret with the digest port', () => {
+it('hashTokenSecret wipes the buffer that it passes to the digest port', () => {
   const seen: Uint8Array[] = []
   hashTokenSecret(new TokenSecret(new Uint8Array(16).fill(0xab)), {
     sha256: (data) => {
@@ -18,13 +18,13 @@ it('the hash leaves no copy of the secret with the digest port', () => {
   expect(seen.map((data) => data.every((byte) => byte === 0))).toEqual([true])
 })
 
-it('a wiped secret has no hash', () => {
+it('a wiped secret cannot be hashed', () => {
   const secret = new TokenSecret(new Uint8Array(16))
   secret[Symbol.dispose]()
   expect(() => hashTokenSecret(secret, systemDigest)).toThrow(TypeError)
 })
 
-it('a public key is known by its SHA-256', () => {
+it('hashPublicKey returns the SHA-256 of the key', () => {
   expect(hashPublicKey(new TextEncoder().encode('abc'), systemDigest)).toBe(
     'ba7816bf8f01cfea414140de5dae2223b00361a396177a9cb410ff61f20015ad',
   )

@@ -19,13 +19,13 @@ describe('trustDigestOf', () => {
     expect(toHex(trustDigestOf(utf8.encode(rootPem), systemDigest))).toBe(rootSha256)
   })
 
-  it('refuses a digest port that is no SHA-256', () => {
+  it('refuses a digest port whose result does not have the length of SHA-256', () => {
     expect(() => trustDigestOf(new Uint8Array(1), { sha256: () => new Uint8Array(20) })).toThrow(RangeError)
   })
 })
 
 describe('verifyTrustBundle', () => {
-  it.each(engineVectors)('proves the root of $clusterId by each of its tokens', ({ rootPem, tokens }) => {
+  it.each(engineVectors)('verifies the root of $clusterId with each of its tokens', ({ rootPem, tokens }) => {
     for (const { text } of tokens) {
       const proven = verifyTrustBundle(parseJoinToken(text), utf8.encode(rootPem), systemDigest)
       expect(new TextDecoder().decode(proven)).toBe(rootPem)
@@ -86,7 +86,7 @@ describe('verifyTrustBundle', () => {
     }
   })
 
-  it('returns a copy that later changes do not reach', () => {
+  it('returns a copy that later changes to the input do not affect', () => {
     const { rootPem, tokens } = engineVectors[0]!
     const bundle = utf8.encode(rootPem)
     const proven = verifyTrustBundle(parseJoinToken(tokens[0]!.text), bundle, systemDigest)

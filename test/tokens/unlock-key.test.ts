@@ -7,7 +7,7 @@ const KEY = 'SWMKEY-1-AAECAwQFBgcICQoLDA0ODxAREhMUFRYXGBkaGxwdHh8'
 const engineKeys = engineVectors.flatMap(({ unlockKey }) => (unlockKey === undefined ? [] : [unlockKey]))
 
 describe('unlock keys', () => {
-  it('come from a Docker engine in one vector at least', () => {
+  it('have at least one test vector from a Docker engine', () => {
     expect(engineKeys.length).toBeGreaterThan(0)
   })
 
@@ -23,7 +23,7 @@ describe('unlock keys', () => {
     expect(key.expose(toHex)).toBe(toHex(random.draws[0]!))
   })
 
-  it('have 32 bytes and no other number', () => {
+  it('must have exactly 32 bytes', () => {
     for (const length of [0, 16, 31, 33, 64]) expect(() => new UnlockKey(new Uint8Array(length))).toThrow(RangeError)
     expect(() => createUnlockKey({ bytes: () => new Uint8Array(16) })).toThrow(RangeError)
   })
@@ -53,7 +53,7 @@ describe('parseUnlockKey', () => {
     expect(() => parseUnlockKey(text)).toThrowCode('UNLOCK_KEY_MALFORMED')
   })
 
-  it('refuses a key of another version by a code of its own', () => {
+  it('refuses a key of another version with UNLOCK_KEY_UNSUPPORTED_VERSION', () => {
     for (const version of ['0', '2', '17', '9999'])
       expect(() => parseUnlockKey(KEY.replace('-1-', `-${version}-`))).toThrowCode('UNLOCK_KEY_UNSUPPORTED_VERSION')
   })

@@ -16,14 +16,14 @@ vi.mock(import('@leastwise/base'), async (original) => {
   }
 })
 
-it('of a token that was read nothing is left in memory once its secret is wiped', () => {
+it('no copy of a parsed token’s secret stays in memory after the secret is wiped', () => {
   const trustDigest = new Uint8Array(32).fill(7)
   const { token, secret } = createJoinToken({ trustDigest, random: seededRandom(1) })
   const bytes = secret.expose((each) => Buffer.from(each))
   const parsed = parseJoinToken(token)
   expect(parsed.secret.expose((each) => bytes.equals(each))).toBe(true)
   parsed.secret[Symbol.dispose]()
-  // The digest, which is public, and the secret.
+  // The decoder has returned two buffers: the public digest and the secret.
   expect(decoded).toHaveLength(2)
   expect(decoded.map((each) => each.every((byte) => byte === 0))).toEqual([false, true])
 })

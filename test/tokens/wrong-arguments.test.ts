@@ -50,7 +50,7 @@ describe('a value of a wrong type', () => {
     expect(call).toThrow(`${name} must be`)
   })
 
-  it('still works where the result is right', () => {
+  it('is accepted if the result is still right: a date as a time, and bytes as a text to scan', () => {
     expect(listTokens(registry, wrong(new Date(NOW + 1000)))[0]?.state).toBe('expired')
     expect(findLeaks(wrong(Buffer.from(made.token)))).toHaveLength(1)
     expect(findLeaks(wrong(new TextEncoder().encode(made.token)))).toHaveLength(1)
