@@ -67,16 +67,9 @@ function noticesIn({ moduleIds }) {
   return [...new Set(foreign.map((id) => /^(\/\/.*\n)*/.exec(readFileSync(id, 'utf8'))[0]))].join('\n')
 }
 
-/** Modules from outside whose names are all unused stay as an import that would run them. Lines keep their numbers. */
-const withoutIdleImports = (code) => code.replace(/^import "(?![./]|reflect-metadata)[^"]+";$/gm, '')
-
-/** V8 keeps the source of each file. One character outside Latin-1 would double the memory that the source needs. */
-const inLatin1 = (code) =>
-  code.replace(/[\u0100-\uffff]/g, (unit) => `\\u${unit.charCodeAt(0).toString(16).padStart(4, '0')}`)
-
 /**
  * An import of a built-in module reads all its exports, and some of them load further modules. For example, `node:http`
- * would load all of `fetch`.
+ * would load all of `fetch`. Rolldown has no option for this, and virtual modules would add files to load.
  */
 const withPlainBuiltins = (code) =>
   code.replace(/^import (?:\* as )?(.+) from "([\w:/]+)";$/gm, (line, names, name) =>
@@ -97,6 +90,8 @@ const DISPOSE_SYMBOLS = ['dispose', 'asyncDispose']
   .join(' ')
 const usesDispose = ({ modules }) => Object.values(modules).some(({ code }) => /Symbol\.(asyncD|d)ispose/.test(code))
 
+const TRANSFORM = { target: 'es2023', typescript: { onlyRemoveTypeImports: true } }
+
 async function build(dir, entries, input, output) {
   const bundler = await rolldown({
     cwd: dir, // what is written names sources from here
@@ -104,7 +99,9 @@ async function build(dir, entries, input, output) {
     external: isOutside,
     plugins: [inlineInternal(dir)],
     tsconfig: false,
-    transform: { target: 'es2023', typescript: { onlyRemoveTypeImports: true } },
+    transform: TRANSFORM,
+    // An import from outside goes when none of its names is used. Only `reflect-metadata` is imported for its effect.
+    treeshake: { moduleSideEffects: (id, external) => (external ? id === 'reflect-metadata' : undefined) },
     // Each warning fails the build, and a busy machine alone would cause this one.
     checks: { bundlerTimings: false },
     onLog: (level, { message }) => {
@@ -118,6 +115,8 @@ async function build(dir, entries, input, output) {
       format: 'es',
       entryFileNames: '[name].js',
       chunkFileNames: '[name].js',
+      // V8 keeps the source of each file. One character outside Latin-1 would double the memory that the source needs.
+      charset: 'ascii',
       minifyInternalExports: false,
       intro: (chunk) => (usesDispose(chunk) ? DISPOSE_SYMBOLS : ''),
       comments: { legal: true, annotation: true, jsdoc: false },
@@ -125,16 +124,14 @@ async function build(dir, entries, input, output) {
       sourcemapExcludeSources: true, // the sources are in the package
       ...output,
     })
-    return new Map(
-      files.map((file) => [
-        file.fileName,
-        file.type === 'chunk' ? inLatin1(withoutIdleImports(file.code)) : file.source,
-      ]),
-    )
+    return new Map(files.map((file) => [file.fileName, file.type === 'chunk' ? file.code : file.source]))
   } finally {
     await bundler.close()
   }
 }
+
+/** Links are not followed, so that paths are the same wherever the packages lie. */
+const FROM_SOURCES = { conditionNames: ['@leastwise/source', 'import', 'node', 'default'], symlinks: false }
 
 /** A program with what it brings along, each part in a file that is loaded when it is needed. */
 const buildProgram = async (dir) =>
@@ -145,8 +142,7 @@ const buildProgram = async (dir) =>
       input: { [PROGRAM]: join(dir, '..', 'cli', 'src', 'index.ts') },
       external: (id) => isOutside(id) && !BROUGHT_ALONG.test(id),
       platform: 'node',
-      // Links are not followed, so that paths are the same wherever the packages lie.
-      resolve: { conditionNames: ['@leastwise/source', 'import', 'node', 'default'], symlinks: false },
+      resolve: FROM_SOURCES,
     },
     {
       chunkFileNames: 'program/[name].js',
@@ -164,22 +160,25 @@ const buildProgram = async (dir) =>
     },
   )
 
-/**
- * Makes CommonJS dependencies work inside an ES module without `require`, which a host's bundler may not provide. Their
- * optional packages are left out. So is the client for image registries, because an agent refuses every image.
- */
-const selfContained = {
-  name: 'self-contained',
-  resolveId: (id) => (['@leastwise/trust/node/images', 'kerberos'].includes(id) ? '\0left-out' : null),
-  load: (id) => (id === '\0left-out' ? 'export {}' : null),
-  transform: (code, id) =>
-    FOREIGN.test(id)
-      ? code
-          .replaceAll(/process\.env\.WS_NO_(BUFFER_UTIL|UTF_8_VALIDATE)|require\('supports-color'\)/g, 'true')
-          .replaceAll(/\brequire\((['"])([\w:/]+)\1\)/g, (call, _quote, name) =>
-            isBuiltin(name) || name.startsWith('node:') ? `process.getBuiltinModule('${name}')` : call,
-          )
-      : null,
+/** Leaves out optional packages, and the client for image registries, because an agent refuses every image. */
+const leftOut = {
+  name: 'left-out',
+  resolveId: (id) =>
+    ['@leastwise/trust/node/images', 'kerberos', 'supports-color'].includes(id) ? '\0left-out' : null,
+  load: (id) => (id === '\0left-out' ? 'module.exports = {}' : null),
+}
+
+/** The prefix of a virtual module that stands for a built-in module. */
+const BUILTIN = '\0builtin:'
+
+/** Gives CommonJS dependencies their built-in modules without `require`, which a host's bundler may not provide. */
+const requiredBuiltins = {
+  name: 'required-builtins',
+  // An old Node does not know each name with `node:`.
+  resolveId: (id, _importer, { kind }) =>
+    kind === 'require-call' && (isBuiltin(id) || id.startsWith('node:')) ? BUILTIN + id.replace('node:', '') : null,
+  load: (id) =>
+    id.startsWith(BUILTIN) ? `module.exports = process.getBuiltinModule('node:${id.slice(BUILTIN.length)}')` : null,
 }
 
 /** The licence of each foreign package in a chunk. A package without such a file has a notice above its sources. */
@@ -194,10 +193,14 @@ function licencesIn(chunk) {
         : [],
     ),
   )
-  return [noticesIn(chunk), ...texts].join('\n')
+  // The option `charset` does not apply to comments.
+  return [noticesIn(chunk), ...texts].join('\n').replaceAll(/[“”]/g, '"')
 }
 
-/** Without this comment, webpack writes a file for each part that is loaded on demand. */
+/**
+ * Without this comment, webpack writes a file for each part that is loaded on demand. Rolldown has no option or hook
+ * for the text of a dynamic import.
+ */
 const withEagerImports = (code) => code.replaceAll('import("./', 'import(/* webpackMode: "eager" */ "./')
 
 /** The agent with all its dependencies. It imports only its own files, and loads two of them at its start. */
@@ -206,14 +209,24 @@ async function buildAgent(dir) {
     dir,
     [AGENT],
     {
-      external: (id) => isBuiltin(id),
-      plugins: [inlineInternal(dir), selfContained],
+      external: [], // the platform leaves the imports of built-in modules outside
       platform: 'node',
-      resolve: { conditionNames: ['@leastwise/source', 'import', 'node', 'default'], symlinks: false },
+      plugins: [inlineInternal(dir), leftOut, requiredBuiltins],
+      // `ws` does not look for its optional addons if these variables are set.
+      transform: {
+        ...TRANSFORM,
+        define: { 'process.env.WS_NO_BUFFER_UTIL': 'true', 'process.env.WS_NO_UTF_8_VALIDATE': 'true' },
+      },
+      resolve: FROM_SOURCES,
     },
     {
       chunkFileNames: 'agent/[name].js',
-      codeSplitting: { groups: [{ name: 'core', tags: ['$initial'] }] },
+      codeSplitting: {
+        groups: [
+          { name: 'core', tags: ['$initial'] },
+          { name: 'builtins', test: (id) => id.startsWith(BUILTIN) },
+        ],
+      },
       banner: licencesIn,
       sourcemap: false, // not all of its sources are in the package
     },

@@ -25,7 +25,8 @@ export const detail = (content: Content): Markup => html`<div class="detail">${c
 
 export const identifier = (id: string): Markup => html`<code class="id">${id}</code>`
 
-export const NOTHING = html`<span class="muted nothing">–</span>`
+// The bundler does not escape a tagged template, and the built file must stay within Latin-1.
+export const NOTHING = html`<span class="muted nothing">\u2013</span>`
 
 export const relativeTime = (at: number, now: number): Markup =>
   html`<span class="time" title="${formatInstant(at)}">${formatRelativeTime(at, now)}</span>`
