@@ -67,6 +67,7 @@ export { openPkcs11 } from './pkcs11/open-pkcs11.ts'
 export type { TokenKeyChoice, TokenKeyFacts, TokenKeyKind } from './pkcs11/token-keys.ts'
 export type { TokenChoice } from './pkcs11/token-session.ts'
 export type { PinSource } from './pkcs11/token-turns.ts'
+export type { GrpcConnector, GrpcCredentials } from './private-fields.ts'
 export type { LocalSigner } from './signer.ts'
 export { createNodeKey, exportPrivateKey, openSigner, systemVerifier } from './signer.ts'
 export type { SvidTrust } from './svid-of.ts'
@@ -83,8 +84,6 @@ export type {
 export { hotConnector, hotDispatcher } from './tls/hot-dispatcher.ts'
 export type {
   GrpcChannel,
-  GrpcConnector,
-  GrpcCredentials,
   GrpcInjector,
   GrpcModule,
   HotGrpcOptions,

@@ -1,6 +1,7 @@
 import type { Socket } from 'node:net'
 import { Readable } from 'node:stream'
 import { ClusterError } from '@leastwise/contract'
+import { hasStreamEnded, isUpgraded, markBodyUnread } from '../private-fields.ts'
 import { PROOF_HEADER } from './proof-format.ts'
 import type { RequestVerifier } from './proof-types.ts'
 
@@ -36,13 +37,6 @@ function hasBody(request: NodeJsRequest): boolean {
   return 'stream' in request && !request.stream.endAfterHeaders
 }
 
-/**
- * Whether the last byte has arrived. This reads a private field, because the public properties of a stream show the end
- * only after the event `end`.
- */
-const hasStreamEnded = (stream: Readable): boolean =>
-  (Reflect.get(stream, '_readableState') as { readonly ended: boolean }).ended
-
 /** For each request that was read here, the number of bytes that were put back. */
 const putBackBytes = new WeakMap<NodeJsRequest, number>()
 
@@ -56,9 +50,7 @@ function isReadByOthers(request: NodeJsRequest): boolean {
 function putBack(request: NodeJsRequest, bytes: Buffer): void {
   request.unshift(bytes)
   putBackBytes.set(request, bytes.length)
-  // After the response, the HTTP/1 server drops the rest of a body that nobody has begun to read. This private field
-  // tells it whether somebody has. Without the reset, a refused upload would block its connection.
-  Reflect.set(request, '_consuming', false)
+  markBodyUnread(request)
 }
 
 async function peekStreamBody(request: NodeJsRequest, maxBytes: number): Promise<Uint8Array> {
@@ -141,7 +133,7 @@ export function toIncomingRequest(request: FetchOrNodeJsRequest): IncomingReques
   if (request instanceof Readable && 'headers' in request) {
     // Adds an error listener, because Node.js removes its own from an upgraded socket. Without a listener, a connection
     // reset during the verification would end the process.
-    if (Reflect.get(request, 'upgrade') === true) request.socket.on('error', () => undefined)
+    if (isUpgraded(request)) request.socket.on('error', () => undefined)
     return fromNodeJsRequest(request)
   }
   // `instanceof` is not used, because frameworks have their own classes for `Request`.

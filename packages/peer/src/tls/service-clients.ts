@@ -15,6 +15,7 @@ import {
   hotGrpcChannel,
 } from '@leastwise/identity/node'
 import { LRUCache } from '../bounded-cache.ts'
+import { checkEachRequest } from '../private-fields.ts'
 import type { PeerCheck } from './service-connections.ts'
 import type { DispatcherOptions, ServiceTls, UndiciModule } from './service-types.ts'
 
@@ -38,16 +39,6 @@ interface AnyCallee {
 }
 
 type GrpcTarget = Omit<HotGrpcOptions, 'servername'>
-
-/** A method of Node's agents that their types do not declare. */
-interface AgentInternals {
-  addRequest: (request: ClientRequest, ...rest: readonly unknown[]) => void
-}
-
-/** The method by which an HTTP agent tells a request that it will not get a connection. */
-interface RequestAwaitingSocket {
-  onSocket: (socket: undefined, error: Error) => void
-}
 
 /**
  * Sets the error code `PEER_HUNG_UP` when a connection closes before the response arrives. In TLS 1.3, a client that
@@ -159,15 +150,11 @@ export function createServiceClients(
 
   const createAgent = (hot: HotTls, options: HotAgentOptions): Agent => {
     const { agent } = hotAgent(hot, options)
-    const asked = agent as unknown as AgentInternals
-    const addRequest = asked.addRequest.bind(agent)
-    asked.addRequest = (request, ...rest) => {
+    checkEachRequest(agent, (request) => {
       const reason = ended()
-      if (reason === null) {
-        tagHangUpErrorsWithCode(request)
-        addRequest(request, ...rest)
-      } else (request as unknown as RequestAwaitingSocket).onSocket(undefined, reason)
-    }
+      if (reason === null) tagHangUpErrorsWithCode(request)
+      return reason
+    })
     return agent
   }
 

@@ -5,6 +5,7 @@ import type { Server, TLSSocket } from 'node:tls'
 import { asError, errorCodeOf, type NodeLabels } from '@leastwise/contract'
 import type { PeerIdentity, Role } from '@leastwise/identity'
 import { type DialOptions, type HotTls, hotTls, type OwnedHotTls, type TlsIdentity } from '@leastwise/identity/node'
+import { underlyingSocketOf } from '../private-fields.ts'
 
 // Table (ends of connections):
 // - either side renews its certificate | drain
@@ -151,7 +152,7 @@ export function createServiceConnections(
     }
     const admit = (socket: TLSSocket): void => {
       // On a server, the connection was registered under the underlying TCP socket, not under the TLS socket.
-      const rules = begun.get(socket) ?? begun.get(Reflect.get(socket, '_parent') as object) ?? door()
+      const rules = begun.get(socket) ?? begun.get(underlyingSocketOf(socket) ?? socket) ?? door()
       const address = socket.remoteAddress ?? ''
       let peer: PeerIdentity | null = null
       try {

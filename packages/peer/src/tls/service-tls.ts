@@ -10,6 +10,7 @@ import {
   validateOptions,
 } from '@leastwise/contract'
 import { type AlpnProtocol, contextSettingsOf, type HotTls, type TlsIdentity } from '@leastwise/identity/node'
+import { findAddedContext, serverOf } from '../private-fields.ts'
 import { createServiceClients } from './service-clients.ts'
 import {
   type CompletePeer,
@@ -34,16 +35,13 @@ const DEFAULT_ALPN_PROTOCOLS: readonly AlpnProtocol[] = ['http/1.1']
 const registeredServers = new WeakSet<Server>()
 const serversWarnedAsUnregistered = new WeakSet<Server>()
 
-/** Node stores the contexts from `server.addContext` in this private field. */
-type ServerWithContexts = Server & { readonly _contexts?: readonly (readonly [RegExp, SecureContext])[] }
-
 /**
  * Selects the certificate of a handshake as Node's own callback does, and warns about a server for which `serve` was
  * never called.
  */
 function selectSecureContext(this: unknown, name: string, done: (error: null, context?: SecureContext) => void): void {
-  const { server } = this as { readonly server?: ServerWithContexts }
-  if (server !== undefined && !registeredServers.has(server) && !serversWarnedAsUnregistered.has(server)) {
+  const server = serverOf(this as TLSSocket)
+  if (server !== null && !registeredServers.has(server) && !serversWarnedAsUnregistered.has(server)) {
     serversWarnedAsUnregistered.add(server)
     process.emitWarning(
       'A server with tls.serverOptions accepts no caller until tls.serve(server, { admit }) is called.',
@@ -51,8 +49,7 @@ function selectSecureContext(this: unknown, name: string, done: (error: null, co
   }
   // If `serve` was not called, the server does not check its clients. The certificates from `server.addContext` are
   // therefore not used in that case.
-  const contexts = server !== undefined && registeredServers.has(server) ? server._contexts : undefined
-  done(null, contexts?.findLast(([pattern]) => pattern.test(name))?.[1])
+  done(null, server !== null && registeredServers.has(server) ? findAddedContext(server, name) : undefined)
 }
 
 /**

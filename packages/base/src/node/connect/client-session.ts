@@ -3,6 +3,7 @@ import { Http2SessionManager } from '@connectrpc/connect-node'
 import { USER_AGENT_HEADER } from '../../user-agent.ts'
 import { readableAfterClose } from '../read-after-close.ts'
 import { resetsApart } from '../resets-apart.ts'
+import { connectionOf } from './private-fields.ts'
 
 /**
  * Connect stops listening to a connection that it has replaced, and destroys it with an error on GOAWAY. An error
@@ -29,9 +30,7 @@ export class ClientSession extends Http2SessionManager {
 
   override async connect(): ReturnType<Http2SessionManager['connect']> {
     const state = await super.connect()
-    // No public member shows a connection before its first call.
-    const { conn } = Reflect.get(this, 's') as { readonly conn?: ClientHttp2Session }
-    this.#watch(conn)
+    this.#watch(connectionOf(this))
     return state
   }
 

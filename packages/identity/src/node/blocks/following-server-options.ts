@@ -2,6 +2,7 @@ import { randomBytes } from 'node:crypto'
 import { subscribe, unsubscribe } from 'node:diagnostics_channel'
 import { createSecureContext, Server, type TlsOptions } from 'node:tls'
 import type { HotTls } from '../hot-tls-types.ts'
+import { serverOf, sessionIdContextOf } from '../private-fields.ts'
 
 /**
  * Creates TLS options for servers that automatically use each new certificate of a {@link HotTls}, without a call of
@@ -28,7 +29,7 @@ export function followingServerOptions(hot: HotTls): FollowingServerOptions {
   /** Passes a server with the marker to `hot.serve`. Returns false for any other server, or if it is served already. */
   const adopt = (server: unknown): boolean => {
     if (!(server instanceof Server) || served.has(server)) return false
-    if (Reflect.get(server, 'sessionIdContext') !== sessionIdContext) return false
+    if (sessionIdContextOf(server) !== sessionIdContext) return false
     served.add(server)
     const leave = hot.serve(server)
     server.once('close', () => {
@@ -43,8 +44,8 @@ export function followingServerOptions(hot: HotTls): FollowingServerOptions {
     create: () => ({
       ...hot.serverOptions(['http/1.1']),
       sessionIdContext,
-      SNICallback(this: { readonly server?: unknown }, _name, done) {
-        done(null, adopt(this.server) ? createSecureContext(hot.serverOptions()) : undefined)
+      SNICallback(this: object, _name, done) {
+        done(null, adopt(serverOf(this)) ? createSecureContext(hot.serverOptions()) : undefined)
       },
     }),
     [Symbol.dispose]: () => void unsubscribe(LISTEN_CHANNEL, onListen),

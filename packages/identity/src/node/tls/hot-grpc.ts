@@ -1,25 +1,9 @@
 import type { Socket } from 'node:net'
-import {
-  checkServerIdentity,
-  createSecureContext,
-  type PeerCertificate,
-  type SecureContext,
-  type Server,
-  type TLSSocket,
-} from 'node:tls'
+import { createSecureContext, type PeerCertificate, type SecureContext, type Server, type TLSSocket } from 'node:tls'
 import type { HotTls } from '../hot-tls-types.ts'
+import { type GrpcCredentials, replaceGrpcHandshake, watchGrpcCall } from '../private-fields.ts'
 import type { ManagerServerName } from '../tls-options.ts'
 import { whenAdmitted } from './when-admitted.ts'
-
-/** The object through which `@grpc/grpc-js` adds TLS to a socket. */
-export interface GrpcConnector {
-  connect: (socket: Socket) => Promise<{ socket: Socket; secure: boolean }>
-}
-
-/** The part of the channel credentials of `@grpc/grpc-js` that {@link hotGrpcChannel} needs. */
-export interface GrpcCredentials {
-  _createSecureConnector: (...call: never[]) => GrpcConnector
-}
 
 /** The methods of a channel of `@grpc/grpc-js` that {@link hotGrpcChannel} forwards to its current inner channel. */
 export interface GrpcChannel {
@@ -30,14 +14,6 @@ export interface GrpcChannel {
   getChannelzRef: () => unknown
   createCall: (...call: never[]) => unknown
 }
-
-/** A gRPC call reports its end once to each watcher, whatever the outcome. The published types lack this method. */
-interface WatchedCall {
-  addStatusWatcher: (watcher: () => void) => void
-}
-
-const isWatched = (call: unknown): call is WatchedCall =>
-  typeof call === 'object' && call !== null && 'addStatusWatcher' in call && typeof call.addStatusWatcher === 'function'
 
 /** A channel, and how many of its calls have not ended. */
 interface Opened<Channel extends GrpcChannel> {
@@ -79,24 +55,18 @@ export function hotGrpcChannel<Channel extends GrpcChannel>(
   options: HotGrpcOptions,
 ): Channel {
   const { target, servername = 'swarm-manager', channel = {} } = options
-  const verify = {
-    checkServerIdentity: (_: string, certificate: PeerCertificate) => checkServerIdentity(servername, certificate),
-  }
+  // Only the built-in handshake calls this check. That handshake would skip the checks of `hot`, so it has to fail.
+  const verify = { checkServerIdentity: () => new Error('this version of @grpc/grpc-js is not supported') }
   const open = (): Opened<Channel> => {
     // Each channel has a context of its own, because equal credentials would share connections.
     const made = grpc.credentials.createFromSecureContext(createSecureContext(hot.clientOptions(servername)), verify)
-    const create = made._createSecureConnector.bind(made)
-    made._createSecureConnector = (...call: never[]) => {
-      const connector = create(...call)
-      connector.connect = async (plain) => {
-        const socket = await secure(hot, plain, servername)
-        hot.finishWith(socket, () => {
-          if (isOpen && current === opened) swap()
-        })
-        return { socket, secure: true }
-      }
-      return connector
-    }
+    replaceGrpcHandshake(made, async (plain) => {
+      const socket = await secure(hot, plain, servername)
+      hot.finishWith(socket, () => {
+        if (isOpen && current === opened) swap()
+      })
+      return { socket, secure: true }
+    })
     const opened = { channel: new grpc.Channel(target, made as never, channel as never), calls: 0 }
     return opened
   }
@@ -130,12 +100,11 @@ export function hotGrpcChannel<Channel extends GrpcChannel>(
     createCall: (...args) => {
       const opened = current
       const call = opened.channel.createCall(...args)
-      if (!isWatched(call)) return call
-      opened.calls += 1
-      call.addStatusWatcher(() => {
+      const isWatched = watchGrpcCall(call, () => {
         opened.calls -= 1
         if (opened.calls === 0) closeFormer(opened)
       })
+      if (isWatched) opened.calls += 1
       return call
     },
   }

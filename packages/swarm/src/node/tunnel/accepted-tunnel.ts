@@ -1,5 +1,6 @@
 import type { Socket } from 'node:net'
 import type { TLSSocket } from 'node:tls'
+import { underlyingStreamOf } from '../private-fields.ts'
 import { Tunnel } from './tunnel.ts'
 
 let acceptedTunnelCount = 0
@@ -38,13 +39,9 @@ export class AcceptedTunnel extends Tunnel {
   }
 }
 
-/**
- * Returns the tunnel that carries a server's TLS socket, or null. Node.js has no public API to get the underlying
- * stream.
- */
+/** Returns the tunnel that carries a server's TLS socket, or null. */
 export function findTunnelOfSocket(socket: TLSSocket): AcceptedTunnel | null {
-  const handle = Reflect.get(socket, '_handle') as Readonly<Record<string, { readonly stream?: unknown }>> | null
-  const stream = handle?.['_parentWrap']?.stream
+  const stream = underlyingStreamOf(socket)
   return stream instanceof AcceptedTunnel ? stream : null
 }
 

@@ -1,0 +1,53 @@
+// The private and undocumented members of Node that this package uses. SECURITY.md says what happens without each.
+
+import type { ClientRequest } from 'node:http'
+import type { Agent } from 'node:https'
+import type { Readable } from 'node:stream'
+import type { SecureContext, Server, TLSSocket } from 'node:tls'
+
+/**
+ * Whether the last byte has arrived. The public properties of a stream show the end only after the event `end`. The
+ * property `complete` shows it only for HTTP/1.
+ */
+export const hasStreamEnded = (stream: Readable): boolean =>
+  (Reflect.get(stream, '_readableState') as { readonly ended: boolean }).ended
+
+/**
+ * Marks the body of a request as unread. After the response, the HTTP/1 server discards only an unread body. Without
+ * the mark, a refused upload would block its connection.
+ */
+export function markBodyUnread(request: Readable): void {
+  Reflect.set(request, '_consuming', false)
+}
+
+/** Whether the HTTP/1 server has passed the socket of a request to a listener for `upgrade` or `connect`. */
+export const isUpgraded = (request: Readable): boolean => Reflect.get(request, 'upgrade') === true
+
+/** Returns the TCP socket that carries a server's TLS socket. Addresses cannot identify it on a Unix socket. */
+export const underlyingSocketOf = (socket: TLSSocket): object | null =>
+  (Reflect.get(socket, '_parent') as object | null | undefined) ?? null
+
+/** Returns the server that has accepted a socket. An `SNICallback` gets the socket as `this`, and no server. */
+export const serverOf = (socket: TLSSocket): Server | null =>
+  (Reflect.get(socket, 'server') as Server | null | undefined) ?? null
+
+/** Returns the context that `server.addContext` has added for a name. Node ignores it if there is an `SNICallback`. */
+export function findAddedContext(server: Server, name: string): SecureContext | undefined {
+  const contexts = Reflect.get(server, '_contexts') as readonly (readonly [RegExp, SecureContext])[] | undefined
+  return contexts?.findLast(([pattern]) => pattern.test(name))?.[1]
+}
+
+/**
+ * Calls `check` for each request of an agent. The public `createConnection` misses requests on reused connections.
+ *
+ * @param check - Returns the error with which the request fails, or null to send the request.
+ */
+export function checkEachRequest(agent: Agent, check: (request: ClientRequest) => Error | null): void {
+  const internals = agent as unknown as { addRequest: (request: ClientRequest, ...rest: readonly unknown[]) => void }
+  const addRequest = internals.addRequest.bind(agent)
+  internals.addRequest = (request, ...rest) => {
+    const error = check(request)
+    if (error === null) addRequest(request, ...rest)
+    else (request as unknown as { onSocket: (socket: undefined, error: Error) => void }).onSocket(undefined, error)
+  }
+}
