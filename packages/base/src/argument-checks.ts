@@ -1,8 +1,14 @@
-// Checks for arguments that come from plain JavaScript, where no compiler has checked them. Each check throws a
-// `TypeError` that names the argument. A message says the type of the wrong value and never the value, which may be a
-// secret. A check that passes allocates nothing.
+// Checks for arguments and options that come from plain JavaScript, where no compiler has checked them. Each check
+// throws a `TypeError` that names the argument. A message says the type of the wrong value and never the value, which
+// may be a secret. A check of a single argument allocates nothing if it passes.
 
 import { isBytes, tagOf } from './realms.ts'
+
+const isString = (value: unknown): value is string => typeof value === 'string'
+const isFunction = (value: unknown): boolean => typeof value === 'function'
+const isWholeNumber = (value: unknown): value is number => Number.isSafeInteger(value) && (value as number) >= 0
+const isObject = (value: unknown): value is object =>
+  typeof value === 'object' && value !== null && !Array.isArray(value)
 
 function describeType(value: unknown): string {
   if (value === null || value === undefined) return String(value)
@@ -30,7 +36,7 @@ export function checkBytes(name: string, value: unknown): asserts value is Uint8
 
 /** Throws a `TypeError` unless the argument is a string. An empty string is accepted. */
 export function checkString(name: string, value: unknown): asserts value is string {
-  if (typeof value !== 'string') throw wrongArgument(name, 'a string', value)
+  if (!isString(value)) throw wrongArgument(name, 'a string', value)
 }
 
 /**
@@ -64,7 +70,7 @@ export function checkNumber(name: string, value: unknown): asserts value is numb
 
 /** Throws a `TypeError` unless the argument is a safe integer that is zero or more. */
 export function checkWholeNumber(name: string, value: unknown): asserts value is number {
-  if (!Number.isSafeInteger(value) || (value as number) < 0) throw wrongArgument(name, 'a whole number', value)
+  if (!isWholeNumber(value)) throw wrongArgument(name, 'a whole number', value)
 }
 
 /** Throws a `TypeError` unless the argument is a `bigint`. */
@@ -79,12 +85,12 @@ export function checkArray(name: string, value: unknown): void {
 
 /** Throws a `TypeError` unless the argument is an object that is not `null` and not an array. */
 export function checkObject(name: string, value: unknown): void {
-  if (typeof value !== 'object' || value === null || Array.isArray(value)) throw wrongArgument(name, 'an object', value)
+  if (!isObject(value)) throw wrongArgument(name, 'an object', value)
 }
 
 /** Throws a `TypeError` unless the argument is a function. */
 export function checkFunction(name: string, value: unknown): void {
-  if (typeof value !== 'function') throw wrongArgument(name, 'a function', value)
+  if (!isFunction(value)) throw wrongArgument(name, 'a function', value)
 }
 
 /** Throws a `TypeError` unless the argument is one of the `allowed` strings. */
@@ -96,4 +102,88 @@ export function checkOneOf<Value extends string>(
   if (allowed.includes(value as Value)) return
   const expected = allowed.map((one) => `'${one}'`).join(' or ')
   throw typeof value === 'string' ? new TypeError(`${name} must be ${expected}`) : wrongArgument(name, expected, value)
+}
+
+/** A function that returns whether the value of an option has the expected type. */
+export type ValueCheck = (value: unknown) => boolean
+
+const isRecord = (value: unknown): value is object => isObject(value) && !isBytes(value)
+
+/** The common types of options. Each key is the wording that the error message uses. */
+export const OPTION_TYPES = {
+  anything: (): boolean => true,
+  'a function': (value: unknown): boolean => isFunction(value),
+  'a string': (value: unknown): value is string => isString(value),
+  'a string or bytes': (value: unknown): boolean => isString(value) || isBytes(value),
+  'a whole number': (value: unknown): boolean => isWholeNumber(value),
+  'a whole number from 1 up': (value: unknown): boolean => isWholeNumber(value) && value >= 1,
+  'an object': (value: unknown): value is object => isRecord(value),
+  'the path of a directory': (value: unknown): boolean => isString(value) && value !== '' && !value.includes('\0'),
+}
+
+/** Like {@link describeType}, in the words of {@link OPTION_TYPES}. */
+function describeOptionType(value: unknown): string {
+  if (isBytes(value)) return 'bytes'
+  if (Array.isArray(value)) return value.length === 0 ? 'an empty list' : 'a list'
+  if (isObject(value)) return 'an object'
+  if (Number.isFinite(value) && (value as number) <= 0) return value === 0 ? 'zero' : 'a negative number'
+  return describeType(value)
+}
+
+/**
+ * Names the first member of a record that has the wrong type, such as an environment variable that is not set. Returns
+ * `''` if there is none, or if the expected type is no record.
+ */
+function describeWrongMember(value: unknown, isExpected: ValueCheck): string {
+  if (!isRecord(value) || !isExpected({})) return ''
+  const wrong = Object.entries<unknown>(value as Readonly<Record<string, unknown>>).find(
+    ([key, member]) => typeof member !== 'object' && !isExpected({ [key]: member }),
+  )
+  return wrong === undefined ? '' : ` in which ${JSON.stringify(wrong[0])} is ${describeOptionType(wrong[1])}`
+}
+
+/**
+ * Validates the type of one option.
+ *
+ * @param types - {@link OPTION_TYPES}, or a table with more types.
+ * @throws TypeError that names the call and the option, and says what is expected.
+ */
+export function checkOption<Type extends string>(
+  call: string,
+  name: string,
+  value: unknown,
+  wanted: NoInfer<Type>,
+  types: Readonly<Record<Type, ValueCheck>>,
+): void {
+  if (types[wanted](value)) return
+  const isOneOf = wanted.startsWith("'") && isString(value)
+  const found = isOneOf ? 'another string' : describeOptionType(value) + describeWrongMember(value, types[wanted])
+  throw new TypeError(`${call}: ${name} is ${found}; give ${wanted}`)
+}
+
+/**
+ * Validates the names and types of the options, and returns them. A mistyped name would otherwise be silently ignored.
+ *
+ * @param wanted - The expected type of each option. A question mark makes the option optional.
+ * @param types - {@link OPTION_TYPES}, or a table with more types.
+ * @throws TypeError with the name of the first invalid option.
+ */
+export function checkOptions<Options extends object, Type extends string>(
+  call: string,
+  options: Options,
+  wanted: Readonly<Partial<Record<keyof Options & string, NoInfer<Type | `${Type}?`>>>>,
+  types: Readonly<Record<Type, ValueCheck>>,
+): Options {
+  const names = Object.keys(wanted)
+  // A JavaScript caller may omit the options, or pass another type.
+  if (!isRecord(options)) throw new TypeError(`${call} wants an object with ${names.join(', ')}`)
+  const unknown = Object.keys(options).find((name) => !names.includes(name))
+  if (unknown !== undefined)
+    throw new TypeError(`${call} has no option ${JSON.stringify(unknown)}; it has ${names.join(', ') || 'none'}`)
+  for (const [name, kind] of Object.entries<string>(wanted as Readonly<Record<string, string>>)) {
+    const value = (options as Readonly<Record<string, unknown>>)[name]
+    if (value !== undefined || !kind.endsWith('?'))
+      checkOption(call, name, value, kind.replace(/\?$/, '') as Type, types)
+  }
+  return options
 }

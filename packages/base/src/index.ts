@@ -9,8 +9,12 @@ export {
   checkNumberType,
   checkObject,
   checkOneOf,
+  checkOption,
+  checkOptions,
   checkString,
   checkWholeNumber,
+  OPTION_TYPES,
+  type ValueCheck,
   wrongArgument,
 } from './argument-checks.ts'
 export { type Backoff, createBackoff } from './async/backoff.ts'
@@ -44,7 +48,6 @@ export { asError, type ErrorClass, errorCodeOf, recognizeCopiesOf } from './code
 export { formatHex } from './hex.ts'
 export { decodeJoinToken, encodeJoinToken, MAX_JOIN_TOKEN_CHARS } from './join-token-text.ts'
 export { isOpaqueState, type OpaqueState, STORED_FORM } from './opaque-state.ts'
-export { checkOption, checkOptions, OPTION_TYPES, type ValueCheck } from './option-checks.ts'
 export type { Clock, Decider, Digest, KeyWrapper, RandomSource } from './ports.ts'
 export { encodeRandomId, ID_RANDOM_BYTES } from './random-id.ts'
 export { isBytes, isError, isPromise, plainClassOf } from './realms.ts'

@@ -1,7 +1,7 @@
 import { closeSync, constants, openSync } from 'node:fs'
 import { join, resolve } from 'node:path'
+import { checkOptions, OPTION_TYPES } from '../../argument-checks.ts'
 import type { ErrorClass } from '../../coded-errors.ts'
-import { checkOptions, OPTION_TYPES } from '../../option-checks.ts'
 import type { Clock, KeyWrapper } from '../../ports.ts'
 import { createSerialQueue, type SerialQueue } from '../../serial-queue.ts'
 import { findCredential } from '../../typed-text.ts'

@@ -1,5 +1,5 @@
+import { checkOption, OPTION_TYPES } from '../../argument-checks.ts'
 import { asError } from '../../coded-errors.ts'
-import { checkOption, OPTION_TYPES } from '../../option-checks.ts'
 import { isPromise as isAnyPromise } from '../../realms.ts'
 import { FIRST_VERSION } from './history.ts'
 import { type EncodedState, encodeState } from './state-text.ts'
