@@ -79,3 +79,10 @@ it('keeps keys apart whose hashes are the same in every bit', () => {
   for (const text of keys.slice(1)) map = map.without(text)
   expect([map.size, map.get(keys[0] ?? ''), map.get(keys[1] ?? '')]).toEqual([1, 0, undefined])
 })
+
+it('yields its entries in the order that the events of the catalogue have', () => {
+  const numbers = [...Array.from({ length: 20 }).keys(), 3]
+  const map = numbers.reduce((grown, number) => grown.with(`id-${number}`, number), PersistentMap.empty<number>())
+  const values = [...map.entries()].map(([, value]) => value)
+  expect(values).toEqual([5, 19, 13, 0, 14, 7, 11, 3, 9, 17, 18, 12, 1, 15, 6, 10, 2, 8, 16, 4])
+})

@@ -46,6 +46,17 @@ export { shortText, u8, u16, u32, u64 } from './byte-fields.ts'
 export { concatBytes, equalBytes } from './bytes.ts'
 export { asError, type ErrorClass, errorCodeOf, recognizeCopiesOf } from './coded-errors.ts'
 export { formatHex } from './hex.ts'
+export {
+  diffMaps,
+  emptyImmutableMap,
+  entriesOfMap,
+  type ImmutableMap,
+  lookUpEntry,
+  type MapLayout,
+  valuesOfMap,
+  withEntry,
+  withoutEntry,
+} from './immutable-map.ts'
 export { decodeJoinToken, encodeJoinToken, MAX_JOIN_TOKEN_CHARS } from './join-token-text.ts'
 export { isOpaqueState, type OpaqueState, STORED_FORM } from './opaque-state.ts'
 export type { Clock, Decider, Digest, KeyWrapper, RandomSource } from './ports.ts'

@@ -1,4 +1,5 @@
 import { isDeepStrictEqual } from 'node:util'
+import { lookUpEntry, valuesOfMap } from '@leastwise/base'
 import {
   ClusterError,
   createJoinRule,
@@ -19,7 +20,6 @@ import { findManagerWithOlderGeneration } from '../state/cluster-decider.ts'
 import type { ClusterCommand, ClusterState } from '../state/cluster-state.ts'
 import { requireFoundedAuthority } from '../state/founded-cluster.ts'
 import { countJoinRuleNodes, GITHUB_EVENT_CHECK_GENERATION, type JoinRule } from '../state/parts/identity/join-rules.ts'
-import { lookUpEntry, valuesOfMap } from '../state/shared-map.ts'
 import { defineHandler, type OperationHandler } from './handler.ts'
 import { answerUnpagedList } from './lists.ts'
 import type { OperationContext } from './operation-context.ts'

@@ -1,3 +1,4 @@
+import { valuesOfMap } from '@leastwise/base'
 import {
   abortRootRotation,
   awaitRootRotation,
@@ -10,7 +11,6 @@ import { DEFAULT_ROTATION_POLICY, planRotation } from '@leastwise/identity'
 import { listMembersWithReachability } from '../ca/root/rotation-driver.ts'
 import { startRootRotation } from '../ca/root/start-rotation.ts'
 import { requireFoundedAuthority } from '../state/founded-cluster.ts'
-import { valuesOfMap } from '../state/shared-map.ts'
 import { defineHandler, type OperationHandler } from './handler.ts'
 import type { OperationContext } from './operation-context.ts'
 

@@ -1,4 +1,4 @@
-import { createDeadline } from '@leastwise/base'
+import { createDeadline, valuesOfMap } from '@leastwise/base'
 import {
   applyService,
   awaitService,
@@ -30,7 +30,6 @@ import {
 import { buildForgetVolumeCommand } from '../services/service-volumes.ts'
 import type { ClusterCommand, ClusterState } from '../state/cluster-state.ts'
 import { findService } from '../state/parts/service-list.ts'
-import { valuesOfMap } from '../state/shared-map.ts'
 import { prepareTaskKeys } from '../tasks/identities/change-task-keys.ts'
 import { defineHandler, type OperationHandler } from './handler.ts'
 import { answerListRequest } from './lists.ts'

@@ -1,3 +1,4 @@
+import { valuesOfMap } from '@leastwise/base'
 import {
   awaitTask,
   ClusterError,
@@ -19,7 +20,6 @@ import { findNode } from '../nodes/find-node.ts'
 import type { FetchedTaskSecrets } from '../secrets/sources/take-values.ts'
 import type { ClusterState } from '../state/cluster-state.ts'
 import { findTask, TASK_STATES, type TaskRecord } from '../state/parts/task-list.ts'
-import { valuesOfMap } from '../state/shared-map.ts'
 import { checkRequestedNode, chooseNode } from '../tasks/choose-node.ts'
 import { findTaskByPrefix } from '../tasks/find-task.ts'
 import { prepareTaskKeys } from '../tasks/identities/change-task-keys.ts'

@@ -1,3 +1,4 @@
+import { valuesOfMap } from '@leastwise/base'
 import {
   errorCodeOf,
   MAX_SECRETS_READ_WITHOUT_TASK,
@@ -22,7 +23,6 @@ import { applySecretReport, doesReportAddInformation, EMPTY_SECRET_STATE } from 
 import { isSealedSecret } from '../state/parts/sealed-secrets.ts'
 import { listNodeReaderRecords, listValidVersionsPossiblySent } from '../state/parts/secret-exposure.ts'
 import { buildNodeReceiptCommands } from '../state/reader-commands.ts'
-import { valuesOfMap } from '../state/shared-map.ts'
 
 type NodeReaderDependencies = Pick<ManagerComponents, 'now' | 'store'>
 

@@ -1,3 +1,4 @@
+import { lookUpEntry } from '@leastwise/base'
 import {
   findFirstVersionWithSameValue,
   findSecretRotationStage,
@@ -11,7 +12,6 @@ import { activeNodeReadersOf } from '../state/parts/grant-book.ts'
 import { type HeldVersion, heldSecretStateOf, type Refusal } from '../state/parts/holdings.ts'
 import { heldSecretKey } from '../state/parts/receipt-book.ts'
 import { findTask } from '../state/parts/task-list.ts'
-import { lookUpEntry } from '../state/shared-map.ts'
 import { findSecretUses } from './secret-uses.ts'
 
 interface SecretConsumer {

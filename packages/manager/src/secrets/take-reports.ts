@@ -1,10 +1,10 @@
+import { lookUpEntry } from '@leastwise/base'
 import { ALL_SECRETS_WILDCARD_ID } from '@leastwise/contract'
 import { inspectSecret, secretVersions } from '@leastwise/secrets'
 import type { SecretReport } from '@leastwise/swarm'
 import type { ClusterCommand, ClusterState } from '../state/cluster-state.ts'
 import { heldSecretKey, type NodeReportReceiptCommand } from '../state/parts/receipt-book.ts'
 import { findTask } from '../state/parts/task-list.ts'
-import { lookUpEntry } from '../state/shared-map.ts'
 import { buildNodeReaderReportCommands } from './node-readers.ts'
 
 /** Parses the id of a secret in an assignment. Returns null if the id cannot belong to this task. */

@@ -1,3 +1,4 @@
+import { diffMaps, emptyImmutableMap, type ImmutableMap, lookUpEntry, valuesOfMap } from '@leastwise/base'
 import {
   type AssignedSecret,
   assignmentsOf,
@@ -11,7 +12,6 @@ import type { ClusterState } from '../state/cluster-state.ts'
 import type { Follower } from '../state/log/follow.ts'
 import { activeNodeReadersOf } from '../state/parts/grant-book.ts'
 import { compareTasksByAge, hasTaskEnded, type TaskRecord, tasksOnNode } from '../state/parts/task-list.ts'
-import { diffMaps, emptyImmutableMap, type ImmutableMap, lookUpEntry, valuesOfMap } from '../state/shared-map.ts'
 import type { ClusterStore } from '../state/store.ts'
 import { NodeReaderValueTracker } from './reader-assignments.ts'
 import { toWireSecret, toWireTask } from './wire-assignments.ts'

@@ -1,3 +1,4 @@
+import { diffMaps } from '@leastwise/base'
 import { NO_LABELS } from '@leastwise/contract'
 import { type Membership, nodeOf } from '@leastwise/identity'
 import {
@@ -12,7 +13,6 @@ import {
 import { toTlsIdentity } from '../keys/identity-views.ts'
 import type { ManagerIdentity } from '../keys/manager-keys.ts'
 import { labelsOf } from '../state/parts/labels.ts'
-import { diffMaps } from '../state/shared-map.ts'
 import type { ClusterStore } from '../state/store.ts'
 import { createManagerProofVerifier, type ManagerProofVerifierOptions } from './manager-proofs.ts'
 

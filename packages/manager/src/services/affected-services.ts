@@ -1,10 +1,10 @@
+import { diffMaps, valuesOfMap } from '@leastwise/base'
 import { changedNodes, nodeOf } from '@leastwise/identity'
 import { changedSecrets, inspectSecret } from '@leastwise/secrets'
 import type { ManagerComponents } from '../ports/components.ts'
 import type { ClusterState } from '../state/cluster-state.ts'
 import { listServicesUsingSecret } from '../state/parts/service-list.ts'
 import { findTask, hasTaskEnded, type TaskRecord, tasksOnNode } from '../state/parts/task-list.ts'
-import { diffMaps, valuesOfMap } from '../state/shared-map.ts'
 import type { NodeConnectionTimes } from './connection-times.ts'
 import { listMemberIds } from './service-nodes.ts'
 

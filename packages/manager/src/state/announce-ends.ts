@@ -1,9 +1,9 @@
+import { diffMaps } from '@leastwise/base'
 import type { AnnounceManagerEvent, ManagerAnnouncement } from '@leastwise/contract'
 import { isEvicted, listEvictions, nodeOf } from '@leastwise/identity'
 import type { ClusterEvent, ClusterState } from './cluster-state.ts'
 import type { StateChange } from './log/log-store.ts'
 import { hasTaskEnded, type TaskRecord } from './parts/task-list.ts'
-import { diffMaps } from './shared-map.ts'
 import type { ClusterStore } from './store.ts'
 
 type ClusterChange = StateChange<ClusterState, ClusterEvent>

@@ -1,3 +1,4 @@
+import { valuesOfMap } from '@leastwise/base'
 import { ClusterError } from '@leastwise/contract'
 import { nodeOf } from '@leastwise/identity'
 import { inspectSecret, SecretsError, secretCatalogue } from '@leastwise/secrets'
@@ -27,7 +28,6 @@ import { withoutSealedSecret } from './parts/sealed-secrets.ts'
 import { listServicesUsingSecret } from './parts/service-list.ts'
 import { TASK_HISTORY_GENERATION } from './parts/task-list.ts'
 import { tasksOnNode } from './parts/task-records.ts'
-import { valuesOfMap } from './shared-map.ts'
 import type { StatePart } from './state-part.ts'
 import { checkStoredSize } from './stored-size.ts'
 

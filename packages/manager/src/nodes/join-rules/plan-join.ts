@@ -1,3 +1,4 @@
+import { lookUpEntry, valuesOfMap } from '@leastwise/base'
 import { JOIN_RULE_NODE_REMOVE_AFTER_MS } from '@leastwise/contract'
 import { type MembershipCommand, type NodeRecord, nodeOf, parseZone } from '@leastwise/identity'
 import type { ClusterCommand, ClusterState } from '../../state/cluster-state.ts'
@@ -8,7 +9,6 @@ import {
   joinRuleNodeOf,
 } from '../../state/parts/identity/join-rules.ts'
 import { buildSetLabelsCommand } from '../../state/parts/labels.ts'
-import { lookUpEntry, valuesOfMap } from '../../state/shared-map.ts'
 import {
   AUTOMATIC_REMOVAL_REASONS,
   buildNodeRemovalCommands,

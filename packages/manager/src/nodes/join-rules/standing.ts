@@ -1,3 +1,4 @@
+import { lookUpEntry } from '@leastwise/base'
 import { evictionOf, joinBundlesOf, nodeOf } from '@leastwise/identity'
 import { type IdentityStanding, rootDigestOfToken } from '@leastwise/peer'
 import { createJoinToken, trustDigestOf } from '@leastwise/tokens'
@@ -5,7 +6,6 @@ import { systemDigest, systemRandom } from '@leastwise/tokens/node'
 import type { ClusterState } from '../../state/cluster-state.ts'
 import { requireFoundedAuthority } from '../../state/founded-cluster.ts'
 import { joinRuleNodeOf } from '../../state/parts/identity/join-rules.ts'
-import { lookUpEntry } from '../../state/shared-map.ts'
 import { AUTOMATIC_REMOVAL_REASONS } from '../temporary/departure.ts'
 
 /** Returns the digest with which a worker of a join rule verifies its manager. */

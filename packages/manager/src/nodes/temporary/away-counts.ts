@@ -1,10 +1,10 @@
+import { valuesOfMap } from '@leastwise/base'
 import { DEFAULT_STOP_GRACE_MS } from '@leastwise/contract'
 import { changedNodes, listNodes, type NodeRecord, nodeOf, recoveryClaimOf } from '@leastwise/identity'
 import type { ClusterState } from '../../state/cluster-state.ts'
 import { type Absence, absenceOf } from '../../state/parts/absences.ts'
 import { isStoppingForWorkerShutdown, tasksOnNode } from '../../state/parts/task-records.ts'
 import type { PresenceTracker } from '../../state/presence-tracker.ts'
-import { valuesOfMap } from '../../state/shared-map.ts'
 import { isOutageSuspected, wasLostBeforeLastJoin } from './suspect-outage.ts'
 
 /**

@@ -1,3 +1,4 @@
+import { valuesOfMap } from '@leastwise/base'
 import type { Condition } from '@leastwise/contract'
 import { listNodes } from '@leastwise/identity'
 import {
@@ -14,7 +15,6 @@ import type { StaleSecret } from '../../secrets/sources/staleness.ts'
 import type { ClusterState } from '../../state/cluster-state.ts'
 import { lastRestoreTimeOf } from '../../state/last-restore.ts'
 import { activeNodeReadersOf } from '../../state/parts/grant-book.ts'
-import { valuesOfMap } from '../../state/shared-map.ts'
 import { nodeStateOf } from '../node-answer.ts'
 
 /** How long a worker may take to connect after it has joined, or after this manager has started. */

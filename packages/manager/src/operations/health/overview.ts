@@ -1,3 +1,4 @@
+import { lookUpEntry, valuesOfMap } from '@leastwise/base'
 import {
   JOIN_RULE_CERTIFICATE_LIFETIME_MS,
   type NodeAnswer,
@@ -13,7 +14,6 @@ import type { ClusterState } from '../../state/cluster-state.ts'
 import { currentRootCertificate, requireFoundedAuthority } from '../../state/founded-cluster.ts'
 import { joinRuleNodeOf } from '../../state/parts/identity/join-rules.ts'
 import { TASK_STATES } from '../../state/parts/task-list.ts'
-import { lookUpEntry, valuesOfMap } from '../../state/shared-map.ts'
 import { listUnlockedKeyWarnings } from '../../state/unlocked-keys.ts'
 import { nodeStateOf, toNodeAnswer } from '../node-answer.ts'
 import type { OperationContext } from '../operation-context.ts'

@@ -5,7 +5,7 @@ import {
   valuesOfMap,
   withEntry,
   withoutEntry,
-} from '../shared-map.ts'
+} from '@leastwise/base'
 import type { StatePart } from '../state-part.ts'
 
 /** How long a temporary node has been disconnected while a manager was reachable. */

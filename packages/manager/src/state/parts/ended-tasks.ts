@@ -1,4 +1,4 @@
-import { emptyImmutableMap, type ImmutableMap, lookUpEntry, withEntry, withoutEntry } from '../shared-map.ts'
+import { emptyImmutableMap, type ImmutableMap, lookUpEntry, withEntry, withoutEntry } from '@leastwise/base'
 
 /** The ended tasks, in the order in which they ended. The oldest task can be found without scanning the list. */
 export interface EndedTasks {

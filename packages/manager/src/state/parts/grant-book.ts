@@ -1,5 +1,3 @@
-import type { Grantee } from '@leastwise/contract'
-import { listSecrets, type SecretCatalogueState } from '@leastwise/secrets'
 import {
   emptyImmutableMap,
   type ImmutableMap,
@@ -7,7 +5,9 @@ import {
   valuesOfMap,
   withEntry,
   withoutEntry,
-} from '../shared-map.ts'
+} from '@leastwise/base'
+import type { Grantee } from '@leastwise/contract'
+import { listSecrets, type SecretCatalogueState } from '@leastwise/secrets'
 import type { StatePart } from '../state-part.ts'
 import type { HeldSecretState } from './holdings.ts'
 

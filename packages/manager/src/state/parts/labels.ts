@@ -1,5 +1,4 @@
 import { isDeepStrictEqual } from 'node:util'
-import { NO_LABELS, NODE_LABELS_GENERATION, type NodeLabels } from '@leastwise/contract'
 import {
   emptyImmutableMap,
   type ImmutableMap,
@@ -7,7 +6,8 @@ import {
   valuesOfMap,
   withEntry,
   withoutEntry,
-} from '../shared-map.ts'
+} from '@leastwise/base'
+import { NO_LABELS, NODE_LABELS_GENERATION, type NodeLabels } from '@leastwise/contract'
 import type { StatePart } from '../state-part.ts'
 
 /** Sets all labels of a node, or the labels that a join token gives to its nodes. */

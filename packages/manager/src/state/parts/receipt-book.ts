@@ -1,5 +1,3 @@
-import { INITIAL_CHAIN_HASH, nextChainHash, type Receipt } from '@leastwise/contract'
-import type { SecretReportState } from '@leastwise/swarm'
 import {
   emptyImmutableMap,
   type ImmutableMap,
@@ -7,7 +5,9 @@ import {
   valuesOfMap,
   withEntry,
   withoutEntry,
-} from '../shared-map.ts'
+} from '@leastwise/base'
+import { INITIAL_CHAIN_HASH, nextChainHash, type Receipt } from '@leastwise/contract'
+import type { SecretReportState } from '@leastwise/swarm'
 import type { StatePart } from '../state-part.ts'
 import { type EndedTasks, endedTaskIds, noEndedTasks, withEndedTask, withoutEndedTask } from './ended-tasks.ts'
 import {

@@ -1,6 +1,3 @@
-import type { RadiusStep } from '@leastwise/contract'
-import { type Membership, nodeOf } from '@leastwise/identity'
-import { listSecrets, type SecretSummary } from '@leastwise/secrets'
 import {
   emptyImmutableMap,
   type ImmutableMap,
@@ -8,7 +5,10 @@ import {
   valuesOfMap,
   withEntry,
   withoutEntry,
-} from '../shared-map.ts'
+} from '@leastwise/base'
+import type { RadiusStep } from '@leastwise/contract'
+import { type Membership, nodeOf } from '@leastwise/identity'
+import { listSecrets, type SecretSummary } from '@leastwise/secrets'
 import type { StatePart } from '../state-part.ts'
 import { findSecretsExposedToNode, type SecretDeliveries } from './secret-exposure.ts'
 

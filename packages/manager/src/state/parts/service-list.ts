@@ -1,5 +1,5 @@
+import { emptyImmutableMap, lookUpEntry, valuesOfMap, withEntry, withoutEntry } from '@leastwise/base'
 import { ClusterError, NODE_LABELS_GENERATION } from '@leastwise/contract'
-import { emptyImmutableMap, lookUpEntry, valuesOfMap, withEntry, withoutEntry } from '../shared-map.ts'
 import type { StatePart } from '../state-part.ts'
 import { jsonByteLength } from '../stored-size.ts'
 import {

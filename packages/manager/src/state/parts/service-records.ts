@@ -1,7 +1,7 @@
+import { type ImmutableMap, lookUpEntry, valuesOfMap } from '@leastwise/base'
 import type { NodeLabels, ResolvedImage, TaskDefinitionRequest } from '@leastwise/contract'
 import type { Reference } from '@leastwise/secrets'
 import type { ActualService, ServiceCopy } from '../../planner/plan-types.ts'
-import { type ImmutableMap, lookUpEntry, valuesOfMap } from '../shared-map.ts'
 import type { TaskDefinition } from './decide-tasks.ts'
 
 /** What the copies of a service run, and where. If any field changes, all copies are replaced. */

@@ -1,4 +1,4 @@
-import { emptyImmutableMap, valuesOfMap } from '../shared-map.ts'
+import { emptyImmutableMap, valuesOfMap } from '@leastwise/base'
 import type { StatePart } from '../state-part.ts'
 import { jsonByteLength } from '../stored-size.ts'
 import { decideTaskCommand, type TaskCommand } from './decide-tasks.ts'

@@ -1,6 +1,3 @@
-import { type TaskIdentity, WORKER_STOPPING_MESSAGE } from '@leastwise/contract'
-import type { GrantReference, Template } from '@leastwise/secrets'
-import type { TaskState } from '@leastwise/swarm'
 import {
   emptyImmutableMap,
   type ImmutableMap,
@@ -8,7 +5,10 @@ import {
   valuesOfMap,
   withEntry,
   withoutEntry,
-} from '../shared-map.ts'
+} from '@leastwise/base'
+import { type TaskIdentity, WORKER_STOPPING_MESSAGE } from '@leastwise/contract'
+import type { GrantReference, Template } from '@leastwise/secrets'
+import type { TaskState } from '@leastwise/swarm'
 import { type EndedTasks, withEndedTask, withoutEndedTask } from './ended-tasks.ts'
 import {
   type IdentityUsePeriod,

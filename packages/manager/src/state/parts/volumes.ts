@@ -5,7 +5,7 @@ import {
   valuesOfMap,
   withEntry,
   withoutEntry,
-} from '../shared-map.ts'
+} from '@leastwise/base'
 import type { StatePart } from '../state-part.ts'
 
 /**

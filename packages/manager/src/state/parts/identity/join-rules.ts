@@ -1,4 +1,3 @@
-import { NODE_LABELS_GENERATION, type NodeLabels } from '@leastwise/contract'
 import {
   emptyImmutableMap,
   type ImmutableMap,
@@ -6,7 +5,8 @@ import {
   valuesOfMap,
   withEntry,
   withoutEntry,
-} from '../../shared-map.ts'
+} from '@leastwise/base'
+import { NODE_LABELS_GENERATION, type NodeLabels } from '@leastwise/contract'
 import type { StatePart } from '../../state-part.ts'
 
 export interface JoinRule {

@@ -1,5 +1,5 @@
+import { emptyImmutableMap, type ImmutableMap, lookUpEntry, valuesOfMap, withEntry } from '@leastwise/base'
 import { longestIdentityLifetimeMs } from '@leastwise/contract'
-import { emptyImmutableMap, type ImmutableMap, lookUpEntry, valuesOfMap, withEntry } from '../../shared-map.ts'
 
 /** The period in which a node could get the JWTs and certificates of a service. */
 export interface IdentityUsePeriod {

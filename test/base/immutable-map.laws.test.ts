@@ -1,5 +1,3 @@
-import fc from 'fast-check'
-import { expect, it } from 'vitest'
 import {
   diffMaps,
   emptyImmutableMap,
@@ -8,7 +6,9 @@ import {
   valuesOfMap,
   withEntry,
   withoutEntry,
-} from '../../../packages/manager/src/state/shared-map.ts'
+} from '@leastwise/base'
+import fc from 'fast-check'
+import { expect, it } from 'vitest'
 
 const key = fc.oneof(
   fc.integer({ min: 0, max: 400 }).map((number) => `task-${number}`),
@@ -89,4 +89,10 @@ it('an ImmutableMap can list its differences from any earlier version of the map
       }
     }),
   )
+})
+
+it('an ImmutableMap yields its values in the order that the snapshots of a manager have', () => {
+  const numbers = [...Array.from({ length: 20 }).keys(), 3]
+  const map = numbers.reduce((grown, number) => withEntry(grown, `id-${number}`, number), emptyImmutableMap<number>())
+  expect([...valuesOfMap(map)]).toEqual([1, 8, 19, 2, 3, 5, 17, 4, 7, 0, 16, 9, 11, 13, 15, 10, 6, 12, 18, 14])
 })

@@ -1,0 +1,229 @@
+/** The entries of a leaf, in the order of their insertion. Two short arrays are much cheaper to copy than a `Map`. */
+interface HashLeaf<Value> {
+  readonly keys: readonly string[]
+  readonly values: readonly Value[]
+}
+
+/** A leaf, or branches that are selected by some bits of the key's hash. */
+type HashTree<Value> = HashLeaf<Value> | readonly (HashTree<Value> | null)[]
+
+/** The shape of a map's tree. It decides the order of the entries, and that order reaches snapshots and logs. */
+export interface MapLayout {
+  readonly bitsPerLevel: number
+  readonly maxLeafEntries: number
+  /** Whether the hash gets a second mixing step, which spreads similar ids more evenly. */
+  readonly mixesTwice: boolean
+  /** Whether a changed entry moves to the end of its leaf. */
+  readonly movesChangedLast: boolean
+  /** Whether {@link diffMaps} lists added keys last where a leaf has become branches, or the reverse. */
+  readonly listsAddedLast: boolean
+}
+
+/** An immutable map. Adding or removing an entry copies one path of the tree and shares the rest. */
+export interface ImmutableMap<Value> {
+  readonly size: number
+  readonly tree: HashTree<Value>
+  readonly layout: MapLayout
+}
+
+const DEFAULT_LAYOUT: MapLayout = {
+  bitsPerLevel: 4,
+  maxLeafEntries: 16,
+  mixesTwice: true,
+  movesChangedLast: false,
+  listsAddedLast: false,
+}
+const HASH_BITS = 32
+
+const EMPTY_LEAF: HashLeaf<never> = { keys: [], values: [] }
+
+export const emptyImmutableMap = <Value>(layout: MapLayout = DEFAULT_LAYOUT): ImmutableMap<Value> => ({
+  size: 0,
+  tree: EMPTY_LEAF,
+  layout,
+})
+
+const isLeaf = <Value>(tree: HashTree<Value>): tree is HashLeaf<Value> => !Array.isArray(tree)
+
+function valueInLeaf<Value>({ keys, values }: HashLeaf<Value>, key: string): Value | null {
+  const at = keys.indexOf(key)
+  return at < 0 ? null : (values[at] ?? null)
+}
+
+/** Hashes a key with FNV-1a and a final mixing step. */
+function hashKey({ mixesTwice }: MapLayout, key: string): number {
+  let hash = 0x811c9dc5
+  for (let at = 0; at < key.length; at += 1) hash = Math.imul(hash ^ key.charCodeAt(at), 0x01000193)
+  hash ^= hash >>> 15
+  if (!mixesTwice) return hash
+  hash = Math.imul(hash, 0x2c1b3c6d)
+  return hash ^ (hash >>> 13)
+}
+
+const branchIndexAt = ({ bitsPerLevel }: MapLayout, hash: number, depth: number): number =>
+  (hash >>> depth) & ((1 << bitsPerLevel) - 1)
+
+export function lookUpEntry<Value>(map: ImmutableMap<Value>, key: string): Value | null {
+  if (map.size === 0) return null
+  const { layout } = map
+  const hash = hashKey(layout, key)
+  let tree: HashTree<Value> | null = map.tree
+  for (let depth = 0; tree !== null; depth += layout.bitsPerLevel) {
+    if (isLeaf(tree)) return valueInLeaf(tree, key)
+    tree = tree[branchIndexAt(layout, hash, depth)] ?? null
+  }
+  return null
+}
+
+function insertInto<Value>(
+  layout: MapLayout,
+  tree: HashTree<Value>,
+  hash: number,
+  depth: number,
+  key: string,
+  value: Value,
+): HashTree<Value> {
+  if (isLeaf(tree)) {
+    const { keys, values } = tree
+    const found = keys.indexOf(key)
+    if (found >= 0 && !layout.movesChangedLast) return { keys, values: values.with(found, value) }
+    if (found >= 0) return { keys: [...keys.toSpliced(found, 1), key], values: [...values.toSpliced(found, 1), value] }
+    const leaf = { keys: keys.toSpliced(keys.length, 0, key), values: values.toSpliced(keys.length, 0, value) }
+    return leaf.keys.length <= layout.maxLeafEntries || depth >= HASH_BITS ? leaf : splitLeaf(layout, leaf, depth)
+  }
+  const at = branchIndexAt(layout, hash, depth)
+  return tree.with(at, insertInto(layout, tree[at] ?? EMPTY_LEAF, hash, depth + layout.bitsPerLevel, key, value))
+}
+
+function splitLeaf<Value>(
+  layout: MapLayout,
+  { keys, values }: HashLeaf<Value>,
+  depth: number,
+): readonly (HashTree<Value> | null)[] {
+  const indexes = keys.map((key) => branchIndexAt(layout, hashKey(layout, key), depth))
+  return Array.from({ length: 1 << layout.bitsPerLevel }, (_, branch) => {
+    const isInBranch = (_: unknown, at: number): boolean => indexes[at] === branch
+    return indexes.includes(branch) ? { keys: keys.filter(isInBranch), values: values.filter(isInBranch) } : null
+  })
+}
+
+/** @param key - The tree must have this key. */
+function removeFrom<Value>(
+  layout: MapLayout,
+  tree: HashTree<Value>,
+  hash: number,
+  depth: number,
+  key: string,
+): HashTree<Value> | null {
+  if (isLeaf(tree)) {
+    const found = tree.keys.indexOf(key)
+    return tree.keys.length === 1
+      ? null
+      : { keys: tree.keys.toSpliced(found, 1), values: tree.values.toSpliced(found, 1) }
+  }
+  const at = branchIndexAt(layout, hash, depth)
+  const branch = tree[at] ?? null
+  const branches = tree.with(
+    at,
+    branch === null ? null : removeFrom(layout, branch, hash, depth + layout.bitsPerLevel, key),
+  )
+  return branches.every((each) => each === null) ? null : branches
+}
+
+export function withEntry<Value>(map: ImmutableMap<Value>, key: string, value: Value): ImmutableMap<Value> {
+  const { layout } = map
+  const size = lookUpEntry(map, key) === null ? map.size + 1 : map.size
+  return { size, tree: insertInto(layout, map.tree, hashKey(layout, key), 0, key, value), layout }
+}
+
+/** Removes an entry. Returns the same map if it has no such key. */
+export function withoutEntry<Value>(map: ImmutableMap<Value>, key: string): ImmutableMap<Value> {
+  if (lookUpEntry(map, key) === null) return map
+  const { layout } = map
+  return { size: map.size - 1, tree: removeFrom(layout, map.tree, hashKey(layout, key), 0, key) ?? EMPTY_LEAF, layout }
+}
+
+function* walkTree<Value, Item>(
+  tree: HashTree<Value> | null,
+  itemsOf: (leaf: HashLeaf<Value>) => readonly Item[],
+): Generator<Item, void, void> {
+  if (tree === null) return
+  if (isLeaf(tree)) yield* itemsOf(tree)
+  else for (const branch of tree) yield* walkTree(branch, itemsOf)
+}
+
+const keysOfLeaf = ({ keys }: HashLeaf<unknown>): readonly string[] => keys
+const valuesOfLeaf = <Value>({ values }: HashLeaf<Value>): readonly Value[] => values
+const entriesOfLeaf = <Value>({ keys, values }: HashLeaf<Value>): readonly (readonly [string, Value])[] =>
+  keys.map((key, at) => [key, values[at] as Value])
+
+/** Yields the values. Their order depends on the layout, the keys and the earlier changes. */
+export const valuesOfMap = <Value>(map: ImmutableMap<Value>): Generator<Value, void, void> =>
+  walkTree(map.tree, valuesOfLeaf<Value>)
+
+/** Yields the keys with their values, in the order of {@link valuesOfMap}. */
+export const entriesOfMap = <Value>(map: ImmutableMap<Value>): Generator<readonly [string, Value], void, void> =>
+  walkTree(map.tree, entriesOfLeaf<Value>)
+
+/** An entry that differs between two maps. The value from one map is null if that map does not contain the key. */
+export interface EntryDifference<Value> {
+  readonly key: string
+  readonly before: Value | null
+  readonly after: Value | null
+}
+
+/** Returns the branches of a tree. A leaf is split first, so that it can be compared with a tree that has branches. */
+function branchesOf<Value>(
+  layout: MapLayout,
+  tree: HashTree<Value>,
+  depth: number,
+): readonly (HashTree<Value> | null)[] {
+  return isLeaf(tree) ? splitLeaf(layout, tree, depth) : tree
+}
+
+const toLeaf = <Value>(tree: HashTree<Value>): HashLeaf<Value> =>
+  isLeaf(tree) ? tree : { keys: [...walkTree(tree, keysOfLeaf)], values: [...walkTree(tree, valuesOfLeaf<Value>)] }
+
+function collectDifferences<Value>(
+  layout: MapLayout,
+  before: HashTree<Value>,
+  after: HashTree<Value>,
+  depth: number,
+  found: EntryDifference<Value>[],
+): void {
+  if (layout.listsAddedLast && isLeaf(before) !== isLeaf(after)) {
+    collectDifferences(layout, toLeaf(before), toLeaf(after), depth, found)
+    return
+  }
+  if (!isLeaf(before) || !isLeaf(after)) {
+    const [old, now] = [branchesOf(layout, before, depth), branchesOf(layout, after, depth)]
+    for (let at = 0; at < old.length; at += 1)
+      if (old[at] !== now[at])
+        collectDifferences(layout, old[at] ?? EMPTY_LEAF, now[at] ?? EMPTY_LEAF, depth + layout.bitsPerLevel, found)
+    return
+  }
+  before.keys.forEach((key, at) => {
+    const [old, now] = [
+      before.values[at] ?? null,
+      after.keys[at] === key ? (after.values[at] ?? null) : valueInLeaf(after, key),
+    ]
+    if (old !== now) found.push({ key, before: old, after: now })
+  })
+  after.keys.forEach((key, at) => {
+    if (before.keys[at] !== key && !before.keys.includes(key))
+      found.push({ key, before: null, after: after.values[at] ?? null })
+  })
+}
+
+/**
+ * Returns the differences between a map and one that was derived from it. The cost depends on the number of changes,
+ * not on the size of the maps.
+ */
+export function diffMaps<Value>(
+  before: ImmutableMap<Value>,
+  after: ImmutableMap<Value>,
+): readonly EntryDifference<Value>[] {
+  const found: EntryDifference<Value>[] = []
+  if (before.tree !== after.tree) collectDifferences(after.layout, before.tree, after.tree, 0, found)
+  return found
+}
