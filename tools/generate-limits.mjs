@@ -14,6 +14,7 @@ const SECTIONS = [
   'A log of your own',
   'Signed work',
   'Connections to a manager',
+  'Forward proxies',
   'Proofs of requests',
   'Node protocol',
   'Console',

@@ -178,7 +178,7 @@ describe('a POST over HTTPS', () => {
     [undefined, 'EXTERNAL_CA_UNREACHABLE', true],
   ])('that fails with %s gives %s', (code, expected, retryable) => {
     const broken = Object.assign(new Error('x'), code === undefined ? {} : { code })
-    const error = connectionFailure(broken, null)
+    const error = connectionFailure(broken)
     expect([error.code, error.retryable, error.cause]).toEqual([expected, retryable, broken])
   })
 

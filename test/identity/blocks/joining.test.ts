@@ -85,7 +85,7 @@ describe('a join', () => {
       response.end(ca.trustBundle.replaceAll('\n', '\r\n'))
     })
     closedAtEnd(await openIdentity({ ...machine, token: `${machine.token}\n`, trustBundle: new URL('/ca.pem', url) }))
-    expect(seen).toEqual([['GET', '/ca.pem', ['connection', 'host']]])
+    expect(seen).toEqual([['GET', '/ca.pem', ['connection', 'host', 'user-agent']]])
   })
 
   it('sends nothing if the bundle does not match the token, or has an extra root', async () => {

@@ -7,6 +7,9 @@ export { isDiskFullError, prepareDataDirectory, translateFileSystemError } from 
 export { hasStrictFileRules, setStrictFileRules, warnOfPermissions } from './directory/file-rules.ts'
 export { tightenPermissions } from './directory/tighten.ts'
 export { retryUntilDirectoryFree } from './directory/wait-for-directory.ts'
+export { httpModuleFor, openProxyTunnel, ProxyRefusal, startTlsInTunnel } from './http/proxy-tunnel.ts'
+export { findProxy, portOf } from './http/proxy-variables.ts'
+export { type HttpRequestOptions, type HttpResponse, sendHttpRequest } from './http/send-request.ts'
 export {
   DURABLE_WRITES_FLAG,
   hasModeBits,

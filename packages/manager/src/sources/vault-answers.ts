@@ -1,5 +1,5 @@
+import type { HttpResponse } from '@leastwise/base/node'
 import { Secret, SecretsError } from '@leastwise/secrets'
-import type { HttpResponse } from './bounded-request.ts'
 import { sourceFailedError } from './source-failed.ts'
 
 type JsonObject = Readonly<Record<string, unknown>>

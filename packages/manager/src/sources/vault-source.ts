@@ -1,6 +1,5 @@
 import { ClusterError, errorCodeOf, validateOptions } from '@leastwise/contract'
 import { MAX_SECRET_BYTES, type Secret, SecretsError } from '@leastwise/secrets'
-import { createSizeLimitedRequester } from './bounded-request.ts'
 import { createGroupedSource } from './grouped-source.ts'
 import type { ReadingSource } from './secret-source.ts'
 import { sourceFailedError } from './source-failed.ts'
@@ -15,6 +14,7 @@ import {
   type VaultAnswer,
 } from './vault-answers.ts'
 import { createVaultToken } from './vault-token.ts'
+import { sendVerifiedRequest } from './verified-request.ts'
 
 /** Options of {@link vaultSource}. */
 export interface VaultSourceOptions {
@@ -100,7 +100,6 @@ export function vaultSource(options: VaultSourceOptions): ReadingSource {
   const address = parseVaultAddress(given.address)
   const engine = encodePath(mount.replace(/^\/|\/$/g, ''))
   if (engine === null) throw new TypeError("vaultSource: mount has to be a path, such as 'secret'")
-  const request = createSizeLimitedRequester(serverRoots)
   const ask: SendVaultRequest = async (method, path, { token: own, signal }) => {
     const headers = {
       // Vault agents and proxies may require this header, so that web pages cannot send requests to them.
@@ -108,8 +107,9 @@ export function vaultSource(options: VaultSourceOptions): ReadingSource {
       ...(own === null ? {} : { 'x-vault-token': own }),
       ...(namespace === undefined ? {} : { 'x-vault-namespace': namespace }),
     }
-    const asked = { method, headers, maxBytes: MAX_ANSWER_BYTES, signal }
-    const answer = await request(new URL(`/v1/${path}`, address), asked).catch((error: unknown) => {
+    const url = new URL(`/v1/${path}`, address)
+    const asked = { method, headers, maxBytes: MAX_ANSWER_BYTES, signal, hasSecret: true, keepAlive: true }
+    const answer = await sendVerifiedRequest(url, serverRoots, asked).catch((error: unknown) => {
       signal.throwIfAborted()
       if (error instanceof ClusterError) throw error
       const code = errorCodeOf(error) ?? 'no answer'

@@ -1,9 +1,9 @@
 import { isIP } from 'node:net'
 import { unescape } from 'node:querystring'
-import { USER_AGENT_HEADER } from '@leastwise/base'
+import { type HttpRequestOptions, type HttpResponse, sendHttpRequest } from '@leastwise/base/node'
 import { TrustError } from '../errors.ts'
 import { AnswerError } from '../failure-cause.ts'
-import { readAnswer } from './bounded-answer.ts'
+import { type Answer, followRedirects, isSuccess, type Send } from './follow-redirects.ts'
 
 /** The login for a container registry or a Notary server. */
 export interface Credentials {
@@ -24,7 +24,7 @@ export interface Credentials {
 }
 
 /** Sends a request, and authenticates if the server asks for that. */
-export type Fetch = (url: URL, init: RequestInit) => Promise<Response>
+type Fetch = (url: URL, request: HttpRequestOptions) => Promise<Answer>
 
 const MAX_TOKEN_BYTES = 64 * 1024
 /** A parameter of a challenge, or the scheme that begins one (RFC 9110 section 11.6.1). */
@@ -89,12 +89,18 @@ function tokenIn(text: Uint8Array): string | null {
   }
 }
 
-/** Returns the request for a token. The query of `url` names the service and the scopes. */
-function toTokenRequest(url: URL, credentials: Credentials | undefined): RequestInit {
-  if (credentials?.identityToken === undefined)
-    return {
-      headers: { ...USER_AGENT_HEADER, ...(credentials === undefined ? {} : { authorization: basic(credentials) }) },
-    }
+/** Asks a token service for a token. The query of `url` names the service and the scopes. */
+async function requestToken(
+  url: URL,
+  credentials: Credentials | undefined,
+  send: Send,
+  signal: AbortSignal,
+): Promise<HttpResponse> {
+  const request = { maxBytes: MAX_TOKEN_BYTES, signal, hasSecret: credentials !== undefined }
+  if (credentials?.identityToken === undefined) {
+    const headers = credentials === undefined ? {} : { authorization: basic(credentials) }
+    return await followRedirects(send, url, { ...request, headers })
+  }
   const form = new URLSearchParams({
     grant_type: 'refresh_token',
     refresh_token: credentials.identityToken,
@@ -102,9 +108,9 @@ function toTokenRequest(url: URL, credentials: Credentials | undefined): Request
     service: url.searchParams.get('service') ?? '',
     scope: url.searchParams.getAll('scope').join(' '),
   })
-  const headers = { ...USER_AGENT_HEADER, 'content-type': 'application/x-www-form-urlencoded' }
+  const headers = { 'content-type': 'application/x-www-form-urlencoded' }
   // A redirect would take the body with the refresh token to another server.
-  return { method: 'POST', headers, body: String(form), redirect: 'manual' }
+  return await send(url, { ...request, method: 'POST', headers, body: Buffer.from(String(form)) })
 }
 
 /** Returns the `Authorization` header that answers a challenge, or `null` if there is none. */
@@ -112,7 +118,8 @@ async function answerTo(
   header: string,
   server: URL,
   credentials: Credentials | undefined,
-  send: Fetch,
+  send: Send,
+  signal: AbortSignal,
 ): Promise<string | null> {
   if (isToken(credentials?.registryToken)) return `Bearer ${credentials.registryToken}`
   const challenges = parseChallenges(header)
@@ -125,40 +132,36 @@ async function answerTo(
   if (bearer.has('service')) url.searchParams.set('service', bearer.get('service') ?? '')
   for (const scope of bearer.get('scope')?.split(' ') ?? []) url.searchParams.append('scope', scope)
   const isSent = credentials !== undefined && isOwnService(url, server, credentials)
-  const answer = await send(url, toTokenRequest(url, isSent ? credentials : undefined))
-  const text = await readAnswer(answer, MAX_TOKEN_BYTES)
-  const token = answer.ok && text.length <= MAX_TOKEN_BYTES ? tokenIn(text) : null
+  const answer = await requestToken(url, isSent ? credentials : undefined, send, signal)
+  const token = isSuccess(answer) && answer.body.length <= MAX_TOKEN_BYTES ? tokenIn(answer.body) : null
   return token === null ? null : `Bearer ${token}`
 }
 
 /**
- * Returns a `fetch` that authenticates as Docker's clients do. It asks anonymously first, and sends credentials or a
- * token if the server asks for them.
+ * Returns a function that follows redirects, and authenticates as Docker's clients do. It asks anonymously first, and
+ * sends credentials or a token if the server asks for them.
  *
  * Only the origin of `server` and its token service get the credentials. Requests to other origins, after a redirect or
  * a link, are anonymous.
  */
-export function fetchAs(server: URL, credentials: Credentials | undefined, send: Fetch = fetch): Fetch {
+export function fetchAs(server: URL, credentials: Credentials | undefined, send: Send = sendHttpRequest): Fetch {
   const authorizations = new Map<string, string>()
-  const ask: Fetch = async (url, init) => {
-    const headers = new Headers({ ...USER_AGENT_HEADER, ...Object.fromEntries(new Headers(init.headers)) })
+  const ask: Fetch = async (url, request) => {
     const authorization = authorizations.get(url.origin)
-    // The platform drops this header when it follows a redirect to another origin.
-    if (authorization !== undefined) headers.set('authorization', authorization)
-    return await send(url, { ...init, headers })
+    const headers = { ...request.headers, ...(authorization === undefined ? {} : { authorization }) }
+    // The query of a server's URL may be an access key. A token that was given without a login is no secret.
+    const hasSecret = server.search !== '' || (authorization !== undefined && credentials !== undefined)
+    return await followRedirects(send, url, { ...request, headers, hasSecret })
   }
-  return async (url, init) => {
-    const first = await ask(url, init)
-    const challenge = first.headers.get('www-authenticate')
-    if (first.status !== 401 || challenge === null) return first
-    await first.body?.cancel()
-    const asking = first.redirected ? new URL(first.url) : url
-    const own = asking.origin === server.origin ? credentials : undefined
-    const sendWithSignal: Fetch = async (to, request) => await send(to, { ...request, signal: init.signal ?? null })
-    const authorization = await answerTo(challenge, asking, own, sendWithSignal)
-    if (authorization === null) return new Response(null, { status: first.status })
-    authorizations.set(asking.origin, authorization)
-    return await ask(asking, init)
+  return async (url, request) => {
+    const first = await ask(url, request)
+    const challenge = first.headers['www-authenticate']
+    if (first.status !== 401 || challenge === undefined) return first
+    const own = first.url.origin === server.origin ? credentials : undefined
+    const authorization = await answerTo(challenge, first.url, own, send, request.signal)
+    if (authorization === null) return { ...first, body: Buffer.alloc(0) }
+    authorizations.set(first.url.origin, authorization)
+    return await ask(first.url, request)
   }
 }
 

@@ -10,8 +10,8 @@ import type { Delegation, Targets } from '../metadata.ts'
 import { stamped } from '../publish/bodies.ts'
 import type { Role } from '../verify/repository.ts'
 import type { Trust } from '../verify/trust.ts'
-import { readAnswer } from './bounded-answer.ts'
 import { type Credentials, fetchAs, splitCredentials, statusError } from './fetch-as.ts'
+import { isSuccess } from './follow-redirects.ts'
 import { systemKeys } from './system-keys.ts'
 
 /** As long as Notary's own client has it. */
@@ -101,20 +101,22 @@ async function listWith(
 }
 
 async function upload(lists: ReadonlyMap<string, Uint8Array<ArrayBuffer>>, signing: TagSigning): Promise<void> {
-  const body = new FormData()
-  for (const [role, list] of lists) body.append('files', new Blob([list]), role)
+  const form = new FormData()
+  for (const [role, list] of lists) form.append('files', new Blob([list]), role)
+  const encoded = new Response(form)
   const { url: place, credentials } = splitCredentials(signing.url, signing.credentials)
   place.pathname = `${place.pathname.replace(/\/$/, '')}/`
   try {
     const answer = await fetchAs(place, credentials)(place, {
       method: 'POST',
-      body,
+      headers: Object.fromEntries(encoded.headers),
+      body: new Uint8Array(await encoded.arrayBuffer()),
+      maxBytes: MAX_ANSWER_BYTES,
       signal: AbortSignal.timeout(UPLOAD_TIMEOUT_MS),
     })
-    const text = Buffer.from(await readAnswer(answer, MAX_ANSWER_BYTES)).toString()
     // Only the code of the server's error is repeated. Its text may quote the credentials.
-    const code = /"code":\s*"([A-Z_]{1,40})"/.exec(text)?.[1]
-    if (!answer.ok)
+    const code = /"code":\s*"([A-Z_]{1,40})"/.exec(answer.body.toString())?.[1]
+    if (!isSuccess(answer))
       throw new AnswerError(`${statusError(answer.status).message}${code === undefined ? '' : ` (${code})`}`)
   } catch (error) {
     throw new TrustError('SOURCE_UNREACHABLE', `the server did not take the signatures${formatCause(error)}`, {

@@ -1,15 +1,17 @@
 import { stat } from 'node:fs/promises'
 import { join, normalize, sep } from 'node:path'
+import { createDeadline } from '@leastwise/base'
+import { systemClock } from '@leastwise/base/node'
 import type { MetadataSource } from '../ports.ts'
-import { readAnswer } from './bounded-answer.ts'
 import { readBounded } from './bounded-read.ts'
-import { type Credentials, type Fetch, fetchAs, splitCredentials, statusError } from './fetch-as.ts'
+import { type Credentials, fetchAs, splitCredentials, statusError } from './fetch-as.ts'
+import { isSuccess, type Send } from './follow-redirects.ts'
 import { readFromTar } from './tar-file.ts'
 
-/** A server that takes longer for one file is as good as none. */
+/** The time limit for one file, with all redirects and the login. */
 const FILE_TIMEOUT_MS = 60_000
 
-/** What servers say of a file that is not there; object stores say 403. */
+/** The statuses for a missing file. Object stores answer with 403. */
 const ABSENT: ReadonlySet<number> = new Set([403, 404, 410])
 
 /**
@@ -37,7 +39,8 @@ export interface HttpSourceOptions {
 }
 
 /**
- * Returns a source that downloads signed metadata over HTTP or HTTPS.
+ * Returns a source that downloads signed metadata over HTTP or HTTPS. A server that cannot be reached directly is
+ * reached through the proxy in `HTTPS_PROXY` or `HTTP_PROXY`.
  *
  * @param base - For a TUF repository, the URL of its metadata directory. For a Notary server,
  *   `https://HOST/v2/NAME/_trust/tuf/`.
@@ -49,10 +52,10 @@ export function httpSource(base: string | URL, options: HttpSourceOptions = {}):
 /**
  * Like {@link httpSource}, with a custom function for the requests.
  *
- * @param send - Replaces the platform's `fetch`.
+ * @param send - Sends each single request, for example with a client certificate.
  */
 export function httpSourceThrough(
-  send: Fetch | undefined,
+  send: Send | undefined,
   base: string | URL,
   { signal, credentials }: HttpSourceOptions,
 ): MetadataSource {
@@ -61,36 +64,17 @@ export function httpSourceThrough(
   return {
     host: server.url.host,
     fetch: async (name, maxBytes) => {
-      signal?.throwIfAborted()
-      const over = new AbortController()
-      const end = (): void => {
-        over.abort()
+      using deadline = createDeadline(signal, FILE_TIMEOUT_MS, systemClock)
+      // The file of the role `ci@shop` has `%40` in its name, which a web server would decode. Other writers of TUF
+      // rely on that decoding, so the unchanged name is tried second.
+      for (const path of new Set([name.replaceAll('%', '%25'), name])) {
+        const url = new URL(server.url)
+        url.pathname = `${url.pathname.replace(/\/$/, '')}/${path}`
+        const answer = await fetch(url, { maxBytes, skipErrorBody: true, signal: deadline.signal })
+        if (isSuccess(answer)) return new Uint8Array(answer.body)
+        if (!ABSENT.has(answer.status)) throw statusError(answer.status)
       }
-      const timer = setTimeout(end, FILE_TIMEOUT_MS)
-      signal?.addEventListener('abort', end)
-      try {
-        // The file of the role `ci@shop` has `%40` in its name, which a web server would decode. Other writers of TUF
-        // count on that decoding, so the name as it is comes second.
-        for (const path of new Set([name.replaceAll('%', '%25'), name])) {
-          const url = new URL(server.url)
-          url.pathname = `${url.pathname.replace(/\/$/, '')}/${path}`
-          const bytes = await read(await fetch(url, { signal: over.signal }), maxBytes)
-          if (bytes !== null) return bytes
-        }
-        return null
-      } finally {
-        clearTimeout(timer)
-        signal?.removeEventListener('abort', end)
-      }
+      return null
     },
   }
-}
-
-async function read(answer: Response, maxBytes: number): Promise<Uint8Array | null> {
-  if (!answer.ok) {
-    await answer.body?.cancel()
-    if (ABSENT.has(answer.status)) return null
-    throw statusError(answer.status)
-  }
-  return await readAnswer(answer, maxBytes)
 }

@@ -1,6 +1,3 @@
-import { once } from 'node:events'
-import type { IncomingMessage } from 'node:http'
-import { get } from 'node:https'
 import {
   awaitUnlessAborted,
   checkOption,
@@ -9,7 +6,7 @@ import {
   errorCodeOf,
   findCredential,
 } from '@leastwise/base'
-import { systemDigest } from '@leastwise/base/node'
+import { sendHttpRequest, systemDigest } from '@leastwise/base/node'
 import { IdentityError } from '../../errors.ts'
 import { MAX_TRUST_BUNDLE_BYTES } from '../../verifying/trust-bundle.ts'
 import { patientConnect } from '../tls-options.ts'
@@ -33,29 +30,14 @@ const unavailable = (url: URL, problem: string, cause?: unknown): IdentityError 
 
 /** Sends one GET without any credential. The server is not verified, because the token's digest proves the answer. */
 async function download(url: URL, signal: AbortSignal): Promise<Uint8Array> {
-  const request = get(url, { ...patientConnect, agent: false, rejectUnauthorized: false, signal })
-  request.on('error', () => undefined)
-  try {
-    const [response] = (await once(request, 'response', { signal })) as [IncomingMessage]
-    if (response.statusCode !== 200) throw unavailable(url, `answered with the status ${response.statusCode}`)
-    const chunks: Buffer[] = []
-    let size = 0
-    for await (const chunk of response as AsyncIterable<Buffer>) {
-      size += chunk.length
-      if (size > MAX_TRUST_BUNDLE_BYTES)
-        throw new IdentityError(
-          'TRUST_BUNDLE_TOO_LARGE',
-          `${url.origin} sent over 64 KiB as the trust bundle; check the URL`,
-        )
-      chunks.push(chunk)
-    }
-    return Buffer.concat(chunks)
-  } catch (error) {
-    if (error instanceof IdentityError) throw error
+  const tls = { ...patientConnect, rejectUnauthorized: false }
+  const request = { tls, signal, maxBytes: MAX_TRUST_BUNDLE_BYTES, skipErrorBody: true }
+  const { status, body } = await sendHttpRequest(url, request).catch((error: unknown) => {
     throw unavailable(url, signal.aborted ? 'did not answer in time' : `is unreachable (${errorCodeOf(error)})`, error)
-  } finally {
-    request.destroy()
-  }
+  })
+  if (status !== 200) throw unavailable(url, `answered with the status ${status}`)
+  if (body.length <= MAX_TRUST_BUNDLE_BYTES) return body
+  throw new IdentityError('TRUST_BUNDLE_TOO_LARGE', `${url.origin} sent over 64 KiB as the trust bundle; check the URL`)
 }
 
 async function load(source: Source, signal: AbortSignal): Promise<string | Uint8Array> {

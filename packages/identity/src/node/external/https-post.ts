@@ -1,7 +1,6 @@
-import { type RequestOptions, request } from 'node:https'
 import type { ConnectionOptions } from 'node:tls'
-import { USER_AGENT_HEADER } from '@leastwise/base'
-import { LONGEST_TIMER_MS } from '@leastwise/base/node'
+import { asError, createDeadline } from '@leastwise/base'
+import { sendHttpRequest, systemClock } from '@leastwise/base/node'
 import { inWords } from '../../duration.ts'
 import { IdentityError } from '../../errors.ts'
 import type { HttpAnswer, HttpPost, HttpRequest } from '../../external/ports.ts'
@@ -29,7 +28,7 @@ export interface HttpsPostOptions {
 /**
  * Creates the HTTPS client for an external CA. It uses TLS 1.2 or later, and verifies the server's certificate against
  * the given roots and the host of the URL. It presents a client certificate if there is one. Each request has its own
- * connection, so answers cannot be mixed up.
+ * connection, so answers cannot be mixed up. A CA that cannot be reached directly is reached through `HTTPS_PROXY`.
  *
  * @throws {@link IdentityError} from `post`, in addition to the errors of {@link HttpPost}: `EXTERNAL_CA_URL_INVALID`
  *   if the URL is not `https`, `PRIVATE_KEY_MALFORMED` or `TLS_IDENTITY_INVALID` if TLS refuses the client's key or
@@ -58,9 +57,8 @@ const CERTIFICATE_ALERT =
   /ALERT_(?:BAD_CERTIFICATE|CERTIFICATE_|NO_CERTIFICATE|UNSUPPORTED_CERTIFICATE|UNKNOWN_CA|ACCESS_DENIED|HANDSHAKE_FAILURE)/u
 
 /** Converts the error of a failed connection to an external CA into an {@link IdentityError}. */
-export function connectionFailure(error: Error & { readonly code?: string }, socket: object | null): IdentityError {
-  // Set by TLS before it cuts a connection whose certificate does not hold.
-  const refused = socket !== null && 'authorizationError' in socket ? socket.authorizationError : null
+export function connectionFailure(error: Error & { readonly code?: string }): IdentityError {
+  const refused = 'authorizationError' in error ? error.authorizationError : null
   if (typeof refused === 'string') {
     // No cause: it holds the certificate that the server showed.
     return new IdentityError(
@@ -90,81 +88,35 @@ const tooLarge = (maxBytes: number): IdentityError =>
     `answer of the external ca is larger than ${maxBytes} bytes; check that the address is its signing endpoint`,
   )
 
-async function exchange(asked: HttpRequest, tls: ConnectionOptions): Promise<HttpAnswer> {
-  const { url, body, deadlineMs, maxAnswerBytes, signal } = asked
-  return await new Promise<HttpAnswer>((resolve, reject) => {
-    const outgoing = request(url, requestOptions(url, body.length, tls))
-    const settle = (act: () => void): void => {
-      clearTimeout(timer)
-      signal.removeEventListener('abort', onAbort)
-      act()
-      outgoing.destroy()
-    }
-    const fail = (error: Error): void => {
-      settle(() => {
-        reject(error)
-      })
-    }
-    const onAbort = (): void => {
-      // The reason itself, whatever it is.
-      fail(signal.reason as Error)
-    }
-    const timer = setTimeout(
-      () => {
-        fail(
-          new IdentityError(
-            'EXTERNAL_CA_TIMEOUT',
-            `external ca gave no answer within ${inWords(deadlineMs)}; try again, or see whether it is overloaded`,
-            { retryable: true },
-          ),
-        )
-      },
-      Math.min(deadlineMs, LONGEST_TIMER_MS),
-    )
-    signal.addEventListener('abort', onAbort, { once: true })
-    outgoing.on('error', (error) => {
-      fail(connectionFailure(error, outgoing.socket))
-    })
-    outgoing.on('response', (response) => {
-      const parts: Uint8Array[] = []
-      let size = 0
-      response.on('data', (part: Uint8Array) => {
-        size += part.length
-        if (size > maxAnswerBytes) fail(tooLarge(maxAnswerBytes))
-        else parts.push(part)
-      })
-      response.on('error', (error) => {
-        fail(connectionFailure(error, outgoing.socket))
-      })
-      response.on('end', () => {
-        settle(() => {
-          resolve({ status: response.statusCode ?? 0, body: new Uint8Array(Buffer.concat(parts)) })
-        })
-      })
-    })
-    outgoing.end(body)
-  })
-}
-
-function requestOptions(url: string, length: number, tls: ConnectionOptions): RequestOptions {
-  const { hostname } = new URL(url)
-  const options: RequestOptions & ConnectionOptions = {
-    ...tls,
-    ...patientConnect,
-    agent: false,
+async function exchange(asked: HttpRequest, context: ConnectionOptions): Promise<HttpAnswer> {
+  const { deadlineMs, maxAnswerBytes: maxBytes } = asked
+  const url = new URL(asked.url)
+  using deadline = createDeadline(asked.signal, deadlineMs, systemClock)
+  const { status, body } = await sendHttpRequest(url, {
     method: 'POST',
-    rejectUnauthorized: true,
-    // The server is verified against the host of the URL, and not as a manager. No SNI is sent to an IP address.
-    servername: isAddress(hostname) ? '' : hostname,
-    ALPNProtocols: ['http/1.1'],
-    headers: {
-      ...USER_AGENT_HEADER,
-      'content-type': 'application/json',
-      'content-length': length,
-      accept: 'application/json',
+    headers: { 'content-type': 'application/json', accept: 'application/json' },
+    body: asked.body,
+    maxBytes,
+    signal: deadline.signal,
+    tls: {
+      ...context,
+      ...patientConnect,
+      rejectUnauthorized: true,
+      // The server is verified against the host of the URL, and not as a manager. No SNI is sent to an IP address.
+      servername: isAddress(url.hostname) ? '' : url.hostname,
+      ALPNProtocols: ['http/1.1'],
     },
-  }
-  return options
+  }).catch((error: unknown) => {
+    asked.signal.throwIfAborted()
+    if (!deadline.signal.aborted) throw connectionFailure(asError(error))
+    throw new IdentityError(
+      'EXTERNAL_CA_TIMEOUT',
+      `external ca gave no answer within ${inWords(deadlineMs)}; try again, or see whether it is overloaded`,
+      { retryable: true },
+    )
+  })
+  if (body.length > maxBytes) throw tooLarge(maxBytes)
+  return { status, body: new Uint8Array(body) }
 }
 
 /** Hosts of a URL that are IP addresses: IPv6 stands in brackets. */

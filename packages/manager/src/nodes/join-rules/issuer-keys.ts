@@ -1,9 +1,9 @@
 import { awaitUnlessAborted, createDeadline } from '@leastwise/base'
-import { systemClock } from '@leastwise/base/node'
+import { type HttpResponse, systemClock } from '@leastwise/base/node'
 import { ClusterError, errorCodeOf } from '@leastwise/contract'
 import { quoteClaim } from '@leastwise/peer'
 import { createLocalJWKSet, errors, type JSONWebKeySet, type JWTVerifyGetKey } from 'jose'
-import { createSizeLimitedRequester, type HttpResponse } from '../../sources/bounded-request.ts'
+import { sendVerifiedRequest } from '../../sources/verified-request.ts'
 import type { JoinRule } from '../../state/parts/identity/join-rules.ts'
 import { readIssuerCaFile, readIssuerTokenFile } from './issuer-files.ts'
 import { JoinRefusal } from './refusal.ts'
@@ -56,9 +56,9 @@ async function fetchIssuerKeys({ issuer, caFile, tokenFile }: JoinRule): Promise
     // The bearer token is sent to another origin only if the CA file has verified that server. Kubernetes needs this:
     // its `jwks_uri` has the IP address of the API server, whose certificate comes from the same CA.
     const isTrusted = token !== null && (url.origin === discovery.origin || by !== undefined)
-    const headers = { connection: 'close', ...(isTrusted ? { authorization: `Bearer ${token}` } : {}) }
-    const request = { method: 'GET', headers, maxBytes: MAX_ISSUER_DOCUMENT_BYTES, signal } as const
-    return await createSizeLimitedRequester(by)(url, request).catch(async (error: unknown) => {
+    const headers = isTrusted ? { authorization: `Bearer ${token}` } : {}
+    const request = { headers, maxBytes: MAX_ISSUER_DOCUMENT_BYTES, signal, hasSecret: isTrusted }
+    return await sendVerifiedRequest(url, by, request).catch(async (error: unknown) => {
       // The roots of Node are trusted too. A hosted Kubernetes cluster has its own CA, but a public issuer.
       if (by === undefined || !isUntrustedCertificateError(error)) throw error
       return await send(url, undefined)

@@ -34,6 +34,9 @@ async function connectWebSocket(
   tunnel.once('close', abort)
   const [{ WebSocket }, proxy] = await Promise.all([import('ws'), forwardProxyFor(url, opening.signal)])
   if (tunnel.destroyed) return
+  proxy?.agent.once('proxyRefused', (status: number) => {
+    tunnel.destroy(proxyRefusedError(url, proxy.host, status))
+  })
   let hasUpgraded = false
   const socket = new WebSocket(url, subprotocol, {
     ...WEBSOCKET_OPTIONS,
@@ -45,9 +48,6 @@ async function connectWebSocket(
     followRedirects: false,
     finishRequest: (request) => {
       for (const [name, value] of Object.entries(headers)) request.setHeader(name, value)
-      request.once('proxyConnect', ({ statusCode }: { readonly statusCode: number }) => {
-        if (statusCode !== 200) tunnel.destroy(proxyRefusedError(url, proxy?.host ?? '', statusCode))
-      })
       request.end()
     },
   })

@@ -1,7 +1,7 @@
-import type { Agent } from 'node:http'
-import { isIP, type Socket } from 'node:net'
-import { checkServerIdentity, type PeerCertificate, TLSSocket } from 'node:tls'
-import { USER_AGENT_HEADER } from '@leastwise/base'
+import type { Agent, ClientRequestArgs } from 'node:http'
+import { Duplex } from 'node:stream'
+import type { ConnectionOptions } from 'node:tls'
+import { findProxy, httpModuleFor, openProxyTunnel, ProxyRefusal, startTlsInTunnel } from '@leastwise/base/node'
 import { TunnelError } from '../../errors.ts'
 
 /** The forward proxy that the environment names for a URL. */
@@ -21,47 +21,11 @@ export interface ForwardProxy {
   readonly targetOptions: object
 }
 
-/**
- * Returns the options that name the target for the proxy agent. Without them, the agent would check the certificate of
- * an IP address against the name `localhost`.
- */
-function proxyTargetOptionsOf(url: string): object {
-  const { hostname, protocol } = new URL(url)
-  const host = hostname.replace(/^\[|\]$/g, '')
-  return {
-    secureEndpoint: protocol === 'https:',
-    checkServerIdentity: (_: string, certificate: PeerCertificate) => checkServerIdentity(host, certificate),
-  }
-}
-
 const unusableProxyError = (): TunnelError =>
   new TunnelError(
     'UPGRADE_REFUSED',
     'the proxy in HTTPS_PROXY, HTTP_PROXY or ALL_PROXY is not an HTTP proxy; write it as http://USER:PASSWORD@HOST:PORT with special characters percent-encoded, or add the manager to NO_PROXY',
   )
-
-function proxyAuthorizationHeader({ username, password }: URL): Record<string, string> {
-  if (username === '' && password === '') return {}
-  try {
-    const credentials = decodeURIComponent(`${username}:${password}`)
-    return { 'Proxy-Authorization': `Basic ${Buffer.from(credentials).toString('base64')}` }
-  } catch {
-    throw unusableProxyError()
-  }
-}
-
-/**
- * Returns one origin for each parent domain of the URL's host, with the URL's scheme and port. An IP address has no
- * parent domain.
- */
-function listParentDomainOrigins(url: string): readonly string[] {
-  const { protocol, hostname, port } = new URL(url)
-  const labels = isIP(hostname) === 0 ? hostname.replace(/\.$/, '').split('.') : []
-  return labels
-    .slice(1)
-    .map((_, at) => `${protocol}//${labels.slice(at + 1).join('.')}:${port}`)
-    .filter((origin) => URL.canParse(origin))
-}
 
 /**
  * Reads `HTTPS_PROXY`, `HTTP_PROXY`, `ALL_PROXY` and `NO_PROXY`. Returns null for a direct connection.
@@ -69,48 +33,44 @@ function listParentDomainOrigins(url: string): readonly string[] {
  * @throws {@link SwarmError} `UPGRADE_REFUSED` if the variable does not name an HTTP proxy.
  */
 export async function findForwardProxy(url: string): Promise<ForwardProxyAddress | null> {
-  const { getProxyForUrl } = await import('proxy-from-env')
-  const named = getProxyForUrl(url)
-  // A name in NO_PROXY also covers its subdomains, as in curl and Go. `proxy-from-env` matches only the exact name, so
-  // each parent domain is checked too.
-  if (named === '' || listParentDomainOrigins(url).some((origin) => getProxyForUrl(origin) === '')) return null
-  // If a proxy URL has no scheme, the library adds the scheme of the target URL. Other tools assume `http:`, so this
-  // code does too.
-  const text = Object.values(process.env).includes(named) ? named : named.replace(/^https:/, 'http:')
-  const proxy = URL.canParse(text) ? new URL(text) : null
-  // A proxy URL with an `@` after the host is refused. Its password contains an unescaped `/`, `?` or `#`, so the
-  // credentials were parsed as host and port.
-  if (
-    proxy === null ||
-    !/^https?:$/.test(proxy.protocol) ||
-    `${proxy.pathname}${proxy.search}${proxy.hash}`.includes('@')
-  )
-    throw unusableProxyError()
-  // The credentials are passed as a header and not in the proxy URL, because the debug output of `HttpsProxyAgent`
-  // prints that URL.
-  return { origin: proxy.origin, headers: { ...USER_AGENT_HEADER, ...proxyAuthorizationHeader(proxy) } }
+  const proxy = URL.canParse(url) ? findProxy(new URL(url)) : null
+  if (proxy === 'invalid') throw unusableProxyError()
+  return await Promise.resolve(proxy)
+}
+
+/** A stream that gives a request the proxy's status as its response. The request itself is sent nowhere. */
+function replayRefusal({ status }: ProxyRefusal): Duplex {
+  const stream = new Duplex({ read: () => undefined, write: (_chunk, _encoding, done) => done() })
+  stream.push(`HTTP/1.1 ${status} \r\nConnection: close\r\nContent-Length: 0\r\n\r\n`)
+  return Object.assign(stream, { setTimeout: () => stream })
 }
 
 /**
- * Node 22.24 fails a request with `ECONNRESET` if its socket has unread bytes, which it takes for a forged response. On
- * a new TLS socket these bytes are the handshake of a quick server. So this turns the check off for that socket.
- */
-function allowEarlyHandshake(socket: Socket): Socket {
-  if (socket instanceof TLSSocket) Object.assign(Reflect.get(socket, '_handle') ?? {}, { hasPendingRead: undefined })
-  return socket
-}
-
-/**
- * Like {@link findForwardProxy}, with an agent for `node:http` and `node:https`.
+ * Like {@link findForwardProxy}, with an agent for `node:http` and `node:https`. If the proxy refuses the connection,
+ * the request gets the proxy's status as its response.
  *
  * @param signal - Closes the connection to the proxy.
  */
 export async function forwardProxyFor(url: string, signal: AbortSignal): Promise<ForwardProxy | null> {
   const proxy = await findForwardProxy(url)
   if (proxy === null) return null
-  const { HttpsProxyAgent } = await import('https-proxy-agent')
-  const agent = new HttpsProxyAgent(proxy.origin, { headers: proxy.headers, signal })
-  const connect = agent.connect.bind(agent)
-  agent.connect = async (request, options) => allowEarlyHandshake(await connect(request, options))
-  return { host: new URL(proxy.origin).host, agent, targetOptions: proxyTargetOptionsOf(url) }
+  const target = new URL(url)
+  const agent = Object.assign(new (httpModuleFor(target).Agent)(), {
+    connect: async (options: ClientRequestArgs): Promise<Duplex> => {
+      const host = options.host ?? target.hostname
+      const socket = await openProxyTunnel(proxy, host, Number(options.port), signal)
+      return target.protocol === 'https:' ? startTlsInTunnel(socket, host, options as ConnectionOptions) : socket
+    },
+    createConnection: (options: ClientRequestArgs, done: (error: unknown, socket?: Duplex) => void): undefined => {
+      agent.connect(options).then(
+        (socket) => done(null, socket),
+        (error: unknown) => {
+          if (!(error instanceof ProxyRefusal)) return done(error)
+          agent.emit('proxyRefused', error.status)
+          done(null, replayRefusal(error))
+        },
+      )
+    },
+  })
+  return { host: new URL(proxy.origin).host, agent, targetOptions: {} }
 }

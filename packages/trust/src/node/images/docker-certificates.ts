@@ -1,11 +1,13 @@
 import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { createSecureContext } from 'node:tls'
+import { sendHttpRequest } from '@leastwise/base/node'
 import { canonicalHost } from '../../admit/image-reference.ts'
 import { formatCause } from '../../failure-cause.ts'
+import type { Send } from '../follow-redirects.ts'
 
 /** The TLS files that Docker has for one server, in PEM. */
-export interface DockerCertificates {
+interface DockerCertificates {
   readonly ca: readonly string[]
   readonly client: { readonly cert: string; readonly key: string } | null
 }
@@ -37,7 +39,7 @@ function readClientCertificate(path: string): readonly NonNullable<DockerCertifi
  * Reads the files of a server from Docker's directories: CA certificates in `*.crt`, and a client certificate in
  * `NAME.cert` with `NAME.key`. Returns null if there are none.
  */
-export function readDockerCertificates(host: string): DockerCertificates | null {
+function readDockerCertificates(host: string): DockerCertificates | null {
   const canonical = (name: string): string => canonicalHost(name) ?? name
   const paths = listParentDirectories().flatMap((parent) =>
     orSkip(() => readdirSync(parent))
@@ -54,6 +56,25 @@ export function readDockerCertificates(host: string): DockerCertificates | null 
 /** Whether a connection failed because one side did not accept the certificate of the other. */
 export const isCertificateError = (error: unknown): boolean =>
   /CERT|UNABLE_TO_VERIFY|UNKNOWN_CA/.test(formatCause(error))
+
+/**
+ * Returns a function that sends requests with Docker's certificates for a server. It trusts Docker's CAs, and the CAs
+ * of Node. A redirect or a token service may need the latter.
+ */
+export function sendWithDockerCertificates(host: string): Send {
+  const certificates = readDockerCertificates(host)
+  if (certificates === null) return sendHttpRequest
+  const { ca, client } = certificates
+  return async (url, request) => {
+    const send = async (roots: object) =>
+      await sendHttpRequest(url, { ...request, keepAlive: true, tls: { ...client, ...roots } })
+    if (ca.length === 0) return await send({})
+    return await send({ ca }).catch(async (error: unknown) => {
+      if (!isCertificateError(error)) throw error
+      return await send({})
+    })
+  }
+}
 
 /** Returns the advice for an error message that says where to put the TLS certificates for a server. */
 export const formatCertificateRemedy = (host: string): string =>

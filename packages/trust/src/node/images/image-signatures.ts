@@ -6,8 +6,7 @@ import { TrustError } from '../../errors.ts'
 import { formatCause } from '../../failure-cause.ts'
 import type { Repository } from '../../verify/repository.ts'
 import { httpSourceThrough } from '../sources.ts'
-import { formatCertificateRemedy, isCertificateError } from './docker-certificates.ts'
-import { fetchWithDockerCertificates } from './fetch-with-certificates.ts'
+import { formatCertificateRemedy, isCertificateError, sendWithDockerCertificates } from './docker-certificates.ts'
 import { type ImageKey, openImageKey } from './image-key.ts'
 import { findNotarySigners, type NotarySigned } from './notary-signatures.ts'
 import { digestOf, type ImageRegistry, registryOf } from './registry.ts'
@@ -79,7 +78,7 @@ export async function imageSignatures(
     if (server === undefined) return null
     const url = new URL(`${server.replace(/\/$/, '')}/v2/${name}/_trust/tuf/`)
     const own = credentialsFor(url.host, credentials, false)
-    const source = httpSourceThrough(fetchWithDockerCertificates(url.host), url, {
+    const source = httpSourceThrough(sendWithDockerCertificates(url.host), url, {
       signal,
       ...(own === undefined ? {} : { credentials: { ...own, host: url.host } }),
     })

@@ -1,10 +1,9 @@
 import { createHash } from 'node:crypto'
 import { HUB, isLoopback } from '../../admit/image-reference.ts'
 import { TrustError } from '../../errors.ts'
-import { readAnswer } from '../bounded-answer.ts'
 import { type Credentials, fetchAs, statusError } from '../fetch-as.ts'
-import { isCertificateError } from './docker-certificates.ts'
-import { fetchWithDockerCertificates } from './fetch-with-certificates.ts'
+import { type Answer, isSuccess } from '../follow-redirects.ts'
+import { isCertificateError, sendWithDockerCertificates } from './docker-certificates.ts'
 
 /** The fields of a manifest or a descriptor. They are not validated: a registry can put any value into each. */
 export type Fields = Readonly<Partial<Record<string, unknown>>>
@@ -63,20 +62,21 @@ export function descriptorsIn(file: Uint8Array | null, name: 'layers' | 'manifes
 const lacksReferrers = (status: number): boolean => status === 501 || (status < 500 && status !== 408 && status !== 429)
 
 /**
- * Creates the registry client for a canonical image name. Its requests reject with the errors of `fetch`, and with a
- * {@link TrustError} if an answer is too large.
+ * Creates the registry client for a canonical image name. Its requests reject with the error of the connection, and
+ * with a {@link TrustError} if an answer is too large.
  */
 export function registryOf(name: string, credentials: Credentials | undefined, signal: AbortSignal): ImageRegistry {
   const [host = '', ...path] = name.split('/')
   const connect = (scheme: string) => {
     const base = new URL(`${scheme}://${host === HUB ? 'registry-1.docker.io' : host}/v2/${path.join('/')}/`)
-    const fetch = fetchAs(base, credentials, fetchWithDockerCertificates(host))
-    return async (place: string) => await fetch(new URL(place, base), { headers: { accept: ACCEPTED }, signal })
+    const fetch = fetchAs(base, credentials, sendWithDockerCertificates(host))
+    const options = { headers: { accept: ACCEPTED }, maxBytes: MAX_BYTES, skipErrorBody: true, signal }
+    return async (place: string) => await fetch(new URL(place, base), options)
   }
   let ask = connect(isLoopback(host) ? 'http' : 'https')
   let mayUseTls = isLoopback(host)
   /** A registry on this machine may have TLS, too. It then answers a plain request with 400, or hangs up. */
-  const request = async (place: string): Promise<Response> => {
+  const request = async (place: string): Promise<Answer> => {
     const plain = ask(place)
     const needsTls = mayUseTls && ((await plain.catch(() => null))?.status ?? 400) === 400
     mayUseTls = false
@@ -90,19 +90,17 @@ export function registryOf(name: string, credentials: Credentials | undefined, s
     ask = secure
     return answer
   }
-  const read = async (answer: Response, isAbsent: boolean): Promise<Uint8Array<ArrayBuffer> | null> => {
-    if (answer.ok) {
-      const bytes = await readAnswer(answer, MAX_BYTES)
-      if (bytes.length <= MAX_BYTES) return bytes
+  const read = (answer: Answer, isAbsent: boolean): Uint8Array<ArrayBuffer> | null => {
+    if (isSuccess(answer)) {
+      if (answer.body.length <= MAX_BYTES) return new Uint8Array(answer.body)
       throw new TrustError('METADATA_TOO_LARGE', `registry answers with over ${MAX_BYTES} bytes`)
     }
-    await answer.body?.cancel()
     if (isAbsent) return null
     throw statusError(answer.status)
   }
   const get = async (kind: string, reference: string): Promise<Uint8Array<ArrayBuffer> | null> => {
     const answer = await request(`${kind}/${reference}`)
-    const bytes = await read(answer, answer.status === 404)
+    const bytes = read(answer, answer.status === 404)
     const [algorithm, hex] = reference.split(':')
     return bytes === null || hex === undefined || digestOf(bytes, algorithm) === reference ? bytes : null
   }
@@ -113,9 +111,9 @@ export function registryOf(name: string, credentials: Credentials | undefined, s
       const pages = new Set([`referrers/${digest}`])
       for (const page of pages) {
         const answer = await request(page)
-        yield descriptorsIn(await read(answer, pages.size === 1 && lacksReferrers(answer.status)), 'manifests')
-        const link = NEXT_LINK.exec(answer.headers.get('link') ?? '')?.[1]
-        if (link === undefined || !answer.ok) return
+        yield descriptorsIn(read(answer, pages.size === 1 && lacksReferrers(answer.status)), 'manifests')
+        const link = NEXT_LINK.exec(String(answer.headers['link'] ?? ''))?.[1]
+        if (link === undefined || !isSuccess(answer)) return
         if (pages.size >= MAX_PAGES)
           throw new TrustError('METADATA_TOO_LARGE', `registry lists over ${MAX_PAGES} pages of referrers`)
         pages.add(new URL(link, answer.url).href)

@@ -1,0 +1,72 @@
+import { createDeadline } from '../../async/deadline.ts'
+import { awaitUnlessAborted, joinSignals } from '../../async/signals.ts'
+import { asError, errorCodeOf } from '../../coded-errors.ts'
+import { systemClock } from '../clock.ts'
+import { ProxyRefusal } from './proxy-tunnel.ts'
+
+// Limit (Forward proxies): wait for a direct connection, before the proxy is tried too | $ | the faster route is used
+const DIRECT_HEAD_START_MS = 1000
+// Limit (Forward proxies): further wait for it, after a TLS failure, a 403 or a 5xx through the proxy | $ | that result counts
+const DIRECT_GRACE_MS = 3000
+const MAX_REMEMBERED_ORIGINS = 256
+
+/** The HTTPS origins whose last response came through the proxy. Their direct attempts get no extra time. */
+const proxiedOrigins = new Set<string>()
+
+/** Sends a request by one route. `commit` aborts the attempt on the other route. */
+type Attempt<Response> = (signal: AbortSignal, commit: () => void) => Promise<Response>
+
+/** An untrusted certificate, a TLS alert, or an answer that is not HTTP. */
+const SERVER_FAILURE_CODE_PATTERN = /CERT|^UNABLE_TO_|^INVALID_(?:CA|PURPOSE)$|_ALERT_|^HPE_/
+
+/** Whether an error shows that the attempt has reached a server. The platform's `fetch` has the code in `cause`. */
+const hasReachedServer = (error: unknown): boolean =>
+  'authorizationError' in asError(error) ||
+  SERVER_FAILURE_CODE_PATTERN.test(errorCodeOf(error) ?? errorCodeOf(asError(error).cause) ?? '')
+
+/**
+ * Tries the direct route first, so that a proxy which cannot reach an internal server does no harm. The attempt through
+ * the proxy starts when the direct attempt has failed to reach the server, or when its head start is over.
+ *
+ * If neither route reaches the server, the error is that of the direct route, unless the proxy has refused the login.
+ */
+export async function sendDirectlyOrThroughProxy<Response extends { readonly status: number }>(
+  { origin, protocol }: URL,
+  signal: AbortSignal,
+  sendDirectly: Attempt<Response>,
+  sendThroughProxy: Attempt<Response>,
+): Promise<Response> {
+  using direct = joinSignals(signal)
+  using proxied = joinSignals(signal)
+  const isKnownAsProxied = proxiedOrigins.has(origin)
+  const directResponse = sendDirectly(direct.signal, proxied.abort)
+  const directEnd = directResponse.catch((error: unknown) => {
+    if (hasReachedServer(error)) proxied.abort()
+  })
+  const waitForDirect = async (ms: number): Promise<void> => {
+    using limit = createDeadline(proxied.signal, isKnownAsProxied ? 0 : ms, systemClock)
+    await awaitUnlessAborted<unknown>(directEnd, limit.signal).catch(() => undefined)
+  }
+  try {
+    await waitForDirect(DIRECT_HEAD_START_MS)
+    proxied.signal.throwIfAborted()
+    const response = await sendThroughProxy(proxied.signal, direct.abort)
+    // Such a status may come from the proxy itself, or from a server that refuses the proxy's address.
+    if (response.status === 403 || response.status >= 500) await waitForDirect(DIRECT_GRACE_MS)
+    proxied.signal.throwIfAborted()
+    if (proxiedOrigins.size >= MAX_REMEMBERED_ORIGINS) proxiedOrigins.clear()
+    if (protocol === 'https:') proxiedOrigins.add(origin)
+    return response
+  } catch (error) {
+    proxiedOrigins.delete(origin)
+    // A proxy that inspects TLS shows its own certificate, so the direct route may still succeed.
+    if (hasReachedServer(error)) await waitForDirect(DIRECT_GRACE_MS)
+    if (!proxied.signal.aborted && (direct.signal.aborted || hasReachedServer(error))) throw error
+    return await directResponse.catch((directError: unknown) => {
+      throw error instanceof ProxyRefusal && error.needsLogin && !proxied.signal.aborted ? error : directError
+    })
+  } finally {
+    direct.abort()
+    proxied.abort()
+  }
+}
