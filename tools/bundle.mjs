@@ -164,7 +164,7 @@ const buildProgram = async (dir) =>
 const leftOut = {
   name: 'left-out',
   resolveId: (id) =>
-    ['@leastwise/trust/node/images', 'kerberos', 'supports-color'].includes(id) ? '\0left-out' : null,
+    ['@leastwise/trust/node/images', 'supports-color'].includes(id) ? '\0left-out' : null,
   load: (id) => (id === '\0left-out' ? 'module.exports = {}' : null),
 }
 
