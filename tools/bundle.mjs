@@ -163,8 +163,7 @@ const buildProgram = async (dir) =>
 /** Leaves out optional packages, and the client for image registries, because an agent refuses every image. */
 const leftOut = {
   name: 'left-out',
-  resolveId: (id) =>
-    ['@leastwise/trust/node/images', 'supports-color'].includes(id) ? '\0left-out' : null,
+  resolveId: (id) => (['@leastwise/trust/node/images', 'supports-color'].includes(id) ? '\0left-out' : null),
   load: (id) => (id === '\0left-out' ? 'module.exports = {}' : null),
 }
 
