@@ -6,7 +6,7 @@ import { ProxyRefusal } from './proxy-tunnel.ts'
 
 // Limit (Forward proxies): wait for a direct connection, before the proxy is tried too | $ | the faster route is used
 const DIRECT_HEAD_START_MS = 1000
-// Limit (Forward proxies): further wait for it, after a TLS failure, a 403 or a 5xx through the proxy | $ | that result counts
+// Limit (Forward proxies): wait for the direct route after a proxied TLS error, 403 or 5xx | $ | that result counts
 const DIRECT_GRACE_MS = 3000
 const MAX_REMEMBERED_ORIGINS = 256
 

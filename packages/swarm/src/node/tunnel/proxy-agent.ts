@@ -65,9 +65,10 @@ export async function forwardProxyFor(url: string, signal: AbortSignal): Promise
       agent.connect(options).then(
         (socket) => done(null, socket),
         (error: unknown) => {
-          if (!(error instanceof ProxyRefusal)) return done(error)
-          agent.emit('proxyRefused', error.status)
-          done(null, replayRefusal(error))
+          if (error instanceof ProxyRefusal) {
+            agent.emit('proxyRefused', error.status)
+            done(null, replayRefusal(error))
+          } else done(error)
         },
       )
     },
