@@ -36,8 +36,10 @@ export async function openNodeDirectory(settings: NodeSettings): Promise<NodeSto
   }
   try {
     // The directory is accessed through an open handle. Otherwise a task of the same user could rename a parent
-    // directory, and so obtain the node's next key.
-    const { path } = (await systemFiles.hold?.(directory)) ?? { path: resolve(directory) }
+    // directory, and so obtain the node's next key. The handle closes when `held` is garbage-collected, so `close`
+    // refers to `held`.
+    const held = (await systemFiles.hold?.(directory)) ?? { path: resolve(directory) }
+    const { path } = held
     unlock = await retryUntilDirectoryFree(
       settings,
       async () => await lockDataDirectory(path, directory, settings.observer?.onConnection),
@@ -77,7 +79,7 @@ export async function openNodeDirectory(settings: NodeSettings): Promise<NodeSto
       close: async (end) => {
         await history?.close()
         if (end === 'evicted') {
-          rmSync(join(path, 'node.key'), { force: true })
+          rmSync(join(held.path, 'node.key'), { force: true })
           await identity.deleteState()
         }
         await release()
