@@ -59,7 +59,8 @@ describePeer('a backup of a cluster whose etcd is lost', needs('etcd'), () => {
       await third.call('secret/create', new Uint8Array([1]), { name: 'later', labels: '{}' })
       expect((await names()).toSorted()).toEqual(['kept', 'later'])
     } finally {
-      await etcd.close()
+      // The managers stop first. Without etcd, each write of the running root rotation would delay their end.
+      await sandbox[Symbol.asyncDispose]().finally(etcd.close)
     }
   })
 })
