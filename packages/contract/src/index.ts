@@ -95,7 +95,153 @@ export {
   MIN_REMOVE_AFTER_MS,
   TEMPORARY_CERTIFICATE_LIFETIME_MS,
 } from './nodes/temporary-nodes.ts'
-export * from './operations/index.ts'
+export {
+  type CaMethods,
+  createCaMethods,
+  listIssuers,
+  readBundle,
+  readCa,
+  readTaskCa,
+  signCrl,
+} from './operations/ca.ts'
+export {
+  createHealthMethods,
+  followEvents,
+  type HealthMethods,
+  readMetrics,
+  readOverview,
+  readStatus,
+} from './operations/health.ts'
+export {
+  createJoinRule,
+  createJoinRuleMethods,
+  type JoinRuleMethods,
+  listJoinRules,
+  type NewJoinRule,
+  removeJoinRule,
+} from './operations/join-rules.ts'
+export {
+  createKeyMethods,
+  type KeyMethods,
+  pinManagerKey,
+  readUnlockKeyOption,
+  rotateAutolock,
+  startAutolock,
+  stopAutolock,
+  unlockManager,
+  writeBackup,
+} from './operations/keys.ts'
+export {
+  approveNode,
+  createNodeMethods,
+  demoteNode,
+  drainNode,
+  evictNode,
+  findBlastRadius,
+  inspectNode,
+  type LabelChange,
+  labelNode,
+  listNodes,
+  listWaitingNodes,
+  type NodeFilter,
+  type NodeMethods,
+  promoteNode,
+  readEvictions,
+  renewNode,
+  undrainNode,
+} from './operations/nodes.ts'
+export { createOidcMethods, type OidcMethods, readOidcDocuments, rotateTaskKeys } from './operations/oidc.ts'
+export {
+  createOperatorIdentityMethods,
+  formatIssuedIdentity,
+  issueOperator,
+  listOperators,
+  type NewOperator,
+  type OperatorMethods,
+  removeOperator,
+} from './operations/operators.ts'
+export { OPERATIONS_OF_RELEASE_0_2 } from './operations/release-0-2.ts'
+export {
+  abortRootRotation,
+  awaitRootRotation,
+  createRootMethods,
+  type RootMethods,
+  type RootRotation,
+  readRootStatus,
+  rotateRoot,
+} from './operations/root.ts'
+export { createSecretMethods, type SecretMethods } from './operations/secret-methods.ts'
+export { followSecretRotation, offerSecretValue, switchSecretValue } from './operations/secret-rotation.ts'
+export {
+  createSecret,
+  explainSecret,
+  grantSecret,
+  type ImportedSecrets,
+  importSecrets,
+  inspectSecret,
+  listReceipts,
+  listSecrets,
+  type NewSecret,
+  readSecretVersions,
+  removeSecret,
+  retireSecretVersion,
+  revokeSecret,
+  rollBackSecret,
+  type SecretFilter,
+  type SecretImport,
+  type SecretUpdate,
+  signReceipts,
+  updateSecret,
+} from './operations/secrets.ts'
+export {
+  applyService,
+  awaitService,
+  createService,
+  createServiceMethods,
+  forgetServiceVolume,
+  inspectService,
+  listServices,
+  type NewService,
+  readServiceOutput,
+  removeService,
+  restartService,
+  rollBackService,
+  type ServiceFilter,
+  type ServiceMethods,
+  type ServiceRequest,
+  updateService,
+} from './operations/services.ts'
+export {
+  createSettingsMethods,
+  readSettings,
+  type SettingsMethods,
+  type SettingsUpdate,
+  updateSettings,
+} from './operations/settings.ts'
+export {
+  awaitTask,
+  createTaskMethods,
+  inspectTask,
+  listTasks,
+  readTaskOutput,
+  removeTask,
+  runTask,
+  runTaskToCompletion,
+  type TaskDefinitionRequest,
+  type TaskFilter,
+  type TaskMethods,
+  type TaskRequest,
+} from './operations/tasks.ts'
+export {
+  createToken,
+  createTokenMethods,
+  listTokens,
+  type NewToken,
+  revokeToken,
+  rotateToken,
+  type TokenMethods,
+  type TokenRotation,
+} from './operations/tokens.ts'
 export {
   type Grantee,
   MAX_SECRETS_READ_WITHOUT_TASK,
@@ -123,39 +269,4 @@ export {
 } from './secrets/rotation-stage.ts'
 export type { SealedChange } from './secrets/sealed-value.ts'
 export * from './system/index.ts'
-export {
-  containerFileMode,
-  containerTemplateAccess,
-  isContainerTask,
-  secretInContainerEnvVarError,
-} from './tasks/container-task.ts'
-export { formatImageMessage, parseImageMessage, type ResolvedImage } from './tasks/image-message.ts'
-export type { NewTask, PinnedSecret, SecretFile } from './tasks/new-task.ts'
-export { parseSignal } from './tasks/secret-signal.ts'
-export { DEFAULT_STOP_GRACE_MS, MAX_STOP_GRACE_MS, stopGracefully } from './tasks/stop-grace.ts'
-export {
-  type AssignedTaskIdentity,
-  type IdentityFile,
-  listIdentityFiles,
-  longestIdentityLifetimeMs,
-  parseAssignedIdentity,
-  parseTaskIdentity,
-  type TaskIdentity,
-} from './tasks/task-identity.ts'
-export {
-  formatTimeLimit,
-  MAX_TASK_MESSAGE_CHARS,
-  TIME_LIMIT_ERROR_TEXT,
-  truncateTaskMessage,
-  WORKER_STOPPED_ERROR_TEXT,
-  WORKER_STOPPING_MESSAGE,
-} from './tasks/task-message.ts'
-export {
-  allowShellValues,
-  detectTemplateFormat,
-  parseTaskEnvironment,
-  parseTaskTemplates,
-  parseTemplateSource,
-  parseVariableValue,
-} from './tasks/task-templates.ts'
-export { timeLimitOf } from './tasks/time-limit.ts'
+export * from './tasks/index.ts'
