@@ -1,8 +1,8 @@
 import { systemVerifier } from '@leastwise/identity/node'
 import type { PendingKey } from '@leastwise/swarm/node'
 import { describe, expect, it } from 'vitest'
+import { createPendingKeyStore } from '../../packages/identity/src/node/next-key.ts'
 import { validateReceivedTrustBundle } from '../../packages/swarm/src/client/validate-issued.ts'
-import { createPendingKeyStore } from '../../packages/swarm/src/node/client/next-key.ts'
 import { credentialsOf } from '../support/swarm-server.ts'
 import { testCluster } from '../support/test-authority.ts'
 

@@ -119,6 +119,10 @@ export const OPTION_TYPES = {
   'a whole number from 1 up': (value: unknown): boolean => isWholeNumber(value) && value >= 1,
   'an object': (value: unknown): value is object => isRecord(value),
   'the path of a directory': (value: unknown): boolean => isString(value) && value !== '' && !value.includes('\0'),
+  'an unlock key or a pair of keys': (value: unknown): boolean =>
+    Array.isArray(value)
+      ? value.length >= 1 && value.length <= 2 && Array.from(value).every((key) => isString(key) || isBytes(key))
+      : isString(value) || isBytes(value),
 }
 
 /** Like {@link describeType}, in the words of {@link OPTION_TYPES}. */

@@ -396,6 +396,12 @@ export const IDENTITY_ERROR_CODES = [
   // The state file fails its integrity check. Cause: The disk is damaged, or the file was edited. Remedy: Restore the
   // file from a backup.
   'STATE_FILE_DAMAGED',
+  // A call of the host's `store` has failed, or has a wrong result. Cause: The database is unreachable, or the store
+  // has a fault. Remedy: Read `cause`, and try again. The change may have been stored.
+  'STORE_FAILED',
+  // The `store` has lost records that this process has read. Cause: The database was restored, or a replica has
+  // answered. Remedy: Open the block again, and repeat the lost evictions and revocations.
+  'STORE_ROLLED_BACK',
   // A later release wrote the state file. Cause: The program was downgraded to an older release. Remedy: Use the later
   // release.
   'STATE_FILE_UNSUPPORTED_VERSION',

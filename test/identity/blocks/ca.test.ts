@@ -90,7 +90,7 @@ describe('ca.sign', () => {
   it('refuses to change the role of a node, and limits its renewals', async () => {
     const clock = manualClock()
     const [ca, csr, grant] = [await testCa({ clock }), await newCsr(), newGrant()]
-    for (let count = 0; count < 16; count += 1) await ca.sign(csr, grant)
+    for (let count = 0; count < 16; count += 1) await ca.sign(await newCsr(), grant)
     await expect(ca.sign(csr, grant)).rejects.toThrowCode('RENEWALS_TOO_MANY')
     await clock.advance(45 * DAY_MS)
     await expect(ca.sign(csr, { ...grant, role: 'manager' })).rejects.toThrowCode('NODE_EXISTS')
@@ -112,7 +112,7 @@ describe('ca.evict', () => {
   it('revokes each certificate of the node, and never signs for it again', async () => {
     const options = { directory: tempDir(), clock: manualClock() }
     const [first, csr, grant] = [await testCa(options), await newCsr(), newGrant()]
-    const issued = [await first.sign(csr, grant), await first.sign(csr, grant)]
+    const issued = [await first.sign(csr, grant), await first.sign(await newCsr(), grant)]
     await first.sign(csr, newGrant())
     expect(await serialsIn(first)).toEqual([])
     await first.close()

@@ -17,13 +17,14 @@ import { describe, expect, it, vi } from 'vitest'
 import { manualClock } from '../../support/manual-clock.ts'
 import { tempDir } from '../../support/temp-dir.ts'
 import { testCluster } from '../../support/test-authority.ts'
+import { until } from '../../support/until.ts'
 import { closedAtEnd, machineOptions, newCsr, testCa, wrong } from './support.ts'
 
 const trustBundle = (await testCluster()).root.pem
 
 interface Options {
   readonly directory: string
-  readonly unlockKey?: string | Uint8Array
+  readonly unlockKey?: string | Uint8Array | readonly string[]
   readonly waitForDirectoryMs?: number
 }
 
@@ -84,6 +85,20 @@ describe.each(Object.entries(BLOCKS))('%s', (_name, prepare) => {
     await expect(open({ directory })).rejects.toThrowCode('KEY_FILE_LOCKED')
     await expect(open({ directory, unlockKey })).rejects.toThrowCode('KEY_FILE_WRONG_KEY')
     closedAtEnd(await open({ directory, unlockKey: nextKey }))
+  })
+
+  it('opens with either key of a pair, and is then locked with the first one', async () => {
+    const [open, directory] = [await prepare(), tempDir()]
+    const [former, next, other] = [generateUnlockKey(), generateUnlockKey(), generateUnlockKey()]
+    const first = await open({ directory, unlockKey: [former, other] })
+    await first.close()
+    await expect(open({ directory, unlockKey: [next, other] })).rejects.toThrowCode('KEY_FILE_WRONG_KEY')
+    await expect(open({ directory, unlockKey: ['', former] })).rejects.toThrowCode('UNLOCK_KEY_MALFORMED')
+    for (const unlockKey of [[], [next, former, other], [undefined, former]])
+      await expect(open({ directory, unlockKey: wrong(unlockKey) })).rejects.toThrow(TypeError)
+    for (const _ of [1, 2]) await (await open({ directory, unlockKey: [next, former] })).close()
+    await expect(open({ directory, unlockKey: former })).rejects.toThrowCode('KEY_FILE_WRONG_KEY')
+    expect(closedAtEnd(await open({ directory, unlockKey: next })).shown).toBe(first.shown)
   })
 
   it('is open only once, and can wait for its directory', async () => {
@@ -218,7 +233,10 @@ it('the stored samples of the three blocks open whole', async () => {
   await using me = await openIdentity({ ...shared, ca })
   expect([ca.trustBundle, me.nodeId]).toEqual([known.trustBundle, known.nodeId])
   await expect(ca.sign(await newCsr(), { nodeId: known.evicted, role: 'worker' })).rejects.toThrowCode('NODE_EVICTED')
-  expect(await ca.evict(me.nodeId)).toEqual({ revoked: 1 })
   await tokens.redeem(known.token)
+  await ca.rotateRoot()
+  expect(await ca.nodes()).toMatchObject([{ nodeId: me.nodeId, delaysRotation: true }])
+  await until('the end of the rotation', () => me.trustBundle === ca.trustBundle && ca.nextRoot === null)
+  expect(await ca.evict(me.nodeId)).toEqual({ revoked: 2 })
   expect(tokens.list().map(({ state }) => state)).toEqual(['exhausted', 'revoked'])
 })

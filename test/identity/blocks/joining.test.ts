@@ -7,6 +7,7 @@ import { parseCertificate } from '@leastwise/identity'
 import {
   anonymousContextOptions,
   type JoiningIdentityOptions,
+  memoryStore,
   openIdentity,
   secureContextOptions,
 } from '@leastwise/identity/node'
@@ -184,7 +185,9 @@ describe('a renewal', () => {
   }
 
   it('starts before expiry, is retried after a failure, and survives a listener that throws', async () => {
-    const { clock, me, renew, onRenewed, onRenewalFailed } = await renewing()
+    // With a directory, the moved clock would run on while the key is written.
+    const inMemory = wrong({ directory: undefined, store: memoryStore() })
+    const { clock, me, renew, onRenewed, onRenewalFailed } = await renewing(inMemory)
     using warning = vi.spyOn(process, 'emitWarning').mockReturnValue()
     const { certificate, expiresAt } = me
     renew.mockRejectedValueOnce(new Error('the server is down'))

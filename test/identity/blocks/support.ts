@@ -6,10 +6,12 @@ import { text } from 'node:stream/consumers'
 import { createCsr, type Role } from '@leastwise/identity'
 import {
   type Ca,
+  type CaIdentityOptions,
   type CaOptions,
   createNodeKey,
   type Identity,
   type JoiningIdentityOptions,
+  memoryStore,
   openCa,
   openIdentity,
 } from '@leastwise/identity/node'
@@ -17,6 +19,7 @@ import { createId } from '@leastwise/tokens'
 import { systemRandom } from '@leastwise/tokens/node'
 import { onTestFinished } from 'vitest'
 import { tempDir } from '../../support/temp-dir.ts'
+import { until } from '../../support/until.ts'
 
 /** Passes a value that the compiler would refuse, as plain JavaScript can. */
 export const wrong = (value: unknown): never => value as never
@@ -75,4 +78,36 @@ export async function ask(url: string, options: RequestOptions, body = ''): Prom
     IncomingMessage,
   ]
   return await text(response)
+}
+
+type CaArguments = Parameters<typeof openCa>[0]
+
+/** Opens a CA in memory. */
+export const memoryCa = async (options: Partial<CaArguments> = {}): Promise<Ca> =>
+  closedAtEnd(await openCa({ store: memoryStore(), ...options } as CaArguments))
+
+/** Passes the CA's lists to the machines until the condition holds. */
+export async function followUntil(
+  ca: Ca,
+  machines: readonly Identity[],
+  what: string,
+  isDone: () => unknown,
+): Promise<void> {
+  await until(what, async () => {
+    for (const machine of machines) await machine.updateEvictions(await ca.evictions())
+    return Boolean(await isDone())
+  })
+}
+
+/** Starts a manager that renews certificates over HTTPS. `join` adds a machine that renews there. */
+export async function renewingManager(ca: Ca, options: Partial<CaIdentityOptions> = {}) {
+  const manager = closedAtEnd(await openIdentity({ directory: tempDir(), ca, ...options }))
+  const url = await serve(manager, async (incoming) => {
+    const peer = manager.peerOf(incoming)
+    return incoming.url === '/renew' ? await ca.sign(await text(incoming), peer) : peer.role
+  })
+  const renew: JoiningIdentityOptions['renew'] = async (csr, given) => await ask(`${url}/renew`, given, csr)
+  const join = async (role: Role = 'worker', more: Partial<JoiningIdentityOptions> = {}): Promise<Identity> =>
+    closedAtEnd(await openIdentity({ ...machineOptions(ca, role), renew, ...more }))
+  return { manager, url, renew, join }
 }

@@ -1,5 +1,14 @@
-export { BLOCK_OPTION_TYPES, type Block, type BlockMethods, type BlockOptions, openBlock } from './block/open-block.ts'
-export { openStateFile } from './block/state-file.ts'
+export { openBlockState } from './block/block-state.ts'
+export {
+  BLOCK_OPTION_TYPES,
+  type Block,
+  type BlockMethods,
+  type BlockOptions,
+  openBlock,
+  type WithStorage,
+} from './block/open-block.ts'
+export type { BlockState } from './block/state-types.ts'
+export { memoryStore, type Store } from './block/store.ts'
 export { LONGEST_TIMER_MS, systemClock } from './clock.ts'
 export { systemDigest, systemRandom } from './crypto.ts'
 export { type DirectoryOwnerKind, resolveDataDirectory } from './directory/adopt-directory.ts'

@@ -155,7 +155,12 @@ class ReadCsr implements Omit<Csr, typeof csr> {
  * @see RFC 2986 section 4
  */
 export async function createCsr(signer: Signer): Promise<Csr> {
-  const tbs = encodeSequence(VERSION, NO_SUBJECT, signer.publicKey, NO_ATTRIBUTES)
+  return await signCsr(signer, NO_SUBJECT)
+}
+
+/** Creates a request with this subject in DER. */
+export async function signCsr(signer: Signer, subject: Uint8Array): Promise<Csr> {
+  const tbs = encodeSequence(VERSION, subject, signer.publicKey, NO_ATTRIBUTES)
   const signature = await signer.sign(tbs)
   return readCsr(encodeSigned(tbs, encodeSignatureAlgorithm(signatureAlgorithmOf(signer.keyType)), signature))
 }

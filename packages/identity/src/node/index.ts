@@ -1,4 +1,4 @@
-export { resetsApart, systemClock, systemDigest, systemRandom } from '@leastwise/base/node'
+export { memoryStore, resetsApart, type Store, systemClock, systemDigest, systemRandom } from '@leastwise/base/node'
 export type { BatchRequest, BatchResult } from './batch/batch.ts'
 export type { IssuePool, IssuePoolOptions } from './batch/issue-pool.ts'
 export { createIssuePool, DEFAULT_MAX_QUEUED, MAX_ISSUE_WORKERS } from './batch/issue-pool.ts'
@@ -10,6 +10,7 @@ export {
   isExposedConnection,
 } from './bind-guard.ts'
 export type { CaRootOptions, WebCryptoKey } from './blocks/ca-root.ts'
+export type { Ca, CaGrant, CaNode, CaOptions } from './blocks/ca-types.ts'
 export type { X509Input } from './blocks/given-files.ts'
 export type {
   CaIdentityOptions,
@@ -19,7 +20,6 @@ export type {
   JoiningIdentityOptions,
   RequestCertificate,
 } from './blocks/identity-types.ts'
-export type { Ca, CaGrant, CaOptions } from './blocks/open-ca.ts'
 export { openCa } from './blocks/open-ca.ts'
 export { openIdentity } from './blocks/open-identity.ts'
 export type { Connection, ConnectionRegistry, ConnectionRegistryOptions } from './connection-registry.ts'
@@ -28,6 +28,7 @@ export type { DecisionCache, DecisionCacheOptions } from './decision-cache.ts'
 export { createDecisionCache } from './decision-cache.ts'
 export type { EvictionFile, EvictionFileOptions } from './eviction-file.ts'
 export { openEvictionFile } from './eviction-file.ts'
+export { connectExternalCa, type ExternalCaOptions } from './external/connect-external-ca.ts'
 export { hmacAuthenticator, MIN_HMAC_KEY_BYTES } from './external/hmac-authenticator.ts'
 export type { ClientIdentity, HttpsPostOptions } from './external/https-post.ts'
 export { httpsPost } from './external/https-post.ts'
@@ -48,6 +49,7 @@ export type { KeyFileContent, KeyFileFacts } from './key-file-content.ts'
 export { CLEAR_WRAPPER_ID, MAX_COMPANIONS, MAX_KEY_FILE_BYTES } from './key-file-content.ts'
 export type { LearnBridgesOptions } from './learn-bridges.ts'
 export { learnBridges } from './learn-bridges.ts'
+export { createPendingKey, type PendingKey } from './next-key.ts'
 export { observePeer } from './observe-peer.ts'
 export type { OperatorTrust } from './operator-of.ts'
 export { operatorOf, operatorServerOptions } from './operator-of.ts'
@@ -68,6 +70,7 @@ export type { TokenKeyChoice, TokenKeyFacts, TokenKeyKind } from './pkcs11/token
 export type { TokenChoice } from './pkcs11/token-session.ts'
 export type { PinSource } from './pkcs11/token-turns.ts'
 export type { GrpcConnector, GrpcCredentials } from './private-fields.ts'
+export { createRenewer, type NextKey, type Renewer, type RenewerOptions } from './renewer.ts'
 export type { LocalSigner } from './signer.ts'
 export { createNodeKey, exportPrivateKey, openSigner, systemVerifier } from './signer.ts'
 export type { SvidTrust } from './svid-of.ts'

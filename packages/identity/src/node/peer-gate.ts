@@ -1,5 +1,8 @@
 import type { TLSSocket } from 'node:tls'
+import { errorCodeOf } from '@leastwise/base'
+import type { Certificate } from '../certificate/certificate.ts'
 import { IdentityError } from '../errors.ts'
+import { evictionHitting } from '../eviction/eviction-set.ts'
 import { listedIssuers, notEvicted } from '../eviction/eviction-view.ts'
 import type { EvictionFollower, HeldEvictions } from '../eviction/held-evictions.ts'
 import type { LeafAuthorizer } from '../verifying/authorizer.ts'
@@ -74,26 +77,59 @@ interface Guest {
 export function createPeerGate(
   options: Omit<PeerGateOptions, 'evictions'> & { readonly evictions: GateEvictions },
 ): PeerGate {
+  return createGate(options)
+}
+
+/** The further rules of the gate of `openIdentity`. */
+export interface GateRules extends Omit<PeerGateOptions, 'evictions'> {
+  readonly evictions: GateEvictions
+  /** If true, a node with an evicted certificate counts as a worker, so that it can renew after a change of role. */
+  readonly demotes?: boolean
+  /** May verify a peer that leads to no root. It returns null to refuse the peer. */
+  readonly verifyUnknown?: (socket: TLSSocket) => Proven | null
+}
+
+/** A verified peer with its certificate. */
+export interface Proven {
+  readonly peer: PeerIdentity
+  readonly leaf: Certificate
+}
+
+export function createGate(options: GateRules): PeerGate {
   const { roots, evictions, now, whenStale, knownIssuers = () => [], authorize = () => undefined } = options
   const from = { readView: () => evictions.view, now }
   const isRevokedIssuer = listedIssuers(from)
   const isWelcome = notEvicted({ ...from, whenStale })
+  const prove = (socket: TLSSocket, trust: Pick<PeerTrust, 'roots'>): Proven | null => {
+    const { clusterId } = evictions
+    try {
+      const peer = peerOf(socket, { knownIssuers, ...trust, clusterId, now: now(), isRevokedIssuer })
+      const [leaf] = provenChainOf(socket) ?? []
+      return peer === null || leaf === undefined ? null : { peer, leaf }
+    } catch (error) {
+      const proven = errorCodeOf(error) === 'PEER_UNTRUSTED' ? options.verifyUnknown?.(socket) : null
+      if (!proven) throw error
+      return proven
+    }
+  }
   const judged: PeerGate['peerOf'] = (socket, given) => {
     // As a callback of `map` or `forEach`, this function gets an index or the socket in place of the roots.
-    const trust = typeof given === 'object' && 'roots' in given ? given : { roots: roots() }
-    const { clusterId } = evictions
-    const peer = peerOf(socket, { knownIssuers, ...trust, clusterId, now: now(), isRevokedIssuer })
-    const [leaf] = provenChainOf(socket) ?? []
-    if (peer === null || leaf === undefined)
+    const proven = prove(socket, typeof given === 'object' && 'roots' in given ? given : { roots: roots() })
+    if (proven === null)
       throw new IdentityError('PEER_UNKNOWN', 'the peer shows no certificate; it must come as a node of this cluster')
-    isWelcome(peer)
+    const { leaf } = proven
+    const isDemoted =
+      options.demotes === true && evictionHitting(evictions.view.set, proven.peer, now()) === 'certificate'
+    const peer = isDemoted ? { ...proven.peer, role: 'worker' as const } : proven.peer
+    isWelcome(isDemoted ? { ...peer, serial: '' } : peer)
     const refusal = refusalBy(authorize, peer, leaf)
     if (refusal !== undefined) throw refusal
     return peer
   }
   const registry = createConnectionRegistry<Guest>({
-    authorize: ({ socket }) => {
-      judged(socket)
+    authorize: ({ socket, peer }) => {
+      if (judged(socket).role !== peer.role)
+        throw new IdentityError('PEER_WRONG_ROLE', 'the peer was demoted; it must renew')
     },
   })
   const gate: PeerGate = {

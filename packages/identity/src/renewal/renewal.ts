@@ -57,6 +57,10 @@ export interface RenewalOptions<Identity extends Validity> {
    * request.
    */
   readonly wake?: (options: { readonly signal: AbortSignal }) => Promise<void>
+  /** The longest time between two readings of the clock. The default is {@link MAX_SLEEP_MS}. */
+  readonly maxSleepMs?: number
+  /** Called after each sleep. If it returns true, the renewal starts before its scheduled time. */
+  readonly isNeeded?: () => boolean
 }
 
 /**
@@ -100,7 +104,7 @@ export async function* renewals<Identity extends Validity>(
   current: Identity,
   options: RenewalOptions<Identity>,
 ): AsyncGenerator<Identity, void, void> {
-  const { renew, clock, jitter, signal, onState } = options
+  const { renew, clock, jitter, signal, onState, maxSleepMs = MAX_SLEEP_MS } = options
   let identity = current
   let attempts = 0
   let lastError: unknown = null
@@ -114,9 +118,9 @@ export async function* renewals<Identity extends Validity>(
     report(dueAt)
     let left = longestMs
     for (;;) {
-      const ms = Math.min(dueAt - clock.now(), left, MAX_SLEEP_MS)
+      const ms = Math.min(dueAt - clock.now(), left, maxSleepMs)
       if (ms <= 0) return
-      if ((await sleepOrWake(ms, options)) === 'woken') break
+      if ((await sleepOrWake(ms, options)) === 'woken' || options.isNeeded?.() === true) break
       left -= ms
     }
     const spacing = Math.min(requestedFrom + MIN_RENEWAL_SPACING_MS - clock.now(), MIN_RENEWAL_SPACING_MS)

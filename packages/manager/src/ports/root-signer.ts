@@ -3,11 +3,10 @@ import type {
   Certificate,
   CfsslUrl,
   ExternalAuthority,
-  RequestAuthenticator,
   Signer,
   SigningAuthority,
 } from '@leastwise/identity'
-import type { ClientIdentity } from '@leastwise/identity/node'
+import type { ExternalCaOptions } from '@leastwise/identity/node'
 
 /** Signs with a root key that is not in the log: in a file, in an HSM, or at an external CA. */
 export interface RootSigner {
@@ -32,20 +31,9 @@ export interface ExternalRootKeyAccess {
 }
 
 /** The settings with which a manager reaches an external CA. Pass them at each start. */
-export interface ExternalRootOptions {
-  /** The signing endpoints of cfssl, such as `https://ca.example:8888/api/v1/cfssl/sign`. */
-  readonly urls: readonly string[]
+export interface ExternalRootOptions extends ExternalCaOptions {
   /** The root certificate for a new cluster, in PEM. */
   readonly root?: string | undefined
-  /**
-   * PEM of the root certificates for verifying the CA servers. Needed only if the cluster's root has not issued the
-   * servers' TLS certificates.
-   */
-  readonly serverRoots?: string | undefined
-  /** The client certificate and its key. The default is this manager's identity. */
-  readonly client?: ClientIdentity | undefined
-  /** Authenticates requests to endpoints that require authentication. */
-  readonly authenticator?: RequestAuthenticator | undefined
   /**
    * True if the CA has the key of the next root, not of the current root. A root rotation then moves the cluster to
    * this CA.

@@ -2,10 +2,10 @@ import { hostname } from 'node:os'
 import type { Clock } from '@leastwise/base'
 import { type AnnounceManagerEvent, errorCodeOf } from '@leastwise/contract'
 import { nodeOf, parseClusterId } from '@leastwise/identity'
+import { connectExternalCa } from '@leastwise/identity/node'
 import { createCertificateIssuing } from '../ca/issuing/issuing.ts'
 import { createManagerIssuer } from '../ca/issuing/own-issuer.ts'
 import type { Refusal } from '../ca/issuing/retry-queue.ts'
-import { externalCaClientFactory } from '../ca/root/external-ca.ts'
 import { checkRootSettingsMatchLog } from '../ca/root/fits-log.ts'
 import { certificateValidityOf, toClientIdentity } from '../keys/identity-views.ts'
 import { loadLastSeenRecords } from '../nodes/last-seen.ts'
@@ -77,7 +77,10 @@ export async function openLocalManagerComponents(opened: UnlockedManager, option
   const signer: RootSigner | null =
     externalCa === null
       ? rootSigner
-      : { kind: 'external-ca', ca: externalCaClientFactory(externalCa, () => toClientIdentity(keys.identity())) }
+      : {
+          kind: 'external-ca',
+          ca: (root) => connectExternalCa(externalCa, root, () => toClientIdentity(keys.identity())),
+        }
   // The root key is checked now, so that a missing key is detected before the first node asks for a certificate.
   if (rootSigner !== null && requireFoundedAuthority(store.state()).roots[0].privateKey === null)
     await rootSigner.signer(currentRootCertificate(store.state()))

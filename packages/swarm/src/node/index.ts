@@ -1,6 +1,5 @@
+export { createPendingKey, type PendingKey } from '@leastwise/identity/node'
 export { runAgent } from './client/agent.ts'
-export type { PendingKey } from './client/certificate-request.ts'
-export { createPendingKey } from './client/certificate-request.ts'
 export type { JoinOptions } from './client/join.ts'
 export { joinCluster } from './client/join.ts'
 export { JOIN_ATTEMPTS, JOIN_PAUSE_MS } from './client/join-retries.ts'

@@ -4,9 +4,10 @@ import {
   type BlockMethods,
   type BlockOptions,
   openBlock,
-  openStateFile,
+  openBlockState,
   systemDigest,
   systemRandom,
+  type WithStorage,
 } from '@leastwise/base/node'
 import { TokenError } from '../errors.ts'
 import { createId } from '../id.ts'
@@ -48,7 +49,7 @@ export interface CreatedJoinToken extends Pick<TokenRecord, 'expiresAt' | 'id' |
 }
 
 /**
- * Creates, redeems and revokes the join tokens that are stored in one directory. Each change is durable when its
+ * Creates, redeems and revokes the join tokens of one directory or store. Each change is durable when its
  * promise resolves.
  */
 export interface JoinTokens extends BlockMethods {
@@ -120,18 +121,33 @@ function hashOfJoin(options: { readonly csr?: string | Uint8Array }): string {
 const limitOf = (value: number): number | null => (value === Infinity ? null : value)
 
 /**
- * Opens a store of join tokens in a directory, and creates the store if it does not exist.
+ * Opens the join tokens in a directory or a store. The first call creates their state.
  *
  * @throws TokenError `ALREADY_RUNNING`, `KEY_FILE_LOCKED`, `KEY_FILE_WRONG_KEY`, `NOT_LOCKED`, `STATE_FILE_DAMAGED`.
  * @throws TypeError for an option that does not exist or has a wrong type.
  */
-export async function openJoinTokens(options: JoinTokensOptions): Promise<JoinTokens> {
-  checkOptions('openJoinTokens', options, { ...BLOCK_OPTION_TYPES, trustBundle: 'a string or bytes' }, TYPES)
-  const bundle = canonicalBundle(options.trustBundle)
-  const trustDigest = trustDigestOf(bundle, systemDigest)
+export async function openJoinTokens(
+  options: WithStorage<Omit<JoinTokensOptions, 'trustBundle'>> & {
+    /** A function is called for each token. Use `() => ca.trustBundle`, so that new tokens name a new root. */
+    readonly trustBundle: string | Uint8Array | (() => string | Uint8Array)
+  },
+): Promise<JoinTokens> {
+  const { trustBundle } = checkOptions(
+    'openJoinTokens',
+    options,
+    { ...BLOCK_OPTION_TYPES, trustBundle: 'anything' },
+    TYPES,
+  )
+  const readBundle = (name: string, given: string | Uint8Array): Uint8Array => {
+    checkOption('openJoinTokens', name, given, 'a string or bytes', TYPES)
+    return canonicalBundle(given)
+  }
+  const first = typeof trustBundle === 'function' ? null : readBundle('trustBundle', trustBundle)
+  const bundle = (): Uint8Array => first ?? readBundle('the result of trustBundle', (trustBundle as () => string)())
+  bundle()
 
   return await openBlock('tokens', options, TokenError, async (block) => {
-    const file = await openStateFile<TokenRegistry, StoredEvent>(block, {
+    const file = await openBlockState<TokenRegistry, StoredEvent>(block, {
       initial: tokenRegistry.initial,
       evolve: (registry, event) =>
         event.type === 'tokens-kept' ? event.registry : tokenRegistry.evolve(registry, event),
@@ -153,7 +169,7 @@ export async function openJoinTokens(options: JoinTokensOptions): Promise<JoinTo
         prunedAt = now
         await run({ type: 'prune', now })
       }
-      const made = createJoinToken({ trustDigest, random: systemRandom })
+      const made = createJoinToken({ trustDigest: trustDigestOf(bundle(), systemDigest), random: systemRandom })
       using secret = made.secret
       await run({ ...kind, id, role, secretHash: hashTokenSecret(secret, systemDigest), now, ttlMs, maxUses })
       return { id, role, token: made.token, expiresAt: ttlMs === null ? null : now + ttlMs, maxUses }
@@ -167,7 +183,7 @@ export async function openJoinTokens(options: JoinTokensOptions): Promise<JoinTo
         return await mint(terms, { type: 'rotate', overlapMs: terms.overlapMs ?? 0 })
       },
       redeem: async (token, join = {}) => {
-        const [secretHash, publicKeyHash, now] = [hashOfToken(token, bundle), hashOfJoin(join), clockNow()]
+        const [secretHash, publicKeyHash, now] = [hashOfToken(token, bundle()), hashOfJoin(join), clockNow()]
         const registry = await run({ type: 'redeem', secretHash, publicKeyHash, nodeId: createId(systemRandom), now })
         const redemption = redemptionOf(registry, secretHash, publicKeyHash, now)
         if (redemption === null) throw new TypeError('the registry has accepted a token without recording its use')

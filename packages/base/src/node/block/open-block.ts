@@ -1,6 +1,6 @@
 import { closeSync, constants, openSync } from 'node:fs'
 import { join, resolve } from 'node:path'
-import { checkOptions, OPTION_TYPES } from '../../argument-checks.ts'
+import { checkOption, checkOptions, OPTION_TYPES } from '../../argument-checks.ts'
 import type { ErrorClass } from '../../coded-errors.ts'
 import type { Clock, KeyWrapper } from '../../ports.ts'
 import { createSerialQueue, type SerialQueue } from '../../serial-queue.ts'
@@ -13,6 +13,7 @@ import { retryUntilDirectoryFree } from '../directory/wait-for-directory.ts'
 import { hasProcFile, isWindows } from '../platform.ts'
 import { acquireSocketLock } from '../socket-lock.ts'
 import { createBlockWrapper } from './aes-box.ts'
+import type { Store } from './store.ts'
 
 /** The options that `openCa`, `openJoinTokens` and `openIdentity` share. */
 export interface BlockOptions {
@@ -26,10 +27,19 @@ export interface BlockOptions {
   readonly clock?: Clock
 }
 
+type UnlockKey = string | Uint8Array
+
+/** The options of a block, with `directory` or `store`, and with one unlock key or a pair. */
+export type WithStorage<Options extends BlockOptions> = Omit<Options, 'directory' | 'unlockKey'> & {
+  /** With `[next, former]`, either key opens the state. The block then locks the state with `next`. */
+  readonly unlockKey?: UnlockKey | readonly UnlockKey[]
+} & ({ readonly directory: string; readonly store?: never } | { readonly store: Store; readonly directory?: never })
+
 /** The types of {@link BlockOptions}, for `checkOptions`. */
 export const BLOCK_OPTION_TYPES = {
-  directory: 'the path of a directory',
-  unlockKey: 'a string or bytes?',
+  directory: 'the path of a directory?',
+  store: 'an object?',
+  unlockKey: 'an unlock key or a pair of keys?',
   waitForDirectoryMs: 'a whole number?',
   clock: 'an object?',
 } as const
@@ -53,6 +63,8 @@ export type BlockErrorClass = DirectoryErrorClass &
     | 'NOT_LOCKED'
     | 'STATE_FILE_DAMAGED'
     | 'STATE_FILE_UNSUPPORTED_VERSION'
+    | 'STORE_FAILED'
+    | 'STORE_ROLLED_BACK'
     | 'UNLOCK_KEY_MALFORMED'
     | 'UNLOCK_KEY_UNSUPPORTED_VERSION'
   >
@@ -60,15 +72,22 @@ export type BlockErrorClass = DirectoryErrorClass &
 export type BlockName = 'ca' | 'identity' | 'tokens'
 
 /**
- * The open state directory of a block (`openCa`, `openJoinTokens` or `openIdentity`). No other process can open it at
- * the same time.
+ * The open directory or store of a block (`openCa`, `openJoinTokens` or `openIdentity`). No other process can open the
+ * directory at the same time.
  */
 export interface Block {
   readonly name: BlockName
   readonly clock: Clock
   readonly Refusal: BlockErrorClass
+  /** The host's store, or null if the block has a directory. */
+  readonly store: Store | null
+  /** The directory, or `the store`, for messages. */
+  readonly place: string
   /** Returns the path of the file `NAME.ENDING` in the directory, such as `ca.state`. */
-  readonly pathOf: (ending: string) => string
+  readonly pathOf: (ending: string, name?: BlockName) => string
+  /** Returns the key wrapper for the former key of a pair while the block opens, and otherwise null. */
+  readonly formerWrapper: () => KeyWrapper | null
+  readonly isOpen: () => boolean
   /** Returns the key wrapper for the current unlock key, or null if no unlock key is set. */
   readonly wrapper: () => KeyWrapper | null
   /**
@@ -133,26 +152,40 @@ async function holdDirectory(directory: string, name: BlockName, Refusal: BlockE
   }
 }
 
-/**
- * Creates the state directory of a block if it is missing, locks it against other processes, and calls `open`. If
- * `open` fails, the directory is released.
- */
-export async function openBlock<Opened>(
-  name: BlockName,
-  options: BlockOptions,
-  Refusal: BlockErrorClass,
-  open: (block: Block) => Promise<Opened>,
-): Promise<Opened> {
-  const { unlockKey, waitForDirectoryMs, clock = systemClock } = options
-  if (unlockKey === undefined && 'unlockKey' in options)
-    process.emitWarning(`unlockKey is undefined, so a new state in ${options.directory} is not locked`)
-  let wrapper = unlockKey === undefined ? null : wrapperFor(unlockKey, name, Refusal)
+const CALLS = { ca: 'openCa', identity: 'openIdentity', tokens: 'openJoinTokens' } as const
+
+/** Creates the directory if it is missing, and locks it. A store needs neither. */
+async function holdStorage(name: BlockName, options: WithStorage<BlockOptions>, Refusal: BlockErrorClass) {
+  const { store, waitForDirectoryMs } = options
+  if (store !== undefined) {
+    for (const method of ['read', 'append'] as const)
+      checkOption(CALLS[name], `store.${method}`, store[method], 'a function', OPTION_TYPES)
+    const nothing = (): void => undefined
+    return { directory: 'the store', path: '', release: nothing, removeIfNew: nothing }
+  }
   const directory = resolve(resolveDataDirectory(options.directory))
   const removeIfNew = prepareDataDirectory(directory, 'block', Refusal)
   const held = await retryUntilDirectoryFree(
     { waitForDirectoryMs },
     async () => await holdDirectory(directory, name, Refusal),
   )
+  return { ...held, directory, removeIfNew }
+}
+
+/** Opens the directory or the store of a block, and calls `open`. If `open` fails, the directory is released. */
+export async function openBlock<Opened>(
+  name: BlockName,
+  options: WithStorage<BlockOptions>,
+  Refusal: BlockErrorClass,
+  open: (block: Block) => Promise<Opened>,
+): Promise<Opened> {
+  const { unlockKey, store = null, clock = systemClock } = options
+  if (store === null) checkOption(CALLS[name], 'directory', options.directory, 'the path of a directory', OPTION_TYPES)
+  else if (options.directory !== undefined) throw new TypeError(`${CALLS[name]}: give directory or store, and not both`)
+  if (unlockKey === undefined && 'unlockKey' in options)
+    process.emitWarning(`unlockKey is undefined, so a new state in ${options.directory ?? 'the store'} is not locked`)
+  let [wrapper = null, formerWrapper = null] = [unlockKey ?? []].flat().map((key) => wrapperFor(key, name, Refusal))
+  const { directory, removeIfNew, ...held } = await holdStorage(name, options, Refusal)
 
   const queue = createSerialQueue()
   let isClosing = false
@@ -198,10 +231,26 @@ export async function openBlock<Opened>(
     if (!isFileLocked && wrapper !== null)
       throw new Refusal('NOT_LOCKED', `${directory} is not locked; open it without an unlock key, then call lock`)
   }
-  const pathOf = (ending: string): string => join(held.path, `${name}.${ending}`)
   try {
-    return await open({ name, clock, Refusal, pathOf, wrapper: () => wrapper, checkLocked, checkOpen, inTurn, methods })
+    const opened = await open({
+      name,
+      clock,
+      Refusal,
+      store,
+      place: directory,
+      pathOf: (ending, other = name) => join(held.path, `${other}.${ending}`),
+      wrapper: () => wrapper,
+      formerWrapper: () => formerWrapper,
+      isOpen: () => !isClosing,
+      checkLocked,
+      checkOpen,
+      inTurn,
+      methods,
+    })
+    formerWrapper = null
+    return opened
   } catch (error) {
+    isClosing = true
     await release()
     removeIfNew()
     throw error

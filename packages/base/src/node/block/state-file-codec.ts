@@ -4,8 +4,10 @@ import { BOX_KEY_BYTES, openBox, sealBox } from './aes-box.ts'
 import type { Block } from './open-block.ts'
 
 // Table (state file of a block):
-// - first line | `leastwise-ca` or `leastwise-tokens`, the version `1`, `locked` or `clear`, and the file key in
-//   base64, separated by spaces
+// - first line | `leastwise-ca` or `leastwise-tokens`, the version, `locked` or `clear`, and the file key in base64,
+//   separated by spaces
+// - version | `1`. A CA writes `2` during a root rotation, for a node whose role has changed, and with an external CA.
+//   Release 0.4 refuses that version
 // - file key | 32 random bytes, new whenever the file is replaced. If the file is locked, the key is in a box without
 //   associated data. The key of that box is HKDF-SHA-256 of the unlock key, with an empty salt and the info
 //   `leastwise block ca v1` or `leastwise block tokens v1`
@@ -14,7 +16,7 @@ import type { Block } from './open-block.ts'
 // - box | a random nonce of 12 bytes, the AES-256-GCM ciphertext, and the tag of 16 bytes
 // - line end | LF. An incomplete last line is an interrupted write, and is ignored
 
-const VERSION = 1
+const NEWEST_VERSIONS = { ca: 2, identity: 1, tokens: 1 } as const
 const HEADER = /^leastwise-([a-z]+) ([1-9][0-9]*) (.*)$/
 const KEY_FIELDS = /^(clear|locked) ([A-Za-z0-9+/=]+)$/
 
@@ -22,6 +24,9 @@ const KEY_FIELDS = /^(clear|locked) ([A-Za-z0-9+/=]+)$/
 export interface FileHeader {
   readonly line: string
   readonly key: Uint8Array
+  readonly version: number
+  /** Whether the file key is locked with the former key of a pair of unlock keys. */
+  readonly hasFormerKey: boolean
 }
 
 /** A state file that was read. */
@@ -34,10 +39,11 @@ export interface DecodedStateFile {
 }
 
 /** Creates the header of a state file, with a new random file key. */
-export async function createHeader({ name }: Block, wrapper: KeyWrapper | null): Promise<FileHeader> {
+export async function createHeader({ name }: Block, wrapper: KeyWrapper | null, version: number): Promise<FileHeader> {
   const key = randomBytes(BOX_KEY_BYTES)
   const stored = Buffer.from((await wrapper?.wrap(key)) ?? key).toString('base64')
-  return { line: `leastwise-${name} ${VERSION} ${wrapper === null ? 'clear' : 'locked'} ${stored}`, key }
+  const line = `leastwise-${name} ${version} ${wrapper === null ? 'clear' : 'locked'} ${stored}`
+  return { line, key, version, hasFormerKey: false }
 }
 
 /** Encrypts events as one line of a state file, including the line end. */
@@ -51,27 +57,36 @@ function decodeRecord({ line, key }: FileHeader, number: number, text: string): 
   return plain === null ? null : (JSON.parse(plain.toString()) as readonly unknown[])
 }
 
-const damaged = ({ name, Refusal }: Block): Error =>
-  new Refusal('STATE_FILE_DAMAGED', `the file ${name}.state is damaged or was changed; restore it from a backup`)
+const labelOf = ({ name, store }: Block): string =>
+  store === null ? `${name}.state` : `the state "${name}" in the store`
 
-async function decodeHeader(block: Block, line: string): Promise<FileHeader> {
+export const damaged = (block: Block): Error =>
+  new block.Refusal(
+    'STATE_FILE_DAMAGED',
+    `${block.store === null ? 'the file ' : ''}${labelOf(block)} is damaged or was changed; restore it from a backup`,
+  )
+
+/** Reads the first line of a state file, and decrypts its file key. */
+export async function decodeHeader(block: Block, line: string): Promise<FileHeader> {
   const { Refusal } = block
-  const [, name, version, keyFields = ''] = HEADER.exec(line) ?? []
+  const [, name, versionText, keyFields = ''] = HEADER.exec(line) ?? []
   if (name !== block.name) throw damaged(block)
-  if (Number(version) > VERSION)
-    throw new Refusal('STATE_FILE_UNSUPPORTED_VERSION', `a later release wrote ${name}.state; use that release`)
+  const version = Number(versionText)
+  if (version > NEWEST_VERSIONS[block.name])
+    throw new Refusal('STATE_FILE_UNSUPPORTED_VERSION', `a later release wrote ${labelOf(block)}; use that release`)
   const [, lock, storedKey] = KEY_FIELDS.exec(keyFields) ?? []
   if (storedKey === undefined) throw damaged(block)
   block.checkLocked(lock === 'locked')
   const stored = Buffer.from(storedKey, 'base64')
   const wrapper = block.wrapper()
-  const key = wrapper === null ? stored : await wrapper.unwrap(stored)
+  const byCurrent = wrapper === null ? stored : await wrapper.unwrap(stored)
+  const key = byCurrent ?? (await block.formerWrapper()?.unwrap(stored)) ?? null
   if (key === null)
     throw new Refusal(
       'KEY_FILE_WRONG_KEY',
-      `this unlock key does not open ${name}.state; use the key that was set last`,
+      `this unlock key does not open ${labelOf(block)}; use the key that was set last`,
     )
-  return { line, key }
+  return { line, key, version, hasFormerKey: byCurrent === null }
 }
 
 /** Reads and authenticates a state file. */

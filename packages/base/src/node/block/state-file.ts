@@ -1,39 +1,13 @@
 import { constants } from 'node:fs'
 import { open, rm } from 'node:fs/promises'
+import { createNotifier } from '../../async/notifier.ts'
 import { errorCodeOf } from '../../coded-errors.ts'
 import type { KeyWrapper } from '../../ports.ts'
 import { DURABLE_WRITES_FLAG, hasModeBits, writeDurably } from '../platform.ts'
 import { replaceAtomically } from '../replace-atomically.ts'
 import type { Block } from './open-block.ts'
 import { createHeader, decodeStateFile, encodeRecord, type FileHeader } from './state-file-codec.ts'
-
-/** The functions that compute the state in a {@link StateFile} from its events. The events must be JSON values. */
-export interface StateRules<State, Event> {
-  readonly initial: State
-  /**
-   * Applies an event, and may change `state` in place. It is called once for each event, after the event is durable.
-   */
-  readonly evolve: (state: State, event: Event) => State
-  /** Returns events that lead from `initial` to this state. */
-  readonly snapshot: (state: State) => readonly Event[]
-  /** Returns the first events. It is called only if the file does not exist. */
-  readonly create: () => readonly Event[] | Promise<readonly Event[]>
-}
-
-/**
- * A small state that is stored as encrypted events in one file. It is for packages that must not depend on `raftlog`.
- */
-export interface StateFile<State, Event> {
-  /** Returns the state after all durable events. */
-  readonly state: () => State
-  /** Calls `decide` after all earlier commits. Resolves with the new state when the events are durable. */
-  readonly commit: (decide: (state: State) => readonly Event[]) => Promise<State>
-  /** Rewrites the file with a new key, which `wrapper` encrypts. Call it only inside `block.inTurn`. */
-  readonly rewrap: (wrapper: KeyWrapper) => Promise<void>
-}
-
-/** The file is replaced by a snapshot when it has grown by its first size, and by this many bytes more. */
-const MIN_GROWTH_BYTES = 64 * 1024
+import { type BlockState, MIN_GROWTH_BYTES, type StateRules } from './state-types.ts'
 
 /** The end of the file, where the next record goes. */
 interface FileEnd {
@@ -78,18 +52,20 @@ async function appendDurably(path: string, line: string): Promise<void> {
 export async function openStateFile<State, Event>(
   block: Block,
   rules: StateRules<State, Event>,
-): Promise<StateFile<State, Event>> {
+): Promise<BlockState<State, Event>> {
   const [path, temporary] = [block.pathOf('state'), block.pathOf('state.tmp')]
   let state = rules.initial
   /** Null while the end is unknown, as after a failed write. The next commit then replaces the file. */
   let end: FileEnd | null = null
+  const changed = createNotifier()
+  const versionFor = (events: readonly Event[]): number => (events.some(rules.needsVersion2 ?? (() => false)) ? 2 : 1)
 
   const apply = (events: readonly Event[]): void => {
     for (const event of events) state = rules.evolve(state, event)
   }
   const replace = async (events: readonly Event[], wrapper: KeyWrapper | null): Promise<void> => {
     end = null
-    const header = await createHeader(block, wrapper)
+    const header = await createHeader(block, wrapper, versionFor(events))
     const content = Buffer.from(`${header.line}\n${encodeRecord(header, 0, events)}`)
     await rm(temporary, { force: true })
     await replaceAtomically(path, temporary, [content])
@@ -116,6 +92,7 @@ export async function openStateFile<State, Event>(
     const firstBytes = text.indexOf('\n', header.line.length + 1)
     if (isComplete)
       end = { header, records: records.length, roomBytes: 2 * firstBytes + MIN_GROWTH_BYTES - text.length }
+    if (header.hasFormerKey) await replace(rules.snapshot(state), block.wrapper())
   })
 
   return {
@@ -125,12 +102,15 @@ export async function openStateFile<State, Event>(
       return await block.inTurn(async () => {
         const events = decide(state)
         if (events.length === 0) return state
-        if (end !== null && end.roomBytes > 0) await append(end, events)
+        if (end !== null && end.roomBytes > 0 && end.header.version >= versionFor(events)) await append(end, events)
         else await replace([...rules.snapshot(state), ...events], block.wrapper())
         apply(events)
+        changed.notify()
         return state
       })
     },
+    listen: changed.listen,
+    currentUntil: () => Infinity,
     rewrap: async (wrapper) => await replace(rules.snapshot(state), wrapper),
   }
 }

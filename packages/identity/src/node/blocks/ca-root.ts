@@ -1,18 +1,19 @@
 import { createPrivateKey } from 'node:crypto'
-import { encodeRandomId, ID_RANDOM_BYTES, isBytes } from '@leastwise/base'
+import { isBytes } from '@leastwise/base'
 import { systemRandom } from '@leastwise/base/node'
-import { type Certificate, parseCertificate } from '../../certificate/certificate.ts'
+import { type Certificate } from '../../certificate/certificate.ts'
 import { isSelfIssued } from '../../certificate/issuer-rules.ts'
 import { IdentityError } from '../../errors.ts'
-import { type Authority, openAuthority } from '../../issuing/authority.ts'
+import type { SigningAuthority } from '../../external/signing-authority.ts'
 import { selfSignedRoot } from '../../issuing/self-signed-root.ts'
 import { type SubtleSigning, webCryptoSigner } from '../../issuing/web-crypto-signer.ts'
-import { parseClusterId } from '../../membership/node-identity.ts'
 import type { Signer } from '../../ports.ts'
 import { importAuthority } from '../../rotation/import-authority.ts'
 import { parseCertificateChain } from '../../verifying/chain.ts'
+import { parseTrustBundle, verifyTrustBundleRoots } from '../../verifying/trust-bundle.ts'
+import type { ExternalCaOptions } from '../external/connect-external-ca.ts'
 import { createNodeKey, exportPrivateKey, openSigner, systemVerifier } from '../signer.ts'
-import type { CaFounded } from './ca-state.ts'
+import type { StoredRoot } from './ca-events.ts'
 import { readPem, type X509Input } from './given-files.ts'
 
 /** A `CryptoKey` of any Web Crypto provider. */
@@ -21,9 +22,16 @@ export interface WebCryptoKey {
   readonly algorithm: object
 }
 
+type RootKey =
+  | string
+  | Uint8Array
+  | Signer
+  | WebCryptoKey
+  | { readonly privateKey: WebCryptoKey; readonly publicKey: WebCryptoKey }
+
 /** The options of `openCa` that choose its root. */
 export interface CaRootOptions {
-  /** An existing self-signed root certificate. It needs `key`. Without it, the CA makes a root. */
+  /** An existing self-signed root certificate. It needs `key` or `external`. Without it, the CA makes a root. */
   readonly root?: X509Input
   /**
    * The root's private key. Without it, the CA makes a key.
@@ -31,12 +39,14 @@ export interface CaRootOptions {
    * - PEM or DER is copied into the directory, so only the first call needs it.
    * - A `CryptoKeyPair`, a private `CryptoKey` together with `root`, or a `Signer` is not stored. Every call needs it.
    */
-  readonly key?:
-    | string
-    | Uint8Array
-    | Signer
-    | WebCryptoKey
-    | { readonly privateKey: WebCryptoKey; readonly publicKey: WebCryptoKey }
+  readonly key?: RootKey
+  /** The key of the new root of a rotation, if that key is not stored. */
+  readonly nextKey?: RootKey
+  /**
+   * An external CA that has the key of `root`: the addresses of a cfssl server, or any `SigningAuthority`. Every call
+   * needs it.
+   */
+  readonly external?: ExternalCaOptions | SigningAuthority
   /** The Web Crypto provider of `key`, such as that of `@peculiar/webcrypto`. The default is Node's provider. */
   readonly crypto?: { readonly subtle: object }
 }
@@ -58,7 +68,7 @@ function signerOfFile(file: string | Uint8Array): Signer {
   }
 }
 
-async function openGivenKey({ key, crypto }: CaRootOptions, root: Certificate | null): Promise<Signer | null> {
+export async function openGivenKey({ key, crypto }: CaRootOptions, root: Certificate | null): Promise<Signer | null> {
   if (key === undefined) return null
   if (isKeyFile(key)) return signerOfFile(key)
   const given = Object(key) as typeof key
@@ -75,37 +85,36 @@ async function openGivenKey({ key, crypto }: CaRootOptions, root: Certificate | 
   return webCryptoSigner({ subtle, privateKey: given, publicKey: root.publicKey })
 }
 
-function readRoot(given: X509Input): Certificate {
+export function readRoot(given: X509Input): Certificate {
   const [root, ...more] = parseCertificateChain(readPem('certificate', given, 'root'))
   if (root !== undefined && more.length === 0 && isSelfIssued(root)) return root
   throw new IdentityError('AUTHORITY_UNFIT', 'root is not exactly one self-signed certificate; give only the root')
 }
 
-/** Creates or imports the root of a new CA, and returns its first event. */
-export async function foundCa(options: CaRootOptions, now: number, lifetimeMs: number): Promise<CaFounded> {
-  if (options.root !== undefined && options.key === undefined) throw new TypeError('openCa: root needs key')
+/** A root that was created or imported. `signer` is null if an external CA has the key. */
+export interface NewRoot extends StoredRoot {
+  readonly signer: Signer | null
+}
+
+/** Creates or imports a root: the first one, or that of a rotation. */
+export async function prepareRoot(
+  options: CaRootOptions,
+  { now, lifetimeMs, ...naming }: { readonly now: number; readonly lifetimeMs: number; readonly commonName?: string },
+): Promise<NewRoot> {
   const given = options.root === undefined ? null : readRoot(options.root)
-  const signer = (await openGivenKey(options, given)) ?? createNodeKey()
   const verifier = systemVerifier
-  const { pem } = given ?? (await selfSignedRoot(signer, { now, random: systemRandom, verifier }))
+  if (given !== null && options.key === undefined) {
+    if (options.external === undefined) throw new TypeError('openCa: root needs key or external')
+    await verifyTrustBundleRoots(parseTrustBundle(given.pem), { verifier, now })
+    return { certificate: given.pem, privateKey: null, signer: null }
+  }
+  const signer = (await openGivenKey(options, given)) ?? createNodeKey()
+  const { pem } = given ?? (await selfSignedRoot(signer, { now, random: systemRandom, verifier, ...naming }))
   await importAuthority({ chain: [pem], signer, privateKey: null, now, lifetimeMs, verifier })
   const isStored = options.key === undefined || isKeyFile(options.key)
   return {
-    type: 'ca-founded',
-    clusterId: parseClusterId(encodeRandomId(systemRandom.bytes(ID_RANDOM_BYTES))),
     certificate: pem,
     privateKey: isStored ? Buffer.from(exportPrivateKey(signer)).toString('base64') : null,
+    signer,
   }
-}
-
-/** Opens the root of a CA. A given root or key must be the one with which the CA was founded. */
-export async function openCaRoot(options: CaRootOptions, founded: CaFounded): Promise<Authority> {
-  const certificate = parseCertificate(founded.certificate)
-  if (options.root !== undefined && readRoot(options.root).pem !== certificate.pem)
-    throw new IdentityError('CLUSTER_EXISTS', 'the directory holds a CA with another root; choose another directory')
-  const { privateKey } = founded
-  const stored = privateKey === null ? null : openSigner(Buffer.from(privateKey, 'base64'))
-  const signer = (await openGivenKey(options, certificate)) ?? stored
-  if (signer === null) throw new TypeError('openCa: the key of this CA is not stored in its directory; give key')
-  return await openAuthority({ certificate, signer }, { verifier: systemVerifier })
 }

@@ -2,12 +2,12 @@ import { awaitUnlessAborted, checkOption, equalBytes } from '@leastwise/base'
 import type { Certificate } from '../../certificate/certificate.ts'
 import type { Validity } from '../../certificate/validity.ts'
 import { IdentityError } from '../../errors.ts'
-import { type Csr, createCsr } from '../../issuing/csr.ts'
 import { type NodeSubject, parseNodeSubject } from '../../membership/node-identity.ts'
 import { parseCertificateChain } from '../../verifying/chain.ts'
 import { parseTrustBundle } from '../../verifying/trust-bundle.ts'
 import { verifyPeerSync } from '../../verifying/verify.ts'
-import { createNodeKey, exportPrivateKey, systemVerifier } from '../signer.ts'
+import type { PendingKey } from '../next-key.ts'
+import { systemVerifier } from '../signer.ts'
 import type { TlsIdentity } from '../tls-options.ts'
 import { readPem, TYPES } from './given-files.ts'
 import type { IdentityRequestOptions, RequestCertificate } from './identity-types.ts'
@@ -16,21 +16,12 @@ import type { IdentityRequestOptions, RequestCertificate } from './identity-type
  * A node's private key, certificate chain and trust bundle, with the identity and the validity period of the
  * certificate.
  */
-export interface Credentials extends TlsIdentity, NodeSubject, Validity {}
-
-/** A key that has no certificate yet. */
-export interface PendingKey {
-  readonly privateKey: Uint8Array
-  readonly csr: Csr
+export interface Credentials extends TlsIdentity, NodeSubject, Validity {
+  readonly serial: string
 }
 
 /** How long a download of the trust bundle, a join or a renewal may take. */
 export const REQUEST_TIMEOUT_MS = 60_000
-
-export async function createPendingKey(): Promise<PendingKey> {
-  const key = createNodeKey()
-  return { privateKey: exportPrivateKey(key), csr: await createCsr(key) }
-}
 
 function leafOf([leaf]: readonly Certificate[]): Certificate {
   if (leaf === undefined) throw new TypeError('a parsed chain is never empty')
@@ -38,8 +29,8 @@ function leafOf([leaf]: readonly Certificate[]): Certificate {
 }
 
 export function credentialsOf({ privateKey, certificateChain, trustBundle }: TlsIdentity): Credentials {
-  const { subject, notBefore, notAfter } = leafOf(parseCertificateChain(certificateChain))
-  return { privateKey, certificateChain, trustBundle, ...parseNodeSubject(subject), notBefore, notAfter }
+  const { subject, serial, notBefore, notAfter } = leafOf(parseCertificateChain(certificateChain))
+  return { privateKey, certificateChain, trustBundle, ...parseNodeSubject(subject), serial, notBefore, notAfter }
 }
 
 /** Options of {@link requestCredentials}. */
@@ -54,11 +45,14 @@ export interface CertificateRequest extends IdentityRequestOptions {
 /** Requests a certificate for a key. The answer must be for that key, lead to the trust bundle, and be valid now. */
 export async function requestCredentials(key: PendingKey, request: CertificateRequest): Promise<Credentials> {
   const { name, send, trustBundle, agent, signal } = request
-  const answer = await awaitUnlessAborted(Promise.resolve(send(key.csr.pem, { agent, signal })), signal)
+  const answer = await awaitUnlessAborted(
+    Promise.resolve(send(Buffer.from(key.csr).toString(), { agent, signal })),
+    signal,
+  )
   checkOption('openIdentity', `the result of ${name}`, answer, 'PEM, DER or an object of @peculiar/x509', TYPES)
   const certificateChain = readPem('certificate', answer, `the result of ${name}`)
   const chain = parseCertificateChain(certificateChain)
-  if (!equalBytes(leafOf(chain).publicKey, key.csr.publicKey))
+  if (!equalBytes(leafOf(chain).publicKey, key.publicKey))
     throw new IdentityError('ISSUED_KEY_MISMATCH', `${name} returned a certificate for another key; sign the given csr`)
   const credentials = credentialsOf({ privateKey: key.privateKey, certificateChain, trustBundle })
   const { roots } = parseTrustBundle(trustBundle)

@@ -22,7 +22,7 @@ const LISTEN_CHANNEL = 'tracing:net.server.listen:asyncStart'
  * listens, because it gets its connections from another server, is recognized in its first handshake with a server
  * name.
  */
-export function followingServerOptions(hot: HotTls): FollowingServerOptions {
+export function followingServerOptions(hot: HotTls, onServer: (server: Server) => void): FollowingServerOptions {
   // Sessions are never resumed, so this setting has no other effect.
   const sessionIdContext = randomBytes(16).toString('hex')
   const served = new WeakSet<Server>()
@@ -31,6 +31,7 @@ export function followingServerOptions(hot: HotTls): FollowingServerOptions {
     if (!(server instanceof Server) || served.has(server)) return false
     if (sessionIdContextOf(server) !== sessionIdContext) return false
     served.add(server)
+    onServer(server)
     const leave = hot.serve(server)
     server.once('close', () => {
       served.delete(server)

@@ -3,22 +3,28 @@ import { type PeerCertificate, TLSSocket } from 'node:tls'
 import { checkOptions } from '@leastwise/base'
 import type { Block } from '@leastwise/base/node'
 import { checkNodeId, checkRole } from '../../argument-checks.ts'
+import { atTime } from '../../duration.ts'
 import { IdentityError } from '../../errors.ts'
 import { type Role, roleName } from '../../membership/node-identity.ts'
 import { allowRoles } from '../../verifying/authorizer.ts'
+import { parseCertificateChain } from '../../verifying/chain.ts'
 import { parseTrustBundle } from '../../verifying/trust-bundle.ts'
 import { hotTls } from '../hot-tls.ts'
-import { createPeerGate, type GateEvictions } from '../peer-gate.ts'
+import { createGate, type GateEvictions } from '../peer-gate.ts'
+import { certificateOf } from '../peer-of.ts'
 import { type HotAgentOptions, hotAgent } from '../tls/hot-agent.ts'
-import type { TlsIdentity } from '../tls-options.ts'
+import type { Credentials } from './credentials.ts'
 import { followingServerOptions } from './following-server-options.ts'
 import { TYPES } from './given-files.ts'
+import { createHandshakeRoots, verifyHiddenChain } from './hidden-chain.ts'
 import type { Identity } from './identity-types.ts'
 
 /** The TLS options and peer checks of an {@link Identity}, for its servers and clients. */
 export interface IdentityTls extends Pick<Identity, 'clientOptions' | 'peerOf' | 'serverOptions'>, Disposable {
-  /** New connections use these credentials from now on. */
-  readonly update: (next: TlsIdentity) => void
+  /** New connections use these credentials from now on. Peers that lead to none of their roots are cut. */
+  readonly update: (next: Credentials) => void
+  /** Whether a connection with earlier credentials is open. */
+  readonly hasFormerConnections: () => boolean
 }
 
 /** The role or the node id that a client requires of its server. */
@@ -47,8 +53,10 @@ function agentOptionsFor(server: WantedServer): HotAgentOptions {
   return { servername, checkServerIdentity }
 }
 
-export function createIdentityTls(first: TlsIdentity, evictions: GateEvictions, block: Block): IdentityTls {
-  const { roots } = parseTrustBundle(first.trustBundle)
+export function createIdentityTls(first: Credentials, evictions: GateEvictions, block: Block): IdentityTls {
+  let current = first
+  let { roots } = parseTrustBundle(first.trustBundle)
+  const handshakeRoots = createHandshakeRoots(() => roots)
   const now = (): number => block.clock.now()
   const checkListIsCurrent = (): void => {
     if (now() > evictions.view.validUntil)
@@ -57,26 +65,48 @@ export function createIdentityTls(first: TlsIdentity, evictions: GateEvictions, 
         'this machine has no current list of evicted nodes; pass the result of ca.evictions() to updateEvictions',
       )
   }
-  const rules = { roots: () => roots, evictions, now, whenStale: 'pass' } as const
-  const gate = createPeerGate({ ...rules, authorize: checkListIsCurrent })
-  // A manager's server stays reachable without a current list, because the next list comes from there.
-  const managerGate = createPeerGate(rules)
+  const knownIssuers = (): typeof roots => parseCertificateChain(current.certificateChain).slice(1)
+  const rules = { roots: () => roots, knownIssuers, evictions, now, whenStale: 'pass' } as const
+  const gate = createGate({
+    ...rules,
+    authorize: checkListIsCurrent,
+    demotes: true,
+    verifyUnknown: (socket) =>
+      handshakeRoots.of(socket) === roots ? verifyHiddenChain(socket, evictions.clusterId, now()) : null,
+  })
+  // A manager's server stays reachable without a current list, because the next list comes from there. It is refused
+  // after its demotion.
+  const managerGate = createGate(rules)
   const hot = hotTls(first, {
     drains: true,
     admit: (socket, side) => {
       block.checkOpen()
       // A server checks its clients for each request, so that it can answer a refused client.
       if (side === 'server') return
-      if (managerGate.peerOf(socket).role === 'manager') managerGate.admit(socket)
+      // TLS uses the system's clock. The server would cut the connection without a reason.
+      if (Date.now() > current.notAfter)
+        throw new IdentityError(
+          'IDENTITY_EXPIRED',
+          `the certificate ended at ${atTime(current.notAfter)}; check the clock, or open the identity with a new join token`,
+        )
+      if (certificateOf(socket)?.subject.OU === roleName('manager')) managerGate.admit(socket)
       else gate.admit(socket)
     },
   })
-  const servers = followingServerOptions(hot)
+  const servers = followingServerOptions(hot, handshakeRoots.watch)
   const agents = new Map<string, Agent>()
   const admitted = new WeakSet<TLSSocket>()
 
   return {
-    update: hot.update,
+    update: (next) => {
+      const before = current.trustBundle
+      hot.update(next)
+      current = next
+      if (next.trustBundle === before) return
+      roots = parseTrustBundle(next.trustBundle).roots
+      for (const each of [gate, managerGate]) each.recheck()
+    },
+    hasFormerConnections: () => hot.connections().former > 0,
     serverOptions: () => {
       block.checkOpen()
       return servers.create()

@@ -4,8 +4,8 @@ import type { TlsOptions } from 'node:tls'
 import type { BlockMethods, BlockOptions } from '@leastwise/base/node'
 import type { Role } from '../../membership/node-identity.ts'
 import type { PeerIdentity } from '../../verifying/verify.ts'
+import type { Ca } from './ca-types.ts'
 import type { X509Input } from './given-files.ts'
-import type { Ca } from './open-ca.ts'
 
 /**
  * Options for `request` of `node:https`, which your `join` and `renew` functions receive. Use them to call your server.
@@ -32,7 +32,7 @@ interface SharedIdentityOptions extends BlockOptions {
 
 /** Options of {@link openIdentity} for a machine that joins. */
 export interface JoiningIdentityOptions extends SharedIdentityOptions {
-  /** The join token. The trust bundle must match its digest. It is needed only until the machine has joined. */
+  /** The join token. The trust bundle must match its digest. It is needed only to join, also after an expiry. */
   readonly token?: string | Uint8Array | undefined
   /**
    * The CA's root in PEM, the `https:` URL of it, or a function that fetches it. A URL and a function need `token`.
@@ -67,7 +67,7 @@ export interface Identity extends BlockMethods {
   readonly certificate: string
   /** The expiry of the current certificate, in epoch milliseconds. */
   readonly expiresAt: number
-  /** The CA's root in PEM. */
+  /** The CA's root in PEM. During a root rotation, the new root follows. */
   readonly trustBundle: string
   /** Renews the certificate with a new key now. The promise may be ignored. It rejects if this attempt fails. */
   readonly renewNow: () => Promise<void>
@@ -86,6 +86,7 @@ export interface Identity extends BlockMethods {
   readonly clientOptions: (server?: { readonly role: Role } | { readonly nodeId: string }) => { readonly agent: Agent }
   /**
    * Returns the verified sender of a request. From then on, an eviction of that node also closes the connection.
+   * A node whose role has changed counts as a worker until it has renewed.
    *
    * @param role - The role that the sender must have.
    * @throws IdentityError `PEER_UNKNOWN` without a certificate, `PEER_UNTRUSTED`, `PEER_EXPIRED`, `PEER_EVICTED`,
@@ -93,7 +94,8 @@ export interface Identity extends BlockMethods {
    */
   readonly peerOf: (request: { readonly socket: Socket } | Socket, role?: Role) => PeerIdentity
   /**
-   * Verifies, applies and stores a result of `ca.evictions()`. It closes the connections of evicted nodes.
+   * Verifies, applies and stores a result of `ca.evictions()`. It closes the connections of evicted nodes. It also
+   * starts a renewal after a change of this node's role, and in a root rotation.
    *
    * @throws IdentityError `EVICTION_LIST_UNTRUSTED`, `EVICTION_LIST_EXPIRED`, `EVICTION_LIST_ROLLED_BACK`,
    *   `EVICTION_LIST_MALFORMED`, `EVICTION_LIST_WRONG_CLUSTER`.

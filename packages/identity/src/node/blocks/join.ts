@@ -3,17 +3,22 @@ import { createDeadline } from '@leastwise/base'
 import { IdentityError } from '../../errors.ts'
 import type { Clock } from '../../ports.ts'
 import { parseTrustBundle, verifyTrustBundleRoots } from '../../verifying/trust-bundle.ts'
+import { createPendingKey } from '../next-key.ts'
 import { systemVerifier } from '../signer.ts'
 import { anonymousContextOptions } from '../tls-options.ts'
-import { type Credentials, createPendingKey, REQUEST_TIMEOUT_MS, requestCredentials } from './credentials.ts'
+import { type Credentials, REQUEST_TIMEOUT_MS, requestCredentials } from './credentials.ts'
 import { readPem } from './given-files.ts'
 import type { IdentityFile } from './identity-file.ts'
+import { rootsOf } from './identity-roots.ts'
 import type { JoiningIdentityOptions } from './identity-types.ts'
 import { digestIn, hasDigest, isBundleGiven, obtainTrustBundle } from './trust-bundle-source.ts'
 
+/** The options of `openIdentity` that reach the CA. */
+export type Joining = Pick<JoiningIdentityOptions, 'join' | 'renew' | 'token' | 'trustBundle'>
+
 /** Verifies the trust bundle, gets the first certificate, and stores it. */
 export async function joinAndSave(
-  { token, trustBundle: source, join }: JoiningIdentityOptions,
+  { token, trustBundle: source, join }: Joining,
   file: IdentityFile,
   clock: Clock,
 ): Promise<Credentials> {
@@ -25,13 +30,15 @@ export async function joinAndSave(
   await verifyTrustBundleRoots(parseTrustBundle(trustBundle), { verifier: systemVerifier, now: clock.now() })
   // The request is stored before it is sent. If the answer is lost, the next attempt sends the same request, and the
   // server can repeat its answer without another use of the token.
-  const key = file.pendingKey ?? (await createPendingKey())
-  await file.savePendingKey(key)
+  const key = file.record().pendingKey ?? (await createPendingKey())
+  await file.update(() => ({ pendingKey: key }))
   const agent = new Agent(anonymousContextOptions(trustBundle, 'swarm-manager', {}, ['http/1.1']))
   try {
     const request = { name: 'join', send: join, trustBundle, agent, signal, now: () => clock.now() } as const
     const credentials = await requestCredentials(key, request)
-    await file.saveCredentials(credentials)
+    const { clusterId } = file.record().credentials ?? credentials
+    if (clusterId !== credentials.clusterId) throw identityOfAnotherCa()
+    await file.update(() => ({ credentials, pendingKey: null, previous: null }))
     return credentials
   } finally {
     agent.destroy()
@@ -39,25 +46,28 @@ export async function joinAndSave(
 }
 
 /** Returns false for a malformed token. A machine that has joined needs no token, so it may pass a placeholder. */
-function isTokenOfAnotherCa(token: string | Uint8Array, trustBundle: string): boolean {
+function isTokenOfAnotherCa(token: string | Uint8Array, bundles: readonly string[]): boolean {
   try {
-    return !hasDigest(trustBundle, digestIn(token))
+    const digest = digestIn(token)
+    return !bundles.some((bundle) => hasDigest(bundle, digest))
   } catch {
     return false
   }
 }
 
-/** Throws if the options name another CA than the one that the machine has joined. */
-export function checkSameCa(
-  { token, trustBundle: source }: JoiningIdentityOptions,
+/** Whether the options name another CA than the one that the machine has joined. A former root is of the same CA. */
+export function namesAnotherCa(
+  { token, trustBundle: source }: Joining,
   { trustBundle }: Credentials,
-): void {
-  const isOtherBundle = isBundleGiven(source) && readPem('root certificate', source, 'trustBundle') !== trustBundle
-  if (isOtherBundle || (token !== undefined && isTokenOfAnotherCa(token, trustBundle))) throw identityOfAnotherCa()
+  formerRoots: readonly string[],
+): boolean {
+  const known = [trustBundle, ...rootsOf(trustBundle), ...formerRoots]
+  const isOtherBundle = isBundleGiven(source) && !known.includes(readPem('root certificate', source, 'trustBundle'))
+  return isOtherBundle || (token !== undefined && isTokenOfAnotherCa(token, known))
 }
 
 export const identityOfAnotherCa = (): IdentityError =>
   new IdentityError(
     'IDENTITY_OF_ANOTHER_CA',
-    'the directory holds an identity of another CA; remove it to join this CA',
+    'the stored identity is of another CA; if that CA has lost its ca.state, restore it, and otherwise remove the identity to join this CA',
   )

@@ -1,17 +1,17 @@
-import { checkOptions, createDeadline, encodeRandomId, ID_RANDOM_BYTES } from '@leastwise/base'
-import { BLOCK_OPTION_TYPES, type Block, openBlock, systemRandom } from '@leastwise/base/node'
-import { atTime } from '../../duration.ts'
+import { asError, checkOptions, encodeRandomId, errorCodeOf, ID_RANDOM_BYTES } from '@leastwise/base'
+import { BLOCK_OPTION_TYPES, type Block, openBlock, systemDigest, type WithStorage } from '@leastwise/base/node'
 import { IdentityError } from '../../errors.ts'
 import { isNodeEvicted } from '../../eviction/eviction-set.ts'
-import { type Credentials, createPendingKey, REQUEST_TIMEOUT_MS, requestCredentials } from './credentials.ts'
+import { createPendingKey } from '../next-key.ts'
+import { linkOf } from './ca-link.ts'
+import type { Ca } from './ca-types.ts'
+import type { Credentials } from './credentials.ts'
 import { TYPES } from './given-files.ts'
-import { type IdentityEvictions, openReceivedEvictions } from './identity-evictions.ts'
-import { openIdentityFile } from './identity-file.ts'
-import { startRenewer } from './identity-renewer.ts'
-import { createIdentityTls } from './identity-tls.ts'
-import type { Identity, IdentityOptions, JoiningIdentityOptions } from './identity-types.ts'
-import { checkSameCa, identityOfAnotherCa, joinAndSave } from './join.ts'
-import { type Ca, evictionsOfCa } from './open-ca.ts'
+import { evictionsOfCa, openReceivedEvictions } from './identity-evictions.ts'
+import { type IdentityFile, openIdentityFile } from './identity-file.ts'
+import type { CaIdentityOptions, Identity, JoiningIdentityOptions } from './identity-types.ts'
+import { identityOfAnotherCa, joinAndSave, namesAnotherCa } from './join.ts'
+import { type IdentityParts, runIdentity } from './running-identity.ts'
 
 const SHARED_OPTIONS = { ...BLOCK_OPTION_TYPES, onRenewed: 'a function?', onRenewalFailed: 'a function?' } as const
 const CA_OPTIONS = { ...SHARED_OPTIONS, ca: 'an object' } as const
@@ -23,102 +23,90 @@ const JOINING_OPTIONS = {
   renew: 'a function',
 } as const
 
-/** Returns the options with which the process of a CA gets its own certificates. */
-function joinByCa(ca: Ca, directory: string, stored: Credentials | null): JoiningIdentityOptions {
-  const nodeId = stored?.nodeId ?? encodeRandomId(systemRandom.bytes(ID_RANDOM_BYTES))
-  const sign = async (csr: string): Promise<string> => await ca.sign(csr, { nodeId, role: stored?.role ?? 'manager' })
-  return { directory, trustBundle: ca.trustBundle, join: sign, renew: sign }
-}
+type Listeners = Pick<IdentityParts, 'onRenewalFailed' | 'onRenewed'>
 
-function evictionsFromCa(ca: Ca): IdentityEvictions {
-  const refusal = 'identity.updateEvictions: this identity follows the evictions of its ca, and needs no list'
-  return { held: evictionsOfCa(ca), update: async () => await Promise.reject(new TypeError(refusal)) }
-}
-
-async function openInBlock(block: Block, options: IdentityOptions, own: IdentityEvictions | null): Promise<Identity> {
-  const { clock } = block
-  const file = await openIdentityFile(block)
-  const joining = 'ca' in options ? joinByCa(options.ca, options.directory, file.credentials) : options
-  if (file.credentials !== null) checkSameCa(joining, file.credentials)
-  let current = file.credentials ?? (await joinAndSave(joining, file, clock))
-  const { nodeId, clusterId, trustBundle } = current
-  const evictions = own ?? (await openReceivedEvictions(block, current))
-  if (evictions.held.clusterId !== clusterId) throw identityOfAnotherCa()
-  if (own !== null && isNodeEvicted(own.held.view.set, nodeId, clock.now()))
+/** Opens the identity of a process that has the CA. That CA signs its certificates. */
+async function openWithCa(block: Block, file: IdentityFile, ca: Ca, listeners: Listeners): Promise<Identity> {
+  const { credentials: stored } = file.record()
+  const evictions = evictionsOfCa(ca)
+  if (stored !== null && stored.clusterId !== ca.clusterId) {
+    if (linkOf(ca).isNew)
+      process.emitWarning(
+        `ca.state was missing, so openCa has made a new CA, and ${block.place} has an identity of the former one; restore ca.state from a backup`,
+      )
+    throw identityOfAnotherCa()
+  }
+  const nodeId = stored?.nodeId ?? (await firstNodeId(file))
+  if (isNodeEvicted(evictions.held.view.set, nodeId, block.clock.now())) {
+    const what = block.store === null ? 'the file identity.key' : 'the records "identity"'
     throw new IdentityError(
       'NODE_EVICTED',
-      `the CA has evicted this identity; remove the file identity.key in ${options.directory} to get a new one`,
+      `the CA has evicted this identity; remove ${what} in ${block.place} to get a new one`,
     )
-  const tls = createIdentityTls(current, evictions.held, block)
-
-  const renew = async (stopped?: AbortSignal): Promise<Credentials> => {
-    using deadline = createDeadline(stopped, REQUEST_TIMEOUT_MS, clock)
-    const key = await createPendingKey()
-    deadline.signal.throwIfAborted()
-    const request = { name: 'renew', send: joining.renew, trustBundle, now: () => clock.now() } as const
-    const next = await requestCredentials(key, { ...request, ...tls.clientOptions(), signal: deadline.signal })
-    if (next.nodeId !== nodeId || next.clusterId !== clusterId)
-      throw new IdentityError(
-        'ISSUED_SUBJECT_MISMATCH',
-        'renew returned a certificate of another node; grant the same id',
-      )
-    await file.saveCredentials(next)
-    tls.update(next)
-    current = next
-    return next
   }
+  const sign = async (csr: string): Promise<string> =>
+    await ca.sign(csr, { nodeId, role: file.record().credentials?.role ?? 'manager' })
+  const first =
+    stored ?? (await joinAndSave({ trustBundle: ca.trustBundle, join: sign, renew: sign }, file, block.clock))
+  return await runIdentity(first, { ...listeners, block, file, evictions, renew: sign })
+}
 
-  if (clock.now() > current.notAfter)
-    await renew().catch((cause: unknown) => {
-      tls[Symbol.dispose]()
+/** The id follows from the stored key. So a start that is killed leaves no second node, which would delay a rotation. */
+async function firstNodeId(file: IdentityFile): Promise<string> {
+  const pendingKey = file.record().pendingKey ?? (await createPendingKey())
+  await file.update(() => ({ pendingKey }))
+  return encodeRandomId(systemDigest.sha256(pendingKey.publicKey).subarray(0, ID_RANDOM_BYTES))
+}
+
+/** Opens the identity of a machine that joins. If its certificate has expired, a token lets it join again. */
+async function openByJoin(
+  block: Block,
+  file: IdentityFile,
+  options: WithStorage<JoiningIdentityOptions>,
+): Promise<Identity> {
+  const { clock } = block
+  const run = async (first: Credentials): Promise<Identity> =>
+    await runIdentity(first, { ...options, block, file, evictions: await openReceivedEvictions(block, file, first) })
+  const { credentials: stored, formerRoots } = file.record()
+  if (stored === null) return await run(await joinAndSave(options, file, clock))
+  const mayJoin = options.token !== undefined && options.join !== undefined && options.trustBundle !== undefined
+  // An expired machine may have missed a root rotation. The cluster id of its next certificate shows that.
+  if (namesAnotherCa(options, stored, formerRoots) && !(mayJoin && clock.now() > stored.notAfter))
+    throw identityOfAnotherCa()
+  return await run(stored).catch(async (expiry: unknown) => {
+    if (!mayJoin || errorCodeOf(expiry) !== 'IDENTITY_EXPIRED') throw expiry
+    const joined = await joinAndSave(options, file, clock).catch((cause: unknown) => {
+      if (errorCodeOf(cause) === 'IDENTITY_OF_ANOTHER_CA') throw cause
       throw new IdentityError(
         'IDENTITY_EXPIRED',
-        `the certificate ended at ${atTime(current.notAfter)}, and renew has failed; check the clock, or remove the file identity.key and join with a new token`,
+        `${asError(expiry).message} (this token has failed: ${asError(cause).message})`,
         { cause },
       )
     })
-  const renewer = startRenewer(current, renew, clock, options)
-  const watching = new AbortController()
-  evictions.watchExpiry?.(watching.signal).catch(() => undefined)
-
-  return {
-    nodeId,
-    clusterId,
-    trustBundle,
-    get role() {
-      return current.role
-    },
-    get certificate() {
-      return current.certificateChain
-    },
-    get expiresAt() {
-      return current.notAfter
-    },
-    renewNow: renewer.renewNow,
-    serverOptions: tls.serverOptions,
-    clientOptions: tls.clientOptions,
-    peerOf: tls.peerOf,
-    updateEvictions: evictions.update,
-    ...block.methods(file.rewrap, async () => {
-      watching.abort()
-      await renewer.stop()
-      tls[Symbol.dispose]()
-    }),
-  }
+    process.emitWarning(
+      `the certificate of ${stored.nodeId} had expired, so the machine has joined as ${joined.nodeId}`,
+    )
+    return await run(joined)
+  })
 }
 
 /**
- * Opens the identity of this machine in a directory. The first call joins. The identity then renews its certificate
- * in time, and keeps the process alive until it is closed.
+ * Opens the identity of this machine in a directory or a store. The first call joins. The identity then renews its
+ * certificate in time, and keeps the process alive until it is closed.
  *
  * @throws IdentityError `ALREADY_RUNNING`, `KEY_FILE_LOCKED`, `KEY_FILE_WRONG_KEY`, `NOT_LOCKED`, `IDENTITY_EXPIRED`,
  * `IDENTITY_OF_ANOTHER_CA`. With `ca` also `NODE_EVICTED`. For a join also `TOKEN_NEEDED`, `TOKEN_MALFORMED`,
  * `TRUST_BUNDLE_UNAVAILABLE`, `CA_DIGEST_MISMATCH`, and the error of `join`.
  * @throws TypeError for an option that does not exist or has a wrong type.
  */
-export async function openIdentity(options: IdentityOptions): Promise<Identity> {
+export async function openIdentity(
+  options: WithStorage<JoiningIdentityOptions> | WithStorage<CaIdentityOptions>,
+): Promise<Identity> {
   const hasCa = 'ca' in (Object(options) as object)
   checkOptions<object, keyof typeof TYPES>('openIdentity', options, hasCa ? CA_OPTIONS : JOINING_OPTIONS, TYPES)
-  const own = 'ca' in options ? evictionsFromCa(options.ca) : null
-  return await openBlock('identity', options, IdentityError, async (block) => await openInBlock(block, options, own))
+  if ('ca' in options) linkOf(options.ca)
+  return await openBlock('identity', options, IdentityError, async (block) => {
+    const file = await openIdentityFile(block)
+    return 'ca' in options ? await openWithCa(block, file, options.ca, options) : await openByJoin(block, file, options)
+  })
 }

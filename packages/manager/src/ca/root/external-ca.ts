@@ -1,38 +1,10 @@
 import { ClusterError } from '@leastwise/contract'
-import {
-  type Certificate,
-  DEFAULT_LIFETIME_MS,
-  type ExternalAuthority,
-  openExternalAuthority,
-  parseClusterId,
-  parseNodeId,
-} from '@leastwise/identity'
-import { type ClientIdentity, createNodeKey, httpsPost } from '@leastwise/identity/node'
+import { DEFAULT_LIFETIME_MS, type ExternalAuthority, parseClusterId, parseNodeId } from '@leastwise/identity'
+import { connectExternalCa, createNodeKey } from '@leastwise/identity/node'
 import { createId } from '@leastwise/tokens'
 import type { ExternalCaSettings, NewClusterAuthority } from '../../ports/root-signer.ts'
 import { systemCrypto } from './local-issuer.ts'
 import { doNothing, parseSingleRoot } from './new-root.ts'
-
-/**
- * Returns a factory for clients of the external CA. The factory takes the root under which the CA must sign. Creating a
- * client sends no request.
- *
- * @param identity - Returns this manager's certificate, for servers that require one. The function is called before
- * each request.
- */
-export const externalCaClientFactory =
-  (settings: ExternalCaSettings, identity: () => ClientIdentity | null) =>
-  (root: Certificate): ExternalAuthority =>
-    openExternalAuthority({
-      urls: settings.urls,
-      http: httpsPost({
-        serverRoots: settings.serverRoots ?? root.pem,
-        identity: () => settings.client ?? identity(),
-      }),
-      roots: [root],
-      verifier: systemCrypto.verifier,
-      ...(settings.authenticator ? { authenticator: settings.authenticator } : {}),
-    })
 
 /**
  * Tests the external CA. Sends a certificate request for a fictitious cluster and node to each address of the CA, and
@@ -65,7 +37,7 @@ export async function openExternalCaForNewCluster(
     throw new ClusterError('USAGE', 'the root of the external CA is missing; name its file with --external-ca-root')
   const refusal = '--external-ca-root names a file with one root certificate and no other'
   const root = await parseSingleRoot(pem, now, refusal)
-  const signing = externalCaClientFactory(settings, () => null)(root)
+  const signing = connectExternalCa(settings, root)
   await testExternalCa(signing, { now, lifetimeMs: DEFAULT_LIFETIME_MS, signal })
   return { root: { certificate: root.pem, privateKey: null }, signing, discard: doNothing }
 }

@@ -1,16 +1,10 @@
 import { errorCodeOf, type SteadyClock, sleepAndMeasure } from '@leastwise/contract'
-import { evictionsIn, MAX_INTERMEDIATE_LIFETIME_MS } from '@leastwise/identity'
+import { evictionsIn, MAX_INTERMEDIATE_LIFETIME_MS, trustedTime } from '@leastwise/identity'
 import type { ManagerComponents } from '../../ports/components.ts'
 import type { ClusterState } from '../../state/cluster-state.ts'
 
 /** The interval between two cleanups. Entries expire only at the start of an hour. */
 export const CLEANUP_INTERVAL_MS = 3_600_000
-
-/**
- * The system clock is trusted if it is less than this far ahead of the latest time in the log. The value is half of the
- * safety margin that is added to the expiry of a temporary node's eviction.
- */
-const MAX_TRUSTED_CLOCK_AHEAD_OF_LOG_MS = 43_200_000
 
 export type ExpiryCleanupOptions = Pick<ManagerComponents, 'announce' | 'store'> & SteadyClock
 
@@ -51,13 +45,7 @@ export async function removeExpiredEntries(options: ExpiryCleanupOptions, signal
         const values = { part: 'secrets', command: { type: 'clear-up', now: now() } } as const
         if (log.past === null) return [values]
         const noted = state.absences.past
-        if (noted !== null) {
-          log.past = Math.max(log.past, noted)
-          // `log.past` is the trusted time by which evictions expire. With each restart it falls behind the real time,
-          // because it resumes from the last timestamp in the log. So it is set to the system time if the system time
-          // is plausible.
-          if (now() - log.past < MAX_TRUSTED_CLOCK_AHEAD_OF_LOG_MS) log.past = now()
-        }
+        if (noted !== null) log.past = trustedTime(Math.max(log.past, noted), now())
         const at = Math.min(now(), log.past)
         return [
           values,

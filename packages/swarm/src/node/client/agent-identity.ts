@@ -1,6 +1,6 @@
-import { awaitUnlessAborted, createSerialQueue, equalBytes, joinSignals, raceJobs } from '@leastwise/base'
-import { type ClockSkew, createTrigger, isSkewed, issuerClock, renewals, type Trigger } from '@leastwise/identity'
-import { systemVerifier } from '@leastwise/identity/node'
+import { awaitUnlessAborted, createSerialQueue, equalBytes, joinSignals } from '@leastwise/base'
+import { type ClockSkew, createTrigger, isSkewed, issuerClock, type Trigger } from '@leastwise/identity'
+import { createRenewer, type NextKey, systemVerifier } from '@leastwise/identity/node'
 import { randomFraction } from '../../client/backoff.ts'
 import type { AgentEvent, NodeCredentials } from '../../client/events.ts'
 import { RESPONSIVE_MANAGER_TIMEOUT_MS } from '../../client/session-timeout.ts'
@@ -15,7 +15,6 @@ import {
 } from '../server/cross-signed-roots.ts'
 import { obtainCredentials } from './certificate-request.ts'
 import { type ManagerLink, openManagerLink } from './manager-link.ts'
-import { createPendingKeyStore } from './next-key.ts'
 import { RECOVERY_POLL_MS, recoverWhenApproved } from './recover.ts'
 import type { RunAgentOptions } from './run-agent-options.ts'
 
@@ -155,7 +154,6 @@ export function createCertificateRenewer(
 ): CertificateRenewer {
   const { clock, random } = options
   const { current, expired, linkTo, learnBridges } = identity
-  const rotation = createTrigger()
   const expiryEnded = createTrigger()
   const certified = createTrigger()
   let renewing = false
@@ -164,22 +162,16 @@ export function createCertificateRenewer(
   // renewal.
   let requested = false
   let clockSkew: ClockSkew | null = null
-  const nextKey = createPendingKeyStore({
-    kept: options.recoveryKey ?? null,
-    save: async (key) => {
-      await options.saveRecoveryKey?.(key)
-    },
-    own: current,
-  })
 
   const askForRenewal = (): void => {
     if (renewing) return
     asked = true
-    if (!requested) rotation.request()
+    if (!requested) void renewer.renewNow()
     requested = true
   }
 
-  const askForNext = async ({ nodeId, clusterId }: NodeCredentials, signal: AbortSignal): Promise<NodeCredentials> => {
+  const askForNext = async (nextKey: NextKey, signal: AbortSignal): Promise<NodeCredentials> => {
+    const { nodeId, clusterId } = current()
     const fetchInstead = (): string => {
       nextKey.hold()
       return nodeId
@@ -202,7 +194,7 @@ export function createCertificateRenewer(
     })
   }
 
-  const recoverIdentity = async (signal: AbortSignal): Promise<NodeCredentials> => {
+  const recoverIdentity = async (nextKey: NextKey, signal: AbortSignal): Promise<NodeCredentials> => {
     if (options.renewalJwt !== undefined)
       throw new SwarmError('NODE_EVICTED', 'the certificate of this node has expired; let it join again')
     const began = current()
@@ -221,18 +213,14 @@ export function createCertificateRenewer(
     })
   }
 
-  const renew = async (
-    held: NodeCredentials,
-    { signal }: { readonly signal: AbortSignal },
-  ): Promise<NodeCredentials> => {
+  const renew = async (nextKey: NextKey, signal: AbortSignal): Promise<NodeCredentials> => {
     renewing = true
     requested = false
     const reason = expired() ? 'recovered' : asked ? 'asked' : 'due'
     try {
-      const given = reason === 'recovered' ? await recoverIdentity(signal) : await askForNext(held, signal)
+      const given = await (reason === 'recovered' ? recoverIdentity : askForNext)(nextKey, signal)
       const next = await identity.adopt(given)
       asked = false
-      nextKey.drop()
       expiryEnded.request()
       certified.request()
       emit({ type: 'renewed', credentials: next, reason })
@@ -242,7 +230,6 @@ export function createCertificateRenewer(
         onEvicted(error)
         throw error
       }
-      nextKey.failed(error)
       await learnBridges(error, address(), signal)
       throw error
     } finally {
@@ -252,49 +239,33 @@ export function createCertificateRenewer(
 
   let isUnreachable = false
   let isFailing = false
-  /**
-   * Waits until the next renewal attempt. In two cases the pause stays short, no matter how long the failures have
-   * lasted. First, the certificate has expired and the manager is unreachable, so the node can do no work. Second, the
-   * node renews with a JWT, so it stops when its certificate expires.
-   */
-  const wake: Trigger['wake'] = async ({ signal }) => {
-    if (options.renewalJwt === undefined ? !isUnreachable || !expired() : !isFailing) {
-      await rotation.wake({ signal })
-      return
-    }
-    const pauseMs = RECOVERY_POLL_MS * (1 - randomFraction(random) / 2)
-    await raceJobs(signal, [
-      async (waiting) => {
-        await rotation.wake({ signal: waiting })
-      },
-      async (waiting) => {
-        await clock.sleep(pauseMs, { signal: waiting })
-      },
-    ])
-  }
+  const renewer = createRenewer({
+    current,
+    savedKey: options.recoveryKey ?? null,
+    saveKey: async (key) => await options.saveRecoveryKey?.(key),
+    renew,
+    clock,
+    jitter: () => randomFraction(random),
+    issuerClock,
+    // In two cases the pause stays short, no matter how long the failures have lasted. First, the certificate has
+    // expired and the manager is unreachable, so the node can do no work. Second, the node renews with a JWT, so it
+    // stops when its certificate expires.
+    shortPauseMs: () =>
+      (options.renewalJwt === undefined ? isUnreachable && expired() : isFailing)
+        ? RECOVERY_POLL_MS * (1 - randomFraction(random) / 2)
+        : null,
+    onState: ({ nextRenewalAt, lastError, clockSkew: measured }) => {
+      if (nextRenewalAt === null) return
+      isFailing = lastError !== null
+      isUnreachable = errorCodeOf(lastError) === 'MANAGER_UNREACHABLE'
+      if (measured !== null && measured !== clockSkew) {
+        clockSkew = measured
+        emit({ type: 'clock-skew', ...measured, skewed: isSkewed(measured) })
+      }
+      if (lastError === null) emit({ type: 'renewal-scheduled', at: nextRenewalAt })
+      else emit({ type: 'renewal-failed', code: errorCodeForEvent(lastError), retryAt: nextRenewalAt })
+    },
+  })
 
-  const renewForever = async (signal: AbortSignal): Promise<void> => {
-    const schedule = renewals(current(), {
-      renew,
-      clock,
-      jitter: () => randomFraction(random),
-      signal,
-      wake,
-      issuerClock,
-      onState: ({ nextRenewalAt, lastError, clockSkew: measured }) => {
-        if (nextRenewalAt === null) return
-        isFailing = lastError !== null
-        isUnreachable = errorCodeOf(lastError) === 'MANAGER_UNREACHABLE'
-        if (measured !== null && measured !== clockSkew) {
-          clockSkew = measured
-          emit({ type: 'clock-skew', ...measured, skewed: isSkewed(measured) })
-        }
-        if (lastError === null) emit({ type: 'renewal-scheduled', at: nextRenewalAt })
-        else emit({ type: 'renewal-failed', code: errorCodeForEvent(lastError), retryAt: nextRenewalAt })
-      },
-    })
-    for await (const _renewed of schedule);
-  }
-
-  return { renewForever, askForRenewal, wasAsked: nextKey.wasAsked, certified, expiryEnded }
+  return { renewForever: renewer.run, askForRenewal, wasAsked: renewer.wasAsked, certified, expiryEnded }
 }

@@ -1,6 +1,6 @@
 import { awaitUnlessAborted } from '@leastwise/base'
-import { createCsr, parseTrustBundle } from '@leastwise/identity'
-import { createNodeKey, exportPrivateKey, systemVerifier } from '@leastwise/identity/node'
+import { parseTrustBundle } from '@leastwise/identity'
+import { type PendingKey, systemVerifier } from '@leastwise/identity/node'
 import type { NodeCredentials } from '../../client/events.ts'
 import { type CertificateIssuanceClient, obtainCertificate } from '../../client/obtain.ts'
 import { validateIssuedCertificate } from '../../client/validate-issued.ts'
@@ -11,26 +11,6 @@ import { availabilityCodec, issuanceStateCodec, roleCodec } from '../../wire/enu
 import { validateIdField } from '../../wire/fields.ts'
 import { errorCodeOf } from '../../wire/status.ts'
 import { type ManagerLink, runUnaryCall } from './manager-link.ts'
-
-/** A key that has no certificate yet, and its certificate request. */
-export interface PendingKey {
-  /** The private key, as PKCS #8 in DER. */
-  readonly privateKey: Uint8Array
-  /** The public key, as SubjectPublicKeyInfo in DER. */
-  readonly publicKey: Uint8Array
-  /** The certificate request, in PEM. */
-  readonly csr: Uint8Array
-}
-
-/**
- * Creates a P-256 key and its certificate request. Store both the key and the request, because a second request for the
- * same key has a different signature.
- */
-export async function createPendingKey(): Promise<PendingKey> {
-  const signer = createNodeKey()
-  const csr = await createCsr(signer)
-  return { privateKey: exportPrivateKey(signer), publicKey: signer.publicKey, csr: new TextEncoder().encode(csr.pem) }
-}
 
 /** Options of {@link obtainCredentials}. */
 export interface ObtainCredentialsOptions {

@@ -1,4 +1,5 @@
 import { parseCertificateChain, parseCsr, signRecovery } from '@leastwise/identity'
+import type { PendingKey } from '@leastwise/identity/node'
 import { openSigner, systemDigest } from '@leastwise/identity/node'
 import { randomFraction } from '../../client/backoff.ts'
 import type { NodeCredentials } from '../../client/events.ts'
@@ -7,7 +8,7 @@ import type { Clock, RandomSource } from '../../ports.ts'
 import { malformedFieldError, validateIdField } from '../../wire/fields.ts'
 import { MAX_CHALLENGE_BYTES } from '../../wire/limits.ts'
 import { errorCodeOf } from '../../wire/status.ts'
-import { obtainCredentials, type PendingKey } from './certificate-request.ts'
+import { obtainCredentials } from './certificate-request.ts'
 import { type ManagerLink, runUnaryCall } from './manager-link.ts'
 
 /** The pause between two recovery requests of a node that waits for approval, in milliseconds. */

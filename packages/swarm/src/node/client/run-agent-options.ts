@@ -1,7 +1,7 @@
 import type { ClockSkew } from '@leastwise/identity'
+import type { PendingKey } from '@leastwise/identity/node'
 import type { AgentOptions } from '../../client/events.ts'
 import type { Clock, RandomSource } from '../../ports.ts'
-import type { PendingKey } from './certificate-request.ts'
 import type { LinkOptions } from './manager-link.ts'
 
 /** Options of {@link runAgent}. */

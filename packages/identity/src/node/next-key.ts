@@ -1,8 +1,27 @@
-import { equalBytes } from '@leastwise/base'
-import { parseCertificateChain } from '@leastwise/identity'
-import type { NodeCredentials } from '../../client/events.ts'
-import { errorCodeOf } from '../../wire/status.ts'
-import { createPendingKey, type PendingKey } from './certificate-request.ts'
+import { equalBytes, errorCodeOf } from '@leastwise/base'
+import { createCsr } from '../issuing/csr.ts'
+import { parseCertificateChain } from '../verifying/chain.ts'
+import { createNodeKey, exportPrivateKey } from './signer.ts'
+
+/** A key that has no certificate yet, and its certificate request. */
+export interface PendingKey {
+  /** The private key, as PKCS #8 in DER. */
+  readonly privateKey: Uint8Array
+  /** The public key, as SubjectPublicKeyInfo in DER. */
+  readonly publicKey: Uint8Array
+  /** The certificate request, in PEM. */
+  readonly csr: Uint8Array
+}
+
+/**
+ * Creates a P-256 key and its certificate request. Store both the key and the request, because a second request for the
+ * same key has a different signature.
+ */
+export async function createPendingKey(): Promise<PendingKey> {
+  const signer = createNodeKey()
+  const csr = await createCsr(signer)
+  return { privateKey: exportPrivateKey(signer), publicKey: signer.publicKey, csr: new TextEncoder().encode(csr.pem) }
+}
 
 /** Options of {@link createPendingKeyStore}. */
 export interface PendingKeyStoreOptions {
@@ -10,7 +29,8 @@ export interface PendingKeyStoreOptions {
   readonly kept: PendingKey | null
   /** Saves the key. It must be durable when the promise resolves. */
   readonly save: (key: PendingKey) => Promise<void>
-  readonly own: () => NodeCredentials
+  /** Returns the node's current certificate chain in PEM. */
+  readonly own: () => { readonly certificateChain: string }
 }
 
 /**

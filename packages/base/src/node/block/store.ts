@@ -1,0 +1,43 @@
+/** A record of a {@link Store}, with its position. */
+export interface StoredRecord {
+  readonly index: number
+  readonly record: Uint8Array
+}
+
+/**
+ * Storage of the host for `openCa`, `openJoinTokens` and `openIdentity`, such as a table of a database. Each name has
+ * its own sequence of records. Neither side changes the bytes of a record.
+ */
+export interface Store {
+  /**
+   * Returns the records of this name from the index `from` on, in order. The first index is 0. The result includes
+   * every record whose `append` has resolved, also in another process.
+   */
+  readonly read: (name: string, from: number) => Promise<readonly StoredRecord[]>
+  /** Stores the record durably if `index` is one above the last index of this name. Otherwise it returns false. */
+  readonly append: (name: string, index: number, record: Uint8Array) => Promise<boolean>
+  /** May delete the records before this index. The record at this index holds the whole state. */
+  readonly trim?: (name: string, before: number) => Promise<void>
+}
+
+/** Creates a {@link Store} in memory, for tests. Blocks that get the same store share their state. */
+export function memoryStore(): Store {
+  const names = new Map<string, StoredRecord[]>()
+  const tail = (name: string, from: number): StoredRecord[] => {
+    const records = names.get(name) ?? []
+    return records.slice(Math.max(0, from - (records[0]?.index ?? 0)))
+  }
+  return {
+    read: async (name, from) => await Promise.resolve(tail(name, from)),
+    append: async (name, index, record) => {
+      const records = names.get(name) ?? []
+      const isNext = index === (records.at(-1)?.index ?? -1) + 1
+      if (isNext) names.set(name, records).get(name)?.push({ index, record })
+      return await Promise.resolve(isNext)
+    },
+    trim: async (name, before) => {
+      names.set(name, tail(name, before))
+      await Promise.resolve()
+    },
+  }
+}

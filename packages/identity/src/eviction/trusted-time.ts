@@ -1,0 +1,13 @@
+/** The system clock is believed if it is less than this far ahead. It is half of the shortest margin of an eviction. */
+const MAX_BELIEVED_LEAD_MS = 43_200_000
+
+/**
+ * Returns the time by which evictions and certificates may be forgotten. A clock that is far ahead cannot move it.
+ *
+ * The result falls behind with each outage of over twelve hours, so an expired entry then stays that much longer.
+ *
+ * @param proven - A time that has certainly passed: the last stored result, plus the time that this process has run
+ *   since.
+ * @param now - The time of the system clock.
+ */
+export const trustedTime = (proven: number, now: number): number => (now - proven < MAX_BELIEVED_LEAD_MS ? now : proven)

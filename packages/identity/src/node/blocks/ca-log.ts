@@ -1,0 +1,91 @@
+import { errorCodeOf } from '@leastwise/base'
+import { type Block, type BlockState, openBlockState } from '@leastwise/base/node'
+import { IdentityError } from '../../errors.ts'
+import { evictionBook } from '../../eviction/eviction-book.ts'
+import { trustedTime } from '../../eviction/trusted-time.ts'
+import {
+  type CaEvent,
+  type CaState,
+  type CaTimes,
+  evolveCa,
+  latestRecordedTime,
+  NO_CA,
+  needsVersion2,
+  snapshotOfCa,
+} from './ca-events.ts'
+import { decideRotationEnd } from './ca-rotation.ts'
+
+/** The stored state of a CA. Each commit also does the housekeeping that is due. */
+export interface CaLog extends Omit<BlockState<CaState, CaEvent>, 'commit'> {
+  readonly commit: (decide: (state: CaState, times: CaTimes) => readonly CaEvent[]) => Promise<CaState>
+  /** Returns the newest state. Calls at the same time share one read. A full disk does not fail the call. */
+  readonly sync: () => Promise<CaState>
+  readonly times: () => CaTimes
+}
+
+/** The trusted time is stored, and expired evictions are dropped, this often. */
+const PRUNE_EVERY_MS = 3_600_000
+
+export async function openCaLog(block: Block, found: () => Promise<CaEvent>): Promise<CaLog> {
+  const { clock } = block
+  const openedAt = Math.floor(clock.now())
+  const file = await openBlockState<CaState, CaEvent>(block, {
+    initial: NO_CA,
+    evolve: evolveCa,
+    snapshot: snapshotOfCa,
+    needsVersion2,
+    create: async () => [
+      await found(),
+      { type: 'counters-raised', past: openedAt, listNumber: openedAt, crlNumber: openedAt },
+    ],
+  })
+  const first = file.state()
+  if (first.roots.length === 0)
+    throw new IdentityError('STATE_FILE_DAMAGED', 'ca.state has no root; restore it from a backup')
+  let proven = { time: first.past > 0 ? first.past : latestRecordedTime(first), uptime: performance.now() }
+
+  const times = (): CaTimes => {
+    const [now, uptime] = [clock.now(), performance.now()]
+    const elapsed = Math.max(file.state().past, proven.time + uptime - proven.uptime)
+    const past = trustedTime(elapsed, now)
+    proven = { time: Math.max(past, elapsed), uptime }
+    return { now, past: Math.floor(past) }
+  }
+  const housekeeping = (state: CaState, { past }: CaTimes): readonly CaEvent[] => [
+    // A restored state has lower numbers than the lists that machines have seen. The time of this start is higher.
+    ...(state.listNumber < openedAt ? [{ type: 'counters-raised', listNumber: openedAt } as const] : []),
+    ...(state.crlNumber < openedAt ? [{ type: 'counters-raised', crlNumber: openedAt } as const] : []),
+    ...(past - state.past < PRUNE_EVERY_MS
+      ? []
+      : [
+          { type: 'counters-raised', past } as const,
+          ...evictionBook.decide(state.book, { type: 'forget-ended', now: past }),
+        ]),
+  ]
+  const commit: CaLog['commit'] = async (decide) =>
+    await file.commit((before) => {
+      const at = times()
+      const chores = housekeeping(before, at)
+      const state = chores.reduce(evolveCa, before)
+      const events = decide(state, at)
+      const isRotating = state.authority.phase === 'rotating' || events.some(({ type }) => type === 'rotation-started')
+      return [...chores, ...events, ...(isRotating ? decideRotationEnd(events.reduce(evolveCa, state), at) : [])]
+    })
+
+  /** The read that has not begun yet. A read that has begun may miss a change that the caller knows. */
+  let waiting: Promise<CaState> | null = null
+  let running: Promise<unknown> = Promise.resolve()
+  const read = async (): Promise<CaState> => {
+    waiting = null
+    return await commit(() => []).catch((error: unknown) => {
+      if (errorCodeOf(error) !== 'DISK_FULL') throw error
+      return file.state()
+    })
+  }
+  const sync = async (): Promise<CaState> => {
+    block.checkOpen()
+    running = waiting ??= running.then(read, read)
+    return await waiting
+  }
+  return { ...file, commit, sync, times }
+}

@@ -1,0 +1,100 @@
+// The decisions of `openCa` about its nodes.
+
+import { IdentityError } from '../../errors.ts'
+import type { Eviction } from '../../eviction/eviction.ts'
+import { evictionBook } from '../../eviction/eviction-book.ts'
+import { ofCertificates } from '../../eviction/evictions-from.ts'
+import { backdateFor } from '../../issuing/lifetime.ts'
+import { renewsTooOften } from '../../membership/accepted-certificates.ts'
+import { evictedNode, knownNode } from '../../membership/known-node.ts'
+import { EVICTION_MARGIN_MS } from '../../membership/membership.ts'
+import { isEvicted, listNodes, nodeOf } from '../../membership/membership-state.ts'
+import type { NodeId, Role } from '../../membership/node-identity.ts'
+import { MAX_LIVE_CERTIFICATES, type NodeRecord } from '../../membership/node-record.ts'
+import type { CaEvent, CaState, CaTimes } from './ca-events.ts'
+import { delaysRotation, hasCurrentIssuer } from './ca-rotation.ts'
+import type { CaNode } from './ca-types.ts'
+
+/** What `ca.sign` was asked for. `request` identifies the key and the lifetime. */
+export interface WantedCertificate {
+  readonly nodeId: NodeId
+  readonly role: Role
+  readonly request: string
+}
+
+const isRemembered = ({ latestNotAfter }: NodeRecord, { past }: CaTimes): boolean =>
+  (latestNotAfter ?? 0) + EVICTION_MARGIN_MS >= past
+
+/**
+ * Returns the role of the node's next certificate. `repeated` is the last certificate, if it answers this request too.
+ *
+ * @throws IdentityError if the node may not get a certificate now.
+ */
+export function planCertificate(
+  state: CaState,
+  { nodeId, role, request }: WantedCertificate,
+  times: CaTimes,
+): { readonly role: Role; readonly repeated: string | null } {
+  const { now } = times
+  if (isEvicted(state.members, nodeId)) throw evictedNode()
+  const node = nodeOf(state.members, nodeId)
+  if (node === null || !isRemembered(node, times)) return { role, repeated: null }
+  if (node.roleEpoch === 0 && node.role !== role)
+    throw new IdentityError('NODE_EXISTS', 'this node has another role; change it with setRole')
+  if (!hasCurrentIssuer(state, node)) return { role: node.role, repeated: null }
+  // A certificate from a time at which the clock was ahead is not valid yet. It is neither repeated nor counted.
+  const certificates = node.certificates.filter(({ at = 0, notAfter }) => at - backdateFor(notAfter - at) <= now)
+  const { serial, at = 0, notAfter = 0 } = certificates.at(-1) ?? {}
+  if (node.csr === request && serial === node.serial && now < (at + notAfter) / 2)
+    return { role: node.role, repeated: node.certificate }
+  if (renewsTooOften({ certificates }, now))
+    throw new IdentityError(
+      'RENEWALS_TOO_MANY',
+      `the node has ${MAX_LIVE_CERTIFICATES} certificates that are not half over; use the last one, or evict the node`,
+    )
+  return { role: node.role, repeated: null }
+}
+
+const wholeSeconds = (ms: number): number => Math.floor(ms / 1000) * 1000
+
+/**
+ * Returns the events that evict a node, and the number of its revoked certificates. Unlike a manager, the CA evicts
+ * any id, and also its last manager.
+ *
+ * @param lifetimeMs - The lifetime of a certificate that is missing in the state, as after a restore from a backup.
+ */
+export function decideEviction(
+  state: CaState,
+  nodeId: NodeId,
+  { now, past }: CaTimes,
+  lifetimeMs: number,
+): { readonly events: readonly CaEvent[]; readonly revoked: number } {
+  if (isEvicted(state.members, nodeId)) return { events: [], revoked: 0 }
+  const node = nodeOf(state.members, nodeId)
+  const lastIssuedAt = Math.min(past, node?.certificates.at(-1)?.at ?? 0)
+  const certificates = node?.certificates.filter(({ notAfter }) => notAfter >= lastIssuedAt) ?? []
+  const [at, reason] = [wholeSeconds(now), 'privilege-withdrawn'] as const
+  const end = wholeSeconds(Math.max(Math.max(now, state.past) + lifetimeMs + 999, node?.latestNotAfter ?? 0))
+  const evictions: Eviction[] = [
+    { kind: 'node', nodeId, reason, at, until: end + EVICTION_MARGIN_MS },
+    ...ofCertificates(certificates, reason, at),
+  ]
+  const events = evictionBook.decide(state.book, { type: 'add', evictions })
+  return { events: [{ type: 'node-evicted', nodeId }, ...events], revoked: certificates.length }
+}
+
+export function decideRole({ members }: CaState, nodeId: NodeId, role: Role, { now }: CaTimes): readonly CaEvent[] {
+  const node = knownNode(members, nodeId)
+  return node.role === role ? [] : [{ type: 'role-changed', nodeId, role, roleEpoch: node.roleEpoch + 1, at: now }]
+}
+
+export const describeNodes = (state: CaState, times: CaTimes): readonly CaNode[] =>
+  listNodes(state.members)
+    .filter((node) => isRemembered(node, times))
+    .map((node) => ({
+      nodeId: node.nodeId,
+      role: node.role,
+      expiresAt: node.latestNotAfter ?? 0,
+      awaitsRole: node.status === 'rotate',
+      delaysRotation: delaysRotation(state, node, times),
+    }))

@@ -1,0 +1,36 @@
+import type { Certificate } from '../../certificate/certificate.ts'
+import { parseCfsslUrl } from '../../external/cfssl-url.ts'
+import { type ExternalAuthority, openExternalAuthority } from '../../external/external-authority.ts'
+import type { RequestAuthenticator } from '../../external/ports.ts'
+import { systemVerifier } from '../signer.ts'
+import { type ClientIdentity, httpsPost } from './https-post.ts'
+
+/** The addresses and credentials of an external CA that speaks the protocol of cfssl. */
+export interface ExternalCaOptions {
+  /** The signing endpoints, such as `https://ca.example:8888/api/v1/cfssl/sign`. They are tried in this order. */
+  readonly urls: readonly string[]
+  /** The roots in PEM that verify the CA's servers. The default is the root under which the CA signs. */
+  readonly serverRoots?: string | undefined
+  /** The client certificate and its key. */
+  readonly client?: ClientIdentity | undefined
+  /** Authenticates requests to endpoints that end in `/authsign`. */
+  readonly authenticator?: RequestAuthenticator | undefined
+}
+
+/**
+ * Returns a client of an external CA that must sign under this root. The call sends no request.
+ *
+ * @param identity - Returns the client certificate for each request, if the options have none.
+ */
+export const connectExternalCa = (
+  { urls, serverRoots, client, authenticator }: ExternalCaOptions,
+  root: Certificate,
+  identity: () => ClientIdentity | null = () => null,
+): ExternalAuthority =>
+  openExternalAuthority({
+    urls: urls.map(parseCfsslUrl),
+    http: httpsPost({ serverRoots: serverRoots ?? root.pem, identity: () => client ?? identity() }),
+    roots: [root],
+    verifier: systemVerifier,
+    ...(authenticator ? { authenticator } : {}),
+  })
