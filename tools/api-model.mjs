@@ -12,15 +12,11 @@ const INNER_TYPES = [
   'Connection',
   'EvictionAnswer',
   'ExternalRootKeyLocation',
-  'GrpcCall',
-  'GrpcServer',
-  'GrpcServerModule',
   'ManagerAnnouncement',
   'MissedEventsNotice',
   'NodeAnnouncement',
   'OperatorTlsIdentity',
   'SharedLog',
-  'UndiciModule',
   'WithTimestamp',
 ]
 

@@ -104,6 +104,16 @@ export function checkOneOf<Value extends string>(
   throw typeof value === 'string' ? new TypeError(`${name} must be ${expected}`) : wrongArgument(name, expected, value)
 }
 
+/**
+ * Checks that an object from the caller, such as a module, has the property `member`.
+ *
+ * @throws TypeError if the property is missing.
+ */
+export function checkHasProperty(call: string, wanted: string, value: unknown, member: string): void {
+  if ((Object(value ?? {}) as Readonly<Record<string, unknown>>)[member] === undefined)
+    throw new TypeError(`${call}: give ${wanted}`)
+}
+
 /** A function that returns whether the value of an option has the expected type. */
 export type ValueCheck = (value: unknown) => boolean
 

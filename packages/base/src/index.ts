@@ -5,6 +5,7 @@ export {
   checkComparableTime,
   checkEpochMs,
   checkFunction,
+  checkHasProperty,
   checkNumber,
   checkNumberType,
   checkObject,
@@ -44,6 +45,7 @@ export {
 export { type ByteCursor, byteCursor, readFields } from './byte-cursor.ts'
 export { shortText, u8, u16, u32, u64 } from './byte-fields.ts'
 export { concatBytes, equalBytes } from './bytes.ts'
+export { checkClientSettings } from './client-settings.ts'
 export { asError, type ErrorClass, errorCodeOf, recognizeCopiesOf } from './coded-errors.ts'
 export { formatHex } from './hex.ts'
 export {

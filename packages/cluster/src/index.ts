@@ -72,6 +72,7 @@ export {
   type TokenRotation,
   type VersionHolders,
 } from '@leastwise/contract'
+export type { DispatcherOptions } from '@leastwise/identity/node'
 export { dangerouslyExposeManagerToTheInternet } from '@leastwise/identity/node'
 export {
   type ActualService,
@@ -93,7 +94,6 @@ export type { ManagerCalls, ManagerMethods, SecretCalls } from '@leastwise/opera
 export type {
   Admission,
   Callee,
-  DispatcherOptions,
   NodeHttp,
   Peer,
   PeerOfOptions,

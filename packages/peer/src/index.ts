@@ -27,7 +27,7 @@ export {
   type Peer,
 } from './tls/service-connections.ts'
 export { createServiceTls, type InternalServiceTls } from './tls/service-tls.ts'
-export type { Admission, Callee, DispatcherOptions, Refusal, ServiceTls } from './tls/service-types.ts'
+export type { Admission, Callee, Refusal, ServiceTls } from './tls/service-types.ts'
 export type { ManagerMetadataSourceOptions } from './trust/manager-source.ts'
 export { createTrustRefreshTracker, type TrustRefreshTracker } from './trust/refresh-report.ts'
 export { createSignedManagerCheck, restrictLinksToSignedManagers } from './trust/signed-managers.ts'

@@ -19,7 +19,6 @@ export { formatDuration, parseDuration } from './duration.ts'
 export { isFingerprint, keyFingerprint } from './key-fingerprint.ts'
 export {
   checkArgument,
-  checkHasProperty,
   hasExpectedType,
   refuseUndefinedOptions,
   validateOptions,

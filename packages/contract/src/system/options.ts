@@ -92,16 +92,6 @@ export function checkArgument(call: string, name: string, value: unknown, wanted
 }
 
 /**
- * Checks that an object from the caller, such as a module, has the property `member`.
- *
- * @throws TypeError if the property is missing.
- */
-export function checkHasProperty(call: string, wanted: string, value: unknown, member: string): void {
-  if ((Object(value ?? {}) as Readonly<Record<string, unknown>>)[member] === undefined)
-    throw new TypeError(`${call}: give ${wanted}`)
-}
-
-/**
  * Validates the names and types of the options, and returns them. A mistyped name would otherwise be silently ignored.
  *
  * @param wanted - The expected type of each option. A question mark makes the option optional.

@@ -111,6 +111,9 @@ export interface HotTls {
   readonly drain: (options: DrainOptions) => Promise<DrainReport>
 }
 
+/** The methods of a {@link HotTls} that a pool of client connections needs. */
+export type Dialer = Pick<HotTls, 'clientOptions' | 'dial' | 'finishWith' | 'follow'>
+
 /** A {@link HotTls} with additional methods that close single connections. */
 export interface OwnedHotTls extends HotTls {
   /** Asks one connection to close after its current requests. */

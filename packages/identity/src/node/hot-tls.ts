@@ -29,7 +29,7 @@ import { clientChecks, patientConnect, secureContextOptions, serverChecks, type 
 //   channelOverride: hotGrpcChannel(hot, grpc, { target }) })`
 // - connect-node | `createSecureServer(hot.serverOptions(), connectNodeAdapter(…))`, `hot.serve(server)` | `createGrpcTransport({ baseUrl, sessionManager:
 //   hotHttp2(hot, baseUrl) })`
-const HANDSHAKE_TIMEOUT_MS = 10_000
+export const HANDSHAKE_TIMEOUT_MS = 10_000
 /** The assumed upper limit for the duration of a handshake. By default, servers abort one after two minutes. */
 const LONGEST_HANDSHAKE_MS = 600_000
 

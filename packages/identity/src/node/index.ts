@@ -12,6 +12,7 @@ export {
 export type { CaRootOptions, WebCryptoKey } from './blocks/ca-root.ts'
 export type { Ca, CaGrant, CaNode, CaOptions } from './blocks/ca-types.ts'
 export type { X509Input } from './blocks/given-files.ts'
+export type { IdentityClients } from './blocks/identity-clients.ts'
 export type {
   CaIdentityOptions,
   Identity,
@@ -36,6 +37,7 @@ export type { FileFacts, Files, HeldDirectory, OpenFile, ReadFile } from './file
 export { systemFiles } from './files.ts'
 export { hotTls } from './hot-tls.ts'
 export type {
+  Dialer,
   DialOptions,
   HotTls,
   HotTlsOptions,
@@ -75,6 +77,8 @@ export type { LocalSigner } from './signer.ts'
 export { createNodeKey, exportPrivateKey, openSigner, systemVerifier } from './signer.ts'
 export type { SvidTrust } from './svid-of.ts'
 export { svidOf } from './svid-of.ts'
+export type { GrpcCall, GrpcInjector, GrpcServer, GrpcServerModule } from './tls/grpc-server.ts'
+export { createGrpcServer, serveGrpc, socketOfGrpcCall } from './tls/grpc-server.ts'
 export type { HotAgent, HotAgentOptions } from './tls/hot-agent.ts'
 export { hotAgent } from './tls/hot-agent.ts'
 export type {
@@ -87,11 +91,10 @@ export type {
 export { hotConnector, hotDispatcher } from './tls/hot-dispatcher.ts'
 export type {
   GrpcChannel,
-  GrpcInjector,
   GrpcModule,
   HotGrpcOptions,
 } from './tls/hot-grpc.ts'
-export { hotGrpcChannel, serveGrpc } from './tls/hot-grpc.ts'
+export { hotGrpcChannel } from './tls/hot-grpc.ts'
 export type { HotHttp2, HotHttp2Options } from './tls/hot-http2.ts'
 export { hotHttp2 } from './tls/hot-http2.ts'
 export type { DrainOptions, DrainReport } from './tls/live-connections.ts'
@@ -99,6 +102,8 @@ export type { ManagerTrust } from './tls/manager-check.ts'
 export { secureWithin } from './tls/secure-within.ts'
 export type { DialSettings } from './tls/stock-settings.ts'
 export { contextSettingsOf } from './tls/stock-settings.ts'
+export type { DispatcherOptions, UndiciAgents, UndiciModule } from './tls/undici-agents.ts'
+export { createUndiciAgents } from './tls/undici-agents.ts'
 export type { AlpnProtocol, ManagerServerName, TlsIdentity } from './tls-options.ts'
 export {
   anonymousContextOptions,

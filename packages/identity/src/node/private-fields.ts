@@ -1,8 +1,8 @@
 // The private and undocumented members of Node and `@grpc/grpc-js` that this package uses. SECURITY.md says what
 // happens without each.
 
-import type { Socket } from 'node:net'
-import type { Server } from 'node:tls'
+import { Socket } from 'node:net'
+import type { Server, TLSSocket } from 'node:tls'
 
 /** The object through which `@grpc/grpc-js` adds TLS to a socket. */
 export interface GrpcConnector {
@@ -40,3 +40,23 @@ export const serverOf = (socket: object): unknown => Reflect.get(socket, 'server
 
 /** Returns the option `sessionIdContext` with which a server was created. */
 export const sessionIdContextOf = (server: Server): unknown => Reflect.get(server, 'sessionIdContext')
+
+/**
+ * Calls `listener` with each certificate object that a socket returns. `getAuthContext` of a gRPC call returns such an
+ * object, and no public member of a call gives access to the socket.
+ */
+export function onCertificateRead(socket: TLSSocket, listener: (certificate: object) => void): void {
+  const read: (isDetailed?: boolean) => object | null = socket.getPeerCertificate.bind(socket)
+  const getPeerCertificate = (isDetailed?: boolean): object | null => {
+    const certificate = read(isDetailed)
+    if (certificate !== null) listener(certificate)
+    return certificate
+  }
+  Object.assign(socket, { getPeerCertificate })
+}
+
+/**
+ * Returns the socket behind the proxy that `node:http2` shows in its place. The proxy binds each method to the socket.
+ * Any other socket is returned as it is.
+ */
+export const socketBehind = (shown: unknown): unknown => (shown instanceof Socket ? shown.valueOf() : shown)

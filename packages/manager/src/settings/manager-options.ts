@@ -1,4 +1,5 @@
-import { checkHasProperty, type IssueFrom, type ManagerEvent, validateOptions } from '@leastwise/contract'
+import { checkHasProperty } from '@leastwise/base'
+import { type IssueFrom, type ManagerEvent, validateOptions } from '@leastwise/contract'
 import type { dangerouslyExposeManagerToTheInternet } from '@leastwise/identity/node'
 import { parseOrigins } from '@leastwise/peer'
 import type { Anchoring } from '@leastwise/raftlog'

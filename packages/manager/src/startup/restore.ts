@@ -1,9 +1,9 @@
 import { rmSync } from 'node:fs'
 import { join } from 'node:path'
+import { checkHasProperty } from '@leastwise/base'
 import { acquireSocketLock, resolveDataDirectory } from '@leastwise/base/node'
 import {
   ClusterError,
-  checkHasProperty,
   errorCodeOf,
   extractCredential,
   operatorSocketPath,

@@ -1,34 +1,29 @@
 import type { ClientRequest } from 'node:http'
 import type { Agent } from 'node:https'
-import { ClusterError, checkArgument, checkHasProperty, validateOptions } from '@leastwise/contract'
+import { checkClientSettings, checkHasProperty } from '@leastwise/base'
+import { ClusterError, validateOptions } from '@leastwise/contract'
 import { allowRoles, parseNodeId, parseZone, type Role } from '@leastwise/identity'
 import {
-  type ClosableDispatcher,
-  type Connector,
+  createUndiciAgents,
   type DialOptions,
-  type DialSettings,
   type HotAgentOptions,
   type HotGrpcOptions,
   type HotTls,
   hotAgent,
-  hotDispatcher,
   hotGrpcChannel,
+  type UndiciAgents,
 } from '@leastwise/identity/node'
 import { LRUCache } from '../bounded-cache.ts'
 import { checkEachRequest } from '../private-fields.ts'
 import type { PeerCheck } from './service-connections.ts'
-import type { DispatcherOptions, ServiceTls, UndiciModule } from './service-types.ts'
+import type { ServiceTls } from './service-types.ts'
 
 /** The objects that all clients of one target (a zone or a role) share. */
 interface SharedClientResources {
   readonly hot: HotTls
   readonly servername: `swarm-${Role | 'node'}`
   readonly agent: Agent
-  /** The shared dispatchers, by the `undici` module that created them. */
-  readonly dispatchers: WeakMap<
-    object,
-    ClosableDispatcher & { readonly closed?: boolean; readonly destroyed?: boolean }
-  >
+  readonly dispatchers: UndiciAgents
 }
 
 /** A {@link Callee} of any kind. */
@@ -115,24 +110,6 @@ function createPeerCheckedTlsFactory(guardedBy: (check: PeerCheck) => HotTls): (
  */
 const MAX_CACHED_NODE_AGENTS = 4096
 
-/** The TLS options that define identity and trust. They come from the node's identity, so callers cannot set them. */
-const IDENTITY_OPTION_NAMES = [
-  'ca',
-  'cert',
-  'key',
-  'pfx',
-  'rejectUnauthorized',
-  'secureContext',
-  'servername',
-  'session',
-]
-
-function checkClientSettings(call: string, name: string, settings: unknown): void {
-  checkArgument(call, name, settings, 'an object')
-  const taken = IDENTITY_OPTION_NAMES.find((option) => Reflect.get(settings as object, option) !== undefined)
-  if (taken !== undefined) throw new TypeError(`${call}: ${taken} comes from the identity of the node; leave it out`)
-}
-
 /**
  * Creates the client methods of {@link ServiceTls}.
  *
@@ -158,30 +135,12 @@ export function createServiceClients(
     return agent
   }
 
-  const createDispatcher = <Dispatcher extends ClosableDispatcher>(
-    undici: UndiciModule<Dispatcher>,
-    { hot, servername }: SharedClientResources,
-    { connect: settings = {}, ...options }: DispatcherOptions,
-  ): Dispatcher => {
-    checkClientSettings('tls.dispatcher', 'connect', settings)
-    const open = (connect: Connector) =>
-      new undici.Agent({
-        ...options,
-        connect: (target, done) => {
-          const reason = ended()
-          if (reason === null) connect(target, done)
-          else done(reason, null)
-        },
-      })
-    // These options are passed on explicitly, because `undici` gives them only to its built-in connector.
-    const { allowH2, autoSelectFamily, autoSelectFamilyAttemptTimeout, connectTimeout, socketPath } = options
-    const connect = { autoSelectFamily, autoSelectFamilyAttemptTimeout, timeout: connectTimeout, path: socketPath }
-    return hotDispatcher(hot, open, {
-      servername,
-      protocols: allowH2 === true ? ['http/1.1', 'h2'] : ['http/1.1'],
-      connect: { ...(connect as DialSettings), ...settings },
-    }).dispatcher
-  }
+  const createCaller = (hot: HotTls, servername: SharedClientResources['servername']): SharedClientResources => ({
+    hot,
+    servername,
+    agent: createAgent(hot, { servername }),
+    dispatchers: createUndiciAgents('tls.dispatcher', hot, servername, ended),
+  })
 
   const nodeCallerOf = (call: string, { nodeId = '', zone, role }: AnyCallee): SharedClientResources => {
     // A missing id is refused. Otherwise an `undefined` id would allow any node of the zone to answer.
@@ -191,8 +150,7 @@ export function createServiceClients(
     const known = nodeCallers.get(name)
     if (known !== undefined) return known
     const hot = tlsFor(createNodeIdCheck({ nodeId, ...(zone === undefined ? {} : { zone }), ...(role && { role }) }))
-    const servername = 'swarm-node' as const
-    const caller = { hot, servername, agent: createAgent(hot, { servername }), dispatchers: new WeakMap() }
+    const caller = createCaller(hot, 'swarm-node')
     nodeCallers.set(name, caller)
     return caller
   }
@@ -213,8 +171,7 @@ export function createServiceClients(
         throw new ClusterError('PEER_WRONG_ZONE', `the peer is not in the zone ${zone ?? ''}; nothing was sent to it`)
     })
     tagWrongRoleErrorsWithCode(hot, role)
-    const servername = `swarm-${role}` as const
-    const caller = { hot, servername, agent: createAgent(hot, { servername }), dispatchers: new WeakMap() }
+    const caller = createCaller(hot, `swarm-${role}`)
     callers.set(name, caller)
     return caller
   }
@@ -236,15 +193,7 @@ export function createServiceClients(
         'tls.dispatcher',
         validateOptions<AnyCallee>('tls.dispatcher', callee, CALLEE_OPTION_TYPES),
       )
-      if (options !== undefined) {
-        checkClientSettings('tls.dispatcher', 'options', options)
-        return createDispatcher(undici, caller, options)
-      }
-      const known = caller.dispatchers.get(undici)
-      const isUsable = known !== undefined && known.closed !== true && known.destroyed !== true
-      const shared = isUsable ? known : createDispatcher(undici, caller, {})
-      caller.dispatchers.set(undici, shared)
-      return shared as InstanceType<typeof undici.Agent>
+      return caller.dispatchers(undici, options)
     },
     grpcChannel: (grpc, options) => {
       checkHasProperty('tls.grpcChannel', 'the module @grpc/grpc-js itself', grpc, 'credentials')

@@ -9,7 +9,14 @@ import {
   type PeerRefusedEvent,
   validateOptions,
 } from '@leastwise/contract'
-import { type AlpnProtocol, contextSettingsOf, type HotTls, type TlsIdentity } from '@leastwise/identity/node'
+import {
+  type AlpnProtocol,
+  contextSettingsOf,
+  createGrpcServer,
+  type HotTls,
+  socketOfGrpcCall,
+  type TlsIdentity,
+} from '@leastwise/identity/node'
 import { findAddedContext, serverOf } from '../private-fields.ts'
 import { createServiceClients } from './service-clients.ts'
 import {
@@ -21,8 +28,7 @@ import {
   type ServiceConnections,
   toPublicPeer,
 } from './service-connections.ts'
-import { createGrpcService } from './service-grpc.ts'
-import type { Admission, Connection, Refusal, ServiceTls } from './service-types.ts'
+import type { Admission, Refusal, ServiceTls } from './service-types.ts'
 
 /** A {@link ServiceTls} with additional internal methods for the node or manager that owns it. */
 export interface InternalServiceTls extends Pick<ServiceConnections, 'end' | 'recheck' | 'update'> {
@@ -134,20 +140,22 @@ export function createServiceTls(
       })
       return guarded.hot
     },
-    peerOf: (connection: Connection): Peer | null =>
-      connections.peerOn(connection instanceof TLSSocket ? connection : connection.socket),
   }
-  const { serveGrpc, peerOf } = createGrpcService(own)
   const tls: ServiceTls = {
     ...own,
     serve: (server, options) => {
       own.serve(server, options)
     },
     ...createServiceClients((check) => connections.guardedBy(check, refusing()).hot, connections.ended),
-    serveGrpc,
+    serveGrpc: (grpc, service, options) =>
+      createGrpcServer('tls.serveGrpc', grpc, service, {
+        options: own.serverOptions(),
+        serve: (server) => own.serve(server, options),
+      }),
     peerOf: (connection) => {
       checkArgument('tls.peerOf', 'connection', connection, 'an object')
-      return 'getAuthContext' in connection ? peerOf(connection) : own.peerOf(connection)
+      if ('getAuthContext' in connection) return connections.peerOn(socketOfGrpcCall(connection) ?? undefined)
+      return connections.peerOn(connection instanceof TLSSocket ? connection : connection.socket)
     },
   }
   const { update, recheck, end } = connections

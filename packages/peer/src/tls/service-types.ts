@@ -5,13 +5,15 @@ import type { Role } from '@leastwise/identity'
 import type {
   AlpnProtocol,
   ClosableDispatcher,
-  Connector,
-  DialSettings,
+  DispatcherOptions,
+  GrpcCall,
   GrpcChannel,
-  GrpcInjector,
   GrpcModule,
+  GrpcServer,
+  GrpcServerModule,
   HotAgentOptions,
   HotGrpcOptions,
+  UndiciModule,
 } from '@leastwise/identity/node'
 import type { Peer } from './service-connections.ts'
 
@@ -24,17 +26,6 @@ export interface Refusal {
   readonly code: string
   /** A readable description of `code`. */
   readonly reason: string
-}
-
-/** The part of the module `undici` that this package uses. Pass the whole module. */
-export interface UndiciModule<Dispatcher> {
-  readonly Agent: new (options: { readonly connect: Connector }) => Dispatcher
-}
-
-/** Options of an `undici` `Agent`. `connect` holds TLS and TCP settings, and cannot be a function. */
-export interface DispatcherOptions {
-  readonly connect?: DialSettings
-  readonly [option: string]: unknown
 }
 
 /**
@@ -158,19 +149,4 @@ export interface ServiceTls {
     grpc: GrpcModule<Channel>,
     options: Callee & Omit<HotGrpcOptions, 'servername'>,
   ) => Channel
-}
-
-/** The part of a `@grpc/grpc-js` server that this package uses. */
-export interface GrpcServer {
-  createConnectionInjector: (credentials: never) => GrpcInjector
-}
-
-/** The part of the module `@grpc/grpc-js` that servers use. Pass the whole module. */
-export interface GrpcServerModule {
-  readonly ServerCredentials: { readonly createInsecure: () => unknown }
-}
-
-/** A call, as a `@grpc/grpc-js` server passes it to its handlers. */
-export interface GrpcCall {
-  getAuthContext: () => { readonly sslPeerCertificate?: { readonly fingerprint256: string } | undefined }
 }

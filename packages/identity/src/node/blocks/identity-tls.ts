@@ -1,23 +1,24 @@
 import type { Agent } from 'node:https'
-import { type PeerCertificate, TLSSocket } from 'node:tls'
-import { checkOptions } from '@leastwise/base'
+import type { TLSSocket } from 'node:tls'
 import type { Block } from '@leastwise/base/node'
-import { checkNodeId, checkRole } from '../../argument-checks.ts'
 import { atTime } from '../../duration.ts'
 import { IdentityError } from '../../errors.ts'
-import { type Role, roleName } from '../../membership/node-identity.ts'
+import { roleName } from '../../membership/node-identity.ts'
 import { allowRoles } from '../../verifying/authorizer.ts'
 import { parseCertificateChain } from '../../verifying/chain.ts'
 import { parseTrustBundle } from '../../verifying/trust-bundle.ts'
 import { hotTls } from '../hot-tls.ts'
+import type { Dialer } from '../hot-tls-types.ts'
 import { createGate, type GateEvictions } from '../peer-gate.ts'
 import { certificateOf } from '../peer-of.ts'
-import { type HotAgentOptions, hotAgent } from '../tls/hot-agent.ts'
+import { hotAgent } from '../tls/hot-agent.ts'
 import type { Credentials } from './credentials.ts'
 import { followingServerOptions } from './following-server-options.ts'
-import { TYPES } from './given-files.ts'
 import { createHandshakeRoots, verifyHiddenChain } from './hidden-chain.ts'
+import { createIdentityClients, type IdentityClients } from './identity-clients.ts'
+import { serveGrpcWith, socketOf } from './identity-servers.ts'
 import type { Identity } from './identity-types.ts'
+import { checksFor, type WantedServer } from './wanted-server.ts'
 
 /** The TLS options and peer checks of an {@link Identity}, for its servers and clients. */
 export interface IdentityTls extends Pick<Identity, 'clientOptions' | 'peerOf' | 'serverOptions'>, Disposable {
@@ -25,32 +26,8 @@ export interface IdentityTls extends Pick<Identity, 'clientOptions' | 'peerOf' |
   readonly update: (next: Credentials) => void
   /** Whether a connection with earlier credentials is open. */
   readonly hasFormerConnections: () => boolean
-}
-
-/** The role or the node id that a client requires of its server. */
-interface WantedServer {
-  readonly role?: Role
-  readonly nodeId?: string
-}
-
-function agentOptionsFor(server: WantedServer): HotAgentOptions {
-  const { role, nodeId } = checkOptions(
-    'identity.clientOptions',
-    server,
-    { role: 'a string?', nodeId: 'a string?' },
-    TYPES,
-  )
-  // A `nodeId` that is `undefined` by mistake is refused. Otherwise the client would accept any manager.
-  if ('nodeId' in server || role === undefined) checkNodeId('nodeId', nodeId)
-  if (role !== undefined) checkRole('role', role)
-  const servername = role === undefined ? 'swarm-node' : roleName(role)
-  if (nodeId === undefined) return { servername }
-  // This check runs after the chain and the form of the subject were verified.
-  const checkServerIdentity = (_host: string, { subject }: PeerCertificate): Error | undefined =>
-    subject.CN === nodeId
-      ? undefined
-      : new IdentityError('PEER_WRONG_NODE', `the server is not the node ${nodeId}; check its address`)
-  return { servername, checkServerIdentity }
+  readonly dialer: Dialer
+  readonly grpcAndFetch: IdentityClients & Pick<Identity, 'serveGrpc'>
 }
 
 export function createIdentityTls(first: Credentials, evictions: GateEvictions, block: Block): IdentityTls {
@@ -107,13 +84,18 @@ export function createIdentityTls(first: Credentials, evictions: GateEvictions, 
       for (const each of [gate, managerGate]) each.recheck()
     },
     hasFormerConnections: () => hot.connections().former > 0,
+    dialer: hot,
+    grpcAndFetch: {
+      ...createIdentityClients(hot, block.checkOpen),
+      serveGrpc: serveGrpcWith(hot, servers.create, block.checkOpen),
+    },
     serverOptions: () => {
       block.checkOpen()
       return servers.create()
     },
     clientOptions: (server: WantedServer = { role: 'manager' }) => {
       block.checkOpen()
-      const options = agentOptionsFor(server)
+      const options = checksFor('identity.clientOptions', server)
       // Each wanted server has its own pool, because a connection is checked only when it is opened.
       const key = `${server.role} ${server.nodeId}`
       const agent = agents.get(key) ?? hotAgent(hot, options).agent
@@ -122,8 +104,7 @@ export function createIdentityTls(first: Credentials, evictions: GateEvictions, 
     },
     peerOf: (request, role) => {
       block.checkOpen()
-      const socket: unknown = request instanceof TLSSocket ? request : Reflect.get(Object(request) as object, 'socket')
-      if (!(socket instanceof TLSSocket)) throw new TypeError('identity.peerOf: give a request of a node:https server')
+      const socket = socketOf(request)
       const peer = gate.peerOf(socket)
       if (role !== undefined) allowRoles(role)(peer)
       if (!admitted.has(socket)) gate.admit(socket)

@@ -1,11 +1,13 @@
 import type { Agent } from 'node:https'
 import type { Socket } from 'node:net'
-import type { TlsOptions } from 'node:tls'
+import type { Server, TlsOptions } from 'node:tls'
 import type { BlockMethods, BlockOptions } from '@leastwise/base/node'
 import type { Role } from '../../membership/node-identity.ts'
 import type { PeerIdentity } from '../../verifying/verify.ts'
+import type { GrpcCall, GrpcServer, GrpcServerModule } from '../tls/grpc-server.ts'
 import type { Ca } from './ca-types.ts'
 import type { X509Input } from './given-files.ts'
+import type { IdentityClients } from './identity-clients.ts'
 
 /**
  * Options for `request` of `node:https`, which your `join` and `renew` functions receive. Use them to call your server.
@@ -20,8 +22,11 @@ export interface IdentityRequestOptions {
   readonly signal: AbortSignal
 }
 
-/** Sends a certificate request in PEM to your server, and returns the result of `ca.sign`. */
-export type RequestCertificate = (csr: string, options: IdentityRequestOptions) => Promise<X509Input>
+/**
+ * Sends a certificate request in PEM to your server, and returns the result of `ca.sign`. The options of `join` and
+ * `renew` also have the methods of {@link IdentityClients}. Their connections are closed when the function has ended.
+ */
+export type RequestCertificate<Options = IdentityRequestOptions> = (csr: string, options: Options) => Promise<X509Input>
 
 interface SharedIdentityOptions extends BlockOptions {
   /** Called after each renewal, when the new certificate is stored and in use. */
@@ -44,9 +49,9 @@ export interface JoiningIdentityOptions extends SharedIdentityOptions {
     | URL
     | ((options: { readonly signal: AbortSignal }) => Promise<string | Uint8Array>)
   /** Requests the first certificate from your server. It is called only after the trust bundle was verified. */
-  readonly join?: RequestCertificate
+  readonly join?: RequestCertificate<IdentityRequestOptions & IdentityClients>
   /** Requests a new certificate from your server at each renewal. */
-  readonly renew: RequestCertificate
+  readonly renew: RequestCertificate<IdentityRequestOptions & IdentityClients>
 }
 
 /** Options of {@link openIdentity} for the process that has the CA open. */
@@ -59,7 +64,7 @@ export interface CaIdentityOptions extends SharedIdentityOptions {
 export type IdentityOptions = JoiningIdentityOptions | CaIdentityOptions
 
 /** The identity of a machine: a private key that stays in its directory, and a certificate that is renewed in time. */
-export interface Identity extends BlockMethods {
+export interface Identity extends BlockMethods, IdentityClients {
   readonly nodeId: string
   readonly clusterId: string
   readonly role: Role
@@ -85,14 +90,22 @@ export interface Identity extends BlockMethods {
    */
   readonly clientOptions: (server?: { readonly role: Role } | { readonly nodeId: string }) => { readonly agent: Agent }
   /**
-   * Returns the verified sender of a request. From then on, an eviction of that node also closes the connection.
-   * A node whose role has changed counts as a worker until it has renewed.
+   * Serves a gRPC server with this identity. Pass the module `@grpc/grpc-js` itself. The server also accepts clients
+   * without a certificate. So call {@link Identity.peerOf} in each handler that needs a member.
+   *
+   * @returns A server on which to call `listen`. Its `close` lets the open calls finish.
+   */
+  readonly serveGrpc: (grpc: GrpcServerModule, server: GrpcServer) => Server
+  /**
+   * Returns the verified sender of a request of `node:https` or `node:http2`, or of a gRPC call. From then on, an
+   * eviction of that node also closes the connection. A node whose role has changed counts as a worker until it has
+   * renewed.
    *
    * @param role - The role that the sender must have.
    * @throws IdentityError `PEER_UNKNOWN` without a certificate, `PEER_UNTRUSTED`, `PEER_EXPIRED`, `PEER_EVICTED`,
    *   `PEER_WRONG_ROLE`, or `EVICTIONS_STALE` without a current list of evictions.
    */
-  readonly peerOf: (request: { readonly socket: Socket } | Socket, role?: Role) => PeerIdentity
+  readonly peerOf: (request: { readonly socket: Socket } | Socket | GrpcCall, role?: Role) => PeerIdentity
   /**
    * Verifies, applies and stores a result of `ca.evictions()`. It closes the connections of evicted nodes. It also
    * starts a renewal after a change of this node's role, and in a root rotation.

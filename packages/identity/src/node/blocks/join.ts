@@ -5,12 +5,14 @@ import type { Clock } from '../../ports.ts'
 import { parseTrustBundle, verifyTrustBundleRoots } from '../../verifying/trust-bundle.ts'
 import { createPendingKey } from '../next-key.ts'
 import { systemVerifier } from '../signer.ts'
+import { createAnonymousDialer } from '../tls/anonymous-dialer.ts'
 import { anonymousContextOptions } from '../tls-options.ts'
 import { type Credentials, REQUEST_TIMEOUT_MS, requestCredentials } from './credentials.ts'
 import { readPem } from './given-files.ts'
 import type { IdentityFile } from './identity-file.ts'
 import { rootsOf } from './identity-roots.ts'
 import type { JoiningIdentityOptions } from './identity-types.ts'
+import { withClients } from './request-clients.ts'
 import { digestIn, hasDigest, isBundleGiven, obtainTrustBundle } from './trust-bundle-source.ts'
 
 /** The options of `openIdentity` that reach the CA. */
@@ -34,7 +36,8 @@ export async function joinAndSave(
   await file.update(() => ({ pendingKey: key }))
   const agent = new Agent(anonymousContextOptions(trustBundle, 'swarm-manager', {}, ['http/1.1']))
   try {
-    const request = { name: 'join', send: join, trustBundle, agent, signal, now: () => clock.now() } as const
+    const send = withClients(join, createAnonymousDialer(trustBundle))
+    const request = { name: 'join', send, trustBundle, agent, signal, now: () => clock.now() } as const
     const credentials = await requestCredentials(key, request)
     const { clusterId } = file.record().credentials ?? credentials
     if (clusterId !== credentials.clusterId) throw identityOfAnotherCa()

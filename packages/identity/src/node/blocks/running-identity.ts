@@ -1,4 +1,4 @@
-import { asError, awaitUnlessAborted, createDeadline, createSerialQueue } from '@leastwise/base'
+import { asError, createDeadline, createSerialQueue } from '@leastwise/base'
 import type { Block } from '@leastwise/base/node'
 import { isWithin } from '../../certificate/validity.ts'
 import { atTime } from '../../duration.ts'
@@ -11,14 +11,15 @@ import type { IdentityEvictions } from './identity-evictions.ts'
 import type { IdentityFile } from './identity-file.ts'
 import { confirmNewRoots, leadsTo, rootsOf } from './identity-roots.ts'
 import { createIdentityTls } from './identity-tls.ts'
-import type { Identity, IdentityOptions, RequestCertificate } from './identity-types.ts'
+import type { Identity, IdentityOptions, JoiningIdentityOptions } from './identity-types.ts'
+import { withClients } from './request-clients.ts'
 
 /** The parts of an identity that has a certificate. */
 export interface IdentityParts extends Pick<IdentityOptions, 'onRenewalFailed' | 'onRenewed'> {
   readonly block: Block
   readonly file: IdentityFile
   readonly evictions: IdentityEvictions
-  readonly renew: RequestCertificate
+  readonly renew: JoiningIdentityOptions['renew']
 }
 
 /** Calls a listener of the host. A listener that throws or rejects must not stop the renewals. */
@@ -44,6 +45,7 @@ export async function runIdentity(first: Credentials, parts: IdentityParts): Pro
   const { clock } = block
   const { nodeId, clusterId } = first
   const tls = createIdentityTls(first, evictions.held, block)
+  const send = withClients(parts.renew, tls.dialer)
   const control = new AbortController()
   const report = (error: unknown): void => tell(control.signal.aborted ? undefined : onRenewalFailed, asError(error))
   // A new certificate and new roots may arrive together.
@@ -93,7 +95,7 @@ export async function runIdentity(first: Credentials, parts: IdentityParts): Pro
     using deadline = createDeadline(stopped, REQUEST_TIMEOUT_MS, clock)
     const terms = {
       name: 'renew',
-      send: parts.renew,
+      send,
       trustBundle: current.trustBundle,
       now: () => clock.now(),
     } as const
@@ -174,7 +176,7 @@ export async function runIdentity(first: Credentials, parts: IdentityParts): Pro
       await followRoots()
       using deadline = createDeadline(stopped, REQUEST_TIMEOUT_MS, clock)
       const { signal } = deadline
-      await awaitUnlessAborted(Promise.resolve(parts.renew(csr, { ...tls.clientOptions(), signal })), signal)
+      await send(csr, { ...tls.clientOptions(), signal })
     },
   }
   const jobs = [
@@ -202,6 +204,7 @@ export async function runIdentity(first: Credentials, parts: IdentityParts): Pro
     serverOptions: tls.serverOptions,
     clientOptions: tls.clientOptions,
     peerOf: tls.peerOf,
+    ...tls.grpcAndFetch,
     updateEvictions: async (list) => {
       await evictions.update(list, () => current)
       await follow()

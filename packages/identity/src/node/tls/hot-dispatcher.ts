@@ -1,7 +1,7 @@
 import { EventEmitter } from 'node:events'
 import type { TLSSocket } from 'node:tls'
 import { keepAlive } from '@leastwise/base/node'
-import type { HotTls } from '../hot-tls-types.ts'
+import type { Dialer, HotTls } from '../hot-tls-types.ts'
 import type { AlpnProtocol, ManagerServerName } from '../tls-options.ts'
 import { type DialSettings, dialSettingsOf } from './stock-settings.ts'
 import { whenAdmitted } from './when-admitted.ts'
@@ -37,7 +37,7 @@ export interface HotConnectorOptions {
 const KEEP_ALIVE_DELAY_MS = 60_000
 
 /** @param opened - Called with each new connection, before its handshake. */
-function createConnector(hot: HotTls, options: HotConnectorOptions, opened: (socket: TLSSocket) => void): Connector {
+function createConnector(hot: Dialer, options: HotConnectorOptions, opened: (socket: TLSSocket) => void): Connector {
   const { protocols = ['http/1.1'], servername = 'swarm-manager' } = options
   const { timeout, ...settings } = dialSettingsOf(options.connect ?? {})
   const tcp: { keepAlive: boolean; keepAliveInitialDelay: number } = {
@@ -113,7 +113,7 @@ function settle(work: Promise<unknown>, done: Done | undefined): Promise<null> |
  * @param create - Creates a `Client`, `Pool` or `Agent` with this connector as its option `connect`.
  */
 export function hotDispatcher<Dispatcher extends ClosableDispatcher>(
-  hot: HotTls,
+  hot: Dialer,
   create: (connect: Connector) => Dispatcher,
   options: HotConnectorOptions = {},
 ): HotDispatcher<Dispatcher> {

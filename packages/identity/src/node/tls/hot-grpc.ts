@@ -1,6 +1,6 @@
 import type { Socket } from 'node:net'
-import { createSecureContext, type PeerCertificate, type SecureContext, type Server, type TLSSocket } from 'node:tls'
-import type { HotTls } from '../hot-tls-types.ts'
+import { createSecureContext, type PeerCertificate, type SecureContext, type TLSSocket } from 'node:tls'
+import type { Dialer } from '../hot-tls-types.ts'
 import { type GrpcCredentials, replaceGrpcHandshake, watchGrpcCall } from '../private-fields.ts'
 import type { ManagerServerName } from '../tls-options.ts'
 import { whenAdmitted } from './when-admitted.ts'
@@ -50,7 +50,7 @@ export interface HotGrpcOptions {
  * @param grpc - The module `@grpc/grpc-js`, which this package does not depend on.
  */
 export function hotGrpcChannel<Channel extends GrpcChannel>(
-  hot: HotTls,
+  hot: Dialer,
   grpc: GrpcModule<Channel>,
   options: HotGrpcOptions,
 ): Channel {
@@ -111,7 +111,7 @@ export function hotGrpcChannel<Channel extends GrpcChannel>(
   return followed as Channel
 }
 
-const secure = async (hot: HotTls, socket: Socket, servername: ManagerServerName): Promise<TLSSocket> =>
+const secure = async (hot: Dialer, socket: Socket, servername: ManagerServerName): Promise<TLSSocket> =>
   await new Promise((resolve, reject) => {
     const made = hot.dial({ socket, servername })
     whenAdmitted(made, (error) => {
@@ -119,60 +119,3 @@ const secure = async (hot: HotTls, socket: Socket, servername: ManagerServerName
       else reject(error)
     })
   })
-
-/** The methods of a connection injector of `@grpc/grpc-js` that {@link serveGrpc} needs. */
-export interface GrpcInjector {
-  injectConnection: (connection: TLSSocket) => void
-  /** Stops accepting connections, and closes the open ones when their calls have ended. */
-  destroy: () => void
-}
-
-/**
- * Passes the connections of a `node:tls` server to a server of `@grpc/grpc-js`. So each peer is checked before gRPC
- * gets the connection.
- *
- * @param server - A server with {@link HotTls.serverOptions}, which may already be listening. This function calls
- *   `hot.serve` for it.
- * @param createInjector - Returns a new connection injector of the gRPC server. Use insecure credentials, because the
- *   connection already has TLS. It is called once for each identity, and again after one of the injector's connections
- *   was drained.
- * @returns A function that detaches the server. Call it when the server closes.
- */
-export function serveGrpc(hot: HotTls, server: Server, createInjector: () => GrpcInjector): () => void {
-  let injector: GrpcInjector | null = null
-  const once = (made: GrpcInjector): (() => void) => {
-    let ended = false
-    return () => {
-      if (!ended) made.destroy()
-      ended = true
-    }
-  }
-  let end = (): void => undefined
-  const onConnection = (socket: TLSSocket): void => {
-    if (socket.destroyed) return
-    if (injector === null) {
-      injector = createInjector()
-      end = once(injector)
-    }
-    const [into, finish] = [injector, end]
-    into.injectConnection(socket)
-    hot.finishWith(socket, () => {
-      if (injector === into) injector = null
-      finish()
-    })
-  }
-  server.on('secureConnection', onConnection)
-  const leave = hot.serve(server)
-  const unfollow = hot.follow({
-    swap: () => {
-      // The former injector keeps serving its connections until they are drained.
-      injector = null
-    },
-  })
-  return () => {
-    server.off('secureConnection', onConnection)
-    leave()
-    unfollow()
-    end()
-  }
-}

@@ -1,11 +1,11 @@
 import type { TLSSocket } from 'node:tls'
-import type { HotTls } from '../hot-tls-types.ts'
+import type { Dialer } from '../hot-tls-types.ts'
 
 /**
  * Calls `retire` when a client connection must take no more requests, because the identity has changed or the
  * connection is being drained.
  */
-export function whenRetired(hot: HotTls, socket: TLSSocket, retire: () => void): void {
+export function whenRetired(hot: Dialer, socket: TLSSocket, retire: () => void): void {
   hot.finishWith(socket, retire)
   socket.once('close', hot.follow({ swap: retire }))
 }

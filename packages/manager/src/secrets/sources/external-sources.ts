@@ -1,5 +1,5 @@
 import { setMaxListeners } from 'node:events'
-import { checkHasProperty } from '@leastwise/contract'
+import { checkHasProperty } from '@leastwise/base'
 import type { ManagerComponents } from '../../ports/components.ts'
 import type { SecretSource } from '../../sources/secret-source.ts'
 import { followSources } from './follow-sources.ts'

@@ -1,0 +1,145 @@
+import { createServer, type Server, type TLSSocket, type TlsOptions } from 'node:tls'
+import { checkHasProperty } from '@leastwise/base'
+import type { HotTls } from '../hot-tls-types.ts'
+import { onCertificateRead } from '../private-fields.ts'
+
+/** The methods of a connection injector of `@grpc/grpc-js` that {@link serveGrpc} needs. */
+export interface GrpcInjector {
+  injectConnection: (connection: TLSSocket) => void
+  /** Stops accepting connections, and closes the open ones when their calls have ended. */
+  destroy: () => void
+}
+
+/** The part of a `@grpc/grpc-js` server that this package uses. */
+export interface GrpcServer {
+  createConnectionInjector: (credentials: never) => GrpcInjector
+}
+
+/** The part of the module `@grpc/grpc-js` that servers use. Pass the whole module. */
+export interface GrpcServerModule {
+  readonly ServerCredentials: { readonly createInsecure: () => unknown }
+}
+
+/** A call, as a `@grpc/grpc-js` server passes it to its handlers. */
+export interface GrpcCall {
+  getAuthContext: () => { readonly sslPeerCertificate?: { readonly fingerprint256: string } | undefined }
+  getPeer?: () => string
+}
+
+/** The connections by the certificate objects that they have returned. A gRPC call has that object, and no socket. */
+const socketsByCertificate = new WeakMap<object, TLSSocket>()
+
+/**
+ * The open connections whose certificate TLS has refused, by the peer's address. gRPC hides such a certificate. An
+ * address is not unique, but it only selects the reason for a refusal: no check accepts one of these connections.
+ */
+const untrustedSocketsByAddress = new Map<string, TLSSocket>()
+
+function remember(socket: TLSSocket): void {
+  if (socket.authorized) {
+    onCertificateRead(socket, (certificate) => socketsByCertificate.set(certificate, socket))
+    return
+  }
+  const address = `${socket.remoteAddress}:${socket.remotePort}`
+  untrustedSocketsByAddress.set(address, socket)
+  socket.once('close', () => untrustedSocketsByAddress.delete(address))
+}
+
+/**
+ * Returns the connection of a gRPC call, for example for {@link peerOf}. Returns `null` if the call has ended, or if
+ * its connection came from neither {@link serveGrpc} nor {@link createGrpcServer}.
+ */
+export function socketOfGrpcCall(call: GrpcCall): TLSSocket | null {
+  const certificate = call.getAuthContext().sslPeerCertificate
+  if (certificate !== undefined) return socketsByCertificate.get(certificate) ?? null
+  return untrustedSocketsByAddress.get(call.getPeer?.() ?? '') ?? null
+}
+
+/** Passes connections to a gRPC server. */
+interface GrpcConnections {
+  readonly inject: (socket: TLSSocket) => void
+  /** Closes each open connection after its calls have ended. */
+  readonly drain: () => void
+}
+
+function createGrpcConnections(hot: HotTls, createInjector: () => GrpcInjector): GrpcConnections {
+  const finishers = new Set<() => void>()
+  return {
+    inject: (socket) => {
+      if (socket.destroyed) return
+      remember(socket)
+      // Each connection gets its own injector, because an injector cannot drain only one of its connections.
+      const injector = createInjector()
+      const finish = (): void => {
+        if (finishers.delete(finish)) injector.destroy()
+      }
+      finishers.add(finish)
+      injector.injectConnection(socket)
+      hot.finishWith(socket.once('close', finish), finish)
+    },
+    drain: () => {
+      for (const finish of finishers) finish()
+    },
+  }
+}
+
+/**
+ * Passes the connections of a `node:tls` server to a server of `@grpc/grpc-js`. So each peer is checked before gRPC
+ * gets the connection.
+ *
+ * @param server - A server with {@link HotTls.serverOptions}, which may already be listening. This function calls
+ *   `hot.serve` for it.
+ * @param createInjector - Returns a new connection injector of the gRPC server. Use insecure credentials, because the
+ *   connection already has TLS. It is called once for each connection.
+ * @returns A function that detaches the server, and drains its connections. Call it when the server closes.
+ */
+export function serveGrpc(hot: HotTls, server: Server, createInjector: () => GrpcInjector): () => void {
+  const { inject, drain } = createGrpcConnections(hot, createInjector)
+  server.on('secureConnection', inject)
+  const leave = hot.serve(server)
+  return () => {
+    server.off('secureConnection', inject)
+    leave()
+    drain()
+  }
+}
+
+/**
+ * Creates a `node:tls` server that passes its connections to a server of `@grpc/grpc-js`. Its `close` also drains the
+ * connections.
+ *
+ * @param call - The name of the calling method, for error messages.
+ * @param tls - The server's `options`, and a function that returns the {@link HotTls} that serves the server.
+ * @throws TypeError if `grpc` is not the module, or `service` is not one of its servers.
+ */
+export function createGrpcServer(
+  call: string,
+  grpc: GrpcServerModule,
+  service: GrpcServer,
+  tls: { readonly options: TlsOptions; readonly serve: (server: Server) => HotTls },
+): Server {
+  checkHasProperty(call, 'the module @grpc/grpc-js itself', grpc, 'ServerCredentials')
+  checkHasProperty(call, 'a server of gRPC', service, 'createConnectionInjector')
+  const server = createServer({ ...tls.options, ALPNProtocols: ['h2'] })
+  // The gRPC credentials are "insecure" because the socket already has TLS.
+  const { inject, drain } = createGrpcConnections(tls.serve(server), () =>
+    service.createConnectionInjector(grpc.ServerCredentials.createInsecure() as never),
+  )
+  let isClosing = false
+  server.on('listening', () => {
+    isClosing = false
+  })
+  server.on('secureConnection', (socket) => {
+    inject(socket)
+    // The handshake began before `close`.
+    if (isClosing) drain()
+  })
+  const close = server.close.bind(server)
+  // gRPC clients keep their connections open, so `close` would wait for them without the drain.
+  server.close = (closed) => {
+    isClosing = true
+    drain()
+    return close(closed)
+  }
+  return server
+}

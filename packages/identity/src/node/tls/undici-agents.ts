@@ -1,0 +1,79 @@
+import { checkClientSettings } from '@leastwise/base'
+import type { Dialer } from '../hot-tls-types.ts'
+import type { ManagerServerName } from '../tls-options.ts'
+import { type ClosableDispatcher, type Connector, hotDispatcher } from './hot-dispatcher.ts'
+import type { DialSettings } from './stock-settings.ts'
+
+/** The part of the module `undici` that this package uses. Pass the whole module. */
+export interface UndiciModule<Dispatcher> {
+  readonly Agent: new (options: { readonly connect: Connector }) => Dispatcher
+}
+
+/** Options of an `undici` `Agent`. `connect` holds TLS and TCP settings, and cannot be a function. */
+export interface DispatcherOptions {
+  readonly connect?: DialSettings
+  readonly [option: string]: unknown
+}
+
+/**
+ * Returns an `Agent` of `undici`. With options, each call creates a new one. Without options, all calls share one until
+ * it is closed.
+ */
+export type UndiciAgents = <Dispatcher extends ClosableDispatcher>(
+  undici: UndiciModule<Dispatcher>,
+  options?: DispatcherOptions,
+) => Dispatcher
+
+type SharedDispatcher = ClosableDispatcher & { readonly closed?: boolean; readonly destroyed?: boolean }
+
+/**
+ * Creates a source of `undici` agents that always use the current identity of `hot`.
+ *
+ * @param call - The name of the calling method, for error messages.
+ * @param servername - The name that each server's certificate must have.
+ * @param ended - Returns the error for all further connections, or `null` while connections are allowed.
+ */
+export function createUndiciAgents(
+  call: string,
+  hot: Dialer,
+  servername: ManagerServerName,
+  ended: () => Error | null = () => null,
+): UndiciAgents {
+  const shared = new WeakMap<object, SharedDispatcher>()
+
+  const create = <Dispatcher extends ClosableDispatcher>(
+    undici: UndiciModule<Dispatcher>,
+    { connect: settings = {}, ...options }: DispatcherOptions,
+  ): Dispatcher => {
+    checkClientSettings(call, 'connect', settings)
+    const open = (connect: Connector): Dispatcher =>
+      new undici.Agent({
+        ...options,
+        connect: (target, done) => {
+          const reason = ended()
+          if (reason === null) connect(target, done)
+          else done(reason, null)
+        },
+      })
+    // These options are passed on explicitly, because `undici` gives them only to its built-in connector.
+    const { allowH2, autoSelectFamily, autoSelectFamilyAttemptTimeout, connectTimeout, socketPath } = options
+    const connect = { autoSelectFamily, autoSelectFamilyAttemptTimeout, timeout: connectTimeout, path: socketPath }
+    return hotDispatcher(hot, open, {
+      servername,
+      protocols: allowH2 === true ? ['http/1.1', 'h2'] : ['http/1.1'],
+      connect: { ...(connect as DialSettings), ...settings },
+    }).dispatcher
+  }
+
+  return (undici, options) => {
+    if (options !== undefined) {
+      checkClientSettings(call, 'options', options)
+      return create(undici, options)
+    }
+    const known = shared.get(undici)
+    const isUsable = known !== undefined && known.closed !== true && known.destroyed !== true
+    const dispatcher = isUsable ? known : create(undici, {})
+    shared.set(undici, dispatcher)
+    return dispatcher as InstanceType<typeof undici.Agent>
+  }
+}
