@@ -5,6 +5,7 @@
 import { isBytes, tagOf } from './realms.ts'
 
 const isString = (value: unknown): value is string => typeof value === 'string'
+const isStringOrBytes = (value: unknown): boolean => isString(value) || isBytes(value)
 const isFunction = (value: unknown): boolean => typeof value === 'function'
 const isWholeNumber = (value: unknown): value is number => Number.isSafeInteger(value) && (value as number) >= 0
 const isObject = (value: unknown): value is object =>
@@ -124,15 +125,15 @@ export const OPTION_TYPES = {
   anything: (): boolean => true,
   'a function': (value: unknown): boolean => isFunction(value),
   'a string': (value: unknown): value is string => isString(value),
-  'a string or bytes': (value: unknown): boolean => isString(value) || isBytes(value),
+  'a string or bytes': (value: unknown): boolean => isStringOrBytes(value),
   'a whole number': (value: unknown): boolean => isWholeNumber(value),
   'a whole number from 1 up': (value: unknown): boolean => isWholeNumber(value) && value >= 1,
   'an object': (value: unknown): value is object => isRecord(value),
   'the path of a directory': (value: unknown): boolean => isString(value) && value !== '' && !value.includes('\0'),
   'an unlock key or a pair of keys': (value: unknown): boolean =>
     Array.isArray(value)
-      ? value.length >= 1 && value.length <= 2 && Array.from(value).every((key) => isString(key) || isBytes(key))
-      : isString(value) || isBytes(value),
+      ? value.length >= 1 && value.length <= 2 && Array.from(value).every(isStringOrBytes)
+      : isStringOrBytes(value),
 }
 
 /** Like {@link describeType}, in the words of {@link OPTION_TYPES}. */

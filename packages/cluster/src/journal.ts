@@ -21,17 +21,18 @@ function rethrow(error: unknown): never {
 }
 
 /** Throws the `TokenError` for a malformed key. A key of another type is left to the journal, which refuses it. */
-function checkUnlockKey(options: unknown): void {
-  const { unlockKey } = Object(options) as { readonly unlockKey?: unknown }
+function checkUnlockKey(unlockKey: unknown): void {
   if (typeof unlockKey === 'string' || isBytes(unlockKey))
     parseUnlockKey(extractCredential('unlock key', unlockKey))[Symbol.dispose]()
 }
+
+const unlockKeyOf = (options: unknown): unknown => Reflect.get(Object(options) as object, 'unlockKey')
 
 /** See `openJournal` in `opening.ts`. */
 export async function openJournal<State, Event, Command>(
   options: JournalOptions<State, Event, Command>,
 ): Promise<DeciderJournal<State, Command, Event>> {
-  checkUnlockKey(options)
+  for (const key of [unlockKeyOf(options)].flat()) checkUnlockKey(key)
   const journal = await openInRaftlog(options).catch((error: unknown) => {
     throw toClusterError(error, 'DISK_FULL')
   })
@@ -48,7 +49,7 @@ export async function openJournal<State, Event, Command>(
     },
     commit: async (command) => await journal.commit(command).catch(rethrow),
     lock: async (next) => {
-      checkUnlockKey(next)
+      checkUnlockKey(unlockKeyOf(next))
       await journal.lock(next)
     },
     unlock: journal.unlock,

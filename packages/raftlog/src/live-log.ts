@@ -140,6 +140,10 @@ export function liveLog({ log, segments, snapshot: found, repair, turn, unlock }
     await changeKey(fromHost, { signal, ...(wrapper === undefined ? {} : { wrapper }) })
   }
 
+  const encryptAllAgain = async (wrapper: KeyWrapper): Promise<void> => {
+    await changeKey(async () => await readNewest(log, () => kept?.at ?? null), { wrapper, isWhole: true })
+  }
+
   const close = async (): Promise<void> => {
     try {
       await maintain(loop.drained)
@@ -259,7 +263,7 @@ export function liveLog({ log, segments, snapshot: found, repair, turn, unlock }
       await maintain(async () => {
         const wasOpen = isClear(log.keys.wrapper().id) && !isClear(wrapper.id)
         if (wasOpen || log.keys.state().phase === 'rotating') {
-          await changeKey(async () => await readNewest(log, () => kept?.at ?? null), { wrapper, isWhole: true })
+          await encryptAllAgain(wrapper)
           return
         }
         const key = await log.keys.rewrapped(wrapper)
@@ -271,7 +275,7 @@ export function liveLog({ log, segments, snapshot: found, repair, turn, unlock }
       checkWritable()
       checkLock(wrapper)
       await maintain(async () => {
-        await rotate(options, wrapper)
+        await (options === undefined ? encryptAllAgain(wrapper) : rotate(options, wrapper))
       })
     },
     close: async () => {

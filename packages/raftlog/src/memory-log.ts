@@ -164,7 +164,8 @@ export function memoryLog(): SealedLog {
       await Promise.resolve()
     },
     lock: async (_wrapper, options) => {
-      await rotate(options)
+      if (options === undefined) check()
+      else await rotate(options)
     },
     close,
     [Symbol.asyncDispose]: close,

@@ -42,7 +42,7 @@ const calls: readonly Call[] = [
   [openJournal, [{ ...sum, directory: 'a\0b' }], /^openJournal: directory is a string; give the path/],
   [openJournal, [{ ...sum, evolve: 'sum' }], /^openJournal: evolve is a string; give a function/],
   [openJournal, [{ ...sum, initial: Promise.resolve(0) }], /^openJournal: initial: Promise cannot be kept/],
-  [openJournal, [{ ...sum, unlockKey: null }], /^openJournal: unlockKey is null; give a string or bytes/],
+  [openJournal, [{ ...sum, unlockKey: null }], /^openJournal: unlockKey is null; give an unlock key or a pair of keys/],
   [openJournal, [{ ...sum, unlockKey: 'heron' }], 'UNLOCK_KEY_MALFORMED'],
   [journal.append, [-1], /evolve has to return the next state/],
   [journal.append, [undefined], /^journal.append: undefined cannot be kept; give strings, numbers/],

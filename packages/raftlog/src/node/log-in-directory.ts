@@ -1,20 +1,17 @@
-import { hash } from 'node:crypto'
 import { existsSync, readdirSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { decodeUnlockKey, findCredential } from '@leastwise/base'
 import {
   prepareDataDirectory,
   resolveDataDirectory,
   retryUntilDirectoryFree,
   syncDirectory,
-  systemRandom,
 } from '@leastwise/base/node'
 import { RaftLogError, type RaftLogErrorCode } from '../errors.ts'
-import { type DerivedKeyWrapper, derivedKeyWrapper } from '../keys/derived-wrapper.ts'
 import { clearWrapper } from '../keys/key-wrapper.ts'
 import type { SealedLog } from '../sealed-log.ts'
 import { fileKeyStore } from './file-key-store.ts'
 import { createLog, type LogOptions, openLog } from './open-log.ts'
+import { createUnlockKeys } from './unlock-keys.ts'
 
 /** The kind of log in a directory. It is also the log's id, so a log of one kind never opens as the other kind. */
 type LogKind = 'journal' | 'raft-storage'
@@ -22,20 +19,8 @@ type LogKind = 'journal' | 'raft-storage'
 /** Options of {@link openLogInDirectory}. */
 export interface LogDirectoryOptions {
   readonly directory: string
-  readonly unlockKey?: string | undefined
+  readonly unlockKey?: string | readonly string[] | undefined
   readonly waitForDirectoryMs?: number | undefined
-}
-
-/** Returns the key wrapper (which encrypts other keys) for an unlock key, and wipes the parsed unlock key. */
-export function createUnlockKeyWrapper(unlockKey: string): DerivedKeyWrapper {
-  const text = findCredential('unlock key', unlockKey, (message) => new RaftLogError('UNLOCK_KEY_MALFORMED', message))
-  const key = decodeUnlockKey(text, RaftLogError)
-  try {
-    // A hash object would keep its last block of input in memory. The one-shot `hash` does not.
-    return derivedKeyWrapper(key, systemRandom, (data) => hash('sha512', data, 'buffer'))
-  } finally {
-    key.fill(0)
-  }
 }
 
 const hasLogErrorCode = (error: unknown, code: RaftLogErrorCode): boolean =>
@@ -98,24 +83,24 @@ async function openOrCreateLog(kind: LogKind, directory: string, wrapper: LogOpt
 
 /**
  * Opens the log in a directory that also holds its key file. With an unlock key, a new log is locked from the start.
+ * With `[next, former]`, a log that is locked with `former` is locked with `next` before this function resolves.
  */
 export async function openLogInDirectory(kind: LogKind, options: LogDirectoryOptions): Promise<SealedLog> {
   const { directory: path, unlockKey, waitForDirectoryMs } = options
   if (unlockKey === undefined && 'unlockKey' in options)
     process.emitWarning(`unlockKey is undefined, so a new ${kind} in ${path} is not locked`)
-  const given = unlockKey === undefined ? null : createUnlockKeyWrapper(unlockKey)
+  const given = unlockKey === undefined ? null : createUnlockKeys(unlockKey)
   try {
     const directory = resolveDataDirectory(path)
     prepareDataDirectory(directory, 'journal', RaftLogError)
     const log = await retryUntilDirectoryFree(
       { waitForDirectoryMs },
-      async () => await openOrCreateLog(kind, directory, given ?? clearWrapper),
+      async () => await openOrCreateLog(kind, directory, given?.opener ?? clearWrapper),
     )
-    if (given !== null)
-      await log.rewrap(given).catch(async (error: unknown) => {
-        await log.close()
-        throw error
-      })
+    await given?.lockWithNext(log).catch(async (error: unknown) => {
+      await log.close()
+      throw error
+    })
     return log
   } finally {
     given?.forget()

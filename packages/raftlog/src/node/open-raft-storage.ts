@@ -9,16 +9,17 @@ export interface RaftStorageOptions {
   readonly directory: string
   /**
    * The unlock key, which encrypts the storage's data key. A new storage is then locked from the start, and does not
-   * open without this key.
+   * open without this key. With `[next, former]`, the storage opens with either key, and is then locked with `next`
+   * only.
    */
-  readonly unlockKey?: string
+  readonly unlockKey?: string | readonly string[]
   /** How long to wait while another process has the storage open, in milliseconds. The default is 0. */
   readonly waitForDirectoryMs?: number
 }
 
 const STORAGE_OPTION_TYPES = {
   directory: 'the path of a directory',
-  unlockKey: 'a string or bytes?',
+  unlockKey: 'an unlock key or a pair of keys?',
   waitForDirectoryMs: 'a whole number?',
 } as const
 

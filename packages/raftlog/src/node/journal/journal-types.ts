@@ -18,9 +18,10 @@ export interface JournalOptions<State, Event, Command = never> extends Versioned
   readonly decide?: (state: State, command: Command) => readonly Event[]
   /**
    * The unlock key, which encrypts the journal's data key. A new journal is then locked from the start. A locked
-   * journal does not open without this key.
+   * journal does not open without this key. With `[next, former]`, the journal opens with either key, and is then
+   * locked with `next` only.
    */
-  readonly unlockKey?: string
+  readonly unlockKey?: string | readonly string[]
 }
 
 /**

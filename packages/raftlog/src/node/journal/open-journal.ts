@@ -17,7 +17,8 @@ import { MAX_ENTRY_BYTES, type Snapshot } from '../../entry.ts'
 import { RaftLogError } from '../../errors.ts'
 import { clearWrapper } from '../../keys/key-wrapper.ts'
 import type { SealedLog } from '../../sealed-log.ts'
-import { createUnlockKeyWrapper, openLogInDirectory } from '../log-in-directory.ts'
+import { openLogInDirectory } from '../log-in-directory.ts'
+import { createUnlockKeyWrapper } from '../unlock-keys.ts'
 import { applyEntry, decodeSnapshot, encodeEntry, encodeSnapshot } from './journal-records.ts'
 import type { DeciderJournal, JournalOptions } from './journal-types.ts'
 
@@ -29,7 +30,7 @@ const JOURNAL_OPTION_TYPES = {
   migrate: 'a function?',
   previous: 'an object?',
   recover: 'a function?',
-  unlockKey: 'a string or bytes?',
+  unlockKey: 'an unlock key or a pair of keys?',
   version: 'a whole number from 1 up?',
   waitForDirectoryMs: 'a whole number?',
 } as const
