@@ -16,7 +16,7 @@ export const IDENTITY_ERROR_CODES = [
   // attributes.
   'CSR_TOO_LARGE',
   // The request has a key type or signature algorithm that nodes cannot use. Cause: The key is RSA or P-521. Remedy:
-  // Generate a P-256, P-384 or Ed25519 key.
+  // Generate a P-256, P-384 or Ed25519 key. `openCa` accepts an RSA key of 2,048 to 8,192 bits with `rsa: true`.
   'CSR_KEY_UNSUPPORTED',
   // The certificate request is not signed by the key in it. Cause: The request was changed, or it was signed with
   // another key. Remedy: Sign the request with its own key.

@@ -23,6 +23,7 @@ const PACKAGES = {
   initdb: 'postgresql-15',
   ip: 'iproute2',
   jq: 'jq',
+  keytool: 'openjdk-17-jre-headless',
   mariadb: 'mariadb-client-core',
   mariadbd: 'mariadb-server-core',
   nginx: 'nginx',

@@ -54,7 +54,8 @@ export interface Csr {
 // Limit (Certificates): certificate request in DER | $ | `CSR_TOO_LARGE`
 export const MAX_CSR_BYTES: number = 8 * 1024
 
-const DOCUMENT: DerText = {
+/** The PEM label, the size limit and the error codes of a CSR. */
+export const CSR_DOCUMENT: DerText = {
   label: 'CERTIFICATE REQUEST',
   maxBytes: MAX_CSR_BYTES,
   tooLarge: 'CSR_TOO_LARGE',
@@ -77,11 +78,11 @@ const NO_ATTRIBUTES = encodeElement(explicit(0))
  * @see RFC 2986 section 4
  */
 export function parseCsr(input: string | Uint8Array): Csr {
-  return readCsr(readDocument(input, DOCUMENT))
+  return readCsr(readDocument(input, CSR_DOCUMENT))
 }
 
 function readCsr(der: Uint8Array<ArrayBuffer>): Csr {
-  const reader = openDer(der, DOCUMENT.refusal)
+  const reader = openDer(der, CSR_DOCUMENT.refusal)
   const afterAll = descend(reader, SEQUENCE)
   const tbsAt = reader.at
   const afterInfo = descend(reader, SEQUENCE)

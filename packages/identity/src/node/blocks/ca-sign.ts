@@ -1,8 +1,8 @@
-import { checkObject, checkOption, checkWholeNumber, formatHex } from '@leastwise/base'
+import { checkObject, checkWholeNumber, formatHex } from '@leastwise/base'
 import { systemDigest } from '@leastwise/base/node'
 import { checkNodeId, checkRole } from '../../argument-checks.ts'
 import { IdentityError } from '../../errors.ts'
-import { type Csr, parseCsr, verifyCsr } from '../../issuing/csr.ts'
+import { type Csr, verifyCsr } from '../../issuing/csr.ts'
 import type { NodeId } from '../../membership/node-identity.ts'
 import { systemVerifier } from '../signer.ts'
 import { authorityOf, type CaEvent, type CaState, type CertificateIssued } from './ca-events.ts'
@@ -10,9 +10,9 @@ import { type Issuers, MIN_CA_LIFETIME_MS } from './ca-issuers.ts'
 import type { CaLog } from './ca-log.ts'
 import { planCertificate, type WantedCertificate } from './ca-nodes.ts'
 import { decideConfirmation, targetOf } from './ca-rotation.ts'
-import type { Ca, CaGrant } from './ca-types.ts'
-import { readPem, TYPES, type X509Input } from './given-files.ts'
+import type { Ca, CaGrant, CaOptions } from './ca-types.ts'
 import { listSignerId } from './list-roots.ts'
+import { readRequest } from './read-request.ts'
 import { confirmsRoot } from './root-confirmation.ts'
 
 export function checkLifetime(lifetimeMs: number): void {
@@ -47,16 +47,10 @@ function checkGrant(grant: CaGrant, clusterId: string, signerId: string): void {
     throw new IdentityError('NODE_EXISTS', 'the CA signs its lists with this id; choose another one')
 }
 
-function readCsr(csr: X509Input | Csr): Csr {
-  const given = (Reflect.get(Object(csr) as object, 'der') ?? csr) as X509Input
-  checkOption('ca.sign', 'csr', given, 'PEM, DER or an object of @peculiar/x509', TYPES)
-  return parseCsr(readPem('certificate request', given, 'csr'))
-}
-
 const issuingRootOf = ({ roots }: CaState): string => roots.at(-1)?.certificate ?? ''
 
 /** Returns `ca.sign`. */
-export function createSign(log: CaLog, issuers: Issuers): Ca['sign'] {
+export function createSign(log: CaLog, issuers: Issuers, options: Pick<CaOptions, 'rsa'>): Ca['sign'] {
   const { clusterId } = authorityOf(log.state())
   const signerId = listSignerId(clusterId)
 
@@ -81,7 +75,7 @@ export function createSign(log: CaLog, issuers: Issuers): Ca['sign'] {
     checkGrant(grant, clusterId, signerId)
     const { role, lifetimeMs = issuers.lifetimeMs } = grant
     checkLifetime(lifetimeMs)
-    const csr = readCsr(given)
+    const csr = await readRequest(given, options)
     await verifyCsr(csr, systemVerifier)
     const nodeId = grant.nodeId as NodeId
     const wanted = { nodeId, role, request: `${formatHex(systemDigest.sha256(csr.publicKey), 0, 16)} ${lifetimeMs}` }

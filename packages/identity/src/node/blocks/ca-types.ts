@@ -8,6 +8,8 @@ import type { X509Input } from './given-files.ts'
 export interface CaOptions extends BlockOptions, CaRootOptions {
   /** The lifetime of the certificates, from 10 seconds up. The default is 90 days. */
   readonly lifetimeMs?: number
+  /** If true, `sign` also accepts requests with an RSA key of 2,048 to 8,192 bits. The default is false. */
+  readonly rsa?: boolean
 }
 
 /**

@@ -1,4 +1,4 @@
-import { isBytes, OPTION_TYPES } from '@leastwise/base'
+import { isBytes, OPTION_TYPES, type ValueCheck } from '@leastwise/base'
 import { IdentityError } from '../../errors.ts'
 import { type PemFileKind, pemInFile } from '../../pem-file.ts'
 
@@ -13,9 +13,11 @@ const isX509Input = (value: unknown): boolean =>
   Object.prototype.toString.call(Reflect.get(Object(value) as object, 'rawData')) === '[object ArrayBuffer]'
 
 /** The option types of `openCa` and `openIdentity`, for `checkOptions`. */
-export const TYPES: typeof OPTION_TYPES & { readonly 'PEM, DER or an object of @peculiar/x509': typeof isX509Input } = {
+export const TYPES: typeof OPTION_TYPES &
+  Readonly<Record<'PEM, DER or an object of @peculiar/x509' | 'true or false', ValueCheck>> = {
   ...OPTION_TYPES,
   'PEM, DER or an object of @peculiar/x509': isX509Input,
+  'true or false': (value) => typeof value === 'boolean',
 }
 
 /** No accepted file comes near this size, also in UTF-16 and with text around the PEM blocks. */

@@ -27,6 +27,7 @@ const OPTIONS = {
   nextKey: 'anything?',
   external: 'an object?',
   crypto: 'an object?',
+  rsa: 'true or false?',
 } as const
 
 /** Creates or imports the root of a new CA, and returns its first event. */
@@ -94,7 +95,7 @@ export async function openCa(options: WithStorage<CaOptions>): Promise<Ca> {
     })
     const issuers = await openIssuers(options, log.state(), lifetimeMs)
     const publisher = createCaPublisher(log, issuers)
-    const sign = createSign(log, issuers)
+    const sign = createSign(log, issuers, options)
 
     const ca: Ca = {
       get trustBundle() {
