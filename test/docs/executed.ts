@@ -16,6 +16,7 @@ export const EXECUTED: Readonly<Record<string, readonly string[]>> = {
     'docs/blocks/one-package.md',
     'docs/blocks/place-secrets.md',
     'docs/blocks/raft.md',
+    'docs/blocks/root-rotation.md',
     'docs/concepts/join-tokens.md',
     'docs/guides/agents.md',
     'docs/guides/labels.md',
