@@ -17,6 +17,7 @@ export const EXECUTED: Readonly<Record<string, readonly string[]>> = {
     'docs/blocks/place-secrets.md',
     'docs/blocks/raft.md',
     'docs/blocks/root-rotation.md',
+    'docs/blocks/stores.md',
     'docs/concepts/join-tokens.md',
     'docs/guides/agents.md',
     'docs/guides/labels.md',
@@ -41,6 +42,7 @@ export const EXECUTED: Readonly<Record<string, readonly string[]>> = {
 
 /** The pages whose programs a test in `test/peers` runs. */
 export const EXECUTED_WITH_PEERS: readonly string[] = [
+  'docs/blocks/stores.md',
   'docs/guides/containers.md',
   'docs/guides/image-trust.md',
   'docs/guides/shared-token.md',
