@@ -1,7 +1,7 @@
 import { randomBytes } from 'node:crypto'
 import { cpSync, readdirSync, readFileSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
-import { type NodeEvent, openManager } from '@leastwise/cluster'
+import { type NodeEvent, openManager, openNode } from '@leastwise/cluster'
 import { systemClock } from '@leastwise/identity/node'
 import type { AssignedSecret, AssignmentSet, Task } from '@leastwise/swarm'
 import { openManagerLink } from '@leastwise/swarm/node'
@@ -10,6 +10,7 @@ import { openAgentWithDependencies } from '../../../packages/agent/src/api/agent
 import { SEALED_LABEL } from '../../../packages/contract/src/labels.ts'
 import { decodeAssignmentSet, encodeAssignmentSet } from '../../../packages/swarm/src/wire/assignments.ts'
 import { encrypt } from '../../../packages/trust/src/node/sealed/age.ts'
+import { isRoot } from '../../cluster/support/cluster-processes.ts'
 import { tempDir } from '../../support/temp-dir.ts'
 import { until } from '../../support/until.ts'
 import { createSealingZone } from '../../trust/sealing-support.ts'
@@ -107,6 +108,7 @@ async function takeOverManager() {
     }
     return {
       agent,
+      events,
       seen,
       time,
       nextRefusal,
@@ -252,5 +254,47 @@ describe('a malicious manager and a sealed secret', () => {
     expect(await nextRefusal(async () => await manager.tasks.create({ ...TASK, nodeId: agent.id }))).toBe(
       'TASK_UNTRUSTED',
     )
+  })
+
+  it('gets the result of a function, but not its error, once the node has held a granted sealed value', async () => {
+    const { openVictim, manager, publisher, serve, value } = await takeOverManager()
+    await publisher.sign({ pay: { handler: 'pay' } })
+    serve()
+    const { agent, events } = await openVictim()
+    let kept = 'nothing'
+    agent.run('pay', async ({ spec }) => {
+      if (spec === 'return') return { message: 'paid' }
+      if (spec === 'read') kept = String(await agent.secrets.get('db'))
+      throw Object.assign(new Error(`cannot use ${kept}`), { code: kept })
+    })
+    const run = async (spec: string): Promise<string> => {
+      const { id } = await manager.tasks.create({ handler: 'pay', spec }, { readyWithinMs: 30_000 })
+      return (await manager.tasks.ended(id)).message
+    }
+    expect(await run('throw')).toContain('cannot use nothing')
+    expect(await run('read')).toMatch(/^the handler failed: its node holds a sealed secret/)
+    await manager.secrets.revoke('db')
+    expect([await run('throw'), await run('return')]).toEqual([expect.not.stringContaining(value), 'paid'])
+    expect(JSON.stringify(events.filter(({ event }) => event === 'message-withheld'))).toContain(value)
+  })
+
+  // Without root, a machine may allow no isolation, and the node then starts no program.
+  it.skipIf(!isRoot)('gets no output of task.spawn from a node that holds a granted sealed value', async () => {
+    const { manager, publisher, serve, readerKey, value } = await takeOverManager()
+    await publisher.sign({ pay: { handler: 'pay' } })
+    serve()
+    const { token } = await manager.tokens.create({ role: 'worker', zone: 'pay' })
+    await using node = await openNode({
+      directory: join(tempDir(), 'n'),
+      managers: [manager.address],
+      token,
+      readerKey,
+    })
+    node.run('pay', async (task) => await task.spawn('/bin/echo', [String(await node.secrets.get('db'))]))
+    const { id } = await manager.tasks.create({ handler: 'pay' }, { readyWithinMs: 30_000 })
+    expect((await manager.tasks.ended(id)).state).toBe('complete')
+    let output = ''
+    for await (const { text } of manager.tasks.output(id)) output += text
+    expect([output.includes(value), output]).toEqual([false, expect.stringContaining('holds a sealed secret')])
   })
 })

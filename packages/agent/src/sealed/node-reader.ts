@@ -37,6 +37,8 @@ const invalidKeyError = (message: string, cause?: unknown): TrustError =>
 /** @throws TrustError `READER_KEY_INVALID` */
 export async function openNodeReader(readerKey: string | Uint8Array, settings: NodeSettings): Promise<NodeReader> {
   const key = await openReaderKey(readerKey)
+  // This stays true after a revocation, because the program may have kept a copy of the value.
+  let hasOpenedGrant = false
   const checkZone = (zone: string = key.zone): void => {
     if (zone !== key.zone)
       throw invalidKeyError(
@@ -67,9 +69,14 @@ export async function openNodeReader(readerKey: string | Uint8Array, settings: N
     },
     createLauncher: (policy, zone) => {
       checkZone(zone)
-      return createSealedLauncher(createValueVerifier(key, policy))
+      return createSealedLauncher(createValueVerifier(key, policy), () => hasOpenedGrant)
     },
     openGrants: (policy) => (parts) =>
-      createSealedGrants(createValueVerifier(key, policy), settings.unsealedSecrets ?? [], parts),
+      createSealedGrants(createValueVerifier(key, policy), settings.unsealedSecrets ?? [], {
+        ...parts,
+        onOpened: () => {
+          hasOpenedGrant = true
+        },
+      }),
   }
 }

@@ -42,7 +42,14 @@ const plainValueError = (name: string): Error =>
 export function createSealedGrants(
   verifier: ValueVerifier,
   unsealedNames: readonly string[],
-  { hasVersion, deliver, announce, clock, signal }: Parameters<OpenSealedGrants>[0],
+  {
+    hasVersion,
+    deliver,
+    announce,
+    clock,
+    signal,
+    onOpened,
+  }: Parameters<OpenSealedGrants>[0] & { readonly onOpened: () => void },
 ): SealedGrants {
   const unsealed = new Set(unsealedNames.map((name) => name.toLowerCase()))
   const refused = new Map<string, RefusedValue>()
@@ -51,7 +58,9 @@ export function createSealedGrants(
 
   const open = async (secret: AssignedSecret): Promise<AssignedSecret> => {
     const { [SEALED_LABEL]: _, ...labels } = secret.labels
-    return { ...secret, labels, value: await verifier.verify(secret.name, secret.value)() }
+    const value = await verifier.verify(secret.name, secret.value)()
+    onOpened()
+    return { ...secret, labels, value }
   }
   const refuse = (secret: AssignedSecret, error: Error, isFinal: boolean): AssignedSecret => {
     refused.set(secret.id, { secret, error, isFinal })

@@ -12,6 +12,7 @@ import {
   type LaunchOptions,
   type TaskLaunchInputs,
 } from '../tasks/deliver-and-start.ts'
+import { createGuardedStart } from './guard-function.ts'
 import { type OpenedValues, openTaskValues } from './task-values.ts'
 import { createRecheckBackoff, toRefusalEvent, type ValueVerifier } from './value-verifier.ts'
 
@@ -126,11 +127,16 @@ function createRefusalTracker(taskId: string, { announce, reporter, clock }: Lau
   }
 }
 
-/** Returns the function that starts tasks on a node with a reader key. */
-export function createSealedLauncher(verifier: ValueVerifier): AdmittedLaunch {
+/**
+ * Returns the function that starts tasks on a node with a reader key.
+ *
+ * @param holdsSealedValue - Whether the node's own program may have a sealed value.
+ */
+export function createSealedLauncher(verifier: ValueVerifier, holdsSealedValue: () => boolean): AdmittedLaunch {
+  const start = createGuardedStart(holdsSealedValue)
   const opened: OpenedValues = new Map()
   return async (task, options, inputs, admitted) => {
-    if (sealedFilesOf(task).length === 0) return await deliverAndStart(task, options, inputs)
+    if (sealedFilesOf(task).length === 0) return await start(task, options, inputs)
     const names = readSealedNames(task)
     const over = joinSignals(inputs.signal)
     const refusals = createRefusalTracker(task.id, options, inputs)
@@ -156,7 +162,7 @@ export function createSealedLauncher(verifier: ValueVerifier): AdmittedLaunch {
       }
       await waitForAgreement(check, verifier, { signal: over.signal, clock: options.clock })
       isAgreed = true
-      const launch = admitted?.isOutputOpen === true ? deliverAndStart : launchWithoutReports
+      const launch = admitted?.isOutputOpen === true ? start : launchWithoutReports
       const launched = await launch(task, options, { ...inputs, reader })
       // The loop rejects only when the task ends.
       refusals.recheck(launched.renew, over.signal).catch(() => undefined)

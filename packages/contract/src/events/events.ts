@@ -350,7 +350,10 @@ export type NodeAnnouncement =
       readonly code?: string
       readonly message?: string
     }
-  /** The result or the error of a task with a sealed secret. The node does not send this message to a manager. */
+  /**
+   * The result or the error of a task with a sealed secret, or the error of a function on a node that holds a granted
+   * sealed value. The node does not send this message to a manager.
+   */
   | { readonly event: 'message-withheld'; readonly taskId: string; readonly message: string }
   /** Secret files of a running task had been deleted. The node has restored them. */
   | { readonly event: 'files-put-back'; readonly taskId: string }
