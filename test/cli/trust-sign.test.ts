@@ -44,11 +44,11 @@ describe('trust sign and trust ls', () => {
     )
     const unsigned = ['--zone', 'db', '--spec', '{}', '--wait', '--secret', 'source=key,version=2']
     expect(await trust('sign', directory, 'bill', '--handler', 'bill', ...unsigned)).toContain(
-      'not signed, since managers decide that: --zone, --spec, the version of a secret',
+      'not signed, since managers decide that: --spec, the version of a secret',
     )
     const image = `${host}/mariadb:10@sha256:${sha256Of(manifestOf(10))}`
     expect((await listed(directory)).map(({ name, role, work }) => [name, role, work])).toEqual([
-      ['bill', 'targets', { handler: 'bill', secrets: { key: 'key' } }],
+      ['bill', 'targets', { handler: 'bill', secrets: { key: 'key' }, zone: 'db' }],
       ['mysql', 'targets', { image, secrets: { root: 'vault:kv/db' } }],
       [
         'shop',
@@ -67,7 +67,9 @@ describe('trust sign and trust ls', () => {
       ],
     ])
     const shown = await trust('ls', directory)
-    expect(shown).toMatch(/^NAME +ROLE +SIGNED +WORK\nbill +targets +20.* --handler bill --secret source=key\n/)
+    expect(shown).toMatch(
+      /^NAME +ROLE +SIGNED +WORK\nbill +targets +20.* --handler bill --secret source=key --zone db\n/,
+    )
     expect(shown).toContain(`${exact.replace(template, 'PATH,target=shop.env')} ${others}'tls-*' -- /opt/shop 'a b'\n`)
     await trust('revoke', directory, 'shop')
     expect(await listed(directory)).toHaveLength(2)

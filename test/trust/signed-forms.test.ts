@@ -120,7 +120,7 @@ describe('the publisher', () => {
   it('refuses work with a field that it would not sign', async () => {
     const { publisher } = await openRepository()
     for (const work of [
-      { command, zone: 'db' },
+      { command, nodeId: 'n1' },
       { command, handler: 'bill' },
       { handler: '' },
       { handler: 'bill', spec: {} },

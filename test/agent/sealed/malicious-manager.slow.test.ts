@@ -297,4 +297,18 @@ describe('a malicious manager and a sealed secret', () => {
     for await (const { text } of manager.tasks.output(id)) output += text
     expect([output.includes(value), output]).toEqual([false, expect.stringContaining('holds a sealed secret')])
   })
+
+  it('cannot run the signature of another zone, or one without a zone, with a value of its own', async () => {
+    const { openVictim, manager, publisher, serve } = await takeOverManager()
+    await manager.secrets.create({ name: 'test-db', value: 'of the manager' })
+    const { agent, seen } = await openVictim()
+    const secrets = { db: 'test-db', url: 'url' }
+    for (const work of [{ secrets, zone: 'test' }, { secrets }, { may: { secrets: ['*'] } }]) {
+      await publisher.sign({ other: { handler: 'bill', ...work } })
+      serve()
+      const { id } = await manager.tasks.create({ handler: 'bill', secrets, nodeId: agent.id })
+      expect((await manager.tasks.ended(id)).message).toContain('TASK_UNTRUSTED')
+    }
+    expect(seen).toEqual([])
+  })
 })

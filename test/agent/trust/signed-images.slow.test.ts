@@ -77,7 +77,7 @@ describe('images signed by operators', () => {
   it("the error for a refused task suggests no signing command if the policy rule's zones or permissions forbid the task", async () => {
     const { ask, name, publisher } = await signMariadb()
     await publisher.setPolicy({ rules: [{ signers: ['targets'], zones: ['db'] }] })
-    expect(await ask(`${name}:10`)).toBe('OTHER_ZONE: the policy allows it in certain zones only')
+    expect(await ask(`${name}:10`)).toBe('OTHER_ZONE: its signature or the policy allows it in certain zones only')
     await publisher.setPolicy({ rules: [{ signers: ['targets'], may: { secrets: ['other'] } }] })
     expect(await ask(`${name}:10`)).toMatch(/^NOT_PERMITTED: .*rule has to permit it, in "may"$/)
   })

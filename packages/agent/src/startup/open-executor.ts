@@ -27,7 +27,7 @@ export async function openExecutor(
   const launchSealed = policy === null ? undefined : reader?.createLauncher(policy, zone)
   const programs = (await storage.programs?.open(nodeId)) ?? null
   const admission =
-    policy && (await import('../trust/admission.ts')).createSignedTaskAdmission(policy, programs?.loginFor, path)
+    policy && (await import('../trust/admission.ts')).createSignedTaskAdmission(policy, programs?.loginFor, path, zone)
   const executor = createExecutor({
     programs,
     mount: programs?.mount ?? createEmptyMount(),

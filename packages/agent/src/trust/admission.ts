@@ -1,7 +1,7 @@
 import { ClusterError } from '@leastwise/contract'
 import type { SignedPolicy } from '@leastwise/peer/node-trust'
 import type { Task } from '@leastwise/swarm'
-import { isImageOfService, parseImage } from '@leastwise/trust'
+import { isBarredFromService, isImageOfService, parseImage } from '@leastwise/trust'
 import {
   type AdmissionInputs,
   createWorkJudge,
@@ -19,7 +19,7 @@ export interface AdmittedTask {
    * Returns the name under which the task was signed, or null if the signature includes the task's service name.
    *
    * The manager can choose any service name that is not signed. So an unsigned service name alone must not let a task
-   * share an operating system user with other tasks.
+   * share an operating system user with other tasks. Work without a zone never shares the user of sealed work.
    */
   readonly nameWithoutService: () => Promise<string | null>
   /** Whether the task's image may get the host name and the ports of the task's service. */
@@ -81,15 +81,20 @@ function createPolicyRefresher(policy: SignedPolicy): () => Promise<void> {
  *
  * @param dataDirectory - Where the worker remembers its verdicts, so that the copy of a service can restart with an
  * image that the worker has verified before.
+ * @param certifiedZone - The zone in the node's certificate. It counts if the node's own options name no zone.
  */
 export function createSignedTaskAdmission(
   policy: SignedPolicy,
   loginFor?: RegistryLoginLookup,
   dataDirectory?: string,
+  certifiedZone?: string,
 ): Admission {
   const memory = dataDirectory === undefined ? undefined : createVerdictMemory(dataDirectory)
   const refresh = createPolicyRefresher(policy)
-  const { accessTo, fetchSignatures, judge, remember } = createWorkJudge(policy, loginFor, memory)
+  const { accessTo, fetchSignatures, judge, remember } = createWorkJudge(policy, loginFor, memory, certifiedZone)
+  const zone = policy.zone ?? certifiedZone
+  const isBarred = (name: string, { serviceName }: Task, { repository = null }: AdmissionInputs): boolean =>
+    repository !== null && zone !== undefined && isBarredFromService(repository, name, serviceName, zone)
 
   /**
    * Fetches the signed metadata again, and the image signatures that are stored outside the metadata. If a server is
@@ -166,12 +171,15 @@ export function createSignedTaskAdmission(
       nameWithoutService: async () => {
         const { service: _, ...alone } = work
         const verdict = await judge(alone, facts)
-        return verdict.allowed ? verdict.name : null
+        if (verdict.allowed) return verdict.name
+        const whole = await judge(work, facts)
+        return whole.allowed && isBarred(whole.name, task, facts) ? whole.name : null
       },
       isImageOfService: async () => {
         const verdict = await judge(work, facts)
         const { repository = null } = facts
         if (repository === null || !verdict.allowed || image === null) return false
+        if (isBarred(verdict.name, task, facts)) return false
         return isImageOfService(
           repository,
           { name: verdict.name, image, command: work.command ?? [] },

@@ -94,6 +94,7 @@ export function createWorkJudge(
   policy: SignedPolicy,
   loginFor?: RegistryLoginLookup,
   memory?: VerdictMemory,
+  certifiedZone?: string,
 ): WorkJudge {
   const accessTo: WorkJudge['accessTo'] = async (image, { signal }) => {
     const credentials = await loginFor?.(image)
@@ -134,7 +135,7 @@ export function createWorkJudge(
     state: RunningState,
   ): Promise<Verdict> => {
     const descriptions = await describeTaskForSignatureCheck(repository, work)
-    const node = { zone: policy.zone ?? null }
+    const node = { zone: policy.zone ?? null, certifiedZone }
     const askAll = () =>
       descriptions.map((task) => admit(repository, { ...task, ...facts, ...state }, node, policy.now()))
     let verdicts = askAll()

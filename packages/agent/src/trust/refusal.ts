@@ -17,7 +17,7 @@ const REASON_TEXTS: Readonly<Partial<Record<RefusalReason['code'], string>>> = {
   SIGNERS_MISSING: 'not all signers that the policy requires have signed it',
   SIGNED_TOO_LONG_AGO: 'its signature is older than the policy allows',
   SIGNED_IN_FUTURE: 'its signature is dated later than the clock of this machine shows',
-  OTHER_ZONE: 'the policy allows it in certain zones only',
+  OTHER_ZONE: 'its signature or the policy allows it in certain zones only',
   NOT_PERMITTED: 'it was not signed with this right',
   FIELD_DIFFERS: 'a signed field is missing or has another value',
   FILE_UNKNOWN: 'a file that was signed with it cannot be read here',

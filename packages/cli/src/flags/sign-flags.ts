@@ -10,12 +10,9 @@ import { completeTaskInputRequiringWork } from './work-flags.ts'
  * must be a member of `SignableWork`. So a new field causes a compile error until it is added here or to
  * `SignableWork`.
  */
-const TASK_FLAGS_OUTSIDE_SIGNATURE: Readonly<
-  Record<Exclude<keyof TaskRequest, Exclude<keyof SignableWork, 'zone'>>, string>
-> = {
+const TASK_FLAGS_OUTSIDE_SIGNATURE: Readonly<Record<Exclude<keyof TaskRequest, keyof SignableWork>, string>> = {
   nodeId: '--node',
   nodeLabels: '--node-label',
-  zone: '--zone',
   key: '--key',
   spec: '--spec',
 }
@@ -98,7 +95,6 @@ export async function readWorkToSign(given: ParsedArguments): Promise<SignableWo
       ? {}
       : {
           sealed: Object.fromEntries(secrets.slice(0, sealed.length)),
-          zone: input.zone ?? '',
           openOutput: given.options['open-output'] === true,
         }),
     ...(patterns.length === 0 ? {} : { may: { secrets: patterns } }),
@@ -107,9 +103,6 @@ export async function readWorkToSign(given: ParsedArguments): Promise<SignableWo
 
 /** Returns the flags that were given, and that a signature does not cover. */
 export const listGivenFlagsOutsideSignature = (given: ParsedArguments): readonly string[] => [
-  ...Object.values(TASK_FLAGS_OUTSIDE_SIGNATURE).filter(
-    (flag) =>
-      given.options[flagNameOf(flag)] !== undefined && (flag !== '--zone' || given.options['sealed'] === undefined),
-  ),
+  ...Object.values(TASK_FLAGS_OUTSIDE_SIGNATURE).filter((flag) => given.options[flagNameOf(flag)] !== undefined),
   ...(readListOption(given, 'secret').some((one) => /(?:^|,)version=/.test(one)) ? ['the version of a secret'] : []),
 ]

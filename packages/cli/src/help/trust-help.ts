@@ -28,7 +28,7 @@ export const trustCommandHelp: readonly ProcessHelp[] = [
       ['--secret source=NAME,...', 'a secret that it must have, with this target, uid, gid and mode; may be repeated'],
       ['--secret PATTERN', 'a secret that it may have; * stands for any characters but a slash; may be repeated'],
       ['--sealed NAME', 'a sealed secret that it must have; also as source=NAME,...; may be repeated'],
-      ['--zone ZONE', 'with --sealed: the zone of those secrets'],
+      ['--zone ZONE', 'the only zone in which it may run; needed with --sealed'],
       ['--open-output', 'with --sealed: let managers read its output and messages, and perhaps the values in them'],
       ['--template source=FILE,...', 'a template that it must have, with this text; may be repeated'],
       ['--env NAME=VALUE', 'a variable that it must have; may be repeated'],

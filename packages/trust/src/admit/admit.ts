@@ -8,6 +8,7 @@ import { parseImage } from './image-reference.ts'
 import type { Permissions } from './permissions.ts'
 import { isPem, type Rule } from './policy.ts'
 import { namedImages, ruleFor } from './rules.ts'
+import { listPlainUnderSealedNames } from './sealed-zone.ts'
 import { signedWorkOf, statementOf, workKey } from './signed-work.ts'
 import type { Statement } from './statement.ts'
 
@@ -44,6 +45,11 @@ export interface ImageSignatures {
 /** The properties of the node that would run a task. A policy can restrict work to the nodes of some zones. */
 export interface TaskNode {
   readonly zone: string | null
+  /**
+   * The zone in the node's certificate, which a manager has chosen. If `zone` is null, this one is compared with the
+   * zone of signed work that has no sealed secret. It never counts for the `zones` of a policy.
+   */
+  readonly certifiedZone?: string | undefined
 }
 
 /** The code of a reason why {@link admit} does not allow a task. */
@@ -213,6 +219,9 @@ function judgeByRule(candidate: Candidate, rule: Rule, { task, node, now, reposi
 
   const reasons: Denial[] = []
   const { zones, may } = rule
+  const ownZone = node.zone ?? node.certifiedZone ?? null
+  const isForOtherZone = ({ zone, exact }: Statement): boolean =>
+    zone !== undefined && zone !== (exact?.sealed === undefined ? ownZone : node.zone)
   const maxAgeMs = task.isRunning === true ? undefined : rule.maxAgeMs
   // Who signed an image alone says neither when, nor what it may have.
   const isComplete = statements.length === vouching.length
@@ -223,8 +232,7 @@ function judgeByRule(candidate: Candidate, rule: Rule, { task, node, now, reposi
     reasons.push({ code: 'SIGNED_IN_FUTURE', subject: name })
   if (zones !== undefined && (node.zone === null || !zones.includes(node.zone)))
     reasons.push(reason('OTHER_ZONE', node.zone, false))
-  else if (statements.some(({ zone }) => zone !== undefined && zone !== node.zone))
-    reasons.push(reason('OTHER_ZONE', node.zone, false))
+  else if (statements.some(isForOtherZone)) reasons.push(reason('OTHER_ZONE', ownZone, false))
   // A key cannot sign rights, so the roles decide about them. A key does not stand in for a role that could have
   // signed.
   const rolesDecide =
@@ -234,6 +242,9 @@ function judgeByRule(candidate: Candidate, rule: Rule, { task, node, now, reposi
   for (const subject of different) reasons.push(reason('FIELD_DIFFERS', subject))
   for (const subject of excess) reasons.push(reason('NOT_PERMITTED', subject, !forbidden.has(subject)))
   for (const statement of statements) reasons.push(...wrongFiles(task.files ?? {}, statement))
+  if (reasons.length === 0 && ownZone !== null)
+    for (const sealed of listPlainUnderSealedNames(repository, task, { name, statements }, ownZone))
+      reasons.push(reason('FIELD_DIFFERS', `sealed: ${sealed} must not get a plain value in this zone`))
   if (reasons.length > 0) return { allowed: false, reasons }
   return {
     allowed: true,

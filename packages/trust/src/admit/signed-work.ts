@@ -1,10 +1,11 @@
 import { TrustError } from '../errors.ts'
+import { isObject, textIn } from '../json/fields.ts'
 import type { Target, Targets } from '../metadata.ts'
 import type { Repository, Role } from '../verify/repository.ts'
 import type { ExactFields } from './exact-fields.ts'
 import { type ImageReference, parseImage } from './image-reference.ts'
 import { POLICY_NAME, type Policy, readPolicy } from './policy.ts'
-import { contentOf, readStatement, type Statement } from './statement.ts'
+import { contentOf, readStatement, type Statement, ZONE_MEMBER } from './statement.ts'
 
 /** An image that is signed under a name of the operators' choice. */
 export interface NamedImage {
@@ -12,7 +13,7 @@ export interface NamedImage {
   readonly image: ImageReference
 }
 
-interface NamedStatement {
+export interface NamedStatement {
   readonly name: string
   readonly statement: Statement
 }
@@ -37,6 +38,10 @@ export interface SignedWork {
   readonly imagesByService: ReadonlyMap<string, ReadonlySet<NamedStatement>>
   /** The exact fields of all statements, by {@link workKey}. */
   readonly fieldsByWork: ReadonlyMap<string, ReadonlySet<ExactFields>>
+  /** The statements of all roles, by the name of the work. */
+  readonly byName: ReadonlyMap<string, ReadonlySet<Statement>>
+  /** The work with sealed secrets, by its zone. */
+  readonly sealedByZone: ReadonlyMap<string, ReadonlySet<NamedStatement>>
   /** The names of targets by their digest. */
   readonly byDigest: ReadonlyMap<string, ReadonlySet<string>>
 }
@@ -53,8 +58,11 @@ export function statementOf(target: Target): Statement | 'malformed' | null {
   let statement = statements.get(target)
   if (statement === undefined) {
     statement = readable(() => {
-      const content = contentOf(target.custom)
-      return content === null ? null : readStatement(content)
+      const { custom } = target
+      const content = contentOf(custom)
+      if (content === null) return null
+      const outer = isObject(custom) && custom.has(ZONE_MEMBER) ? { zone: textIn(custom, ZONE_MEMBER) } : {}
+      return { ...outer, ...readStatement(content) }
     })
     statements.set(target, statement)
   }
@@ -93,6 +101,8 @@ export function signedWorkOf({ targets: top }: Repository): SignedWork {
     byWork: new Map<string, Set<string>>(),
     byImage: new Map<string, Set<NamedImage>>(),
     imagesByService: new Map<string, Set<NamedStatement>>(),
+    byName: new Map<string, Set<Statement>>(),
+    sealedByZone: new Map<string, Set<NamedStatement>>(),
     byDigest: new Map<string, Set<string>>(),
     fieldsByWork: new Map<string, Set<ExactFields>>(),
   }
@@ -103,6 +113,8 @@ export function signedWorkOf({ targets: top }: Repository): SignedWork {
       add(work.byDigest, target.sha256, name)
       const statement = statementOf(target)
       if (statement === null || statement === 'malformed') continue
+      add(work.byName, name, statement)
+      if (statement.exact?.sealed !== undefined) add(work.sealedByZone, statement.zone ?? '', { name, statement })
       if (statement.kind !== 'image') add(work.byWork, workKey(statement), name)
       else add(work.imagesByService, statement.exact?.service ?? name, { name, statement })
       // With a digest, a missing tag is not read as `latest`.

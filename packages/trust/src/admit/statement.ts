@@ -17,7 +17,7 @@ export interface Statement {
   /** The canonical `NAME` or `NAME:TAG` of an image. Without it, the name of the target is the name of the image. */
   readonly image?: string
   readonly exact?: ExactFields
-  /** The zone of the work's sealed secrets. It is present if and only if the work has sealed secrets. */
+  /** The only zone in which the work may run. Work with sealed secrets always has one. */
   readonly zone?: string
   /** Whether managers get the output of work with sealed secrets. */
   readonly openOutput?: true
@@ -33,6 +33,12 @@ export interface Statement {
 
 /** The member of a target's `custom` that is ours. */
 const MEMBER = 'leastwise'
+
+/**
+ * The member of a target's `custom` with the zone of work that has no sealed secret. Release 0.4 ignores this member,
+ * and would refuse such a zone in the statement.
+ */
+export const ZONE_MEMBER = 'leastwise.zone'
 
 /** Wraps content as the `custom` field of a target, under the key `leastwise`. */
 export const customOf = (content: object): Json => jsonOf({ [MEMBER]: content })
@@ -55,7 +61,7 @@ function readSealing(
 ): Pick<Statement, 'openOutput' | 'zone'> {
   if (sealed === undefined) {
     if (!content.has('zone') && !content.has('openOutput')) return {}
-    throw malformed('only work with sealed secrets has a zone or openOutput; leave them out')
+    throw malformed('only the statement of work with sealed secrets has openOutput or a zone; leave them out')
   }
   if (!content.has('zone')) throw malformed('work with sealed secrets needs their zone; add it')
   // A permitted variable could take a sealed value to a place that the signers have never seen.

@@ -5,7 +5,7 @@ import { taggedName } from '../admit/image-reference.ts'
 import type { Permissions } from '../admit/permissions.ts'
 import { POLICY_NAME, type Policy, readPolicy } from '../admit/policy.ts'
 import { statementOf } from '../admit/signed-work.ts'
-import { customOf, readStatement } from '../admit/statement.ts'
+import { customOf, readStatement, ZONE_MEMBER } from '../admit/statement.ts'
 import { TrustError } from '../errors.ts'
 import { canonicalJson } from '../json/canonical-json.ts'
 import { checkMembers } from '../json/fields.ts'
@@ -54,7 +54,10 @@ export interface SignableWork extends ExactFields {
    * that is permitted in this way can have a file with any owner and mode.
    */
   readonly may?: Permissions
-  /** The zone of the secrets in `sealed`. It is required with `sealed`, and not allowed without it. */
+  /**
+   * The only zone in which the work may run. It is required with `sealed`. For other work, workers before release 0.5
+   * ignore it.
+   */
   readonly zone?: string
   /**
    * If true, the output and the messages of work with `sealed` secrets are sent to the managers. A manager may then
@@ -138,7 +141,8 @@ export async function resolveWork(work: SignableWork, search: ImageSearch): Prom
 export function workTarget(work: ResolvedWork, signed: number, former?: Target): object {
   const { command = [], handler, image, files = {}, may = {}, zone, openOutput, ...fields } = work
   const exact = readExactFields(toJson(fields))
-  if (zone !== undefined && exact.sealed !== undefined) parseZone(zone)
+  if (zone !== undefined) parseZone(zone)
+  const outer = exact.sealed === undefined && zone !== undefined ? { [ZONE_MEMBER]: zone } : {}
   const kind = image === undefined ? (handler === undefined ? 'program' : 'function') : 'image'
   // Undefined members are left out. So work without the newer fields stays readable for older nodes.
   const newer = { handler, image: image?.name, exact: Object.keys(exact).length === 0 ? undefined : exact }
@@ -148,14 +152,14 @@ export function workTarget(work: ResolvedWork, signed: number, former?: Target):
     files,
     may,
     ...newer,
-    zone,
+    zone: exact.sealed === undefined ? undefined : zone,
     openOutput: openOutput === false ? undefined : openOutput,
   }
-  const custom = checked({ ...content, signed }, readStatement)
+  const custom = new Map([...(checked({ ...content, signed }, readStatement) as JsonObject), ...toJson(outer)])
   if (kind === 'program' && command.length === 0)
     throw new TrustError('METADATA_MALFORMED', 'a program to be signed needs a command')
-  if (image === undefined) return { custom, ...factsOf(jsonOf(content)) }
-  const members = new Map([...(custom as JsonObject), ...toJson(describeReplacedSignatures(former))])
+  if (image === undefined) return { custom, ...factsOf(jsonOf({ ...content, ...outer })) }
+  const members = new Map([...custom, ...toJson(describeReplacedSignatures(former))])
   return { custom: members, length: image.length, hashes: { sha256: image.sha256 } }
 }
 
