@@ -1,12 +1,16 @@
 import { spawnSync } from 'node:child_process'
 import { randomBytes } from 'node:crypto'
+import { once } from 'node:events'
 import { chmodSync, readFileSync, statSync, writeFileSync } from 'node:fs'
+import { connect, createServer } from 'node:net'
 import { join, resolve } from 'node:path'
 import { openManager, openNode } from '@leastwise/cluster'
 import { openAgent } from '@leastwise/cluster/agent'
+import { connectManager } from '@leastwise/cluster/operator'
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { scanDirectories } from '../../examples/demo/byte-scan.ts'
 import { memoryHolds } from '../../examples/demo/process-memory.ts'
+import { operatorSocketPath } from '../../packages/contract/src/index.ts'
 import { createAgeKey } from '../../packages/trust/src/node/sealed/age.ts'
 import { isRoot, run, Sandbox } from '../cluster/support/cluster-processes.ts'
 import { answerOf, operate, refusalCode } from '../cluster/support/operator-command.ts'
@@ -237,5 +241,38 @@ describe.skipIf(tmpfsMissing() !== null)('the commands for sealed secrets', () =
       zone: 'pay',
       openOutput: true,
     })
+  })
+
+  it('a plain command or method sends no value for a sealed name', async () => {
+    const { data, manager } = await openCluster()
+    await manager.secrets.revoke('db')
+    const [relayed, received] = [tempDir(), [] as Buffer[]]
+    const relay = createServer((near) => {
+      const far = connect(operatorSocketPath(data)).on('error', () => near.destroy())
+      near.on('error', () => far.destroy()).on('data', (chunk: Buffer) => received.push(chunk))
+      near.pipe(far).pipe(near)
+    })
+    await once(relay.listen(operatorSocketPath(relayed)), 'listening')
+    onTestFinished(() => void relay.close())
+    const [value, { id }] = ['plum-and-pepper', manager.secrets.inspect('db')]
+    for (const [line, input, code] of [
+      ['update DB', value, 'SECRET_SEALED'],
+      [`update ${id}`, value, 'SECRET_SEALED'],
+      ['rotate db --with true', value, 'SECRET_SEALED'],
+      ['import - --prefix d', `A=1\r\n export B = "${value}"`, 'SECRET_SEALED'],
+      ['create db --replace', value, 'SECRET_SEALED'],
+      ['create db', value, 'SECRET_EXISTS'],
+    ] as const)
+      expect(refusalCode(await operate(['secret', ...line.split(' '), '--data', relayed, '--json'], input))).toBe(code)
+    await using client = await connectManager({ directory: relayed })
+    for (const call of [
+      () => client.secrets.update('db', value),
+      () => client.secrets.import(`DB=${value}`),
+      () => client.secrets.create({ name: 'db', value, replace: true }),
+      () => client.secrets.rotate('db', { value, change: () => Promise.resolve() }),
+    ])
+      await expect(call()).rejects.toThrowCode('SECRET_SEALED')
+    await client.secrets.import('other=an-open-value')
+    expect(['an-open-value', value].map((one) => Buffer.concat(received).includes(one))).toEqual([true, false])
   })
 })

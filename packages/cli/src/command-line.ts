@@ -20,7 +20,12 @@ import {
   streamFromManager,
 } from '@leastwise/operator'
 import { overviewCommand } from './commands/overview-command.ts'
-import { describeUsageProblem, type OperatorCommand, type ParsedArguments } from './flags/command.ts'
+import {
+  type AnyCommandCall,
+  describeUsageProblem,
+  type OperatorCommand,
+  type ParsedArguments,
+} from './flags/command.ts'
 import { readStandardInput } from './flags/standard-input.ts'
 import { readTargetManager, targetManagerOptions } from './flags/target.ts'
 import { findMostSimilarName } from './help/similar-name.ts'
@@ -149,7 +154,10 @@ async function runOperatorCommand(
       : null
   const meant = async (): Promise<string | RemoteManager> => visitor?.directory ?? (await readTargetManager(given))
   const target = command.isLocal === true ? '' : await meant()
-  const call = await command.ask(given, async (maxBytes) => await readStandardInput(maxBytes, streams.stdin), profile)
+  const readInput = async (maxBytes: number): Promise<Uint8Array> => await readStandardInput(maxBytes, streams.stdin)
+  // A command asks the manager before it reads its input, so a repetition loses no input.
+  const prepare = async (): Promise<AnyCommandCall> => await command.ask(given, readInput, profile, target)
+  const call = await (profile.waitsForStart ? retryWhileStarting(prepare) : prepare())
   const isFiltered = 'list' in call && call.filters.length > 0
   let [exitCode, hasBegun] = [0, false]
   const tell = async (answer: never): Promise<void> => {

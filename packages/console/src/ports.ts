@@ -7,6 +7,7 @@ export interface Condition {
   readonly kind: string
   readonly since: number
   readonly secret?: string
+  readonly sealed?: boolean
   readonly version?: number
   readonly rule?: string
   readonly service?: string

@@ -11,6 +11,7 @@ import {
   wipeSecretFields,
 } from '@leastwise/contract'
 import { readAllListPages, retryWhileStarting, sendCall, streamFromManager } from './client.ts'
+import { askForSealedNames, isPlainChange, type PlainChange, refuseSealedNames } from './plain-value-guard.ts'
 import type { RemoteManager } from './remote-manager.ts'
 
 // A manager closes an operator's oldest connection when the operator has more than 64 connections. The sum of the next
@@ -74,7 +75,11 @@ export function createRemoteCaller(
   ): Promise<Answer> => {
     try {
       const request = encodeRequest(operation, input)
-      return await send(async (signal) => await sendCall<Answer>(target, request, signal))
+      const change = input as PlainChange
+      return await send(async (signal) => {
+        if (isPlainChange(operation, change)) refuseSealedNames(await askForSealedNames(target, change, signal), change)
+        return await sendCall<Answer>(target, request, signal)
+      })
     } finally {
       wipeSecretFields(operation, input)
     }

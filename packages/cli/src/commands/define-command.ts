@@ -6,6 +6,7 @@ import {
   type OperationField,
   type OperationHandlerInput,
 } from '@leastwise/contract'
+import type { RemoteManager } from '@leastwise/operator'
 import type { AnyCommandCall, OperatorCommand, OutputStyle, ParsedArguments } from '../flags/command.ts'
 import { flagNameOf, isRepeatableField, readFields } from '../flags/field-flags.ts'
 import type { CommandProfile } from '../profile.ts'
@@ -14,6 +15,8 @@ import type { CommandProfile } from '../profile.ts'
 export interface CommandInput {
   readonly given: ParsedArguments
   readonly readInput: (maxBytes: number) => Promise<Uint8Array>
+  /** Empty for a command with `isLocal`. */
+  readonly manager: string | RemoteManager
 }
 
 /** The name and the output format of a command. Its arguments, flags and usage come from the operation. */
@@ -77,8 +80,12 @@ export function defineCommand<Input, Answer>(
     positionals: positionals.length,
     options: Object.fromEntries(help.map(([flag]) => optionOf(flag))),
     help,
-    ask: async (given, readInput, { hasPresets }) =>
-      await ask(readFields(operation, given, hasPresets) as OperationHandlerInput<Input>, { given, readInput }),
+    ask: async (given, readInput, { hasPresets }, manager) =>
+      await ask(readFields(operation, given, hasPresets) as OperationHandlerInput<Input>, {
+        given,
+        readInput,
+        manager,
+      }),
     ...words,
   }
 }

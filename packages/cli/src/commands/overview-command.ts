@@ -46,7 +46,7 @@ export function formatWarning({ kind, count, some, at }: Warning, now: number): 
     case 'nodes-waiting':
       return `${formatCountWithNoun(count, 'node')} came back too late and wait for you: ${names}. See: leastwise node waiting`
     case 'secrets-rotating':
-      return `Two values are valid of ${formatCountWithNoun(count, 'secret')} that ${count === 1 ? 'is' : 'are'} being rotated: ${names}. If that has stopped: leastwise secret rotate NAME --with COMMAND --continue, or leastwise secret rotate NAME --back`
+      return `Two values are valid of ${formatCountWithNoun(count, 'secret')} that ${count === 1 ? 'is' : 'are'} being rotated: ${names}. If that has stopped: leastwise secret rotate NAME --with COMMAND --continue, or leastwise secret rotate NAME --back. A sealed secret also needs --trust DIR --zone ZONE`
     case 'secrets-unused':
       return `${formatCountWithNoun(count, 'secret')} without a task that uses ${count === 1 ? 'it' : 'them'}: ${names}`
   }

@@ -2,6 +2,7 @@ import { systemClock } from '@leastwise/base/node'
 import { ClusterError, followSecretRotation, type RotationEnd, type SecretRotation } from '@leastwise/contract'
 import type { RotateSecretOptions } from '@leastwise/operator/rotate-secret'
 import { type ClientSideCall, type OperatorCommand, type ParsedArguments, readStringOption } from '../flags/command.ts'
+import { readPlainInput } from '../plain-value.ts'
 import { defineCommand } from './define-command.ts'
 import { hasSealingFlags, loadSealing, SEALING_FLAGS } from './seal-command.ts'
 
@@ -62,7 +63,8 @@ async function* runSecretRotation(
       )
     // The command reads the value only from a pipe or a file. At a terminal the command does not prompt, because a
     // random value is a better password than a typed one.
-    if (!process.stdin.isTTY) value = await readInput(MAX_NEW_VALUE_STDIN_BYTES)
+    const read = async () => (process.stdin.isTTY ? value : await readInput(MAX_NEW_VALUE_STDIN_BYTES))
+    value = await (sealing === null ? readPlainInput(manager, { secret }, read) : read())
     if (value.length === 0) value = Buffer.from(createId(systemRandom))
     return {
       value,

@@ -19,6 +19,7 @@ import type { Reach } from '@leastwise/secrets'
 import { type OperatorCommand, type ParsedArguments, readListOption } from '../flags/command.ts'
 import { describeHealthCondition } from '../output/condition-in-words.ts'
 import { formatFieldList, formatTable } from '../output/table.ts'
+import { readPlainInput } from '../plain-value.ts'
 import { buildRequest, defineCommand } from './define-command.ts'
 import { formatWarnings, hasSealingFlags, loadSealing, SEALING_FLAGS } from './seal-command.ts'
 
@@ -75,11 +76,10 @@ export const secretCommands: readonly OperatorCommand[] = [
     usage:
       'secret create NAME [--label KEY=VALUE ...] [--zone ZONE ...] [--service SERVICE ...] [--replace] [--from SOURCE:PATH | < VALUE]',
     summary: 'keep a secret; its value is standard input, byte for byte',
-    ask: async (input, { readInput }) =>
-      buildRequest(
-        createSecret,
-        input.from === undefined ? { ...input, value: await readInput(MAX_SECRET_STDIN_BYTES) } : input,
-      ),
+    ask: async (input, { manager, readInput }) => {
+      const read = async () => (input.from === undefined ? await readInput(MAX_SECRET_STDIN_BYTES) : new Uint8Array())
+      return buildRequest(createSecret, { ...input, value: await readPlainInput(manager, input, read) })
+    },
     show: (secret) => `${secret.id}  ${secret.name}  ${secret.sizeBytes} bytes`,
     notice: (secret) =>
       secret.keptLimits === true
@@ -90,8 +90,10 @@ export const secretCommands: readonly OperatorCommand[] = [
     name: 'secret update',
     usage: 'secret update NAME|ID [--keep N] [--expires-in 30d] < VALUE',
     summary: 'change the value of a secret while tasks use it; the new one is standard input, byte for byte',
-    ask: async (input, { readInput }) =>
-      buildRequest(updateSecret, { ...input, value: await readInput(MAX_SECRET_STDIN_BYTES) }),
+    ask: async (input, { manager, readInput }) => {
+      const value = await readPlainInput(manager, input, async () => await readInput(MAX_SECRET_STDIN_BYTES))
+      return buildRequest(updateSecret, { ...input, value })
+    },
     show: formatSecretVersion,
   }),
   defineCommand(importSecrets, {
@@ -100,12 +102,13 @@ export const secretCommands: readonly OperatorCommand[] = [
       'secret import FILE [--prefix TEXT] [--grant-zone ZONE|--grant-node ID] [--skip-empty] [--zone ZONE ...] [--service SERVICE ...]',
     summary: 'create or update a secret for each variable of an .env file, all or none; - is standard input',
     positionals: 1,
-    ask: async (input, { given, readInput }) => {
+    ask: async (input, { given, manager, readInput }) => {
       const [file = ''] = given.positionals
       const { readLimitedFile } = await import('@leastwise/contract/read-file')
-      const content =
+      const grant = readGrantFlags(given)
+      const read = async (): Promise<Uint8Array> =>
         file === '-' ? await readInput(MAX_ENV_FILE_BYTES) : readLimitedFile(file, 'the .env file', MAX_ENV_FILE_BYTES)
-      return buildRequest(importSecrets, { ...input, ...readGrantFlags(given), content })
+      return buildRequest(importSecrets, { ...input, ...grant, content: await readPlainInput(manager, input, read) })
     },
     show: (imported, { list }) =>
       list(

@@ -63,6 +63,8 @@ export interface OperatorCommand {
     given: ParsedArguments,
     readInput: (maxBytes: number) => Promise<Uint8Array>,
     profile: CommandProfile,
+    /** The manager that the command line names. It is empty for a command with `isLocal`. */
+    manager: string | RemoteManager,
   ) => Promise<AnyCommandCall>
   /**
    * Formats the answer, or each message of a streamed answer, as human-readable text. The function receives the answer

@@ -27,7 +27,12 @@ type Description = readonly [text: Content, remedy: Content]
 export function describeConditionKinds(context: ProblemContext, condition: Condition) {
   const { secret = '-', service = '-', taskId = '-', nodeId = '-', rule = '-', version, zone } = condition
   const [theSecret, theNode] = [itemLink(context, 'secrets', secret), namedNodeLink(context, nodeId)]
-  const updateSecret = ['Give the secret a new value.', command`secret update ${secret} < FILE`]
+  const updateSecret = [
+    'Give the secret a new value.',
+    condition.sealed === true
+      ? command`secret seal ${secret} --trust DIR --zone ZONE < FILE`
+      : command`secret update ${secret} < FILE`,
+  ]
   return {
     'log-unreachable': [
       'The log cannot be reached. Tasks go on, but nothing can be changed.',
@@ -122,7 +127,7 @@ export function describeWarningKinds(context: ProblemContext, { count, some, at 
     'secrets-rotating': [
       html`A rotation is not finished, so two values are valid: ${secrets}`,
       [
-        'If it has stopped, continue it, or undo it with --back.',
+        'If it has stopped, continue it, or undo it with --back. A sealed secret also needs --trust and --zone.',
         command`secret rotate ${first} --with COMMAND --continue`,
       ],
     ],

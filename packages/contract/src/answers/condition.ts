@@ -55,6 +55,8 @@ export interface Condition {
   readonly secretId?: string
   /** The name of the secret. */
   readonly secret?: string
+  /** Present with `secret-expired` if the secret is sealed. */
+  readonly sealed?: true
   readonly version?: number
   /** The name of the join rule. */
   readonly rule?: string

@@ -5,6 +5,7 @@ import {
   type NewSecret,
   type OperationHandlerInput,
   type SealedChange,
+  warnOnce,
 } from '@leastwise/contract'
 import { parseZone } from '@leastwise/identity'
 import { checkReach, type Reach, reachOf, secretByName, secretHasValue } from '@leastwise/secrets'
@@ -69,10 +70,12 @@ async function commitNewSecret(
     throw new ClusterError('USAGE', 'a secret has a value or a source; leave one of them out')
   const id = createId(systemRandom)
   let reach = given
+  let isUnsealed = false as boolean
   const taken = await sources.takeForSecret(from ?? null, labels)
   const content = taken.values[0] ?? { value, labels }
-  const made = store.commit(({ secrets }) => {
+  const made = store.commit(({ secrets, sealed }) => {
     const before = replace ? secretByName(secrets, name) : null
+    isUnsealed = before !== null && !isSealed && isSealedSecret({ sealed }, before.id)
     // A zone or service restriction that the request omits is kept. A new value must not reach more tasks than the old
     // one by mistake.
     reach = { ...reachOf(before ?? {}), ...given }
@@ -86,6 +89,11 @@ async function commitNewSecret(
     ]
   })
   await taken.settle(made)
+  if (isUnsealed)
+    warnOnce(
+      'LEASTWISE_SECRET_UNSEALED',
+      `a plain secret has replaced the sealed secret ${name}, and managers can read it; seal another value with secret seal --replace`,
+    )
   if (replace) await eraser.eraseSoon()
   return { id, keptLimits: Object.keys(reach).length > Object.keys(given).length }
 }

@@ -122,6 +122,7 @@ function planExistingSecret(
   rules: ImportRules,
 ): ImportStep {
   const { reach, grant, now } = rules
+  checkSealing(state, before.id)
   if (!isDeepStrictEqual({ ...reachOf(before), ...reach }, reachOf(before)))
     throw new SecretsError('SECRET_EXISTS', 'the secret exists with other zones or services; remove it first')
   const isSame = secretHasValue(state.secrets, before.id, value)
@@ -136,7 +137,6 @@ function planExistingSecret(
   const needsVersion = mayHaveLostVersions(state, before.id) && toExternalSecret(before) === null
   if (isSame && !needsVersion) return { result: 'unchanged', commands: grants }
   checkNotFromSource(before)
-  checkSealing(state, before.id)
   const command = { type: 'update', id: before.id, value, now } as const
   // Each command is tested separately, because an error for the whole commit would not name the secret.
   for (const event of secretCatalogue.decide(state.secrets, command)) if ('value' in event) event.value?.fill(0)

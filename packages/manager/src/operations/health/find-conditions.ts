@@ -15,6 +15,7 @@ import type { StaleSecret } from '../../secrets/sources/staleness.ts'
 import type { ClusterState } from '../../state/cluster-state.ts'
 import { lastRestoreTimeOf } from '../../state/last-restore.ts'
 import { activeNodeReadersOf } from '../../state/parts/grant-book.ts'
+import { isSealedSecret } from '../../state/parts/sealed-secrets.ts'
 import { nodeStateOf } from '../node-answer.ts'
 
 /** How long a worker may take to connect after it has joined, or after this manager has started. */
@@ -83,7 +84,8 @@ export const listExpiringSecretConditions = (
     const current = secretVersions(state.secrets, secretId).find((one) => one.state === 'current')
     if (current?.expiresAt === undefined) return []
     const { valueVersion: version, expiresAt: since } = current
-    return [{ kind: 'secret-expired', ...secretIdAndNameOf(state, secretId), version, since }]
+    const sealed = isSealedSecret(state, secretId) ? ({ sealed: true } as const) : {}
+    return [{ kind: 'secret-expired', ...secretIdAndNameOf(state, secretId), ...sealed, version, since }]
   })
 
 /**

@@ -103,7 +103,7 @@ export const secretsStatePart: StatePart<
           step: {
             kind: 'secret',
             id: 'all',
-            why: 'Secrets that were changed since have their former values. Update them again',
+            why: 'Secrets that were changed since have their former values. Update the plain ones again',
             command: ['secret', 'ls'],
           },
         }
