@@ -18,6 +18,7 @@ import { openPublisher, type Publisher, type Sealer } from '@leastwise/trust/nod
 import { type ParsedArguments, readStringOption } from './flags/command.ts'
 import { readPublisherOptions } from './flags/publisher-flags.ts'
 import { lockOperatorDirectory } from './operator-lock.ts'
+import { createPublicationSync } from './publication-sync.ts'
 
 /** A sealed secret at the manager, with the warnings of its publication. */
 export type SentSecret = SecretAnswer & { readonly warnings?: readonly string[] }
@@ -38,11 +39,12 @@ export interface Sealing {
 const MAX_VALUE_STDIN_BYTES = 512_000
 
 /** Opens the publisher that `--trust` names. Its calls take the directory's lock, and collect its warnings. */
-async function openLockedPublisher(place: string, given: ParsedArguments) {
+async function openLockedPublisher(place: string, given: ParsedArguments, manager: string | RemoteManager) {
   const directory = resolve(place)
   const warnings = new Set<string>()
   const onWarning = (warning: string): void => void warnings.add(warning)
   const publisher = await openPublisher({ ...(await readPublisherOptions(directory, given)), onWarning })
+  const sync = createPublicationSync(publisher, manager, { warn: onWarning })
   const use = async <Result>(work: (sealer: Publisher & Sealer) => Promise<Result>): Promise<Result> => {
     const leave = await lockOperatorDirectory(directory)
     try {
@@ -53,9 +55,17 @@ async function openLockedPublisher(place: string, given: ParsedArguments) {
       leave()
     }
   }
-  /** Like `use`, for a change that must be published before the manager gets it. */
-  const publish: typeof use = async (work) =>
+  /** Like `use`, for work whose result goes to the manager. A directory that is behind may have a removed zone key. */
+  const useNewest: typeof use = async (work) =>
     await use(async (sealer) => {
+      await sync.check()
+      const result = await work(sealer)
+      await sync.upload()
+      return result
+    })
+  /** Like `useNewest`, for a change that must be published before the manager gets it. */
+  const publish: typeof use = async (work) =>
+    await useNewest(async (sealer) => {
       const result = await work(sealer)
       if ((await sealer.status()).draft === null) return result
       throw new TrustError(
@@ -63,7 +73,7 @@ async function openLockedPublisher(place: string, given: ParsedArguments) {
         'the change waits for signatures; when it has them, run secret seal --again',
       )
     })
-  return { use, publish, warnings }
+  return { use, useNewest, publish, warnings }
 }
 
 /** @throws ClusterError `USAGE` if `--trust` or `--zone` is missing. */
@@ -71,7 +81,7 @@ export async function openSealing(given: ParsedArguments, manager: string | Remo
   const [place = '', zone = ''] = [readStringOption(given, 'trust'), readStringOption(given, 'zone')]
   if (place === '' || zone === '') throw new ClusterError('USAGE', 'a sealed secret needs --trust DIR and --zone ZONE')
   const replace = given.options['replace'] === true
-  const { use, publish, warnings } = await openLockedPublisher(place, given)
+  const { use, useNewest, publish, warnings } = await openLockedPublisher(place, given, manager)
   const caller = createRemoteCaller(manager, new AbortController().signal)
   const { call } = caller
 
@@ -119,7 +129,7 @@ export async function openSealing(given: ParsedArguments, manager: string | Remo
       return await send(name, found, file)
     },
     sendAgain: async function* (wanted) {
-      const files = [...(await use(async (sealer) => await sealer.sealedFiles({ zone })))]
+      const files = [...(await useNewest(async (sealer) => await sealer.sealedFiles({ zone })))]
       const chosen = files.filter(([name]) => name === (wanted?.toLowerCase() ?? name))
       if (chosen.length === 0)
         throw new ClusterError('NOT_FOUND', 'the zone has no such sealed secret; trust status lists its secrets')
@@ -139,6 +149,8 @@ export async function openSealing(given: ParsedArguments, manager: string | Remo
       return await send(name, found, await publish(async (sealer) => await sealer.rollBack({ zone, name })))
     },
     rotationCalls: async (name) => {
+      // A continued rotation may change the value at its source before it signs anything.
+      await useNewest(async () => await Promise.resolve())
       const calls = createSecretRotationCalls((await requireSecret(name)).id, caller, { isSealed: true })
       return {
         ...calls,

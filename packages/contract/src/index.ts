@@ -160,6 +160,7 @@ export {
   type OperatorMethods,
   removeOperator,
 } from './operations/operators.ts'
+export { type PublicationAnswer, readPublication, storePublication } from './operations/publication.ts'
 export { OPERATIONS_OF_RELEASE_0_2 } from './operations/release-0-2.ts'
 export {
   abortRootRotation,

@@ -74,6 +74,9 @@ export const TRUST_ERROR_CODES = [
   // is wrong, or the file was deleted. Remedy: Give the passphrase, or copy the file from that operator or from a
   // backup.
   'SEALED_FILE_MISSING',
+  // The manager has a publication that this directory lacks. Cause: Another operator has signed or sealed something.
+  // Remedy: Get that operator's changes, as with `git pull`, and repeat the command.
+  'PUBLICATION_BEHIND',
 ] as const
 
 /** The code of a {@link TrustError}. */

@@ -57,7 +57,7 @@ export async function openNodeReader(readerKey: string | Uint8Array, settings: N
       const policy = await open({ ...trust, zone: key.zone }).catch((error: unknown) => {
         if (trust.root !== key.root || errorCodeOf(error) !== 'METADATA_UNSIGNED') throw error
         throw invalidKeyError(
-          'the source of the signed metadata lacks the root that the reader key names; use a key of these operators, or give the managers --trust-public',
+          'the source of the signed metadata lacks the root that the reader key names; use a key of these operators, send the metadata with trust renew, or give the managers --trust-public',
           error,
         )
       })

@@ -103,8 +103,8 @@ export interface AgentOptions {
    * Makes the node run only tasks that its operators have signed. Pass `{ root, ...systemTrust({ file, source }) }`.
    *
    * `root` is the operators' `root.json`, or the SHA-256 of that file. Without `source`, the node gets the signed
-   * metadata from its managers, which then need the option `trustPublic`. A task's function can be signed only if the
-   * function has a name. `zone` is the node's zone, for tasks that are allowed only in certain zones.
+   * metadata from its managers. A task's function can be signed only if the function has a name.
+   * `zone` is the node's zone, for tasks that are allowed only in certain zones.
    */
   readonly trust?: NodeTrust
   /**

@@ -1,4 +1,5 @@
-import { resolve } from 'node:path'
+import { existsSync } from 'node:fs'
+import { join, resolve } from 'node:path'
 import type { Writable } from 'node:stream'
 import type { ParseArgsConfig } from 'node:util'
 import {
@@ -33,6 +34,7 @@ import { createOutputStyle } from '../output/style.ts'
 import { formatTable } from '../output/table.ts'
 import { formatSignedWork } from '../output/work-table.ts'
 import type { CommandProfile } from '../profile.ts'
+import { openTrustManager, TRUST_MANAGER_OPTIONS } from './trust-manager.ts'
 import { formatZones, restrictRedirectedOutput, ZONE_COMMANDS, type ZoneResult } from './zone-commands.ts'
 
 /** A draft that needs the signatures of other operators; null when everything is published. */
@@ -97,7 +99,7 @@ const TRUST_COMMANDS: Readonly<Record<string, TrustCommand>> = {
       await publisher.sign({ [name]: null }, readStringOption(given, 'role')),
   },
   renew: {
-    options: { fresh: { type: 'string' } },
+    options: { fresh: { type: 'string' }, replace: { type: 'boolean' } },
     words: [0, Infinity],
     act: async (publisher, roles) => await publisher.renew(roles),
   },
@@ -111,6 +113,13 @@ const TRUST_COMMANDS: Readonly<Record<string, TrustCommand>> = {
     act: async (publisher, managers) => await publisher.setPolicy({ ...(await publisher.policy()), managers }),
   },
   rotate: { words: [1, 1], act: async (publisher, [role = '']) => await publisher.rotate(role) },
+}
+
+/** A timer's directory needs only `public` and the timestamp's key. At its first use, it trusts the root in `public`. */
+function readRootOfTimer(directory: string): { readonly root?: Uint8Array } {
+  const [keys, root] = [join(directory, 'keys'), join(directory, 'public', 'root.json')]
+  const isNew = existsSync(keys) && !existsSync(join(keys, 'seen')) && existsSync(root)
+  return isNew ? { root: readLimitedFile(root, 'the root of the publication') } : {}
 }
 
 const formatMissingSignatures = ({ id, roles }: DraftFacts): string =>
@@ -156,7 +165,12 @@ export async function runTrustCommand(
   const zoneCommand = Object.hasOwn(ZONE_COMMANDS, name) ? ZONE_COMMANDS[name] : undefined
   const { options = {}, words: [least, most] = [0, 0] } = command ?? zoneCommand ?? {}
   const takesRest = command?.takesRest === true
-  const given = read({ ...options, 'passphrase-file': { type: 'string' }, json: { type: 'boolean' } })
+  const given = read({
+    ...options,
+    ...(name === 'status' || name === 'ls' ? {} : TRUST_MANAGER_OPTIONS),
+    'passphrase-file': { type: 'string' },
+    json: { type: 'boolean' },
+  })
   const [place, ...words] = given.positionals
   if (place === undefined || words.length < least || words.length > most || (given.rest.length > 0 && !takesRest)) {
     const lacksDashes = takesRest && words.length > most && given.rest.length === 0
@@ -191,16 +205,24 @@ export async function runTrustCommand(
       )
       return 0
     }
+    const isTimer = name === 'renew' && words.length === 0
+    const replace = name === 'renew' && given.options['replace'] === true
+    await using manager = await openTrustManager(given, { warn: settings.onWarning, follow: isTimer, replace })
     const leave = await lockOperatorDirectory(directory)
     let waiting: Waiting = null
     let result: ZoneResult = {}
+    let failure: Error | null
     try {
+      const publisher =
+        name === 'init'
+          ? await createPublisher(settings)
+          : await openPublisher({ ...settings, ...(isTimer ? readRootOfTimer(directory) : {}) })
+      if (name !== 'init') await manager.check(publisher)
       if (zoneCommand !== undefined) {
-        const publisher = await openPublisher(settings)
         result = await zoneCommand.act(publisher, words, given)
         waiting = (await publisher.status()).draft
-      } else if (command === undefined) await createPublisher(settings)
-      else waiting = await command.act(await openPublisher(settings), words, given)
+      } else if (command !== undefined) waiting = await command.act(publisher, words, given)
+      failure = await manager.upload(publisher)
     } finally {
       leave()
     }
@@ -214,9 +236,12 @@ export async function runTrustCommand(
     const nextStep = next === undefined ? [] : [`new tasks wait for the new files; run: ${profile.command} ${next}`]
     const lines = [outcome, ...nextStep, ...escapeAnswerStrings(warnings).map(formatWarning)].join('\n')
     if (readerKey !== undefined) restrictRedirectedOutput(stdout)
+    if (failure !== null && readerKey === undefined) throw failure
     if (isJson) await printAndFlush(toTerminalSafeJson({ draft: waiting, ...result, ...notes }), stdout)
     else await printAndFlush(readerKey?.trimEnd() ?? lines, stdout)
     if (readerKey !== undefined && !isJson) await printAndFlush(lines, stderr)
+    // A new reader key is printed in any case, because it exists nowhere else.
+    if (failure !== null) throw failure
     return 0
   } catch (error) {
     throw translateFileSystemError(error, directory)

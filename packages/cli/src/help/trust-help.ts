@@ -1,6 +1,6 @@
 import type { ProcessHelp } from './process-help.ts'
 
-const commonTrustOptionHelp = [
+const readingOptionHelp = [
   [
     '--passphrase-file FILE',
     'what the keys in DIR/keys are encrypted with; only their file modes protect them unless given',
@@ -8,9 +8,16 @@ const commonTrustOptionHelp = [
   ['--json', 'print for machines'],
 ] as const
 
+const commonTrustOptionHelp = [
+  ['--data DIR', 'the manager that gets the publication; $LEASTWISE_DATA unless given, and none without that'],
+  ['--manager HOST:PORT', 'in place of --data, a manager elsewhere'],
+  ['--identity FILE', 'with --manager: the identity of the operator'],
+  ...readingOptionHelp,
+] as const
+
 const roleOptionHelp = ['--role ROLE', 'who signs it; the role targets unless given'] as const
 
-/** The help for the `trust` commands, which sign tasks. These commands do not contact a manager. */
+/** The help for the `trust` commands, which sign tasks. These commands also work without a manager. */
 export const trustCommandHelp: readonly ProcessHelp[] = [
   {
     name: 'trust init',
@@ -49,7 +56,7 @@ export const trustCommandHelp: readonly ProcessHelp[] = [
     name: 'trust ls',
     usage: 'trust ls DIR',
     summary: 'list what is signed, and by which role',
-    options: commonTrustOptionHelp,
+    options: readingOptionHelp,
   },
   {
     name: 'trust revoke',
@@ -63,6 +70,7 @@ export const trustCommandHelp: readonly ProcessHelp[] = [
     summary: 'extend the signatures; needed at least every 14 days. Name roles before they expire',
     options: [
       ['--fresh DURATION', 'from now on, let nodes believe a publication for this long; 14d unless it was ever given'],
+      ['--replace', 'take the place of a publication of other keys at the manager'],
       ...commonTrustOptionHelp,
     ],
   },
@@ -116,6 +124,6 @@ export const trustCommandHelp: readonly ProcessHelp[] = [
     name: 'trust status',
     usage: 'trust status DIR',
     summary: 'list the roles and when what they signed expires',
-    options: commonTrustOptionHelp,
+    options: readingOptionHelp,
   },
 ]

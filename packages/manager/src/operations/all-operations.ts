@@ -8,6 +8,7 @@ import { createAutolockHandlers } from './lock-operations.ts'
 import { createNodeHandlers } from './node-operations.ts'
 import type { OperationContext } from './operation-context.ts'
 import { createOperatorHandlers } from './operator-operations.ts'
+import { createPublicationHandlers } from './publication-operations.ts'
 import { createSecretAccessHandlers } from './reach-operations.ts'
 import { createRoleHandlers } from './role-operations.ts'
 import { createRootHandlers } from './root-operations.ts'
@@ -33,6 +34,7 @@ const HANDLER_FACTORIES: readonly ((context: OperationContext, signal: AbortSign
     createAutolockHandlers,
     createNodeHandlers,
     createOperatorHandlers,
+    createPublicationHandlers,
     createSecretAccessHandlers,
     createRoleHandlers,
     createRootHandlers,

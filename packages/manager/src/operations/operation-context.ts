@@ -24,6 +24,8 @@ export interface OperationContext extends Omit<ManagerComponents, 'announce' | '
   /** Returns true after a write to the log has failed. */
   readonly isReadOnly: () => boolean
   readonly events: Pick<EventStream<ManagerAnnouncement>, 'counts'>
+  /** The directory with signed metadata that this manager serves, if it has one. */
+  readonly trustPublic?: string | undefined
   /** The address at which nodes reach this manager. */
   readonly address: string
   /** Returns the number of open connections of a node. */

@@ -3,11 +3,9 @@ import { type FileHandle, open } from 'node:fs/promises'
 import { join } from 'node:path'
 import { ClusterError, errorCodeOf } from '@leastwise/contract'
 import type { MetadataPort } from '@leastwise/swarm'
+import { METADATA_FILE_NAME_PATTERN } from '../state/publication-form.ts'
 
-const CHUNK_BYTES = 64 * 1024
-
-/** Matches the file names of published metadata. Nodes must not get any other file, inside or outside the directory. */
-const METADATA_FILE_NAME_PATTERN = /^[\w.!~*'()%-]+\.json$/
+export const CHUNK_BYTES = 64 * 1024
 
 async function openFileOrNull(path: string): Promise<FileHandle | null> {
   try {

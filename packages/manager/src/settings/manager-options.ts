@@ -106,7 +106,7 @@ export interface ManagerOptions<States extends Deciders> {
   readonly networkKeys?: boolean
   /**
    * The operators' directory `trust/public`, or a copy of it. The manager serves this signed metadata to nodes whose
-   * option `trust` has no source.
+   * option `trust` has no source. By default it serves the publication that the operators' commands have sent to it.
    */
   readonly trustPublic?: string
   /**

@@ -23,6 +23,7 @@ import { createTrustedRootsGetter } from '../nodes/trusted-roots.ts'
 import { pickConnectionLimits } from '../server/connection-limits.ts'
 import { createManagerTls } from '../server/manager-tls.ts'
 import { type OpenNodeListener, openNodeListener } from '../server/node-listener.ts'
+import { createStoredMetadataPort } from '../server/stored-metadata.ts'
 import { createSwarmManager } from '../server/swarm-manager.ts'
 import { type AdvertisedAddresses, chooseAdvertisedAddresses, wantedAddressOf } from '../settings/advertised.ts'
 import type { ManagerSettings } from '../settings/manager-settings.ts'
@@ -150,7 +151,7 @@ export async function listenForNodes(
     },
   })
   const recheck = (): number => swarm.recheck().length + services.recheck()
-  const metadata = ports.metadata === undefined ? {} : { metadata: ports.metadata }
+  const metadata = ports.metadata ?? createStoredMetadataPort(store)
   const swarm = await (ports.openListener ?? openNodeListener)(where, {
     tls,
     tunnels: ports.tunnels,
@@ -162,7 +163,7 @@ export async function listenForNodes(
         ...withRollbackDetection({ ...manager, evictions: pushing }, parts),
         assignmentsFailed,
         isCutOff: ports.isCutOff,
-        ...metadata,
+        metadata,
       },
       { clock, sessions, logs, ...standing },
     ),

@@ -1,4 +1,5 @@
 import { setMaxListeners } from 'node:events'
+import { resolve } from 'node:path'
 import {
   ClusterError,
   type EventStream,
@@ -36,6 +37,7 @@ export interface ServeOptions
 export async function serveCluster(opened: UnlockedManager, options: ServeOptions): Promise<ServingManager> {
   const { settings, externalCa, events, fail } = options
   const { announce } = events
+  const trustPublic = settings.trustPublic === undefined ? undefined : resolve(settings.trustPublic)
   const stop = new AbortController()
   const { signal } = stop
   // Each background job of the manager listens to this signal.
@@ -77,6 +79,7 @@ export async function serveCluster(opened: UnlockedManager, options: ServeOption
   const context = {
     ...parts,
     address,
+    trustPublic,
     externalCa,
     identity,
     recheck,

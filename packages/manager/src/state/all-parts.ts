@@ -13,6 +13,7 @@ import { issuersStatePart } from './parts/issuer-list.ts'
 import { labelsStatePart } from './parts/labels.ts'
 import { managersStatePart } from './parts/manager-list.ts'
 import { networkKeysStatePart } from './parts/network-ring.ts'
+import { publicationStatePart } from './parts/publication.ts'
 import { receiptsStatePart } from './parts/receipt-book.ts'
 import { replicaIdentityStatePart } from './parts/replica-identity.ts'
 import { sealedStatePart } from './parts/sealed-secrets.ts'
@@ -52,4 +53,5 @@ export const STATE_PARTS = {
   labels: labelsStatePart,
   sealed: sealedStatePart,
   volumes: volumesStatePart,
+  publication: publicationStatePart,
 } as const

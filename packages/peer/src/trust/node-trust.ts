@@ -9,7 +9,7 @@ import type { MetadataVerifiedMarker } from './trust-mark.ts'
 /** The operators that a node trusts, and the source of the metadata that they have signed. */
 export interface NodeTrust extends Omit<TrustParts, 'source'> {
   /**
-   * The source of the signed metadata. The default is the node's managers, which then need the option `trustPublic`.
+   * The source of the signed metadata. The default is the node's managers.
    * The source does not have to be trusted.
    *
    * Managers answer a node only after it has joined. Until the node has verified what the operators have signed, the

@@ -1,4 +1,4 @@
-import type { ServiceImpl } from '@connectrpc/connect'
+import { Code, ConnectError, type ServiceImpl } from '@connectrpc/connect'
 import { requireCaller } from '../access.ts'
 import type { Metadata } from '../gen/leastwise/v1/metadata_pb.ts'
 import { validateTextField } from '../wire/fields.ts'
@@ -14,6 +14,7 @@ export function metadataService(metadata: MetadataPort): ServiceImpl<typeof Meta
   return {
     fetch: ({ name }, context) =>
       new ServerStream(context, (stream) => {
+        if (metadata.isEmpty?.() === true) throw new ConnectError('there is no signed metadata', Code.Unimplemented)
         const wanted = validateTextField(name, 'caller', 'name of the file')
         stream.replace(streams, requireCaller(context).nodeId)
         return { values: metadata.read(wanted, waitingOf(stream)), encode: encodeMetadataPart }

@@ -85,6 +85,8 @@ export interface EvictionsPort {
 export interface MetadataPort {
   /** Yields a file in parts, or nothing if the file does not exist. The name comes from a node and is not trusted. */
   readonly read: (name: string, options: Waiting) => AsyncIterable<Uint8Array>
+  /** While this returns true, nodes get the same answer as from a manager without this port. */
+  readonly isEmpty?: () => boolean
 }
 
 /**

@@ -10,6 +10,7 @@ import { countSigners } from '../verify/quorum.ts'
 import { verifyFiles } from '../verify/verify-files.ts'
 import { readPinnedRoot } from '../verify/walk-roots.ts'
 import { type Draft, draftId, fileOf, type Unfinished } from './draft.ts'
+import { describeLineage } from './lineage.ts'
 import { bodyOf, dialect, type Publication } from './publication.ts'
 import type { SigningKeys } from './signing-keys.ts'
 
@@ -75,7 +76,8 @@ export interface Desk {
   readonly now: number
 }
 
-const isMade = (role: string): boolean => role === 'timestamp' || role === 'snapshot'
+/** Whether each publication makes a new file for this role. */
+export const isMade = (role: string): boolean => role === 'timestamp' || role === 'snapshot'
 
 const unsigned = (
   body: JsonObject,
@@ -203,7 +205,8 @@ export async function complete(
   const make = async (role: 'timestamp' | 'snapshot', meta: object): Promise<Uint8Array> => {
     const version = nextVersion(role, published)
     const kept = role === 'timestamp' && freshMs !== FRESH_MS ? { [FRESH_MEMBER]: freshMs } : {}
-    const fresh = unsigned(emptyBody(role, { meta, ...kept }), { version, lifetimeMs: freshMs, now })
+    const lineage = role === 'snapshot' ? describeLineage(published, draft.keys()) : {}
+    const fresh = unsigned(emptyBody(role, { meta, ...kept, ...lineage }), { version, lifetimeMs: freshMs, now })
     const file = fileOf(await sign(role, fresh, draft, desk))
     const [needed] = signersOf(role, draft, published)
     const lack = needed === undefined ? 0 : needed.threshold - countSigners(metadataOf(role, file), needed)

@@ -1,6 +1,7 @@
 export type { Change } from '../publish/changes.ts'
 export type { ZoneFacts } from '../sealed/sealed-targets.ts'
 export type { DraftFacts, DraftRole, RoleFacts } from './edition.ts'
+export type { PublicationExchange } from './exchange.ts'
 export type { Credentials } from './fetch-as.ts'
 export { createPublisher, openPublisher } from './open-publisher.ts'
 export type { Publisher, PublisherOptions, PublisherStatus, RoleKeys } from './publisher-types.ts'

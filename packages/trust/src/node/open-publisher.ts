@@ -8,6 +8,7 @@ import { encodeSeen } from '../verify/seen.ts'
 import { readPinnedRoot } from '../verify/walk-roots.ts'
 import { readBounded } from './bounded-read.ts'
 import { checkFreshMs } from './edition.ts'
+import type { PublicationExchange } from './exchange.ts'
 import { fileMemory } from './file-memory.ts'
 import { dialect } from './publication.ts'
 import { workshop } from './publisher.ts'
@@ -22,7 +23,7 @@ import { policyTarget } from './work-to-sign.ts'
  *
  * @throws {@link TrustError} `STATE_EXISTS` if the directory already holds a repository.
  */
-export async function createPublisher(options: PublisherOptions): Promise<Publisher & Sealer> {
+export async function createPublisher(options: PublisherOptions): Promise<Publisher & Sealer & PublicationExchange> {
   const { directory, wrapper, signers = [] } = options
   checkFreshMs(options.freshMs)
   await mkdir(directory, { recursive: true })
@@ -64,7 +65,7 @@ export async function createPublisher(options: PublisherOptions): Promise<Publis
  */
 export async function openPublisher(
   options: PublisherOptions & { readonly root?: Uint8Array },
-): Promise<Publisher & Sealer> {
+): Promise<Publisher & Sealer & PublicationExchange> {
   const { directory, root } = options
   checkFreshMs(options.freshMs)
   const memory = fileMemory(join(directory, 'keys', 'seen'))

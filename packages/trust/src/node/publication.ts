@@ -7,6 +7,7 @@ import type { JsonObject } from '../json/json.ts'
 import { readObject } from '../json/read-json.ts'
 import { MAX_ROOT_BYTES } from '../limits.ts'
 import type { Dialect } from '../metadata.ts'
+import type { MetadataSource } from '../ports.ts'
 import type { Role } from '../verify/repository.ts'
 import type { Seen } from '../verify/seen.ts'
 import { verifyFiles } from '../verify/verify-files.ts'
@@ -14,7 +15,6 @@ import { type KnownRoot, readPinnedRoot, walkRoots } from '../verify/walk-roots.
 import { readBounded } from './bounded-read.ts'
 import { remembering } from './remembering.ts'
 import { replaceFile } from './replace-file.ts'
-import { directorySource } from './sources.ts'
 import { systemKeys } from './system-keys.ts'
 
 const tuf = tufDialect(systemKeys, systemDigest)
@@ -40,9 +40,15 @@ export const bodyOf: (file: Uint8Array) => JsonObject = remembering((file) =>
 
 export const versionOf = (file: Uint8Array): number => countIn(bodyOf(file), 'version', 1)
 
+/** Returns the name of a role's file in the public directory. */
+export const nameOf = (role: string, file: Uint8Array): string =>
+  dialect.fileName(role, role === 'timestamp' ? null : versionOf(file))
+
 /** Reads and verifies the published metadata, starting from the newest root that the operator has seen. */
-export async function readPublication(directory: string, seen: Seen): Promise<Publication> {
-  const source = directorySource(directory)
+export async function readPublication(
+  source: MetadataSource,
+  seen: Pick<Seen, 'root' | 'versions'>,
+): Promise<Publication> {
   let root = readPinnedRoot(seen.root, dialect)
   for await (const next of walkRoots(root.root, { dialect, source })) root = next
   const versions = new Map(seen.versions)
@@ -70,8 +76,6 @@ export async function writePublication(
   before: Publication | null,
 ): Promise<void> {
   await mkdir(directory, { recursive: true })
-  const nameOf = (role: string, file: Uint8Array): string =>
-    dialect.fileName(role, role === 'timestamp' ? null : versionOf(file))
   const write = async (name: string, bytes: Uint8Array): Promise<void> => {
     await replaceFile(join(directory, name), bytes, 0o644)
   }

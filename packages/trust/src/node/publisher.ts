@@ -35,6 +35,7 @@ import {
   rolesOf,
   signDraft,
 } from './edition.ts'
+import { createExchange, type PublicationExchange } from './exchange.ts'
 import { fileMemory } from './file-memory.ts'
 import { openImageKey } from './images/image-key.ts'
 import { bodyOf, type Publication, readPublication, writePublication } from './publication.ts'
@@ -53,13 +54,14 @@ import type { Publisher, PublisherOptions, RoleKeys } from './publisher-types.ts
 import { createSealer } from './sealed/sealer.ts'
 import type { Sealer } from './sealed/sealer-types.ts'
 import { readPublicKey, signingKeys } from './signing-keys.ts'
+import { directorySource } from './sources.ts'
 import { listWork, policyTarget, resolveWork, workTarget } from './work-to-sign.ts'
 
 const refuse = (code: TrustErrorCode, message: string): TrustError => new TrustError(code, message)
 
 /** A publisher, with the internal function that `createPublisher` uses for the first publication. */
 export interface Workshop {
-  readonly publisher: Publisher & Sealer
+  readonly publisher: Publisher & Sealer & PublicationExchange
   readonly publish: (edits: Edits, published: Publication | null) => Promise<DraftFacts | null>
 }
 
@@ -94,10 +96,19 @@ export function workshop(options: PublisherOptions): Workshop {
     return await mine
   }
 
+  const usedVersions = new Map<string, number>()
   const read = async (): Promise<Publication> => {
     const seen = await memory.load()
     if (seen === null) throw refuse('STATE_LOST', 'what this operator had seen of the repository is gone; restore it')
-    return await readPublication(places.open, decodeSeen(seen))
+    const published = await readPublication(directorySource(places.open), decodeSeen(seen))
+    const versions = [...published.versions].map(
+      ([role, own]) => [role, Math.max(own, usedVersions.get(role) ?? 0)] as const,
+    )
+    return { ...published, versions: new Map(versions) }
+  }
+  const store = async (next: Publication, before: Publication | null): Promise<void> => {
+    await writePublication(places.open, next, before)
+    await memory.save(encodeSeen({ root: next.root.bytes, versions: next.versions, time: 0, files: new Map() }))
   }
   /** Signs what can be signed here. Gives what is missing then, or publishes it. */
   const finish = async (
@@ -109,8 +120,7 @@ export function workshop(options: PublisherOptions): Workshop {
     const facts = factsOf(signed, published)
     const done = facts.roles.every(({ missing }) => missing === 0) ? await complete(signed, desk, freshMs) : []
     if (!('files' in done)) return { draft: signed, facts: { ...facts, roles: [...facts.roles, ...done] } }
-    await writePublication(places.open, done, published)
-    await memory.save(encodeSeen({ root: done.root.bytes, versions: done.versions, time: 0, files: new Map() }))
+    await store(done, published)
     const roles = rolesOf(done)
     if (onWarning !== undefined || roles.some(({ expires }) => expires <= desk.now))
       for (const warning of findWarnings(done.top, roles, desk.now)) warn(warning)
@@ -250,5 +260,20 @@ export function workshop(options: PublisherOptions): Workshop {
   }
   const whenPublished = async <Value>(work: (published: Publication, hasDraft: boolean) => Promise<Value>) =>
     await inTurn(async () => await work(await read(), (await readDraft(places.draft)).size > 0))
-  return { publisher: { ...publisher, ...createSealer({ directory, wrapper, change, whenPublished }) }, publish }
+  const exchange = createExchange({
+    directory: places.open,
+    inTurn: whenPublished,
+    usedVersions,
+    store,
+    signsTargets: async ({ root }) =>
+      (await Promise.all([...root.root.roles.targets.keys.keys()].map(keys.find))).some((key) => key !== null),
+    renew: async (published) => {
+      await finish(new Map(), { published, keys, now: now() })
+      return await read()
+    },
+  })
+  return {
+    publisher: { ...publisher, ...exchange, ...createSealer({ directory, wrapper, change, whenPublished }) },
+    publish,
+  }
 }

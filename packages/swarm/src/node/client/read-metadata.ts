@@ -40,7 +40,7 @@ export async function readMetadata(
     if (!isUnimplementedError(error)) throw error
     throw new SwarmError(
       'MANAGER_REFUSED',
-      'the manager has no operator-signed metadata; start it with --trust-public, or name another source',
+      'the manager has no operator-signed metadata; send it with trust renew, start it with --trust-public, or name another source',
       { cause: error },
     )
   }

@@ -1,0 +1,105 @@
+import {
+  ClusterError,
+  errorCodeOf,
+  type PublicationAnswer,
+  readPublication,
+  storePublication,
+  toPublicError,
+} from '@leastwise/contract'
+import { checkPublication, decodePublication, encodePublication } from '@leastwise/manager'
+import type { RemoteManager } from '@leastwise/operator'
+import { createRemoteCaller } from '@leastwise/operator/remote-caller'
+import type { PublicationExchange } from '@leastwise/trust/node'
+
+/** Keeps an operator's directory and the publication at a manager in step. */
+export interface PublicationSync {
+  /**
+   * Call it before a change.
+   *
+   * @throws TrustError `PUBLICATION_BEHIND`
+   */
+  readonly check: () => Promise<void>
+  /**
+   * Sends the directory's publication, unless the manager has it. Warns if the nodes do not get it in this way.
+   *
+   * @throws TrustError `PUBLICATION_BEHIND` if another operator has published since `check`.
+   */
+  readonly upload: () => Promise<void>
+}
+
+interface PublicationSyncOptions {
+  readonly warn: (warning: string) => void
+  /** Lets a directory that cannot sign work take a newer publication. */
+  readonly follow?: boolean
+  /** Replaces a publication that the directory cannot verify. */
+  readonly replace?: boolean
+}
+
+const ANSWER_TIMEOUT_MS = 30_000
+/** An upload is repeated if a timer has renewed the manager's publication meanwhile. */
+const MAX_UPLOAD_ATTEMPTS = 3
+
+/** With these codes, the manager works, but cannot keep a publication. */
+const CODES_OF_UNFIT_LOG: ReadonlySet<unknown> = new Set(['INPUT_TOO_LARGE', 'MANAGER_TOO_OLD'])
+
+export function createPublicationSync(
+  publisher: PublicationExchange,
+  manager: string | RemoteManager,
+  { warn, follow = false, replace = false }: PublicationSyncOptions,
+): PublicationSync {
+  const { call } = createRemoteCaller(manager, new AbortController().signal, ANSWER_TIMEOUT_MS)
+  const compare = async (publication: string | null) => {
+    if (publication === null) return null
+    const files = decodePublication(publication)
+    return files === null ? 'foreign' : await publisher.compare(files, { follow })
+  }
+  /** Returns null for a manager before release 0.5. */
+  const look = async () => {
+    const answer: PublicationAnswer | null = await call(readPublication, {}).catch((error: unknown) => {
+      if (errorCodeOf(error) === 'USAGE') return null
+      throw error
+    })
+    if (answer === null) return null
+    return { id: answer.id, stored: await compare(answer.stored), served: await compare(answer.fromDirectory) }
+  }
+  /** Returns false if the manager's publication has changed since it was read. */
+  const send = async (replaces: string): Promise<boolean> => {
+    const files = await publisher.publicFiles()
+    if (files === null) {
+      warn('the manager has a later timestamp, so it did not get this publication; run trust renew with its key')
+      return true
+    }
+    try {
+      const publication = encodePublication(files)
+      checkPublication(publication)
+      return (await call(storePublication, { publication, replaces })).isStored
+    } catch (error) {
+      if (!CODES_OF_UNFIT_LOG.has(errorCodeOf(error))) throw error
+      warn(`the manager does not keep this publication: ${toPublicError(error).message}`)
+      return true
+    }
+  }
+  const tryUpload = async (): Promise<boolean> => {
+    const found = await look()
+    if (found === null) {
+      warn('the manager is too old to keep the publication; make sure that this directory is the newest one')
+      return true
+    }
+    const { id, stored, served } = found
+    if (served !== null && served !== 'current')
+      warn('the manager serves another publication, from its --trust-public; copy the folder public there')
+    if (stored === 'current') return true
+    if (stored !== 'foreign' || replace) return await send(id)
+    if (served === null) warn('the manager keeps a publication of other keys; to replace it, run trust renew --replace')
+    return true
+  }
+  return {
+    check: async () => {
+      await look()
+    },
+    upload: async () => {
+      for (let attempt = 0; attempt < MAX_UPLOAD_ATTEMPTS; attempt += 1) if (await tryUpload()) return
+      throw new ClusterError('ALREADY_RUNNING', 'other commands keep changing the publication; run trust renew later')
+    },
+  }
+}

@@ -1,0 +1,31 @@
+import type { CallOperation, NoFields } from '../calls/operation.ts'
+
+/** The operators' signed metadata at a manager. Each publication is a JSON object of files by name, in gzip and Base64. */
+export interface PublicationAnswer {
+  /** The publication in the log. */
+  readonly stored: string | null
+  /** Identifies `stored`. It is empty if the log has no publication. */
+  readonly id: string
+  /** The publication in the directory of the option `trustPublic`, which the manager serves in place of `stored`. */
+  readonly fromDirectory: string | null
+}
+
+const method = { reason: 'the commands that sign or seal use it, and a program gives the option `trustPublic`' }
+
+export const readPublication: CallOperation<NoFields, PublicationAnswer> = {
+  path: 'trust/publication',
+  form: 'call',
+  method,
+  fields: {},
+}
+
+/** Stores a publication, unless the log has another one than that with the id `replaces`. */
+export const storePublication: CallOperation<
+  { readonly publication: string; readonly replaces: string },
+  { readonly isStored: boolean }
+> = {
+  path: 'trust/publish',
+  form: 'call',
+  method,
+  fields: { publication: { kind: 'string' }, replaces: { kind: 'string' } },
+}
