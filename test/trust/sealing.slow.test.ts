@@ -48,12 +48,15 @@ describe('sealing', () => {
       expect(metadata).not.toContain(Buffer.from(current.subarray(-24)).toString(form))
   })
 
-  it('gives the same file for the same value, and rolls back once', async () => {
+  it('gives the same file for the same value, and a second rollback undoes the first', async () => {
     const { seal, publisher, readerKey, verified } = await createSealingZone()
     const [one, two] = [await seal('db', 'one'), await seal('db', 'two')]
     expect(await seal('db', 'two')).toEqual(two)
     expect(await publisher.rollBack({ zone: 'pay', name: 'db' })).toEqual(one)
-    await expect(publisher.rollBack({ zone: 'pay', name: 'db' })).rejects.toThrowCode('SEALED_FILE_MISSING')
+    expect(await publisher.rollBack({ zone: 'pay', name: 'db' })).toEqual(two)
+    expect(await publisher.rollBack({ zone: 'pay', name: 'db' })).toEqual(one)
+    await seal('new', 'one')
+    await expect(publisher.rollBack({ zone: 'pay', name: 'new' })).rejects.toThrowCode('SEALED_FILE_MISSING')
     await expect(open(readerKey, await verified(), 'db', two)).rejects.toThrowCode('SEALED_VALUE_REFUSED')
     expect(await open(readerKey, await verified(), 'db', one)).toBe('one')
   })
@@ -163,18 +166,66 @@ describe('sealing', () => {
     expect(kills).toBeGreaterThan(6)
   })
 
-  it('publishes no removal if a value or the zone key is missing', async () => {
-    const { seal, publisher, directory } = await createSealingZone({
+  it('publishes nothing and leaves no unencrypted key if the passphrase is missing', async () => {
+    const { seal, publisher, directory, rescue } = await createSealingZone({
       wrapper: passphraseWrapper('six words that a machine chose'),
     })
     await seal('db', 'one')
-    for (const name of readdirSync(join(directory, 'keys')))
-      expect(readFileSync(join(directory, 'keys', name), 'latin1')).not.toContain('AGE-SECRET')
+    const keys = readdirSync(join(directory, 'keys'))
+    for (const name of keys) expect(readFileSync(join(directory, 'keys', name), 'latin1')).not.toContain('AGE-SECRET')
     const locked = await openPublisher({ directory, wrapper: clearWrapper })
     await expect(locked.addReader({ zone: 'pay', name: 'x' })).rejects.toThrowCode('SEALED_FILE_MISSING')
-    rmSync(join(directory, 'sealed/pay/db.age'))
-    await expect(publisher.removeReader({ zone: 'pay', name: 'pool' })).rejects.toThrowCode('SEALED_FILE_MISSING')
+    for (const call of [
+      () => locked.removeReader({ zone: 'pay', name: 'pool' }),
+      () => locked.createZone({ zone: 'web', rescue: rescue.recipient }),
+      () => locked.rotate('targets'),
+      () => locked.delegate('build', ['*']),
+    ])
+      await expect(call()).rejects.toThrowCode('KEY_FILE_LOCKED')
+    expect(readdirSync(join(directory, 'keys'))).toEqual(keys)
     expect((await publisher.status()).zones?.[0]?.readers).toEqual(['pool'])
+  })
+
+  it.each(['sealed/pay/db.age', 'keys/pay.'])(
+    'removes a reader without the file %s, and names the lost value',
+    async (lacking) => {
+      const { seal, publisher, directory, readerKey, verified } = await createSealingZone()
+      await publisher.addReader({ zone: 'pay', name: 'stolen' })
+      const before = await seal('db', 'one')
+      const name = readdirSync(directory, { recursive: true, encoding: 'utf8' }).find((one) => one.startsWith(lacking))!
+      const content = readFileSync(join(directory, name))
+      rmSync(join(directory, name))
+      await publisher.removeReader({ zone: 'pay', name: 'stolen' })
+      const { zones, warnings } = await publisher.status()
+      expect(zones).toMatchObject([{ readers: ['pool'], lost: ['db'], exposed: ['db'] }])
+      expect(warnings?.at(-1)).toMatch(/are lost.*: db;/)
+      expect((await publisher.sealedFiles({ zone: 'pay' })).size).toBe(0)
+      await expect(open(readerKey, await verified(), 'db', before)).rejects.toThrowCode('SEALED_VALUE_REFUSED')
+
+      writeFiles(directory, [[name, content]])
+      await publisher.removeReader({ zone: 'pay', name: 'stolen' })
+      const after = (await publisher.sealedFiles({ zone: 'pay' })).get('db')!
+      expect(await open(readerKey, await verified(), 'db', after)).toBe('one')
+      expect((await publisher.status()).zones?.[0]).not.toHaveProperty('lost')
+    },
+  )
+
+  it('warns of an unknown zone or secret, and of a replaced signature', async () => {
+    const warnings: string[] = []
+    const { seal, publisher } = await createSealingZone({ onWarning: (one) => void warnings.push(one) })
+    await seal('db', 'one')
+    const sign = async (name: string, work: object): Promise<string> => {
+      await publisher.sign({ [name]: { command: ['bill'], ...work } })
+      return warnings.splice(0).join('\n')
+    }
+    for (const _ of [1, 2]) expect(await sign('bill', { zone: 'pay', sealed: { db: 'db' } })).toBe('')
+    expect(await sign('bill', { zone: 'pya', sealed: { db: 'db' } })).toMatch(/zone pya.*\n.*differs in: zone;/)
+    expect(await sign('a', { zone: 'pay', sealed: { db: 'bd' } })).toContain('needs bd')
+    expect(await sign('b', { secrets: { db: 'DB' } })).toContain('sealed in the zone pay')
+    expect([await sign('c', { zone: 'test' }), await sign('d', { zone: 'test' })]).toEqual([
+      expect.stringContaining('zone test'),
+      '',
+    ])
   })
 
   it('a value that needs two signatures is valid after the second one', async () => {

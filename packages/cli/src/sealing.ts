@@ -91,6 +91,12 @@ export async function openSealing(given: ParsedArguments, manager: string | Remo
       if (errorCodeOf(error) === 'NOT_FOUND') return null
       throw error
     })
+    // The name in the answer is never signed in place of the given one, because the manager could choose it.
+    if (found !== null && found.name.toLowerCase() !== name.toLowerCase())
+      throw new ClusterError(
+        'USAGE',
+        'a sealed value is signed under the name of its secret; give the name, and not the id',
+      )
     if (found === null || (found.sealed === true && (found.zones?.includes(zone) ?? true))) return found
     if (replace) return null
     const kind = found.sealed === true ? 'sealed for another zone' : 'not sealed'
@@ -98,6 +104,14 @@ export async function openSealing(given: ParsedArguments, manager: string | Remo
       'USAGE',
       `the manager has a secret ${name} that is ${kind}; choose another name, or run secret seal with --replace`,
     )
+  }
+  /** Like `find`. The spelling matters, because `secrets.env` makes a variable of it. */
+  const findSpelled: typeof find = async (name) => {
+    const found = await find(name)
+    if (found === null || found.name === name || name === name.toLowerCase()) return found
+    if (replace) return null
+    warnings.add(`the secret keeps the spelling ${found.name}; to change that, run secret seal with --replace`)
+    return found
   }
   const requireSecret = async (name: string): Promise<SecretAnswer> => {
     const found = await find(name)
@@ -121,22 +135,30 @@ export async function openSealing(given: ParsedArguments, manager: string | Remo
   return {
     seal: async (name, readInput) => {
       // The manager is asked first, so that nothing is published for a secret that it would refuse.
-      const found = await find(name)
+      const found = await findSpelled(name)
       const value = await readInput(MAX_VALUE_STDIN_BYTES)
-      const file = await publish(async (sealer) => await sealer.seal({ zone, name, value })).finally(() =>
-        value.fill(0),
-      )
+      const file = await publish(
+        async (sealer) => await sealer.seal({ zone, name: found?.name ?? name, value }),
+      ).finally(() => value.fill(0))
       return await send(name, found, file)
     },
     sendAgain: async function* (wanted) {
       const files = [...(await useNewest(async (sealer) => await sealer.sealedFiles({ zone })))]
-      const chosen = files.filter(([name]) => name === (wanted?.toLowerCase() ?? name))
+      const { zones = [], warnings: standing = [] } = await use(async (sealer) => await sealer.status())
+      const { spellings = [], lost = [] } = zones.find((each) => each.zone === zone) ?? {}
+      if (lost.length > 0) for (const warning of standing) warnings.add(warning)
+      const spell = (name: string): string => spellings.find((one) => one.toLowerCase() === name) ?? wanted ?? name
+      const chosen = files
+        .filter(([name]) => name === (wanted?.toLowerCase() ?? name))
+        .map(([name, file]) => [spell(name), file] as const)
+      if (chosen.length === 0 && lost.some((name) => name === (wanted?.toLowerCase() ?? name)))
+        throw new TrustError('SEALED_FILE_MISSING', `these values are lost: ${lost.join(', ')}; seal each again`)
       if (chosen.length === 0)
         throw new ClusterError('NOT_FOUND', 'the zone has no such sealed secret; trust status lists its secrets')
       // A secret whose name is taken at the manager must not keep the other values from their tasks.
       const conflicts: unknown[] = []
       for (const [name, file] of chosen) {
-        const found = await find(name).catch((error: unknown) => {
+        const found = await findSpelled(name).catch((error: unknown) => {
           if (errorCodeOf(error) !== 'USAGE') throw error
           conflicts.push(error)
         })

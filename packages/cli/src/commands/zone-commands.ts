@@ -33,9 +33,9 @@ export const ZONE_COMMANDS: Readonly<Record<string, ZoneCommand>> = {
     words: [1, 1],
     act: async (sealer, [zone = ''], given) => {
       const [rescue, replace] = [readStringOption(given, 'rescue'), given.options['replace'] === true]
-      if (rescue === undefined)
+      if (rescue === undefined && !replace)
         throw new ClusterError('USAGE', '--rescue is missing; make a key with age-keygen, and give its public key')
-      await sealer.createZone({ zone, rescue, replace })
+      await sealer.createZone({ zone, ...(rescue === undefined ? {} : { rescue }), replace, newKey: replace })
       return replace ? await suggestSendingAgain(sealer, zone) : {}
     },
   },

@@ -100,11 +100,11 @@ export const trustCommandHelp: readonly ProcessHelp[] = [
   },
   {
     name: 'trust zone',
-    usage: 'trust zone DIR ZONE --rescue KEY',
+    usage: 'trust zone DIR ZONE [--rescue KEY] [--replace]',
     summary: 'make the key for the sealed secrets of a zone',
     options: [
       ['--rescue KEY', 'a public key of age-keygen; its private key opens all values of the zone'],
-      ['--replace', 'take this rescue key in place of another one; the zone gets a new key, as with trust reader rm'],
+      ['--replace', 'give the zone a new key, as trust reader rm does; its rescue key stays unless one is given'],
       ...commonTrustOptionHelp,
     ],
   },

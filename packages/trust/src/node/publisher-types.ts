@@ -28,8 +28,8 @@ export interface PublisherOptions {
   readonly now?: () => number
   /**
    * Receives warnings. After each publication, it gets the `warnings` of the status. It also gets a warning for new
-   * work that the policy does not accept, for an image whose digest was replaced, and for the work that `rotate` signs
-   * with a new key.
+   * work that the policy does not accept or that names an unknown zone or sealed secret, for a replaced signature or
+   * digest, and for the work that `rotate` signs with a new key.
    *
    * Without this option, only an expired role, a problematic role name and a problematic policy are reported, as
    * process warnings.

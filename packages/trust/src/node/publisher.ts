@@ -7,6 +7,7 @@ import { objectIn } from '../json/fields.ts'
 import {
   emptyTargets,
   type Keyholders,
+  type ListedKey,
   withDelegateHolders,
   withDelegation,
   withHolders,
@@ -21,6 +22,7 @@ import {
   resigningWarning,
   roleNameWarnings,
 } from '../publish/warnings.ts'
+import { changedWorkWarnings } from '../publish/work-warnings.ts'
 import { listZones } from '../sealed/sealed-targets.ts'
 import { decodeSeen, encodeSeen } from '../verify/seen.ts'
 import { type Draft, draftId, readDraft, writeDraft } from './draft.ts'
@@ -96,6 +98,9 @@ export function workshop(options: PublisherOptions): Workshop {
     return await mine
   }
 
+  /** The new keys of a change are saved only after it is signed. With a forgotten passphrase they would be unencrypted. */
+  const unsavedKeys: (() => Promise<void>)[] = []
+  const saveWhenSigned = (save: () => Promise<void>): void => void unsavedKeys.push(save)
   const usedVersions = new Map<string, number>()
   const read = async (): Promise<Publication> => {
     const seen = await memory.load()
@@ -119,6 +124,7 @@ export function workshop(options: PublisherOptions): Workshop {
     const signed = await signDraft(draft, desk)
     const facts = factsOf(signed, published)
     const done = facts.roles.every(({ missing }) => missing === 0) ? await complete(signed, desk, freshMs) : []
+    for (const save of unsavedKeys.splice(0)) await save()
     if (!('files' in done)) return { draft: signed, facts: { ...facts, roles: [...facts.roles, ...done] } }
     await store(done, published)
     const roles = rolesOf(done)
@@ -126,6 +132,7 @@ export function workshop(options: PublisherOptions): Workshop {
       for (const warning of findWarnings(done.top, roles, desk.now)) warn(warning)
     if (onWarning !== undefined) {
       for (const warning of refusedWorkWarnings(done.top, published?.top ?? done.top, desk.now)) onWarning(warning)
+      for (const warning of changedWorkWarnings(done.top, published?.top ?? done.top)) onWarning(warning)
       for (const warning of replacedDigestWarnings(done.top, published?.top ?? done.top)) onWarning(warning)
     }
     return { draft: new Map(), facts: null }
@@ -146,11 +153,20 @@ export function workshop(options: PublisherOptions): Workshop {
       if ((await readDraft(places.draft)).size > 0)
         throw refuse('DRAFT_WAITING', 'another change waits for signatures; countersign or discard it first')
       const published = await read()
-      return await publish(await edit(published), published)
+      try {
+        return await publish(await edit(published), published)
+      } finally {
+        unsavedKeys.length = 0
+      }
     })
 
-  const holders = async ({ keys: pems, threshold }: RoleKeys = {}): Promise<Keyholders> => {
-    const listed = pems === undefined ? [await keys.create()] : pems.map(readPublicKey)
+  const drawKey = (): ListedKey => {
+    const { key, save } = keys.draw()
+    saveWhenSigned(save)
+    return key
+  }
+  const holders = ({ keys: pems, threshold }: RoleKeys = {}): Keyholders => {
+    const listed = pems === undefined ? [drawKey()] : pems.map(readPublicKey)
     const count = new Set(listed.map(({ id }) => id)).size
     const needed = threshold ?? count
     if (count !== listed.length || !Number.isInteger(needed) || needed < 1 || needed > count)
@@ -191,7 +207,7 @@ export function workshop(options: PublisherOptions): Workshop {
       }),
     policy: async () => await inTurn(async () => presentPolicy(await read())),
     delegate: async (role, names, roleKeys = {}) =>
-      await change(async (published) => {
+      await change((published) => {
         if (!isName(role) || isTopRole(role)) throw refuse('NAME_INVALID', 'a role needs a name that no other one has')
         const own = published.files.get(role)
         if (own === undefined) {
@@ -199,17 +215,17 @@ export function workshop(options: PublisherOptions): Workshop {
           for (const warning of roleNameWarnings(role, published.files.keys())) warn(warning)
         }
         const keepsKeys = own !== undefined && roleKeys.keys === undefined && roleKeys.threshold === undefined
-        const given = { role, paths: names, terminating: false, holders: keepsKeys ? null : await holders(roleKeys) }
+        const given = { role, paths: names, terminating: false, holders: keepsKeys ? null : holders(roleKeys) }
         if (!keepsKeys) warnOfResigning(role, published)
         const top = [TOP, withDelegation(listOf(published, TOP), given)] as const
         return new Map(keepsKeys ? [top] : [top, [role, own === undefined ? emptyTargets() : bodyOf(own)]])
       }),
     rotate: async (role, roleKeys) =>
-      await change(async (published) => {
+      await change((published) => {
         const count = rolesOf(published).find((each) => each.role === role)?.keys ?? 0
         if (count > 1 && roleKeys?.keys === undefined)
           throw refuse('KEY_INVALID', 'this role has several keys; name all that it is to have in their place')
-        const next = await holders(roleKeys)
+        const next = holders(roleKeys)
         warnOfResigning(role, published)
         if (isTopRole(role)) {
           const root = withHolders(bodyOf(published.root.bytes), role, next)
@@ -273,7 +289,11 @@ export function workshop(options: PublisherOptions): Workshop {
     },
   })
   return {
-    publisher: { ...publisher, ...exchange, ...createSealer({ directory, wrapper, change, whenPublished }) },
+    publisher: {
+      ...publisher,
+      ...exchange,
+      ...createSealer({ directory, wrapper, change, whenPublished, saveWhenSigned }),
+    },
     publish,
   }
 }

@@ -22,6 +22,8 @@ export interface OwnKey extends ListedKey {
 export interface SigningKeys {
   /** Generates and stores a new key, and returns its public key. */
   readonly create: () => Promise<OwnKey>
+  /** Generates a new key that `find` knows at once. Only `save` stores it. */
+  readonly draw: () => { readonly key: OwnKey; readonly save: () => Promise<void> }
   /** Returns the signer for a key id, or `null` if this operator does not have that key. */
   readonly find: (id: string) => Promise<Signer | null>
 }
@@ -72,19 +74,27 @@ export function signingKeys(directory: string, wrapper: KeyWrapper, others: read
   const elsewhere = new Map(others.map((signer) => [listedKeyOf(signer).id, signer]))
   const opened = new Map<string, Signer>()
   const fileOf = (id: string): string => join(directory, `${id}.key`)
-  return {
-    create: async () => {
-      const signer = createNodeKey('ed25519')
-      const listed = listedKeyOf(signer)
+  const draw: SigningKeys['draw'] = () => {
+    const signer = createNodeKey('ed25519')
+    const key = listedKeyOf(signer)
+    opened.set(key.id, signer)
+    const save = async (): Promise<void> => {
       const privateKey = exportPrivateKey(signer)
       try {
-        const file = await openKeyFile(fileOf(listed.id))
+        const file = await openKeyFile(fileOf(key.id))
         await file.save({ privateKey, certificateChain: null, trustBundle: '', companion: {} }, wrapper)
       } finally {
         privateKey.fill(0)
       }
-      opened.set(listed.id, signer)
-      return listed
+    }
+    return { key, save }
+  }
+  return {
+    draw,
+    create: async () => {
+      const { key, save } = draw()
+      await save()
+      return key
     },
     find: async (id) => {
       const known = elsewhere.get(id) ?? opened.get(id)

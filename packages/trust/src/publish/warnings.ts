@@ -53,6 +53,11 @@ export const findWarnings = (top: Role, roles: readonly RoleEnd[], now: number):
       ? []
       : `a removed key could read these secrets of the zone ${zone}: ${listNames(exposed)}; change each value at its source, and seal the new one`,
   ),
+  ...listZones(top.metadata).flatMap(({ zone, lost }) =>
+    lost === undefined
+      ? []
+      : `these values of the zone ${zone} are lost, because their files or the former zone key were missing: ${listNames(lost)}; seal each again, or restore the files and repeat the command that replaced the zone key`,
+  ),
 ]
 
 /** Yields warnings if the name of a new role gives a file name that some file systems or tools cannot handle. */

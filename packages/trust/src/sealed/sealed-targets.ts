@@ -35,6 +35,10 @@ export interface SignedSecret {
   readonly former?: SealedFile
   /** The digests of the files whose values a removed key could read. */
   readonly exposed: readonly string[]
+  /** The name as it was given, if it has capital letters. */
+  readonly spelling?: string
+  /** Present if the value is lost: the former zone key for which its files are still sealed, as an age recipient. */
+  readonly sealedFor?: string
 }
 
 export const zoneTargetName = (zone: string): string => `zones/${zone}`
@@ -93,6 +97,8 @@ export function findSecret({ targets }: Targets, zone: string, name: string): Si
     ...(content.has('next') ? { next: readSealedFile(objectIn(content, 'next')) } : {}),
     ...(content.has('former') ? { former: readSealedFile(objectIn(content, 'former')) } : {}),
     exposed: namesIn(content, 'exposed'),
+    ...(content.has('spelling') ? { spelling: textIn(content, 'spelling') } : {}),
+    ...(content.has('sealedFor') ? { sealedFor: textIn(content, 'sealedFor') } : {}),
   }
 }
 
@@ -119,6 +125,10 @@ export interface ZoneFacts {
   readonly rotating: readonly string[]
   /** The secrets whose current value a removed key could read. Change these values at their sources. */
   readonly exposed: readonly string[]
+  /** The names with capital letters, as they were given. Absent if there are none. */
+  readonly spellings?: readonly string[]
+  /** The secrets that could not be sealed for a new zone key, and that nodes refuse. Absent if there are none. */
+  readonly lost?: readonly string[]
 }
 
 export const listZones = (top: Targets): readonly ZoneFacts[] =>
@@ -126,11 +136,15 @@ export const listZones = (top: Targets): readonly ZoneFacts[] =>
     const signed = findZone(top, zone)
     if (signed === null) return []
     const secrets = [...secretsOfZone(top, zone)]
+    const spellings = secrets.flatMap(([, { spelling }]) => spelling ?? [])
+    const lost = secrets.flatMap(([name, { sealedFor }]) => (sealedFor === undefined ? [] : name))
     return {
       zone,
       readers: [...signed.readers.keys()].sort(),
       secrets: secrets.map(([name]) => name),
       rotating: secrets.flatMap(([name, { next }]) => (next === undefined ? [] : name)),
       exposed: secrets.flatMap(([name, { current, exposed }]) => (exposed.includes(current.sha256) ? name : [])),
+      ...(spellings.length === 0 ? {} : { spellings }),
+      ...(lost.length === 0 ? {} : { lost }),
     }
   })

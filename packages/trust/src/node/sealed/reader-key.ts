@@ -82,6 +82,8 @@ export async function openReaderKey(given: string | Uint8Array): Promise<ReaderK
           'SEALED_VALUE_REFUSED',
           `the signed metadata has no sealed secret of this name for the zone ${zone}; seal it, and publish the metadata`,
         )
+      if (secret.sealedFor !== undefined)
+        throw new TrustError('SEALED_VALUE_REFUSED', 'the value is sealed for a former zone key; seal it again')
       // The copy keeps the caller from changing the file between the check and the decryption.
       const checked = Uint8Array.from(file)
       const sha256 = formatHex(systemDigest.sha256(checked))

@@ -16,14 +16,16 @@ export interface Sealer {
    * nothing.
    *
    * `rescue` is a public key from `age-keygen`, `age1…`. Its private key can decrypt all values of the zone. With
-   * `replace`, a different rescue key replaces the current one, with the same effects as `removeReader`.
+   * `replace`, a different rescue key replaces the current one, with the same effects as `removeReader`. With
+   * `newKey`, the zone gets a new key in any case, and `rescue` may be left out.
    *
    * @throws {@link TrustError} `KEY_INVALID`; `STATE_EXISTS` if the zone has another rescue key.
    */
   readonly createZone: (options: {
     readonly zone: string
-    readonly rescue: string
+    readonly rescue?: string
     readonly replace?: boolean
+    readonly newKey?: boolean
   }) => Promise<void>
   /**
    * Creates a reader key, with which one node or a pool of nodes decrypts the zone's secrets. Returns the key, and does
@@ -37,7 +39,10 @@ export interface Sealer {
    * `sealedFiles` to the managers afterwards. The removed key still opens the earlier files, so change the values that
    * `status` lists as `exposed`.
    *
-   * @throws {@link TrustError} `ZONE_UNKNOWN`, `SEALED_FILE_MISSING`; `NAME_INVALID` if no reader has this name.
+   * The reader is also removed if files or the zone key are missing. `status` lists those values as `lost`. Seal them
+   * again, or restore the files and repeat this call.
+   *
+   * @throws {@link TrustError} `ZONE_UNKNOWN`; `NAME_INVALID` if no reader has this name.
    */
   readonly removeReader: (reader: SealedName) => Promise<void>
   /**
@@ -56,14 +61,15 @@ export interface Sealer {
    */
   readonly endRotation: (secret: SealedName & { readonly keep: 'former' | 'new' }) => Promise<void>
   /**
-   * Makes the value that the last `seal` has replaced valid again, and returns its encrypted file. Only one such former
-   * value is kept.
+   * Makes the value that the last `seal` has replaced valid again, and returns its encrypted file. The two values
+   * change places, so a second call undoes the first.
    *
    * @throws {@link TrustError} `SEALED_FILE_MISSING` if there is none.
    */
   readonly rollBack: (secret: SealedName) => Promise<Uint8Array>
   /**
-   * Returns the encrypted files of a zone's current values, by the names of the secrets in lower case.
+   * Returns the encrypted files of a zone's current values, by the names of the secrets in lower case. Lost values are
+   * left out.
    *
    * @throws {@link TrustError} `ZONE_UNKNOWN`, `SEALED_FILE_MISSING`
    */

@@ -20,7 +20,7 @@ import type { Edits } from '../edition.ts'
 import type { Publication } from '../publication.ts'
 import { listOf, TOP } from '../published-lists.ts'
 import { factsOf } from '../work-to-sign.ts'
-import { createAgeKey, decrypt, encrypt, encryptIdentity, isRecipient } from './age.ts'
+import { type AgeKey, createAgeKey, decrypt, encrypt, encryptIdentity, isRecipient } from './age.ts'
 import { formatReaderKey } from './reader-key.ts'
 import type { SealedName, Sealer } from './sealer-types.ts'
 import { openZoneFiles, type ZoneFiles } from './zone-files.ts'
@@ -31,6 +31,8 @@ interface SealerParts {
   readonly wrapper: KeyWrapper
   readonly change: (edit: (published: Publication) => Promise<Edits>) => Promise<unknown>
   readonly whenPublished: <Value>(work: (published: Publication, hasDraft: boolean) => Promise<Value>) => Promise<Value>
+  /** Runs `save` when the change is signed, and before it is published. */
+  readonly saveWhenSigned: (save: () => Promise<void>) => void
 }
 
 type TargetChange = readonly [name: string, target: object]
@@ -93,30 +95,53 @@ const copyFor = async (recipient: string, identity: string): Promise<ZoneKeyCopy
   key: await encryptIdentity(recipient, identity),
 })
 
+const spellingOf = ({ spelling }: Pick<SignedSecret, 'spelling'>): Pick<SignedSecret, 'spelling'> =>
+  spelling === undefined ? {} : { spelling }
+
+/**
+ * Seals the valid values of secrets for `recipient`. If a file or its zone key is missing, the secret is marked as lost.
+ * That must not keep a stolen reader key valid.
+ */
+async function sealAgain(
+  { zone, recipient }: { readonly zone: string; readonly recipient: string },
+  secrets: Iterable<readonly [string, SignedSecret]>,
+  formerRecipient: string,
+  files: ZoneFiles,
+): Promise<readonly TargetChange[]> {
+  const keys = new Map<string, string | null>()
+  const changes: TargetChange[] = []
+  for (const [name, { former: _, sealedFor = formerRecipient, ...secret }] of secrets) {
+    if (!keys.has(sealedFor)) keys.set(sealedFor, await files.findKey({ recipient: sealedFor }))
+    const convert = async (facts: SealedFile): Promise<SealedFile | null> => {
+      const [identity = null, file] = [keys.get(sealedFor), await files.findValue(name, facts)]
+      if (identity === null || file === null) return null
+      const value = await decrypt(identity, file)
+      return await files.saveValue(name, await encrypt(recipient, value).finally(() => value.fill(0)))
+    }
+    const [current, next] = [await convert(secret.current), secret.next && (await convert(secret.next))]
+    const kept: SignedSecret =
+      current === null || next === null
+        ? { ...secret, sealedFor }
+        : { ...secret, current, ...(next === undefined ? {} : { next }) }
+    const exposed = [kept.current, kept.next ?? []].flat().map(({ sha256 }) => sha256)
+    changes.push(toSecretTarget(zone, name, { ...kept, exposed }))
+  }
+  return changes
+}
+
 /**
  * Makes a new zone key with copies for the recipients of `wanted`, and seals each value of the zone for the new key.
  */
 async function replaceZoneKey(
   zone: string,
   wanted: Pick<SignedZone, 'readers' | 'removed'> & { readonly rescue: string },
-  published: Publication,
-  files: ZoneFiles,
+  { top: { metadata } }: Publication,
+  { files, onNewKey }: { readonly files: ZoneFiles; readonly onNewKey: (key: AgeKey) => void },
 ): Promise<readonly TargetChange[]> {
   const key = await createAgeKey()
-  const secrets = secretsOfZone(published.top.metadata, zone)
-  const formerKey = secrets.size === 0 ? '' : await requireZoneKey(files, requireZone(published, zone))
-  const sealAgain = async (name: string, facts: SealedFile): Promise<SealedFile> => {
-    const value = await decrypt(formerKey, await files.readValue(name, facts))
-    return await files.saveValue(name, await encrypt(key.recipient, value).finally(() => value.fill(0)))
-  }
-  await files.saveKey(key)
-  const changes: TargetChange[] = []
-  for (const [name, secret] of secrets) {
-    const current = await sealAgain(name, secret.current)
-    const others = secret.next === undefined ? {} : { next: await sealAgain(name, secret.next) }
-    const exposed = [current, ...Object.values(others)].map(({ sha256 }) => sha256)
-    changes.push(toSecretTarget(zone, name, { current, ...others, exposed }))
-  }
+  const [secrets, former] = [secretsOfZone(metadata, zone), findZone(metadata, zone)?.recipient ?? '']
+  const changes = await sealAgain({ zone, recipient: key.recipient }, secrets, former, files)
+  onNewKey(key)
   const readers = new Map<string, ZoneKeyCopy>()
   for (const [name, { recipient }] of wanted.readers) readers.set(name, await copyFor(recipient, key.identity))
   const rescue = await copyFor(wanted.rescue, key.identity)
@@ -133,8 +158,17 @@ async function findSameFile(files: ZoneFiles, zone: SignedZone, name: string, fa
   return isSame ? file : null
 }
 
-export function createSealer({ directory, wrapper, change, whenPublished }: SealerParts): Sealer {
+export function createSealer({ directory, wrapper, change, whenPublished, saveWhenSigned }: SealerParts): Sealer {
   const filesOf = (zone: string): ZoneFiles => openZoneFiles(directory, parseZone(zone), wrapper)
+
+  const forNewKey = (files: ZoneFiles): Parameters<typeof replaceZoneKey>[3] => ({
+    files,
+    onNewKey: (key) => {
+      saveWhenSigned(async () => {
+        await files.saveKey(key)
+      })
+    },
+  })
 
   /** Settles the files of one secret, or of all secrets of a zone. The files of a draft keep their temporary names. */
   const settle = async (zone: string, name?: string): Promise<void> => {
@@ -165,16 +199,35 @@ export function createSealer({ directory, wrapper, change, whenPublished }: Seal
 
   return {
     createZone: async (options) => {
-      checkOptions('createZone', options, { zone: 'a string', rescue: 'a string', replace: 'true or false?' }, TYPES)
-      const [zone, rescue] = [options.zone, options.rescue.trim()]
-      if (!(await isRecipient(rescue)))
+      const types = {
+        zone: 'a string',
+        rescue: 'a string',
+        replace: 'true or false?',
+        newKey: 'true or false?',
+      } as const
+      checkOptions(
+        'createZone',
+        options,
+        (options as typeof options | undefined)?.newKey === true ? { ...types, rescue: 'a string?' } : types,
+        TYPES,
+      )
+      const { zone, newKey = false } = options
+      const given = options.rescue?.trim()
+      if (given !== undefined && !(await isRecipient(given)))
         throw new TrustError('KEY_INVALID', 'the rescue key is not a public key of age; give what age-keygen -y prints')
       await publish(zone, undefined, async (published, files) => {
         const before = findZone(published.top.metadata, zone)
-        if (before?.rescue.recipient === rescue) return []
-        if (before !== null && options.replace !== true)
+        const rescue = given ?? requireZone(published, zone).rescue.recipient
+        const hasSameRescue = before?.rescue.recipient === rescue
+        if (hasSameRescue && !newKey) return []
+        if (before !== null && !hasSameRescue && options.replace !== true)
           throw new TrustError('STATE_EXISTS', 'the zone has another rescue key; to change it, give the option replace')
-        return await replaceZoneKey(zone, { readers: before?.readers ?? new Map(), rescue }, published, files)
+        return await replaceZoneKey(
+          zone,
+          { readers: before?.readers ?? new Map(), rescue },
+          published,
+          forNewKey(files),
+        )
       })
     },
     addReader: async (options) => {
@@ -201,9 +254,10 @@ export function createSealer({ directory, wrapper, change, whenPublished }: Seal
             zone,
             { readers, rescue: signed.rescue.recipient, removed: name },
             published,
-            files,
+            forNewKey(files),
           )
-        if (signed.removed === name) return []
+        const lost = [...secretsOfZone(published.top.metadata, zone)].filter(([, one]) => one.sealedFor !== undefined)
+        if (signed.removed === name) return await sealAgain({ zone, recipient: signed.recipient }, lost, '', files)
         throw new TrustError('NAME_INVALID', 'the zone has no reader of this name; trust status lists its readers')
       })
     },
@@ -217,7 +271,9 @@ export function createSealer({ directory, wrapper, change, whenPublished }: Seal
       const value = typeof options.value === 'string' ? new TextEncoder().encode(options.value) : options.value
       let file: Uint8Array = new Uint8Array()
       await publish(zone, name, async (published, files) => {
-        const [signed, before] = [requireZone(published, zone), findSecret(published.top.metadata, zone, name)]
+        const [signed, found] = [requireZone(published, zone), findSecret(published.top.metadata, zone, name)]
+        const before = found?.sealedFor === undefined ? found : null
+        const spelled = options.name === name ? {} : { spelling: options.name }
         const same = before === null ? null : await findSameFile(files, signed, name, before.current, value)
         if (next === true && (before === null || same !== null))
           throw new TrustError(
@@ -225,12 +281,15 @@ export function createSealer({ directory, wrapper, change, whenPublished }: Seal
             'a rotation needs a sealed secret of this name, and another value for it',
           )
         file = same ?? (await encrypt(signed.recipient, value))
-        if (same !== null && before?.next === undefined) return []
+        if (before !== null && same !== null && before.next === undefined) {
+          const { spelling, ...rest } = before
+          return spelling === spelled.spelling ? [] : [toSecretTarget(zone, name, { ...rest, ...spelled })]
+        }
         const facts = await files.saveValue(name, file)
-        if (before === null) return [toSecretTarget(zone, name, { current: facts, exposed: [] })]
+        if (before === null) return [toSecretTarget(zone, name, { current: facts, exposed: [], ...spelled })]
         if (next === true) return [toSecretTarget(zone, name, { ...before, next: facts })]
         const former = same === null ? { former: before.current } : {}
-        return [toSecretTarget(zone, name, { current: facts, ...former, exposed: before.exposed })]
+        return [toSecretTarget(zone, name, { current: facts, ...former, exposed: before.exposed, ...spelled })]
       })
       return file
     },
@@ -240,7 +299,8 @@ export function createSealer({ directory, wrapper, change, whenPublished }: Seal
         const { next, ...before } = findSecret(published.top.metadata, zone, name) ?? {}
         if (!('current' in before)) throw new TrustError('NAME_INVALID', 'the zone has no sealed secret of this name')
         if (next === undefined) return []
-        return [toSecretTarget(zone, name, keep === 'new' ? { current: next, exposed: before.exposed } : before)]
+        const { former: _, ...withoutFormer } = before
+        return [toSecretTarget(zone, name, keep === 'new' ? { ...withoutFormer, current: next } : before)]
       })
     },
     rollBack: async (options) => {
@@ -250,12 +310,12 @@ export function createSealer({ directory, wrapper, change, whenPublished }: Seal
         requireZone(published, zone)
         const before = findSecret(published.top.metadata, zone, name)
         if (before?.former === undefined)
-          throw new TrustError(
-            'SEALED_FILE_MISSING',
-            'the secret has no former value; seal a value, or finish an interrupted rollback with secret seal --again',
-          )
+          throw new TrustError('SEALED_FILE_MISSING', 'the secret has no former value; seal a value')
         file = await files.readValue(name, before.former)
-        return [toSecretTarget(zone, name, { current: before.former, exposed: before.exposed })]
+        // The two files change places, so one of them needs a copy under a third name.
+        await files.saveValue(name, file)
+        const { current: former, exposed } = before
+        return [toSecretTarget(zone, name, { current: before.former, former, exposed, ...spellingOf(before) })]
       })
       return file
     },
@@ -266,8 +326,8 @@ export function createSealer({ directory, wrapper, change, whenPublished }: Seal
       return await whenPublished(async (published) => {
         requireZone(published, zone)
         const all = new Map<string, Uint8Array>()
-        for (const [name, { current }] of secretsOfZone(published.top.metadata, zone))
-          all.set(name, await files.readValue(name, current))
+        for (const [name, { current, sealedFor }] of secretsOfZone(published.top.metadata, zone))
+          if (sealedFor === undefined) all.set(name, await files.readValue(name, current))
         return all
       })
     },

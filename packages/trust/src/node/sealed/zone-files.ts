@@ -16,7 +16,7 @@ import { type AgeKey, parseIdentity } from './age.ts'
 export interface ZoneFiles {
   readonly saveKey: (key: AgeKey) => Promise<void>
   /** Returns the identity of the zone key, or null if it is not here or the wrapper does not open it. */
-  readonly findKey: (zone: SignedZone) => Promise<string | null>
+  readonly findKey: (zone: Pick<SignedZone, 'recipient'>) => Promise<string | null>
   readonly saveValue: (name: string, file: Uint8Array) => Promise<SealedFile>
   readonly findValue: (name: string, facts: SealedFile) => Promise<Uint8Array | null>
   /**
