@@ -63,7 +63,7 @@ export const RUN_IN_ORDER: Readonly<Record<string, readonly Program[]>> = {
   'docs/guides/own-orchestrator.md': [],
   'docs/guides/programs.md': [],
   'docs/guides/request-proofs.md': ['curl', 'openssl'],
-  'docs/guides/sealed-secrets.md': ['age', 'age-keygen'],
+  'docs/guides/sealed-secrets.md': ['age'],
   'docs/guides/secret-rotation.md': ['initdb', 'psql', 'openssl'],
   'docs/guides/secret-updates.md': [],
   'docs/guides/secrets.md': [],

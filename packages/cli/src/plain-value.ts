@@ -1,4 +1,12 @@
 import { askForSealedNames, type PlainChange, type RemoteManager, refuseSealedNames } from '@leastwise/operator'
+import { readTrustVariable } from './flags/trust-directory.ts'
+
+/** Returns the sealed names of the directory in `LEASTWISE_TRUST`. They also count if a manager denies or has lost them. */
+export async function listNamesSealedHere(): Promise<readonly string[]> {
+  const place = readTrustVariable()
+  if (place === undefined) return []
+  return (await (await import('./trust-listing.ts')).listSealedZones(place)).flatMap(({ secrets }) => secrets)
+}
 
 /**
  * Reads the input of a plain change, unless the change names a sealed secret.
@@ -11,7 +19,7 @@ export async function readPlainInput(
   change: PlainChange,
   read: () => Promise<Uint8Array> | Uint8Array,
 ): Promise<Uint8Array> {
-  const sealed = await askForSealedNames(manager, change)
+  const sealed = [...(await askForSealedNames(manager, change)), ...(await listNamesSealedHere())]
   if ((change.name ?? change.secret) !== undefined) {
     refuseSealedNames(sealed, change)
     return await read()

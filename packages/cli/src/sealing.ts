@@ -3,10 +3,12 @@ import {
   ClusterError,
   createSecret,
   errorCodeOf,
+  type ImportedSecrets,
   inspectSecret,
   readSecretVersions,
   retireSecretVersion,
   type SecretAnswer,
+  type SecretImport,
   translateFileSystemError,
   updateSecret,
 } from '@leastwise/contract'
@@ -15,10 +17,13 @@ import { createRemoteCaller } from '@leastwise/operator/remote-caller'
 import { createSecretRotationCalls, type SecretRotationCalls } from '@leastwise/operator/rotate-secret'
 import { TrustError } from '@leastwise/trust'
 import { openPublisher, type Publisher, type Sealer } from '@leastwise/trust/node'
-import { type ParsedArguments, readStringOption } from './flags/command.ts'
+import { type ParsedArguments, readListOption } from './flags/command.ts'
 import { readPublisherOptions } from './flags/publisher-flags.ts'
+import { readTrustDirectory } from './flags/trust-directory.ts'
 import { lockOperatorDirectory } from './operator-lock.ts'
 import { createPublicationSync } from './publication-sync.ts'
+import { importSealedValues } from './sealed-import.ts'
+import { listSealedZones } from './trust-listing.ts'
 
 /** A sealed secret at the manager, with the warnings of its publication. */
 export type SentSecret = SecretAnswer & { readonly warnings?: readonly string[] }
@@ -31,6 +36,11 @@ export interface Sealing {
   readonly seal: (name: string, readInput: (maxBytes: number) => Promise<Uint8Array>) => Promise<SentSecret>
   /** Sends the signed value of one secret, or of each secret of the zone. */
   readonly sendAgain: (name: string | undefined) => AsyncGenerator<SentSecret, void, void>
+  /** Seals each variable of an .env file. All values are signed before the first one is sent. */
+  readonly import: (
+    options: SecretImport,
+    read: () => Promise<Uint8Array>,
+  ) => Promise<ImportedSecrets & Pick<SentSecret, 'warnings'>>
   readonly rollBack: (name: string) => Promise<SentSecret>
   readonly rotationCalls: (name: string) => Promise<SecretRotationCalls>
 }
@@ -76,10 +86,20 @@ async function openLockedPublisher(place: string, given: ParsedArguments, manage
   return { use, useNewest, publish, warnings }
 }
 
-/** @throws ClusterError `USAGE` if `--trust` or `--zone` is missing. */
+/** Returns the trust directory, and the zone of `--zone` or else the only zone of that directory. */
+async function readDirectoryAndZone(given: ParsedArguments): Promise<readonly [place: string, zone: string]> {
+  const [place = '', named] = [readTrustDirectory(given), readListOption(given, 'zone')]
+  if (place === '')
+    throw new ClusterError('USAGE', 'a sealed secret needs --trust DIR, or that directory in LEASTWISE_TRUST')
+  const [zone = '', ...others] = named.length > 0 ? named : (await listSealedZones(place)).map((one) => one.zone)
+  if (zone === '' || others.length > 0)
+    throw new ClusterError('USAGE', 'a sealed secret needs exactly one zone; give it with --zone ZONE')
+  return [place, zone]
+}
+
+/** @throws ClusterError `USAGE` if the directory or the zone is not known. */
 export async function openSealing(given: ParsedArguments, manager: string | RemoteManager): Promise<Sealing> {
-  const [place = '', zone = ''] = [readStringOption(given, 'trust'), readStringOption(given, 'zone')]
-  if (place === '' || zone === '') throw new ClusterError('USAGE', 'a sealed secret needs --trust DIR and --zone ZONE')
+  const [place, zone] = await readDirectoryAndZone(given)
   const replace = given.options['replace'] === true
   const { use, useNewest, publish, warnings } = await openLockedPublisher(place, given, manager)
   const caller = createRemoteCaller(manager, new AbortController().signal)
@@ -123,11 +143,16 @@ export async function openSealing(given: ParsedArguments, manager: string | Remo
     for (const { state, valueVersion: version } of await call(readSecretVersions, { secret }))
       if (state === 'next' || state === 'previous') await call(retireSecretVersion, { secret, version, isSealed: true })
   }
-  const send = async (name: string, found: SecretAnswer | null, value: Uint8Array): Promise<SentSecret> => {
+  const send = async (
+    name: string,
+    found: SecretAnswer | null,
+    value: Uint8Array,
+    limits: Pick<SecretImport, 'service'> = {},
+  ): Promise<SentSecret> => {
     if (found !== null) await retireOtherValue(found.id)
     const secret =
       found === null
-        ? await call(createSecret, { name, value, zone, replace, isSealed: true })
+        ? await call(createSecret, { name, value, zone, ...limits, replace, isSealed: true })
         : await call(updateSecret, { secret: found.id, value, isSealed: true })
     return warnings.size === 0 ? secret : { ...secret, warnings: [...warnings] }
   }
@@ -165,6 +190,10 @@ export async function openSealing(given: ParsedArguments, manager: string | Remo
         if (found !== undefined) yield await send(name, found, file)
       }
       if (conflicts.length > 0) throw conflicts[0]
+    },
+    import: async (options, read) => {
+      const imported = await importSealedValues({ zone, call, publish, send, find: findSpelled }, options, read)
+      return warnings.size === 0 ? imported : { ...imported, warnings: [...warnings] }
     },
     rollBack: async (name) => {
       const found = await requireSecret(name)

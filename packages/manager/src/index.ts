@@ -27,6 +27,7 @@ export type {
   ExternalRootOptions,
   LocalRootSigner,
 } from './ports/root-signer.ts'
+export { readImportedValues } from './secrets/import-secrets.ts'
 export { checkSources, type SourcesByName } from './secrets/sources/external-sources.ts'
 export { parseExternalSecretReference } from './secrets/sources/sourced-reference.ts'
 export { listenOnAddress } from './server/listen.ts'

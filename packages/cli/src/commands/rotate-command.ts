@@ -4,7 +4,7 @@ import type { RotateSecretOptions } from '@leastwise/operator/rotate-secret'
 import { type ClientSideCall, type OperatorCommand, type ParsedArguments, readStringOption } from '../flags/command.ts'
 import { readPlainInput } from '../plain-value.ts'
 import { defineCommand } from './define-command.ts'
-import { hasSealingFlags, loadSealing, SEALING_FLAGS } from './seal-command.ts'
+import { isSealedChange, loadSealing, SEALING_FLAGS } from './seal-command.ts'
 
 /** One byte more than the largest secret. A value that is too large then reaches the manager, which refuses it. */
 const MAX_NEW_VALUE_STDIN_BYTES = 512_000
@@ -74,7 +74,7 @@ async function* runSecretRotation(
     }
   }
   const { signal } = new AbortController()
-  const sealing = hasSealingFlags(given) ? await loadSealing(given, manager) : null
+  const sealing = (await isSealedChange(given, secret)) ? await loadSealing(given, manager) : null
   const calls =
     (await sealing?.rotationCalls(secret)) ?? createSecretRotationCalls(secret, createRemoteCaller(manager, signal))
   try {

@@ -1,23 +1,26 @@
 import { ClusterError, createSecret } from '@leastwise/contract'
 import { type OperatorCommand, type ParsedArguments, readStringOption } from '../flags/command.ts'
+import { listNamesSealedHere } from '../plain-value.ts'
 import type { openSealing, SentSecret } from '../sealing.ts'
 import { defineCommand } from './define-command.ts'
 
 /** The flags of each command that changes a sealed secret. */
 export const SEALING_FLAGS = [
-  ['--trust DIR', 'for a sealed secret: the directory of trust init'],
-  ['--zone ZONE', 'for a sealed secret: its zone'],
+  ['--trust DIR', 'for a sealed secret: the directory of trust init; $LEASTWISE_TRUST unless given'],
+  ['--zone ZONE', 'for a sealed secret: its zone; needed if the directory has several'],
   ['--passphrase-file FILE', 'for a sealed secret: what the keys in DIR/keys are encrypted with'],
 ] as const
 
-export const hasSealingFlags = (given: ParsedArguments): boolean =>
-  ['trust', 'zone', 'passphrase-file'].some((flag) => readStringOption(given, flag) !== undefined)
+/** Whether a command that also changes plain secrets is about a sealed one. */
+export const isSealedChange = async (given: ParsedArguments, name: string): Promise<boolean> =>
+  ['trust', 'zone', 'passphrase-file'].some((flag) => readStringOption(given, flag) !== undefined) ||
+  (await listNamesSealedHere()).includes(name.toLowerCase())
 
 /** Like `openSealing`. Its module is loaded on demand, because it loads the publisher. */
 export const loadSealing: typeof openSealing = async (...given) =>
   await (await import('../sealing.ts')).openSealing(...given)
 
-export const formatWarnings = ({ warnings }: SentSecret): string | null =>
+export const formatWarnings = ({ warnings }: object & Pick<SentSecret, 'warnings'>): string | null =>
   warnings === undefined ? null : `warning: ${warnings.join('; ')}`
 
 export const sealCommand: OperatorCommand = {
@@ -25,7 +28,7 @@ export const sealCommand: OperatorCommand = {
     { path: createSecret.path, form: 'call', method: createSecret.method, fields: {} },
     {
       name: 'secret seal',
-      usage: 'secret seal [NAME] --trust DIR --zone ZONE [--replace] [--again | < VALUE]',
+      usage: 'secret seal [NAME] [--trust DIR] [--zone ZONE] [--replace] [--again | < VALUE]',
       summary: 'create or change a secret that managers cannot read; its value is standard input, byte for byte',
       positionals: 1,
       flags: [

@@ -21,7 +21,7 @@ import { describeHealthCondition } from '../output/condition-in-words.ts'
 import { formatFieldList, formatTable } from '../output/table.ts'
 import { readPlainInput } from '../plain-value.ts'
 import { buildRequest, defineCommand } from './define-command.ts'
-import { formatWarnings, hasSealingFlags, loadSealing, SEALING_FLAGS } from './seal-command.ts'
+import { formatWarnings, isSealedChange, loadSealing, SEALING_FLAGS } from './seal-command.ts'
 
 /** One byte more than the largest secret. A value that is too large then reaches the manager, which refuses it. */
 const MAX_SECRET_STDIN_BYTES = 512_000
@@ -99,17 +99,28 @@ export const secretCommands: readonly OperatorCommand[] = [
   defineCommand(importSecrets, {
     name: 'secret import',
     usage:
-      'secret import FILE [--prefix TEXT] [--grant-zone ZONE|--grant-node ID] [--skip-empty] [--zone ZONE ...] [--service SERVICE ...]',
+      'secret import FILE [--prefix TEXT] [--grant-zone ZONE|--grant-node ID] [--skip-empty] [--seal] [--trust DIR] [--zone ZONE ...] [--service SERVICE ...]',
     summary: 'create or update a secret for each variable of an .env file, all or none; - is standard input',
     positionals: 1,
+    flags: [
+      ['--seal', 'seal the values for one zone; --trust does so, too. After an interruption, repeat the command'],
+      ...SEALING_FLAGS.filter(([flag]) => !flag.startsWith('--zone')),
+    ],
     ask: async (input, { given, manager, readInput }) => {
       const [file = ''] = given.positionals
       const { readLimitedFile } = await import('@leastwise/contract/read-file')
       const grant = readGrantFlags(given)
       const read = async (): Promise<Uint8Array> =>
         file === '-' ? await readInput(MAX_ENV_FILE_BYTES) : readLimitedFile(file, 'the .env file', MAX_ENV_FILE_BYTES)
+      if (['seal', 'trust', 'passphrase-file'].some((flag) => given.options[flag] !== undefined))
+        return {
+          parts: async function* () {
+            yield await (await loadSealing(given, manager)).import({ ...input, ...grant }, read)
+          },
+        }
       return buildRequest(importSecrets, { ...input, ...grant, content: await readPlainInput(manager, input, read) })
     },
+    notice: formatWarnings,
     show: (imported, { list }) =>
       list(
         ['NAME', 'RESULT'],
@@ -137,8 +148,8 @@ export const secretCommands: readonly OperatorCommand[] = [
     name: 'secret rollback',
     summary: 'give tasks the former value of a secret again, or that of another version; it becomes a new version',
     flags: SEALING_FLAGS,
-    ask: (input, { given }) => {
-      if (!hasSealingFlags(given)) return buildRequest(rollBackSecret, input)
+    ask: async (input, { given }) => {
+      if (!(await isSealedChange(given, input.secret))) return buildRequest(rollBackSecret, input)
       if (input.to !== undefined)
         throw new ClusterError('USAGE', 'a sealed secret has only one former value; leave --to out')
       return {

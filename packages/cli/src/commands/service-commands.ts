@@ -13,8 +13,8 @@ import {
   rollBackService,
   updateService,
 } from '@leastwise/contract'
-import type { OperatorCommand } from '../flags/command.ts'
-import { completeTaskInputFromFlags, completeTaskInputRequiringWork } from '../flags/work-flags.ts'
+import { type OperatorCommand, readStringOption } from '../flags/command.ts'
+import { completeTaskInputFromFlags, completeTaskInputOrSignedWork, SIGNED_WORK_FLAGS } from '../flags/work-flags.ts'
 import {
   formatServiceDetails,
   formatServiceProgress,
@@ -37,13 +37,18 @@ export const serviceCommands: readonly OperatorCommand[] = [
     usage: `service create --name NAME ${SERVICE_OPTIONS_USAGE}`,
     summary: 'keep copies of a command, an image or a function running; it can be repeated',
     takesRest: true,
-    flags: [['--replace', 'if the service exists and differs, give it this definition']],
+    flags: [['--replace', 'if the service exists and differs, give it this definition'], ...SIGNED_WORK_FLAGS],
     ask: async (input, { given }) => {
-      if (given.options['name'] === undefined) throw new ClusterError('USAGE', '--name is missing; name the service')
-      return buildRequest(
-        given.options['replace'] === true ? applyService : createService,
-        await completeTaskInputRequiringWork(input, given),
+      const [named, signed] = [readStringOption(given, 'name'), readStringOption(given, 'signed')]
+      if ((named ?? signed) === undefined) throw new ClusterError('USAGE', '--name is missing; name the service')
+      const { service, ...definition } = await completeTaskInputOrSignedWork<typeof input & { service?: string }>(
+        input,
+        given,
       )
+      if (named !== undefined && named !== (service ?? named))
+        throw new ClusterError('USAGE', 'the work is signed for another service; leave --name out, or sign it again')
+      const name = named ?? service ?? signed ?? ''
+      return buildRequest(given.options['replace'] === true ? applyService : createService, { ...definition, name })
     },
     show: formatServiceName,
     notice: formatServiceWaitingNotice,

@@ -17,7 +17,7 @@ import {
   WORKER_STOPPED_ERROR_TEXT,
 } from '@leastwise/contract'
 import type { OperatorCommand, OutputStyle } from '../flags/command.ts'
-import { completeTaskInputRequiringWork } from '../flags/work-flags.ts'
+import { completeTaskInputOrSignedWork, SIGNED_WORK_FLAGS } from '../flags/work-flags.ts'
 import { formatFieldList, formatHostName } from '../output/table.ts'
 import {
   describeTaskState,
@@ -90,15 +90,18 @@ export const taskCommands: readonly OperatorCommand[] = [
   defineCommand<TaskRequest, TaskWithNodeState | TaskLine | TaskProgress>(runTask, {
     name: 'task run',
     usage:
-      'task run [--node NODE|--zone ZONE] [--node-label KEY=VALUE ...] [--service SERVICE] [--key KEY] [--wait] [--handler NAME] [--spec JSON] [--image NAME] [--timeout DURATION] [--stop-grace DURATION] [--secret source=NAME[,target=FILE][,uid=N][,gid=N][,mode=0400][,version=N] ...] [--secret-signal SIGNAL] [--template source=FILE[,target=FILE][,format=FORMAT] ...] [--env NAME=VALUE ...] [--jwt FILE=AUDIENCE ...] [--certificate FILE] -- COMMAND [ARG ...]',
+      'task run [--node NODE|--zone ZONE] [--node-label KEY=VALUE ...] [--service SERVICE] [--key KEY] [--wait] [--signed NAME] [--handler NAME] [--spec JSON] [--image NAME] [--timeout DURATION] [--stop-grace DURATION] [--secret source=NAME[,target=FILE][,uid=N][,gid=N][,mode=0400][,version=N] ...] [--secret-signal SIGNAL] [--template source=FILE[,target=FILE][,format=FORMAT] ...] [--env NAME=VALUE ...] [--jwt FILE=AUDIENCE ...] [--certificate FILE] -- COMMAND [ARG ...]',
     summary: 'run a command on a node, or on the least loaded one of a zone or of all, with the secrets it is granted',
     takesRest: true,
-    flags: [['--wait', 'print what the command prints, and end with its exit code, or with 1 if it has none']],
+    flags: [
+      ['--wait', 'print what the command prints, and end with its exit code, or with 1 if it has none'],
+      ...SIGNED_WORK_FLAGS,
+    ],
     ask: async (input, { given }) => {
       if (input.nodeId !== undefined && input.zone !== undefined)
         throw new ClusterError('USAGE', 'name the node with --node, or its zone with --zone, not both')
       const operation = given.options['wait'] === true ? runTaskToCompletion : runTask
-      return buildRequest<TaskRequest>(operation, await completeTaskInputRequiringWork(input, given))
+      return buildRequest<TaskRequest>(operation, await completeTaskInputOrSignedWork(input, given))
     },
     pem: ['text'],
     show: (answer) =>

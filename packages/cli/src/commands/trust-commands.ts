@@ -13,13 +13,7 @@ import {
 } from '@leastwise/contract'
 import { readLimitedFile } from '@leastwise/contract/read-file'
 import type { Policy } from '@leastwise/trust'
-import {
-  createPublisher,
-  type DraftFacts,
-  openPublisher,
-  type Publisher,
-  type PublisherStatus,
-} from '@leastwise/trust/node'
+import { type DraftFacts, openPublisher, type Publisher, type PublisherStatus } from '@leastwise/trust/node'
 import { describeUsageProblem, type OutputStyle, type ParsedArguments, readStringOption } from '../flags/command.ts'
 import { readPublisherOptions } from '../flags/publisher-flags.ts'
 import {
@@ -28,12 +22,14 @@ import {
   SEALED_WORK_OPTIONS,
   TASK_RUN_OPTIONS,
 } from '../flags/sign-flags.ts'
+import { withTrustDirectory } from '../flags/trust-directory.ts'
 import { trustCommandHelp } from '../help/trust-help.ts'
 import { lockOperatorDirectory } from '../operator-lock.ts'
 import { createOutputStyle } from '../output/style.ts'
 import { formatTable } from '../output/table.ts'
 import { formatSignedWork } from '../output/work-table.ts'
 import type { CommandProfile } from '../profile.ts'
+import { firstKeyFilesOf, initTrustDirectory } from './trust-init.ts'
 import { openTrustManager, TRUST_MANAGER_OPTIONS } from './trust-manager.ts'
 import { formatZones, restrictRedirectedOutput, ZONE_COMMANDS, type ZoneResult } from './zone-commands.ts'
 
@@ -83,6 +79,8 @@ function readPolicyFile(path: string): Policy {
   return policy as Policy
 }
 
+const INIT_COMMAND: Partial<Pick<TrustCommand, 'options' | 'words'>> = { options: { zone: { type: 'string' } } }
+
 const TRUST_COMMANDS: Readonly<Record<string, TrustCommand>> = {
   sign: {
     options: { ...roleOption, ...TASK_RUN_OPTIONS, 'registry-auth': { type: 'string' }, ...SEALED_WORK_OPTIONS },
@@ -125,6 +123,14 @@ function readRootOfTimer(directory: string): { readonly root?: Uint8Array } {
 const formatMissingSignatures = ({ id, roles }: DraftFacts): string =>
   `draft ${id} waits for signatures: ${roles.map(({ role, missing }) => `${role} ${missing}`).join(', ')}`
 
+const describeKeyFiles = (files: ZoneResult['keyFiles']): readonly string[] =>
+  files === undefined
+    ? []
+    : [
+        `move the reader key to the nodes of the zone: ${files.reader}`,
+        `move the rescue key to a place offline: ${files.rescue}`,
+      ]
+
 const formatWarning = (warning: string): string => `warning: ${warning}`
 
 const formatPublisherStatus = (
@@ -163,7 +169,8 @@ export async function runTrustCommand(
   if (help === undefined) throw new ClusterError('USAGE', `no such command; see ${profile.command} help trust`)
   const command = Object.hasOwn(TRUST_COMMANDS, name) ? TRUST_COMMANDS[name] : undefined
   const zoneCommand = Object.hasOwn(ZONE_COMMANDS, name) ? ZONE_COMMANDS[name] : undefined
-  const { options = {}, words: [least, most] = [0, 0] } = command ?? zoneCommand ?? {}
+  const { options = {}, words: [least, most] = [0, 0] } =
+    command ?? zoneCommand ?? (name === 'init' ? INIT_COMMAND : {})
   const takesRest = command?.takesRest === true
   const given = read({
     ...options,
@@ -171,7 +178,7 @@ export async function runTrustCommand(
     'passphrase-file': { type: 'string' },
     json: { type: 'boolean' },
   })
-  const [place, ...words] = given.positionals
+  const [place, ...words] = withTrustDirectory(given.positionals, [least, most])
   if (place === undefined || words.length < least || words.length > most || (given.rest.length > 0 && !takesRest)) {
     const lacksDashes = takesRest && words.length > most && given.rest.length === 0
     throw new ClusterError(
@@ -205,6 +212,7 @@ export async function runTrustCommand(
       )
       return 0
     }
+    const firstZone = name === 'init' ? readStringOption(given, 'zone') : undefined
     const isTimer = name === 'renew' && words.length === 0
     const replace = name === 'renew' && given.options['replace'] === true
     await using manager = await openTrustManager(given, { warn: settings.onWarning, follow: isTimer, replace })
@@ -215,10 +223,13 @@ export async function runTrustCommand(
     try {
       const publisher =
         name === 'init'
-          ? await createPublisher(settings)
+          ? await initTrustDirectory(settings, firstZone)
           : await openPublisher({ ...settings, ...(isTimer ? readRootOfTimer(directory) : {}) })
       if (name !== 'init') await manager.check(publisher)
-      if (zoneCommand !== undefined) {
+      if (firstZone !== undefined) {
+        const { rescue, reader } = firstKeyFilesOf(firstZone)
+        result = { keyFiles: { rescue: join(place, rescue), reader: join(place, reader) } }
+      } else if (zoneCommand !== undefined) {
         result = await zoneCommand.act(publisher, words, given)
         waiting = (await publisher.status()).draft
       } else if (command !== undefined) waiting = await command.act(publisher, words, given)
@@ -232,15 +243,20 @@ export async function runTrustCommand(
     const notes = { ...(unsigned.length > 0 ? { unsigned } : {}), ...(warnings.length > 0 ? { warnings } : {}) }
     const outcome =
       waiting === null ? `published in ${escapeAnswerStrings(`${place}/public`)}` : formatMissingSignatures(waiting)
-    const { readerKey, next } = result
+    const { readerKey, next, keyFiles } = result
     const nextStep = next === undefined ? [] : [`new tasks wait for the new files; run: ${profile.command} ${next}`]
-    const lines = [outcome, ...nextStep, ...escapeAnswerStrings(warnings).map(formatWarning)].join('\n')
+    const lines = [
+      outcome,
+      ...describeKeyFiles(escapeAnswerStrings(keyFiles)),
+      ...nextStep,
+      ...escapeAnswerStrings(warnings).map(formatWarning),
+    ].join('\n')
     if (readerKey !== undefined) restrictRedirectedOutput(stdout)
-    if (failure !== null && readerKey === undefined) throw failure
+    if (failure !== null && (readerKey ?? keyFiles) === undefined) throw failure
     if (isJson) await printAndFlush(toTerminalSafeJson({ draft: waiting, ...result, ...notes }), stdout)
     else await printAndFlush(readerKey?.trimEnd() ?? lines, stdout)
     if (readerKey !== undefined && !isJson) await printAndFlush(lines, stderr)
-    // A new reader key is printed in any case, because it exists nowhere else.
+    // New keys are printed or named in any case, because the operator has to take care of them.
     if (failure !== null) throw failure
     return 0
   } catch (error) {

@@ -10,6 +10,8 @@ import { formatTable } from '../output/table.ts'
 export interface ZoneResult {
   /** A new reader key. It is then the only text on standard output. */
   readonly readerKey?: string
+  /** The paths of the keys that `trust init --zone` has written. */
+  readonly keyFiles?: { readonly rescue: string; readonly reader: string }
   /** The command that the operator has to run next. */
   readonly next?: string
 }

@@ -90,3 +90,20 @@ export const completeTaskInputRequiringWork: typeof completeTaskInputFromFlags =
     throw new ClusterError('USAGE', 'the command is missing; put it after --')
   return await completeTaskInputFromFlags(input, given)
 }
+
+/** The flags with which a command takes a signed definition. */
+export const SIGNED_WORK_FLAGS = [
+  ['--signed NAME', 'take the definition that trust sign has signed under this name'],
+  ['--trust DIR', 'with --signed: the directory of trust init; $LEASTWISE_TRUST unless given'],
+] as const
+
+/** Like {@link completeTaskInputRequiringWork}, but `--signed` may specify what to run. */
+export const completeTaskInputOrSignedWork: typeof completeTaskInputFromFlags = async (input, given) => {
+  const name = readStringOption(given, 'signed')
+  if (name === undefined) {
+    if (given.options['trust'] !== undefined) throw new ClusterError('USAGE', '--trust is for --signed; leave it out')
+    return await completeTaskInputRequiringWork(input, given)
+  }
+  const { addSignedWork } = await import('./signed-work.ts')
+  return await addSignedWork(name, await completeTaskInputFromFlags(input, given), given)
+}

@@ -21,9 +21,13 @@ const roleOptionHelp = ['--role ROLE', 'who signs it; the role targets unless gi
 export const trustCommandHelp: readonly ProcessHelp[] = [
   {
     name: 'trust init',
-    usage: 'trust init DIR',
-    summary: 'make the keys that sign work; DIR/keys stays with the operators, and DIR/public is for everybody',
-    options: commonTrustOptionHelp,
+    usage: 'trust init DIR [--zone ZONE]',
+    summary:
+      'make the keys that sign work; DIR/keys stays with the operators, and DIR/public is for everybody; each trust command takes $LEASTWISE_TRUST in place of DIR',
+    options: [
+      ['--zone ZONE', 'also make this zone for sealed secrets, with DIR/ZONE.rescue.key and DIR/ZONE.reader.key'],
+      ...commonTrustOptionHelp,
+    ],
   },
   {
     name: 'trust sign',

@@ -170,17 +170,39 @@ function warnOfUpdatesInZones({ secrets }: ClusterState, updated: readonly strin
     )
 }
 
+/**
+ * Returns the secrets of an .env file, and with `skipEmpty` the variables that it leaves out. The caller wipes the values.
+ *
+ * @throws the errors of `secrets.import` for an unfit file.
+ */
+export async function readImportedValues(
+  content: Uint8Array,
+  { prefix = '', skipEmpty = false }: SecretImport,
+): Promise<
+  { readonly values: readonly { readonly name: string; readonly value: Uint8Array }[] } & Pick<
+    ImportedSecrets,
+    'skipped'
+  >
+> {
+  const all = await readEnvFile(content)
+  const entries = all.filter(({ value }) => value !== '' || !skipEmpty)
+  checkEntries(entries, prefix)
+  const values = entries.map(({ name, value }) => ({ name: prefix + name, value: new TextEncoder().encode(value) }))
+  if (!skipEmpty) return { values }
+  const skipped = all.flatMap(({ name, value, line }) =>
+    value !== '' ? [] : SAFE_TO_ECHO_NAME_PATTERN.test(name) ? name : `line ${line}`,
+  )
+  return { values, skipped }
+}
+
 /** Creates or updates a secret for each variable of an .env file, in one commit. */
 export async function importEnvFile(
   { store, now, presence }: Pick<ManagerComponents, 'now' | 'store'> & { readonly presence: NodeHostLookup },
   input: OperationHandlerInput<SecretImport & { readonly content: Uint8Array }>,
 ): Promise<ImportedSecrets> {
-  const { content, prefix = '', grant, skipEmpty = false } = input
+  const { content, grant } = input
   const reach = checkReach(parseRequestedRestrictions(input))
-  const all = await readEnvFile(content)
-  const entries = all.filter(({ value }) => value !== '' || !skipEmpty)
-  checkEntries(entries, prefix)
-  const values = entries.map(({ name, value }) => ({ name: prefix + name, value: new TextEncoder().encode(value) }))
+  const { values, ...left } = await readImportedValues(content, input)
   let steps: readonly ImportStep[] = []
   try {
     await store.commit((state) => {
@@ -195,9 +217,5 @@ export async function importEnvFile(
     values.flatMap(({ name }, at) => (steps[at]?.result === result ? name : []))
   const imported = { created: namesOf('created'), updated: namesOf('updated'), unchanged: namesOf('unchanged') }
   if (reach.zones === undefined && grant === undefined) warnOfUpdatesInZones(store.state(), imported.updated)
-  if (!skipEmpty) return imported
-  const skipped = all.flatMap(({ name, value, line }) =>
-    value !== '' ? [] : SAFE_TO_ECHO_NAME_PATTERN.test(name) ? name : `line ${line}`,
-  )
-  return { ...imported, skipped }
+  return { ...imported, ...left }
 }

@@ -36,13 +36,11 @@ const joinKeyValuePairs = (parts: Readonly<Record<string, number | string | unde
     .flatMap(([name, value]) => (value === undefined ? [] : `${name}=${value}`))
     .join(',')
 
-function toSecretFlag([file, given]: readonly [string, SigningFlagValues['secrets'][string]]): Flag {
+/** Formats a signed secret file as the value of the flag `--secret`. */
+export function formatSecretReference([file, given]: readonly [string, SigningFlagValues['secrets'][string]]): string {
   const { name, uid, gid, mode = 0o400 } = typeof given === 'string' ? { name: given } : given
   const octal = mode === 0o400 ? undefined : mode.toString(8).padStart(4, '0')
-  return [
-    'secret',
-    joinKeyValuePairs({ source: name, target: file === name ? undefined : file, uid, gid, mode: octal }),
-  ]
+  return joinKeyValuePairs({ source: name, target: file === name ? undefined : file, uid, gid, mode: octal })
 }
 
 /**
@@ -74,8 +72,8 @@ const FLAG_BUILDERS_BY_FIELD: {
 } = {
   handler: (name) => [['handler', name]],
   image: (name) => [['image', name]],
-  secrets: (secrets) => Object.entries(secrets).map(toSecretFlag),
-  sealed: (secrets) => Object.entries(secrets).map((entry) => ['sealed', toSecretFlag(entry)[1]]),
+  secrets: (secrets) => Object.entries(secrets).map((entry) => ['secret', formatSecretReference(entry)]),
+  sealed: (secrets) => Object.entries(secrets).map((entry) => ['sealed', formatSecretReference(entry)]),
   zone: (zone) => [['zone', zone]],
   templates: (templates) => Object.entries(templates).map(toTemplateFlag),
   env: (env) => Object.entries(env).map(([name, value]) => ['env', `${name}=${value}`]),

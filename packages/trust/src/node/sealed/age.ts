@@ -14,6 +14,7 @@ export async function parseIdentity(identity: string): Promise<AgeKey | null> {
   return recipient === null ? null : { identity, recipient }
 }
 
+/** Generates a key as `age-keygen` does. Use it as the rescue key of a zone. */
 export async function createAgeKey(): Promise<AgeKey> {
   const { generateX25519Identity, identityToRecipient } = await loadAge()
   const identity = await generateX25519Identity()
