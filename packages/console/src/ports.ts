@@ -10,6 +10,8 @@ export interface Condition {
   readonly sealed?: boolean
   readonly version?: number
   readonly rule?: string
+  readonly role?: string
+  readonly expiresAt?: number
   readonly service?: string
   readonly taskId?: string
   readonly nodeId?: string

@@ -28,6 +28,12 @@ export function describeHealthCondition(condition: Condition, { instant }: Pick<
       return `Task ${taskId} on node ${nodeId} is held back from version ${version} of the secret ${secret} (${why}). It keeps the value that it has.`
     case 'node-held-back':
       return `Node ${nodeId} holds a newer value of the secret ${secret} than version ${version}, because the log was restored. It keeps that value until you run: leastwise secret update ${secret}`
+    case 'sealed-value-refused':
+      return `Node ${nodeId} refuses version ${version} of the sealed secret ${secret} since ${since}. It keeps the value that it has, and gets none after a restart. Update each copy of trust/public, and run: leastwise secret seal --again`
+    case 'trust-expiring': {
+      const { role = 'timestamp', expiresAt = null } = condition
+      return `The signed metadata (role ${role}) expires at ${instant(expiresAt)}. From then on, nodes start no signed work and open no sealed value. Run: leastwise trust renew DIR${role === 'timestamp' ? '' : ` ${role}`}`
+    }
     case 'service-failing':
       return `The service ${condition.service ?? '-'} does not run as it should since ${since}: ${why}. See: leastwise service ls`
     case 'trust-stale':

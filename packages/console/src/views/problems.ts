@@ -26,6 +26,7 @@ type Description = readonly [text: Content, remedy: Content]
 /** Returns the description of each kind of condition. */
 export function describeConditionKinds(context: ProblemContext, condition: Condition) {
   const { secret = '-', service = '-', taskId = '-', nodeId = '-', rule = '-', version, zone } = condition
+  const { role = 'timestamp', expiresAt = context.now } = condition
   const [theSecret, theNode] = [itemLink(context, 'secrets', secret), namedNodeLink(context, nodeId)]
   const updateSecret = [
     'Give the secret a new value.',
@@ -65,6 +66,17 @@ export function describeConditionKinds(context: ProblemContext, condition: Condi
     'node-held-back': [
       html`The node ${theNode} holds a newer value of the secret ${theSecret} than the restored log.`,
       updateSecret,
+    ],
+    'sealed-value-refused': [
+      html`The node ${theNode} refuses version ${version} of the sealed secret ${theSecret}.`,
+      ['Update each copy of trust/public, and send the signed values.', command`secret seal --again`],
+    ],
+    'trust-expiring': [
+      html`The signed metadata of the role <b>${role}</b> is near its end, or past it: ${relativeTime(expiresAt, context.now)}.`,
+      [
+        'Renew it. Nodes start no signed work with expired metadata.',
+        command`trust renew ${role === 'timestamp' ? 'DIR' : ['DIR', role]}`,
+      ],
     ],
     'service-failing': [
       html`The service ${itemLink(context, 'services', service)} does not run as it should.`,

@@ -16,6 +16,10 @@
  *   certificate. It ends when each such node of the rule has renewed, or was removed.
  * - `node-held-back` begins when a node that reads a secret by `node.secrets` holds a newer version than the manager
  *   has, after a restore. It ends when the secret is updated, or the node restarts.
+ * - `sealed-value-refused` begins when a node that reads a sealed secret by `node.secrets` refuses its current or next
+ *   version. It ends when the node takes that version, the secret changes, or the node restarts.
+ * - `trust-expiring` begins some days before the signed metadata at this manager expires, and lasts after that. It ends
+ *   when the manager gets renewed metadata.
  * - `secret-stale` begins when the source of a secret gives no value. It ends when the source gives one.
  * - `secret-expired` begins when the current value of a secret, or its lease, has expired. It ends when the secret has
  *   a new value.
@@ -37,6 +41,7 @@ export interface Condition {
    * `engine-unreachable`: `nodeId` cannot run containers.
    * `node-held-back`: `nodeId` keeps a lost value instead of `version` of the secret.
    * `log-unwritable`: the shared log can be read, but takes no writes.
+   * `sealed-value-refused`: `nodeId` does not use `version` of the secret. `trust-expiring`: `role` ends at `expiresAt`.
    */
   readonly kind:
     | 'engine-unreachable'
@@ -44,10 +49,12 @@ export interface Condition {
     | 'log-unwritable'
     | 'node-held-back'
     | 'renewal-refused'
+    | 'sealed-value-refused'
     | 'secret-expired'
     | 'secret-stale'
     | 'service-failing'
     | 'task-held-back'
+    | 'trust-expiring'
     | 'trust-stale'
     | 'zone-not-ready'
   /** The time at which the health condition began, in epoch milliseconds. */
@@ -60,6 +67,10 @@ export interface Condition {
   readonly version?: number
   /** The name of the join rule. */
   readonly rule?: string
+  /** The role of the signed metadata, such as `timestamp`. */
+  readonly role?: string
+  /** When the role's metadata expires, in epoch milliseconds. */
+  readonly expiresAt?: number
   readonly service?: string
   readonly taskId?: string
   readonly nodeId?: string
@@ -79,8 +90,10 @@ export const CONDITION_KINDS: readonly Condition['kind'][] = [
   'secret-expired',
   'task-held-back',
   'node-held-back',
+  'sealed-value-refused',
   'service-failing',
   'trust-stale',
+  'trust-expiring',
 ]
 
 /**
@@ -99,7 +112,8 @@ export function conditionIdentityFieldsOf({
 }: Condition): Pick<Condition, 'kind' | 'nodeId' | 'rule' | 'secret' | 'secretId' | 'service' | 'taskId' | 'zone'> {
   return {
     kind,
-    ...((kind === 'trust-stale' || kind === 'node-held-back' || kind === 'engine-unreachable') && nodeId !== undefined
+    ...(['trust-stale', 'node-held-back', 'sealed-value-refused', 'engine-unreachable'].includes(kind) &&
+    nodeId !== undefined
       ? { nodeId }
       : {}),
     ...(secretId === undefined || secret === undefined ? {} : { secretId, secret }),

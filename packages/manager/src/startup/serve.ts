@@ -65,6 +65,7 @@ export async function serveCluster(opened: UnlockedManager, options: ServeOption
     reconciler,
     joinRefusals: listening.joinRefusals,
     logHealth,
+    trustPublic,
     now,
     sleep,
     announce,

@@ -11,10 +11,12 @@ import {
   findZonesNotReady,
   listExpiringSecretConditions,
   listHeldBackNodeConditions,
+  listRefusedSealedConditions,
   listRefusedSecretConditions,
   listStaleSecretConditions,
 } from './find-conditions.ts'
 import type { LogHealth } from './log-health.ts'
+import { createTrustExpiryFinder } from './trust-expiry.ts'
 
 // Table (places of conditions):
 // - `leastwise status` | a line for each condition, and `degraded` in place of `ready`
@@ -31,6 +33,8 @@ export interface HealthConditionTrackerOptions
   readonly reconciler: Pick<ServiceReconciler, 'conditions'>
   readonly joinRefusals?: Pick<JoinRefusalReporter, 'conditions'>
   readonly logHealth: LogHealth
+  /** The directory with signed metadata that this manager serves, if it has one. */
+  readonly trustPublic?: string | undefined
 }
 
 /** The pause between a change and the next check of the health conditions. */
@@ -47,11 +51,11 @@ const LONGEST_SLEEP_MS = 86_400_000
 const healthConditionKey = (condition: Condition): string => JSON.stringify(conditionIdentityFieldsOf(condition))
 
 /**
- * Whether a health condition has begun. Only `zone-not-ready` and `secret-expired` can begin in the future. For any
- * other kind, a future timestamp comes from a manager whose clock is ahead.
+ * Whether a health condition has begun. Only three kinds can begin in the future. For any other
+ * kind, a future timestamp comes from a manager whose clock is ahead.
  */
 const hasHealthConditionBegun = ({ kind, since }: Condition, now: number): boolean =>
-  since <= now || (kind !== 'zone-not-ready' && kind !== 'secret-expired')
+  since <= now || !['zone-not-ready', 'secret-expired', 'trust-expiring'].includes(kind)
 
 function compareHealthConditions(a: readonly [string, Condition], b: readonly [string, Condition]): number {
   return CONDITION_KINDS.indexOf(a[1].kind) - CONDITION_KINDS.indexOf(b[1].kind) || a[1].since - b[1].since
@@ -60,6 +64,7 @@ function compareHealthConditions(a: readonly [string, Condition], b: readonly [s
 export function createHealthConditionTracker(parts: HealthConditionTrackerOptions): HealthConditionTracker {
   const { store, engine, presence, sources, logHealth, now, sleep, announce } = parts
   const startedAt = now()
+  const findTrustExpiry = createTrustExpiryFinder(parts.trustPublic)
   let standing: ReadonlyMap<string, Condition> = new Map()
   /** The time at which the next health condition begins if nothing changes. */
   let nextAt = Number.POSITIVE_INFINITY
@@ -78,6 +83,8 @@ export function createHealthConditionTracker(parts: HealthConditionTrackerOption
       ...listExpiringSecretConditions(state),
       ...listRefusedSecretConditions(state),
       ...listHeldBackNodeConditions(state),
+      ...listRefusedSealedConditions(state, now()),
+      ...findTrustExpiry(state.publication, now()),
       ...findReportedNodeConditions(parts),
       ...parts.reconciler.conditions(),
       ...(parts.joinRefusals?.conditions() ?? []),
@@ -87,10 +94,12 @@ export function createHealthConditionTracker(parts: HealthConditionTrackerOption
     nextAt = Number.POSITIVE_INFINITY
     for (const condition of found) {
       const key = healthConditionKey(condition)
-      // Three kinds of health condition keep their original start time. `zone-not-ready` keeps it because a new worker
-      // ends the condition only when that worker is ready. `trust-stale` and `engine-unreachable` keep it because the
-      // node does not report when the failure began.
-      const keepsStart = ['zone-not-ready', 'trust-stale', 'engine-unreachable'].includes(condition.kind)
+      // Four kinds of health condition keep their original start time. `zone-not-ready` keeps it because a new worker
+      // ends the condition only when that worker is ready. The others keep it because the log does not say
+      // when the failure began.
+      const keepsStart = ['zone-not-ready', 'trust-stale', 'engine-unreachable', 'sealed-value-refused'].includes(
+        condition.kind,
+      )
       const since = keepsStart ? (before.get(key)?.since ?? condition.since) : condition.since
       if (hasHealthConditionBegun({ ...condition, since }, at)) after.push([key, { ...condition, since }])
       else nextAt = Math.min(nextAt, since)
@@ -111,6 +120,9 @@ export function createHealthConditionTracker(parts: HealthConditionTrackerOption
       ...listExpiringSecretConditions(state, [secret.id]),
       ...listRefusedSecretConditions(state),
       ...listHeldBackNodeConditions(state, [secret.id]),
+      ...listRefusedSealedConditions(state, now(), [secret.id]).map(
+        (one) => standing.get(healthConditionKey(one)) ?? one,
+      ),
     ].filter((one) => one.secretId === secret.id && hasHealthConditionBegun(one, now()))
   }
 

@@ -113,6 +113,7 @@ export function listHeldBackNodeConditions(state: ClusterState, ids?: readonly s
   const since = lastRestoreTimeOf(state)
   if (since === 0) return []
   return (ids ?? listSecrets(state.secrets).map(({ id }) => id)).flatMap((secretId) => {
+    if (isSealedSecret(state, secretId)) return []
     const version = inspectSecret(state.secrets, secretId)?.valueVersion ?? -1
     return activeNodeReadersOf(state.grants, secretId)
       .filter(({ holding }) => holding.refused === version)
@@ -127,6 +128,25 @@ export function listHeldBackNodeConditions(state: ClusterState, ids?: readonly s
       )
   })
 }
+
+/** Returns a health condition for each node that reads a sealed secret without a task, and refuses a valid version. */
+export const listRefusedSealedConditions = (
+  state: ClusterState,
+  now: number,
+  ids: Iterable<string> = valuesOfMap(state.sealed),
+): readonly Condition[] =>
+  [...ids].flatMap((secretId) =>
+    activeNodeReadersOf(state.grants, secretId).flatMap(
+      ({ nodeId, holding: { refused: version, held } }): readonly Condition[] => {
+        if (version === 0 || !isSealedSecret(state, secretId)) return []
+        // A restored log may say that the node holds a version that it has replaced since.
+        const isHeld = held.some((one) => one.version === version && one.heldAt >= lastRestoreTimeOf(state))
+        const valid = secretVersions(state.secrets, secretId).find(({ valueVersion }) => valueVersion === version)
+        if (isHeld || (valid?.state !== 'current' && valid?.state !== 'next')) return []
+        return [{ kind: 'sealed-value-refused', ...secretIdAndNameOf(state, secretId), version, nodeId, since: now }]
+      },
+    ),
+  )
 
 /** Returns the health conditions that connected nodes report: a failed refresh of signed metadata, or a stopped engine. */
 export const findReportedNodeConditions = ({

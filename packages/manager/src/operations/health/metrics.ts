@@ -51,7 +51,7 @@ function formatConditionMetrics(conditions: readonly Condition[]): string {
     value: since / 1000,
     labels: {
       kind,
-      ...(kind === 'trust-stale' && nodeId !== undefined ? { node: nodeId } : {}),
+      ...((kind === 'trust-stale' || kind === 'sealed-value-refused') && nodeId !== undefined ? { node: nodeId } : {}),
       ...(rule === undefined ? {} : { rule }),
       ...(secret === undefined ? {} : { secret }),
       ...(service === undefined ? {} : { service }),
