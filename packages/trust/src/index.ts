@@ -8,7 +8,7 @@ export {
   type TaskNode,
   type Verdict,
 } from './admit/admit.ts'
-export { admitManager } from './admit/admit-manager.ts'
+export { admitManager, listSignedManagers } from './admit/admit-manager.ts'
 export type { ExactFields } from './admit/exact-fields.ts'
 export { type ImageReference, parseImage } from './admit/image-reference.ts'
 export type { Permissions } from './admit/permissions.ts'

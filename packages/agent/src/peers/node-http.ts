@@ -26,7 +26,7 @@ export interface NodeHttpOptions {
   readonly acceptStaleEvictions: boolean | undefined
   readonly announce: AnnounceNodeEvent
   /** Decides which managers are accepted; null accepts every manager that the CA has certified. */
-  readonly policy: SignedPolicy | null
+  readonly policy: Pick<SignedPolicy, 'admitsManager' | 'failure' | 'follow'> | null
   /** The URL origins at which other nodes reach this node. */
   readonly origins: readonly string[]
   readonly credentials: () => NodeCredentials

@@ -5,13 +5,7 @@ import { systemDigest } from '@leastwise/identity/node'
 import type { JoinedNode, NodeSettings } from '../settings/node-settings.ts'
 import { runNode } from '../startup/run-node.ts'
 import { openChannel } from './channel.ts'
-import {
-  type FollowerMessage,
-  type NodeStateUpdate,
-  type Protocol,
-  protocolOf,
-  type SessionHolderMessage,
-} from './messages.ts'
+import { type FollowerMessage, type NodeStateUpdate, type Protocol, type SessionHolderMessage } from './messages.ts'
 import type { NodeMirror } from './node-mirror.ts'
 import { createSecretServer, type SecretServer } from './shared-secrets.ts'
 
@@ -24,8 +18,7 @@ const EVENTS_FOR_ALL_PROCESSES: ReadonlySet<NodeAnnouncement['event']> = new Set
 /** Sends the state of the node to the `NodeMirror` of this process, and to each of the node's other processes. */
 function createNodeStatePublisher(mirror: NodeMirror, protocol: Protocol, rule: string | null) {
   /**
-   * The latest update of each type. The first entry is the identity, because a `NodeMirror` needs the identity before
-   * any other update.
+   * The latest update of each type. The identity comes before each update for which a `NodeMirror` needs it.
    */
   const latest = new Map<NodeStateUpdate['type'], NodeStateUpdate>()
   const receivers = new Set([mirror.take])
@@ -80,10 +73,14 @@ function createNodeStatePublisher(mirror: NodeMirror, protocol: Protocol, rule: 
  *
  * @throws ClusterError `ALREADY_RUNNING` if another process has locked the node's directory first.
  */
-export async function runAsSessionHolder(settings: NodeSettings, mirror: NodeMirror): Promise<'evicted' | 'stopped'> {
+export async function runAsSessionHolder(
+  settings: NodeSettings,
+  mirror: NodeMirror,
+  protocol: Protocol,
+): Promise<'evicted' | 'stopped'> {
   const { accept, publish, update, setSecrets, close } = createNodeStatePublisher(
     mirror,
-    protocolOf(settings),
+    protocol,
     settings.join?.rule ?? null,
   )
   const own: { server?: SecretServer; onEvictions?: (view: EvictionView) => void } = {}
@@ -119,6 +116,9 @@ export async function runAsSessionHolder(settings: NodeSettings, mirror: NodeMir
         onCredentials: (credentials) => {
           // The mirror of this process has not got the update yet, so it still has the earlier id.
           update({ type: 'identity', credentials, formerId: mirror.nodeId() ?? '' })
+        },
+        onSignedManagers: (managers) => {
+          update({ type: 'signed-managers', managers })
         },
         onFormerRoots: (drain) => {
           update({ type: 'former-roots', drain })

@@ -1,7 +1,7 @@
 import type { NodeAnnouncement } from '@leastwise/contract'
 import type { ClockSkew } from '@leastwise/identity'
 import type { NetworkKey, NodeCredentials } from '@leastwise/swarm'
-import type { NodeSettings } from '../settings/node-settings.ts'
+import type { NodeSettings, SignedManagers } from '../settings/node-settings.ts'
 
 /**
  * The version of the protocol between a node's processes. Processes with different versions cannot share a node. Adding
@@ -14,9 +14,20 @@ export type Protocol = number | string
 /**
  * Agents have a protocol name of their own, so that an agent never shares a node with a process of `openNode`. That
  * process would run the manager's commands under the agent's identity.
+ *
+ * With a reader key, the name also has the key's zone and root, and the option `unsealedSecrets`. So a process never
+ * gets a value from a process that checks less.
+ *
+ * @throws TrustError `READER_KEY_INVALID`
  */
-export const protocolOf = ({ openPrograms }: Pick<NodeSettings, 'openPrograms'>): Protocol =>
-  openPrograms === undefined ? `agent ${PROTOCOL_VERSION}` : PROTOCOL_VERSION
+export async function protocolOf(settings: NodeSettings): Promise<Protocol> {
+  const { openPrograms, readerKey, unsealedSecrets = [] } = settings
+  const protocol = openPrograms === undefined ? `agent ${PROTOCOL_VERSION}` : PROTOCOL_VERSION
+  if (readerKey === undefined) return protocol
+  const { zone, root } = await (await import('../sealed/node-reader.ts')).openNodeReader(readerKey, settings)
+  const unsealed = [...new Set(unsealedSecrets.map((name) => name.toLowerCase()))].sort()
+  return JSON.stringify([protocol, zone, root, unsealed])
+}
 
 /** A change of the node's state. A process that has just connected gets the latest update of each type. */
 export type NodeStateUpdate =
@@ -25,6 +36,7 @@ export type NodeStateUpdate =
   /** `view` is encoded in the same format as the file `evictions`. */
   | { readonly type: 'evictions'; readonly view: Uint8Array }
   | { readonly type: 'former-roots'; readonly drain: boolean }
+  | { readonly type: 'signed-managers'; readonly managers: SignedManagers }
   | { readonly type: 'clock'; readonly skew: ClockSkew | null }
   | { readonly type: 'network-keys'; readonly keys: readonly NetworkKey[] }
 

@@ -1,3 +1,4 @@
+import { createNotifier } from '@leastwise/base'
 import { systemClock } from '@leastwise/base/node'
 import { createSharedAbortController } from '@leastwise/contract'
 import {
@@ -12,7 +13,7 @@ import { parseOrigins } from '@leastwise/peer'
 import type { NodeCredentials } from '@leastwise/swarm'
 import { createManagerSyncedClock } from '../peers/manager-time.ts'
 import { createNodeTls, type NodeTls } from '../peers/node-tls.ts'
-import type { NodeSettings } from '../settings/node-settings.ts'
+import type { NodeSettings, SignedManagers } from '../settings/node-settings.ts'
 import type { SessionHolderMessage } from './messages.ts'
 import { createSecretClient, type SecretClient } from './shared-secrets.ts'
 
@@ -66,12 +67,18 @@ export function createNodeMirror(settings: NodeSettings): NodeMirror {
   const evicted = new AbortController()
   const client = createSecretClient(closed.signal, clock)
   const time = createManagerSyncedClock(clock, closed.signal, acceptStaleEvictions)
+  let signed: SignedManagers = { keys: [], expires: 0 }
+  const signedChanged = createNotifier()
+  const admitsManager = (key: string): boolean =>
+    signed.keys === null || (clock.now() < signed.expires && signed.keys.includes(key))
+  const policy =
+    settings.readerKey === undefined ? null : { admitsManager, failure: () => '', follow: signedChanged.listen }
   let node: { id: string; readonly own: NodeTls; readonly takeEvictions: (bytes: Uint8Array) => void } | null = null
 
   const takeIdentity = (credentials: NodeCredentials, formerId?: string): void => {
     if (node === null) {
       const { held: evictions, take } = createEvictionsMirror(credentials)
-      const own = createNodeTls(credentials, { evictions, acceptStaleEvictions, announce, policy: null, origins, time })
+      const own = createNodeTls(credentials, { evictions, acceptStaleEvictions, announce, policy, origins, time })
       node = { id: credentials.nodeId, own, takeEvictions: take }
       const nodeId = (): string => node?.id ?? ''
       settings.joined?.({ credentials, nodeId, evictions, secrets: client.secrets, tls: own.tls, http: own.http })
@@ -92,7 +99,10 @@ export function createNodeMirror(settings: NodeSettings): NodeMirror {
       else if (message.type === 'clock') time.measure(message.skew)
       else if (message.type === 'network-keys') settings.onNetworkKeys?.(message.keys)
       else if (message.type === 'secret') client.take(message)
-      else if (message.type === 'event') {
+      else if (message.type === 'signed-managers') {
+        signed = message.managers
+        signedChanged.notify()
+      } else if (message.type === 'event') {
         announce(message.event)
         if (message.event.event === 'evicted') evicted.abort()
       }

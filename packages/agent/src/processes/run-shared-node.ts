@@ -135,6 +135,7 @@ async function holdOrFollowSession(settings: NodeSettings, mirror: NodeMirror): 
   const { announce, clock = systemClock, waitForDirectoryMs = 0 } = settings
   // The program may change its working directory before this process takes over.
   const directory = resolve(resolveDataDirectory(settings.directory))
+  const protocol = await protocolOf(settings)
   prepareDataDirectory(directory, 'node')
   // The directory must not be writable for other users. The node's processes trust the process that listens on the
   // socket, so no other user may be able to replace the socket.
@@ -159,7 +160,7 @@ async function holdOrFollowSession(settings: NodeSettings, mirror: NodeMirror): 
       announce,
       signal,
       clock,
-      protocol: protocolOf(settings),
+      protocol,
       timeoutMs,
       checkIdentity: createIdentityCheck(settings, clock, home.path),
     })
@@ -171,11 +172,11 @@ async function holdOrFollowSession(settings: NodeSettings, mirror: NodeMirror): 
     if (count >= MAX_REFUSED_CONNECTION_ATTEMPTS && clock.now() - refusals.since >= waitForDirectoryMs)
       throw new ClusterError(
         'ALREADY_RUNNING',
-        `another worker runs in ${directory} and does not share its node; give it the option multiProcess, and use openAgent in all processes or openNode in all, or stop it first`,
+        `another worker runs in ${directory} and does not share its node; give it the option multiProcess, the same readerKey and unsealedSecrets, and use openAgent in all processes or openNode in all, or stop it first`,
       )
     if (outcome === 'absent')
       try {
-        return await runAsSessionHolder({ ...settings, directory }, mirror)
+        return await runAsSessionHolder({ ...settings, directory }, mirror, protocol)
       } catch (error) {
         if (errorCodeOf(error) === 'NODE_EVICTED' && mirror.nodeId() !== null) return 'evicted'
         if (errorCodeOf(error) !== 'ALREADY_RUNNING') throw error
@@ -194,8 +195,6 @@ export async function runMultiProcessNode(settings: NodeSettings): Promise<'evic
     throw new TypeError('a testbed has one process; leave out the option multiProcess')
   if (settings.trust !== undefined)
     throw new TypeError('the options multiProcess and trust do not work together; leave one of them out')
-  if (settings.readerKey !== undefined)
-    throw new TypeError('the options multiProcess and readerKey do not work together; give each process a directory')
   if (isWindows())
     throw new ClusterError('USAGE', 'the option multiProcess does not work on Windows; give each process a directory')
   const mirror = createNodeMirror(settings)

@@ -1,8 +1,8 @@
 import { join } from 'node:path'
 import { errorCodeOf } from '@leastwise/contract'
 import type { NodeTrust, SignedPolicy } from '@leastwise/peer/node-trust'
-import { TrustError, type TrustMemory } from '@leastwise/trust'
-import { openReaderKey, systemTrust } from '@leastwise/trust/node'
+import { listSignedManagers, TrustError, type TrustMemory } from '@leastwise/trust'
+import { openReaderKey, type ReaderKey, systemTrust } from '@leastwise/trust/node'
 import type { OpenSealedGrants } from '../secrets/granted-values.ts'
 import type { NodeSettings } from '../settings/node-settings.ts'
 import type { AdmittedLaunch } from '../tasks/deliver-and-start.ts'
@@ -11,7 +11,7 @@ import { createSealedLauncher } from './sealed-launch.ts'
 import { createValueVerifier } from './value-verifier.ts'
 
 /** What a node does with its reader key. A node without such a key loads no module of this folder. */
-export interface NodeReader {
+export interface NodeReader extends Pick<ReaderKey, 'root' | 'zone'> {
   /**
    * Opens the signed policy with the key's root and zone, and checks that the operators list the key.
    *
@@ -38,7 +38,8 @@ const invalidKeyError = (message: string, cause?: unknown): TrustError =>
 export async function openNodeReader(readerKey: string | Uint8Array, settings: NodeSettings): Promise<NodeReader> {
   const key = await openReaderKey(readerKey)
   // This stays true after a revocation, because the program may have kept a copy of the value.
-  let hasOpenedGrant = false
+  // A process that takes over the session may have got a value from the process before it.
+  let hasOpenedGrant = settings.multiProcess === true
   const checkZone = (zone: string = key.zone): void => {
     if (zone !== key.zone)
       throw invalidKeyError(
@@ -46,6 +47,8 @@ export async function openNodeReader(readerKey: string | Uint8Array, settings: N
       )
   }
   return {
+    zone: key.zone,
+    root: key.root,
     openPolicy: async (home, memory, open) => {
       const trust = settings.trust?.(home) ?? {
         ...systemTrust({ file: join(home, 'trust.json') }),
@@ -65,6 +68,12 @@ export async function openNodeReader(readerKey: string | Uint8Array, settings: N
       if (policy === null || repository === null)
         throw invalidKeyError(`the reader key cannot be checked without signed metadata${policy?.failure() ?? ''}`)
       key.check(repository)
+      const tellOtherProcesses = (): void => {
+        const newest = policy.repository()
+        settings.observer?.onSignedManagers({ keys: listSignedManagers(newest), expires: newest?.expires ?? 0 })
+      }
+      policy.follow(tellOtherProcesses)
+      tellOtherProcesses()
       return policy
     },
     createLauncher: (policy, zone) => {

@@ -32,12 +32,22 @@ export interface JoinedNode {
   readonly secrets: AgentSecrets
 }
 
+/** The managers that the operators have signed. */
+export interface SignedManagers {
+  /** The fingerprints of their keys; null if every manager is accepted. */
+  readonly keys: readonly string[] | null
+  /** When the list expires, in epoch milliseconds. */
+  readonly expires: number
+}
+
 /** Receives each change of the node's state that must be sent to the node's other processes. */
 export interface NodeObserver {
   /** Called when another process connects to the socket in the node's directory. */
   readonly onConnection: (caller: Socket) => void
   readonly onCredentials: (credentials: NodeCredentials) => void
   readonly onEvictions: (view: EvictionView) => void
+  /** Called only on a node with a reader key. */
+  readonly onSignedManagers: (managers: SignedManagers) => void
   readonly onFormerRoots: (drain: boolean) => void
   readonly onClockSkew: (skew: ClockSkew | null) => void
 }

@@ -10,7 +10,7 @@ import type { SignedPolicy } from './node-trust.ts'
  * The error has the code `MANAGER_UNSIGNED`.
  */
 export const createSignedManagerCheck =
-  (policy: SignedPolicy): LeafAuthorizer =>
+  (policy: Pick<SignedPolicy, 'admitsManager' | 'failure'>): LeafAuthorizer =>
   ({ role }, { publicKey }) => {
     if (role !== 'manager' || policy.admitsManager(keyFingerprint(publicKey))) return
     throw new SwarmError('MANAGER_UNSIGNED', `the operators have not signed for this manager${policy.failure()}`)

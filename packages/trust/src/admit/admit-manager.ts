@@ -22,3 +22,11 @@ export function admitManager(repository: Repository | null, key: string, now: nu
   }
   return policy.managers.includes(key)
 }
+
+/**
+ * Returns the keys that {@link admitManager} accepts until the metadata expires, or `null` if it accepts every manager.
+ */
+export function listSignedManagers(repository: Repository | null): readonly string[] | null {
+  const policy = repository === null ? null : signedWorkOf(repository).policy
+  return policy === null ? [] : (policy.managers ?? null)
+}

@@ -1,0 +1,72 @@
+import { once } from 'node:events'
+import { createServer } from 'node:http'
+import type { AddressInfo } from 'node:net'
+import { join } from 'node:path'
+import { openManager } from '@leastwise/cluster'
+import { type AgentOptions, openAgent } from '@leastwise/cluster/agent'
+import { describe, expect, it, onTestFinished } from 'vitest'
+import { tempDir } from '../../support/temp-dir.ts'
+import { createSealingZone } from '../../trust/sealing-support.ts'
+
+async function openCluster() {
+  const zone = await createSealingZone()
+  const directory = join(tempDir(), 'manager')
+  const manager = await openManager({ directory, listen: '127.0.0.1:0', trustPublic: zone.published })
+  onTestFinished(manager.close)
+  await manager.secrets.create({ name: 'db', sealed: await zone.seal('db', 'heron') })
+  await manager.secrets.grant('db', { zone: 'pay' })
+  const { token } = await manager.tokens.create({ role: 'worker', zone: 'pay' })
+  const options = { directory: join(tempDir(), 'node'), managers: [manager.address], token, multiProcess: true }
+  const open = async (more: Partial<AgentOptions> = { readerKey: zone.readerKey }) => {
+    const agent = await openAgent({ ...options, ...more })
+    onTestFinished(agent.close)
+    return agent
+  }
+  return { ...zone, manager, open }
+}
+
+describe('several processes with a reader key', () => {
+  it('each reads a sealed value, and the next holder of the session keeps the errors of its functions', async () => {
+    const { open, publisher, manager } = await openCluster()
+    await publisher.sign({ pay: { handler: 'pay' } })
+    const [holder, follower] = [await open(), await open()]
+    const values = [String(await holder.secrets.get('db')), String(await follower.secrets.get('db'))]
+    expect(values).toEqual(['heron', 'heron'])
+    follower.run('pay', () => {
+      throw new Error(values[1])
+    })
+    await holder.close()
+    const { id } = await manager.tasks.create({ handler: 'pay' }, { readyWithinMs: 30_000 })
+    expect((await manager.tasks.ended(id)).message).toContain('holds a sealed secret')
+  })
+
+  it('do not share the node with a process that has no key, or takes other plain values', async () => {
+    const { open, readerKey } = await openCluster()
+    await open()
+    for (const more of [{}, { readerKey, unsealedSecrets: ['db'] }])
+      await expect(open(more)).rejects.toThrowCode('ALREADY_RUNNING')
+  })
+
+  it('each refuses the requests of a manager that the operators have not signed', async () => {
+    const { open, publisher, manager, readerKey, seal } = await openCluster()
+    const server = createServer()
+    await once(server.listen(0, '127.0.0.1'), 'listening')
+    onTestFinished(() => void server.close())
+    const origin = `http://127.0.0.1:${(server.address() as AddressInfo).port}`
+    await open()
+    const follower = await open({ readerKey, origin })
+    server.on('request', (request, response) => {
+      void follower.http
+        .peerOf(request)
+        .catch(() => null)
+        .then((peer) => response.end(peer?.role ?? 'nobody'))
+    })
+    const ask = async (): Promise<string> => await (await manager.http.fetch(origin)).text()
+    await expect.poll(ask, { timeout: 30_000 }).toBe('manager')
+    await follower.secrets.get('db')
+    await publisher.setPolicy({ ...(await publisher.policy()), managers: ['0'.repeat(64)] })
+    // A new value makes the holder refresh its metadata.
+    await manager.secrets.update('db', { sealed: await seal('db', 'egret') })
+    await expect.poll(ask, { timeout: 30_000 }).toBe('nobody')
+  })
+})
