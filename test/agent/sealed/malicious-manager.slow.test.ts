@@ -5,12 +5,13 @@ import { type NodeEvent, openManager, openNode } from '@leastwise/cluster'
 import { systemClock } from '@leastwise/identity/node'
 import type { AssignedSecret, AssignmentSet, Task } from '@leastwise/swarm'
 import { openManagerLink } from '@leastwise/swarm/node'
-import { describe, expect, it, onTestFinished } from 'vitest'
+import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { openAgentWithDependencies } from '../../../packages/agent/src/api/agent.ts'
 import { SEALED_LABEL } from '../../../packages/contract/src/labels.ts'
 import { decodeAssignmentSet, encodeAssignmentSet } from '../../../packages/swarm/src/wire/assignments.ts'
 import { encrypt } from '../../../packages/trust/src/node/sealed/age.ts'
 import { isRoot } from '../../cluster/support/cluster-processes.ts'
+import { operate, refusalCode } from '../../cluster/support/operator-command.ts'
 import { tempDir } from '../../support/temp-dir.ts'
 import { until } from '../../support/until.ts'
 import { createSealingZone } from '../../trust/sealing-support.ts'
@@ -128,7 +129,19 @@ async function takeOverManager() {
         }),
     }
   }
-  return { ...zone, manager, serve, openVictim, value, sealed, old, other, oldMetadata, beforeSealing }
+  return {
+    ...zone,
+    data: join(directory, 'manager'),
+    manager,
+    serve,
+    openVictim,
+    value,
+    sealed,
+    old,
+    other,
+    oldMetadata,
+    beforeSealing,
+  }
 }
 
 const withValue = (value: Uint8Array, labels?: AssignedSecret['labels']): Forgery => ({
@@ -310,5 +323,23 @@ describe('a malicious manager and a sealed secret', () => {
       expect((await manager.tasks.ended(id)).message).toContain('TASK_UNTRUSTED')
     }
     expect(seen).toEqual([])
+  })
+
+  it('gets no plain value by denying that a secret is sealed, and no value from a stale directory', async () => {
+    const { manager, data, directory, publisher, serve } = await takeOverManager()
+    const refusal = async (...words: readonly string[]): Promise<string> =>
+      refusalCode(await operate(['secret', ...words, '--data', data, '--json'], 'the new value'))
+    const stale = join(tempDir(), 'stale')
+    cpSync(directory, stale, { recursive: true })
+    vi.stubEnv('LEASTWISE_TRUST', stale)
+    onTestFinished(() => void vi.unstubAllEnvs())
+    await manager.secrets.create({ name: 'api', value: 'plain' })
+    await publisher.removeReader({ zone: 'pay', name: 'pool' })
+    serve()
+    expect([await refusal('update', 'api'), await refusal('seal', 'db')]).toEqual([
+      'SECRET_SEALED',
+      'PUBLICATION_BEHIND',
+    ])
+    expect(manager.secrets.list().map(({ valueVersion }) => valueVersion)).toEqual([1, 1, 1])
   })
 })
