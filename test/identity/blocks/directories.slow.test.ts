@@ -11,7 +11,7 @@ import {
   writeFileSync,
 } from 'node:fs'
 import { join } from 'node:path'
-import { openCa, openIdentity } from '@leastwise/identity/node'
+import { memoryStore, openCa, openIdentity } from '@leastwise/identity/node'
 import { generateUnlockKey, openJoinTokens } from '@leastwise/tokens/node'
 import { describe, expect, it, vi } from 'vitest'
 import { manualClock } from '../../support/manual-clock.ts'
@@ -240,3 +240,41 @@ it('the stored samples of the three blocks open whole', async () => {
   expect(await ca.evict(me.nodeId)).toEqual({ revoked: 2 })
   expect(tokens.list().map(({ state }) => state)).toEqual(['exhausted', 'revoked'])
 })
+
+type RotationSamples = Record<'demoted' | 'unlockKey', string> & { now: number } & Record<
+    'directory' | 'store',
+    Record<'certificate' | 'nextRoot' | 'token' | 'trustBundle', string> & {
+      files?: Record<string, string>
+      records?: Record<string, string[]>
+    }
+  >
+
+it.each(['directory', 'store'] as const)(
+  'the stored samples of a rotation and a demotion in a %s open whole',
+  async (kind) => {
+    const known = JSON.parse(
+      readFileSync(join(import.meta.dirname, '../../vectors/identity/blocks-2.json'), 'utf8'),
+    ) as RotationSamples
+    const { files, records, now, unlockKey, ...facts } = { ...known, ...known[kind] }
+    const [directory, store] = [tempDir(), memoryStore()]
+    for (const [name, text] of Object.entries<string>(files ?? {}))
+      writeFileSync(join(directory, name), text, { mode: 0o600 })
+    for (const [name, all] of Object.entries<string[]>(records ?? {}))
+      for (const [index, text] of all.entries()) await store.append(name, index, Buffer.from(text, 'base64'))
+    const shared = { ...(kind === 'store' ? { store } : { directory }), unlockKey, clock: manualClock(now) }
+    await using ca = await openCa(shared)
+    await using tokens = await openJoinTokens({ ...shared, trustBundle: () => ca.trustBundle })
+    await using me = await openIdentity({ ...shared, ca })
+    expect([ca.trustBundle, ca.nextRoot, me.certificate]).toEqual([
+      facts.trustBundle,
+      facts.nextRoot,
+      facts.certificate,
+    ])
+    expect((await ca.nodes()).filter(({ delaysRotation }) => delaysRotation)).toMatchObject([
+      { nodeId: facts.demoted, role: 'worker', awaitsRole: true },
+    ])
+    await tokens.redeem(facts.token)
+    await ca.evict(facts.demoted)
+    expect(ca.trustBundle).toBe(facts.nextRoot)
+  },
+)

@@ -1,4 +1,5 @@
 import { once } from 'node:events'
+import type { IncomingMessage } from 'node:http'
 import { get } from 'node:https'
 import { text } from 'node:stream/consumers'
 import { parseCertificate, parseCertificateChain } from '@leastwise/identity'
@@ -44,7 +45,7 @@ describe('ca.setRole', () => {
     const toService = demoted.clientOptions({ nodeId: service.nodeId })
     await demoted.updateEvictions(await ca.evictions())
     expect([await ask(forManagers, toService), await ask(own, service.clientOptions())]).toEqual(['served', 'served'])
-    const [response] = await once(get(forManagers, toService), 'response')
+    const [response] = (await once(get(forManagers, toService), 'response')) as [IncomingMessage]
     const cut = expect(text(response)).rejects.toThrow('aborted')
 
     await ca.setRole(demoted.nodeId, 'worker')
@@ -57,7 +58,9 @@ describe('ca.setRole', () => {
     )
     await until(
       'a new connection',
-      async () => (await ask(own, service.clientOptions()).catch(({ code }) => code)) === 'PEER_EVICTED',
+      async () =>
+        (await ask(own, service.clientOptions()).catch((error: unknown) => (error as { code: string }).code)) ===
+        'PEER_EVICTED',
     )
     const { serial } = parseCertificateChain(demoted.certificate)[0]!
     expect(toX509Crl(await ca.crl()).entries.map(({ serialNumber }) => serialNumber)).toEqual([serial])

@@ -125,7 +125,7 @@ describe('ca.rotateRoot', () => {
       trustBundle: old,
       join: (csr: string) => ca.sign(csr, grant),
       renew,
-      onRenewalFailed: () => {},
+      onRenewalFailed: () => undefined,
     }
     const [me, off] = [await openIdentity(options), await testMachine(ca)]
     await ca.rotateRoot()
@@ -146,7 +146,7 @@ describe('ca.rotateRoot', () => {
       ca,
       [again],
       'the confirmation',
-      async () => !(await ca.nodes()).find(({ nodeId }) => nodeId === me.nodeId)?.delaysRotation,
+      async () => (await ca.nodes()).find(({ nodeId }) => nodeId === me.nodeId)?.delaysRotation === false,
     )
     expect(ca.trustBundle).toBe(old)
     await ca.evict(off.nodeId)

@@ -32,7 +32,7 @@ describe('a lost answer', () => {
       await using me = await openIdentity({
         ...base,
         renew,
-        onRenewalFailed: () => {},
+        onRenewalFailed: () => undefined,
         unlockKey: start < 10 ? former : [next, former],
       })
       await expect(me.renewNow()).rejects.toThrow('lost')
@@ -89,7 +89,7 @@ describe('a clock that was ahead', () => {
   it('at the CA gives no certificate that blocks the next one', async () => {
     const clock = steppedClock()
     const me = closedAtEnd(
-      await openIdentity({ ...machineOptions(await memoryCa({ clock })), onRenewalFailed: () => {} }),
+      await openIdentity({ ...machineOptions(await memoryCa({ clock })), onRenewalFailed: () => undefined }),
     )
     clock.aheadMs = 30 * DAY_MS
     await expect(me.renewNow()).rejects.toThrowCode('PEER_NOT_YET_VALID')
@@ -150,7 +150,7 @@ it.each(['directory', 'store'])(
           trustBundle: ca.trustBundle,
           join,
           renew,
-          onRenewalFailed: () => {},
+          onRenewalFailed: () => undefined,
         }),
       )
     }

@@ -127,7 +127,9 @@ export async function openCa(options: WithStorage<CaOptions>): Promise<Ca> {
       nodes: async () => describeNodes(await log.sync(), log.times()),
       rotateRoot: async (given = {}) =>
         await rotateRoot(log, issuers, options, checkOptions('ca.rotateRoot', given, ROOT_OPTIONS, TYPES)),
-      finishRotation: async () => void (await log.commit(decideManualEnd)),
+      finishRotation: async () => {
+        await log.commit(decideManualEnd)
+      },
       evictions: publisher.list,
       crl: async (given = {}) => {
         const terms = checkOptions('ca.crl', given, { lifetimeMs: 'a whole number?' }, TYPES)
