@@ -40,6 +40,9 @@ describe('openCa with an external CA', () => {
     expect(await ask(url, client.clientOptions()).catch(() => 'PEER_EVICTED')).toBe('PEER_EVICTED')
     await expect(restarted.sign(await newCsr(), newGrant())).rejects.toThrow('down')
     await expect(restarted.crl()).rejects.toThrowCode('CRL_ISSUER_UNFIT')
+    await expect(restarted.rotateRoot({ root: options.root, key: 'a key' })).rejects.toThrowCode(
+      'ROTATION_TARGET_UNFIT',
+    )
     await expect(memoryCa({ store })).rejects.toThrow('external')
   })
 

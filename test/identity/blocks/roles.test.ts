@@ -84,6 +84,15 @@ describe('ca.setRole', () => {
     expect(await ca.nodes()).toEqual([])
   })
 
+  it('with the known role lets a node renew whose promotion a restore has lost', async () => {
+    const [ca, grant] = [await memoryCa(), newGrant()]
+    await ca.sign(await newCsr(), grant)
+    const renew = async () => await ca.sign(await newCsr(), { ...grant, role: 'manager' })
+    await expect(renew()).rejects.toThrowCode('NODE_EXISTS')
+    await ca.setRole(grant.nodeId, 'worker')
+    expect(parseCertificate(await renew()).dnsNames).toContain('swarm-worker')
+  })
+
   it('applies to the identity of the process with the CA', async () => {
     const ca = await memoryCa()
     const { manager } = await renewingManager(ca)

@@ -9,7 +9,17 @@ import { readSignedList } from '../../../packages/identity/src/eviction/list-cod
 import { manualClock } from '../../support/manual-clock.ts'
 import { tempDir } from '../../support/temp-dir.ts'
 import { until } from '../../support/until.ts'
-import { ask, closedAtEnd, machineOptions, memoryCa, newCsr, newGrant, renewingManager, testCa } from './support.ts'
+import {
+  ask,
+  closedAtEnd,
+  followUntil,
+  machineOptions,
+  memoryCa,
+  newCsr,
+  newGrant,
+  renewingManager,
+  testCa,
+} from './support.ts'
 
 const DAY_MS = 86_400_000
 
@@ -84,6 +94,34 @@ describe('a clock that was ahead', () => {
     expect(toX509Crl(await ca.crl()).entries).toHaveLength(3)
     expect(numberOf(await ca.evictions())).toBeGreaterThan(numberOf(list))
     expect(crlNumberOf(await ca.crl())).toBeGreaterThan(crlNumberOf(crl))
+  })
+
+  it.each([6, 48])('by %i hours during rotateRoot gives a root that signs afterwards', async (hours) => {
+    const clock = steppedClock()
+    const ca = await memoryCa({ clock })
+    const me = closedAtEnd(await openIdentity(machineOptions(ca)))
+    clock.aheadMs = hours * 3_600_000
+    await ca.rotateRoot()
+    const next = ca.nextRoot
+    clock.aheadMs = 0
+    await followUntil(ca, [me], 'the end of the rotation', () => me.trustBundle === next)
+  })
+
+  it('at a start does not block the lists of a CA that is restored later', async () => {
+    const [clock, directory, backup] = [steppedClock(), tempDir(), tempDir()]
+    const first = await testCa({ directory, clock })
+    const me = closedAtEnd(await openIdentity(machineOptions(first)))
+    await first.close()
+    copyFileSync(joinPath(directory, 'ca.state'), joinPath(backup, 'ca.state'))
+    clock.aheadMs = 365 * DAY_MS
+    const ahead = await testCa({ directory, clock })
+    clock.aheadMs = 0
+    const high = await ahead.evictions()
+    await me.updateEvictions(high)
+    clock.aheadMs = 2000
+    const low = await (await testCa({ directory: backup, clock })).evictions()
+    expect(numberOf(low)).toBeLessThan(numberOf(high))
+    await expect(me.updateEvictions(low)).resolves.toBeUndefined()
   })
 
   it('at the CA gives no certificate that blocks the next one', async () => {

@@ -8,7 +8,7 @@ import { malformed } from './eviction-codec.ts'
 import { type OpenList, takeList, takePart } from './eviction-intake.ts'
 import { withoutEnded } from './eviction-set.ts'
 import { type EvictionView, noEvictions } from './eviction-view.ts'
-import type { ListHead } from './list-codec.ts'
+import { type ListHead, readSignedList } from './list-codec.ts'
 
 /** An object that checks its peers again when the evictions change, such as a `ConnectionRegistry`. */
 export interface EvictionFollower {
@@ -73,6 +73,11 @@ export interface HoldEvictionsOptions {
   readonly view?: EvictionView
   /** Stores the view, so that it survives a restart. The view must be durable when the promise resolves. */
   readonly save?: (view: EvictionView) => Promise<void>
+  /**
+   * Accepts a whole list with a lower sequence number, if it expires later than each earlier list. A signer that was
+   * restored from a backup may have such numbers. No eviction is lost by it.
+   */
+  readonly acceptsLaterLists?: boolean
 }
 
 /** The interval at which expired evictions are removed. Each removal reads every entry. */
@@ -123,7 +128,9 @@ export function holdEvictions(options: HoldEvictionsOptions): HeldEvictions {
       const begun = open
       // If this message is refused, the incomplete list is discarded.
       open = null
-      const against = { roots, clusterId, now, verifier, view, digest }
+      const mayRestart = options.acceptsLaterLists === true && begun === null
+      const isLater = mayRestart && readSignedList(piece).head.validUntil > view.validUntil
+      const against = { roots, clusterId, now, verifier, view: isLater ? { ...view, sequence: 0 } : view, digest }
       const taken = begun === null ? await takeList(piece, against) : await takePart(begun, piece, against)
       if (taken.view !== null) return await accept(taken.view, taken.head, now)
       open = taken.open

@@ -85,7 +85,9 @@ export function decideEviction(
 
 export function decideRole({ members }: CaState, nodeId: NodeId, role: Role, { now }: CaTimes): readonly CaEvent[] {
   const node = knownNode(members, nodeId)
-  return node.role === role ? [] : [{ type: 'role-changed', nodeId, role, roleEpoch: node.roleEpoch + 1, at: now }]
+  if (node.role !== role) return [{ type: 'role-changed', nodeId, role, roleEpoch: node.roleEpoch + 1, at: now }]
+  // After a restore, the node may have another role than the CA knows. The epoch lets this role replace its grant.
+  return node.roleEpoch > 0 ? [] : [{ type: 'node-restored', node: { ...node, roleEpoch: 1 } }]
 }
 
 export const describeNodes = (state: CaState, times: CaTimes): readonly CaNode[] =>

@@ -55,7 +55,7 @@ interface Subtle extends SubtleSigning<WebCryptoKey> {
   readonly exportKey: (format: 'spki', key: WebCryptoKey) => Promise<ArrayBuffer>
 }
 
-const isKeyFile = (key: unknown): key is string | Uint8Array => typeof key === 'string' || isBytes(key)
+export const isKeyFile = (key: unknown): key is string | Uint8Array => typeof key === 'string' || isBytes(key)
 
 function signerOfFile(file: string | Uint8Array): Signer {
   const pem = readPem('private key', file, 'key')

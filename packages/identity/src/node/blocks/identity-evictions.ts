@@ -62,7 +62,13 @@ export async function openReceivedEvictions(
     throw error
   })
   const ports = { verifier: systemVerifier, digest: systemDigest }
-  const held = holdEvictions({ clusterId, ...ports, save: file.save, ...(view === null ? {} : { view }) })
+  const held = holdEvictions({
+    clusterId,
+    ...ports,
+    acceptsLaterLists: true,
+    save: file.save,
+    ...(view === null ? {} : { view }),
+  })
   // A store takes its own turns for the writes.
   const inTurn = block.store === null ? block.inTurn : createSerialQueue()
   let last = { text: '', roots: '' }

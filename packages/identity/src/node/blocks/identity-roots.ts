@@ -43,7 +43,8 @@ export function leadsTo({ certificateChain, clusterId, notAfter }: Credentials, 
  */
 export async function rootsInList(listed: string, held: Credentials, now: number): Promise<Roots> {
   const unchanged = { trustBundle: held.trustBundle, nextRoot: null }
-  if (listed === '' || listed === held.trustBundle) return unchanged
+  // A list from before a rotation never takes the new root away, because the machine may have confirmed that root.
+  if (held.trustBundle.startsWith(listed)) return unchanged
   const [root, next, crossSigned] = parseCertificateChain(listed)
   const trustBundle = (root?.pem ?? '') + (next?.pem ?? '')
   const wanted = { trustBundle, nextRoot: next?.pem ?? null }

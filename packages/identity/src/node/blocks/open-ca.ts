@@ -6,6 +6,7 @@ import { parseCertificate } from '../../certificate/certificate.ts'
 import { IdentityError } from '../../errors.ts'
 import { EVICTION_LIST_LIFETIME_MS } from '../../eviction/eviction-publisher.ts'
 import { DEFAULT_LIFETIME_MS } from '../../issuing/lifetime.ts'
+import { EVICTION_MARGIN_MS } from '../../membership/membership.ts'
 import { type NodeId, parseClusterId } from '../../membership/node-identity.ts'
 import { authorityOf, type CaEvent } from './ca-events.ts'
 import { type Issuers, openIssuers, tryExternalCa } from './ca-issuers.ts'
@@ -13,7 +14,7 @@ import { linkCa } from './ca-link.ts'
 import { type CaLog, openCaLog } from './ca-log.ts'
 import { decideEviction, decideRole, describeNodes } from './ca-nodes.ts'
 import { createCaPublisher } from './ca-publisher.ts'
-import { type CaRootOptions, prepareRoot, readRoot } from './ca-root.ts'
+import { type CaRootOptions, isKeyFile, prepareRoot, readRoot } from './ca-root.ts'
 import { decideManualEnd, decideRotationStart, targetOf } from './ca-rotation.ts'
 import { checkLifetime, createSign } from './ca-sign.ts'
 import type { Ca, CaOptions } from './ca-types.ts'
@@ -50,21 +51,27 @@ async function rotateRoot(log: CaLog, issuers: Issuers, opened: CaRootOptions, g
   const under = targetOf(state)?.root.certificate ?? null
   if (under !== null && wanted !== null && wanted !== under)
     throw new IdentityError('ROTATION_PHASE', 'a rotation to another root is under way; let it end first')
+  if (wanted === roots[0].certificate && state.roots[0]?.privateKey === null && isKeyFile(given.key))
+    throw new IdentityError(
+      'ROTATION_TARGET_UNFIT',
+      'root is the current root; give another root, or pass key to openCa',
+    )
   if (under !== null || wanted === roots[0].certificate) return
   if (given.key === undefined && wanted === null && state.roots[0]?.privateKey === null)
     throw new TypeError('ca.rotateRoot: the key of the root is not stored, so the CA makes no new key; give key')
   const { now, past } = log.times()
+  // The trusted time may be some hours ahead. A root that begins in the future could not sign.
+  const since = past - EVICTION_MARGIN_MS
   const { root: _root, key: _key, ...providers } = opened
-  // A root that begins at a wrong time in the future could not sign.
   const naming = {
-    now: wanted === null ? past : now,
+    now: wanted === null ? since : now,
     lifetimeMs: issuers.lifetimeMs,
     commonName: `swarm-ca-${aims + 2}`,
   }
   const { signer, ...root } = await prepareRoot({ ...providers, ...given }, naming)
   if (signer === null) await tryExternalCa(opened, root.certificate, issuers.lifetimeMs, now)
   const current = await issuers.of(state, roots[0].certificate)
-  const at = current.local === null ? Math.floor(now) : Math.max(past, parseCertificate(root.certificate).notBefore)
+  const at = current.local === null ? Math.floor(now) : Math.max(since, parseCertificate(root.certificate).notBefore)
   const crossSigned = await current.crossSign({ ...root, signer }, at)
   await issuers.add({ ...root, signer })
   const after = await log.commit((newest) =>
