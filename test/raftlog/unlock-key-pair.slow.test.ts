@@ -3,7 +3,6 @@ import { once } from 'node:events'
 import { copyFileSync, cpSync, existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { openJournal as openFromTop } from '@leastwise/cluster'
-import { clearWrapper, memoryLog } from '@leastwise/raftlog'
 import { generateUnlockKey, openJournal, openRaftStorage, type RaftStorageOptions } from '@leastwise/raftlog/node'
 import { TokenError } from '@leastwise/tokens'
 import { describe, expect, it } from 'vitest'
@@ -200,17 +199,6 @@ describe('unlockKey: [next, former] of a Raft storage with a snapshot from the l
     const changed = await openRaftStorage({ directory, unlockKey: [next, former] })
     await changed.save({ entries: [entry(91, 4)] }).finally(changed.close)
     expect(await KINDS.raft.read({ directory, unlockKey: next })).toEqual([hardState, entry(90, 4), [entry(91, 4)]])
-  })
-})
-
-describe('lock of a log in memory, without a snapshot', () => {
-  it('keeps the entries, and is refused after close', async () => {
-    const log = memoryLog()
-    await log.append([Uint8Array.of(1)])
-    await log.lock(clearWrapper)
-    expect([log.firstIndex, log.lastIndex]).toEqual([1n, 1n])
-    await log.close()
-    await expect(log.lock(clearWrapper)).rejects.toThrowCode('LOG_CLOSED')
   })
 })
 

@@ -271,7 +271,7 @@ export function liveLog({ log, segments, snapshot: found, repair, turn, unlock }
         if (refused !== null) throw refused.refusal
       })
     },
-    lock: async (wrapper, options) => {
+    lock: async (wrapper, options?: RotationOptions) => {
       checkWritable()
       checkLock(wrapper)
       await maintain(async () => {

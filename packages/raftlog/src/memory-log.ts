@@ -164,8 +164,7 @@ export function memoryLog(): SealedLog {
       await Promise.resolve()
     },
     lock: async (_wrapper, options) => {
-      if (options === undefined) check()
-      else await rotate(options)
+      await rotate(options)
     },
     close,
     [Symbol.asyncDispose]: close,

@@ -201,7 +201,7 @@ export interface SealedLog extends AsyncDisposable {
   /**
    * Locks the log, so that it opens only with `wrapper`. This also replaces the data key, because the old key may have
    * been on disk unencrypted. To change the wrapper, call `lock` again. To remove the lock, call
-   * `rewrap(clearWrapper)`. Without `options`, the log takes no new snapshot, and encrypts all its entries again.
+   * `rewrap(clearWrapper)`.
    *
    * **Store the new unlock key safely before you call this.** The new wrapper takes effect as soon as the key ring is
    * written, even if the process dies or the call rejects afterwards. So after a rejection, the log may need either the
@@ -209,7 +209,7 @@ export interface SealedLog extends AsyncDisposable {
    *
    * @throws RaftLogError `KEEPER_PUBLIC` as {@link SealedLog.rewrap}.
    */
-  readonly lock: (wrapper: KeyWrapper, options?: RotationOptions) => Promise<void>
+  readonly lock: (wrapper: KeyWrapper, options: RotationOptions) => Promise<void>
   /** Waits for pending appends, closes the files and releases the directory's lock. Further calls do nothing. */
   readonly close: () => Promise<void>
 }

@@ -61,7 +61,9 @@ export function createUnlockKeys(unlockKey: string | readonly string[]): UnlockK
     },
     lockWithNext: async (log) => {
       // `lock` replaces the data key. Otherwise `former` and an older copy of the key file would open all later writes.
-      await (isLockedWithFormer ? log.lock(next) : log.rewrap(next))
+      // A log in files needs no snapshot for that: without options, it encrypts all its entries again.
+      const lockWhole = log.lock as (wrapper: KeyWrapper) => Promise<void>
+      await (isLockedWithFormer ? lockWhole(next) : log.rewrap(next))
     },
     forget,
   }

@@ -1,9 +1,10 @@
-import { constants } from 'node:fs'
+import { closeSync, constants, fsync, openSync, writeFile } from 'node:fs'
 import { open, rm } from 'node:fs/promises'
+import { promisify } from 'node:util'
 import { createNotifier } from '../../async/notifier.ts'
 import { errorCodeOf } from '../../coded-errors.ts'
 import type { KeyWrapper } from '../../ports.ts'
-import { DURABLE_WRITES_FLAG, hasModeBits, writeDurably } from '../platform.ts'
+import { DURABLE_WRITES_FLAG, hasModeBits } from '../platform.ts'
 import { replaceAtomically } from '../replace-atomically.ts'
 import type { Block } from './open-block.ts'
 import { createHeader, decodeStateFile, encodeRecord, type FileHeader } from './state-file-codec.ts'
@@ -38,13 +39,20 @@ async function readIfPresent({ name, Refusal }: Block, path: string): Promise<st
   }
 }
 
-/** Opens the file for each record. A descriptor that stayed open would go on writing to a deleted file. */
+/**
+ * Opens the file for each record. A descriptor that stayed open would go on writing to a deleted file. Opening and
+ * closing do not wait for the disk, and take less time than a call on the thread pool.
+ */
 async function appendDurably(path: string, line: string): Promise<void> {
-  const file = await open(path, constants.O_WRONLY | constants.O_APPEND | constants.O_NOFOLLOW | DURABLE_WRITES_FLAG)
+  const file = openSync(
+    path,
+    constants.O_WRONLY | constants.O_APPEND | constants.O_NOFOLLOW | constants.O_NONBLOCK | DURABLE_WRITES_FLAG,
+  )
   try {
-    await writeDurably(file, line)
+    await promisify(writeFile)(file, line)
+    if (DURABLE_WRITES_FLAG === 0) await promisify(fsync)(file)
   } finally {
-    await file.close()
+    closeSync(file)
   }
 }
 

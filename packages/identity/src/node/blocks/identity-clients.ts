@@ -2,7 +2,7 @@ import { checkHasProperty, checkOptions } from '@leastwise/base'
 import type { Role } from '../../membership/node-identity.ts'
 import type { Dialer } from '../hot-tls-types.ts'
 import type { ClosableDispatcher } from '../tls/hot-dispatcher.ts'
-import { type GrpcChannel, type GrpcModule, type HotGrpcOptions, hotGrpcChannel } from '../tls/hot-grpc.ts'
+import { createGrpcChannel, type GrpcChannel, type GrpcModule, type HotGrpcOptions } from '../tls/hot-grpc.ts'
 import {
   createUndiciAgents,
   type DispatcherOptions,
@@ -79,7 +79,7 @@ export function createIdentityClients(dialer: Dialer, checkOpen: () => void): Id
       checkHasProperty(call, 'the module @grpc/grpc-js itself', grpc, 'credentials')
       const { target, channel = {}, ...server } = checkOptions(call, options, CHANNEL_OPTIONS, TYPES)
       const [checked, servername] = dialerFor(call, dialer, Object.keys(server).length === 0 ? ANY_MANAGER : server)
-      return hotGrpcChannel(checked, grpc, { target, channel, servername })
+      return createGrpcChannel(checked, grpc, { target, channel, servername })
     },
   }
 }

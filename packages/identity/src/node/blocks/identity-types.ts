@@ -22,11 +22,11 @@ export interface IdentityRequestOptions {
   readonly signal: AbortSignal
 }
 
-/**
- * Sends a certificate request in PEM to your server, and returns the result of `ca.sign`. The options of `join` and
- * `renew` also have the methods of {@link IdentityClients}. Their connections are closed when the function has ended.
- */
-export type RequestCertificate<Options = IdentityRequestOptions> = (csr: string, options: Options) => Promise<X509Input>
+/** Sends a certificate request in PEM to your server, and returns the result of `ca.sign`. */
+export type RequestCertificate = (csr: string, options: IdentityRequestOptions) => Promise<X509Input>
+
+/** A {@link RequestCertificate} that may also use the clients for gRPC and `fetch`. They are closed when it has ended. */
+type RequestWithClients = (csr: string, options: IdentityRequestOptions & IdentityClients) => Promise<X509Input>
 
 interface SharedIdentityOptions extends BlockOptions {
   /** Called after each renewal, when the new certificate is stored and in use. */
@@ -49,15 +49,15 @@ export interface JoiningIdentityOptions extends SharedIdentityOptions {
     | URL
     | ((options: { readonly signal: AbortSignal }) => Promise<string | Uint8Array>)
   /** Requests the first certificate from your server. It is called only after the trust bundle was verified. */
-  readonly join?: RequestCertificate<IdentityRequestOptions & IdentityClients>
+  readonly join?: RequestWithClients
   /** Requests a new certificate from your server at each renewal. */
-  readonly renew: RequestCertificate<IdentityRequestOptions & IdentityClients>
+  readonly renew: RequestWithClients
 }
 
 /** Options of {@link openIdentity} for the process that has the CA open. */
 export interface CaIdentityOptions extends SharedIdentityOptions {
-  /** This CA signs the certificates, with the role `manager`. Its evictions apply at once. */
-  readonly ca: Ca
+  /** A result of `openCa`. It signs the certificates, with the role `manager`. Its evictions apply at once. */
+  readonly ca: Omit<Ca, 'finishRotation' | 'nextRoot' | 'nodes' | 'rotateRoot' | 'setRole'>
 }
 
 /** Options of {@link openIdentity}. */

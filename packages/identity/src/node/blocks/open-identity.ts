@@ -104,9 +104,11 @@ export async function openIdentity(
 ): Promise<Identity> {
   const hasCa = 'ca' in (Object(options) as object)
   checkOptions<object, keyof typeof TYPES>('openIdentity', options, hasCa ? CA_OPTIONS : JOINING_OPTIONS, TYPES)
-  if ('ca' in options) linkOf(options.ca)
+  if ('ca' in options) linkOf(options.ca as Ca)
   return await openBlock('identity', options, IdentityError, async (block) => {
     const file = await openIdentityFile(block)
-    return 'ca' in options ? await openWithCa(block, file, options.ca, options) : await openByJoin(block, file, options)
+    return 'ca' in options
+      ? await openWithCa(block, file, options.ca as Ca, options)
+      : await openByJoin(block, file, options)
   })
 }

@@ -113,9 +113,18 @@ function settle(work: Promise<unknown>, done: Done | undefined): Promise<null> |
  * @param create - Creates a `Client`, `Pool` or `Agent` with this connector as its option `connect`.
  */
 export function hotDispatcher<Dispatcher extends ClosableDispatcher>(
-  hot: Dialer,
+  hot: HotTls,
   create: (connect: Connector) => Dispatcher,
   options: HotConnectorOptions = {},
+): HotDispatcher<Dispatcher> {
+  return createDispatcher(hot, create, options)
+}
+
+/** Does the work of {@link hotDispatcher}, also for a client without a certificate. */
+export function createDispatcher<Dispatcher extends ClosableDispatcher>(
+  hot: Dialer,
+  create: (connect: Connector) => Dispatcher,
+  options: HotConnectorOptions,
 ): HotDispatcher<Dispatcher> {
   const events = new EventEmitter()
   /** The replaced dispatchers that still have requests, each with the promise of its end. */

@@ -1,6 +1,6 @@
 import type { Socket } from 'node:net'
 import { createSecureContext, type PeerCertificate, type SecureContext, type TLSSocket } from 'node:tls'
-import type { Dialer } from '../hot-tls-types.ts'
+import type { Dialer, HotTls } from '../hot-tls-types.ts'
 import { type GrpcCredentials, replaceGrpcHandshake, watchGrpcCall } from '../private-fields.ts'
 import type { ManagerServerName } from '../tls-options.ts'
 import { whenAdmitted } from './when-admitted.ts'
@@ -50,6 +50,15 @@ export interface HotGrpcOptions {
  * @param grpc - The module `@grpc/grpc-js`, which this package does not depend on.
  */
 export function hotGrpcChannel<Channel extends GrpcChannel>(
+  hot: HotTls,
+  grpc: GrpcModule<Channel>,
+  options: HotGrpcOptions,
+): Channel {
+  return createGrpcChannel(hot, grpc, options)
+}
+
+/** Does the work of {@link hotGrpcChannel}, also for a client without a certificate. */
+export function createGrpcChannel<Channel extends GrpcChannel>(
   hot: Dialer,
   grpc: GrpcModule<Channel>,
   options: HotGrpcOptions,

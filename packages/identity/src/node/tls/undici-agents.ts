@@ -1,7 +1,7 @@
 import { checkClientSettings } from '@leastwise/base'
 import type { Dialer } from '../hot-tls-types.ts'
 import type { ManagerServerName } from '../tls-options.ts'
-import { type ClosableDispatcher, type Connector, hotDispatcher } from './hot-dispatcher.ts'
+import { type ClosableDispatcher, type Connector, createDispatcher } from './hot-dispatcher.ts'
 import type { DialSettings } from './stock-settings.ts'
 
 /** The part of the module `undici` that this package uses. Pass the whole module. */
@@ -58,7 +58,7 @@ export function createUndiciAgents(
     // These options are passed on explicitly, because `undici` gives them only to its built-in connector.
     const { allowH2, autoSelectFamily, autoSelectFamilyAttemptTimeout, connectTimeout, socketPath } = options
     const connect = { autoSelectFamily, autoSelectFamilyAttemptTimeout, timeout: connectTimeout, path: socketPath }
-    return hotDispatcher(hot, open, {
+    return createDispatcher(hot, open, {
       servername,
       protocols: allowH2 === true ? ['http/1.1', 'h2'] : ['http/1.1'],
       connect: { ...(connect as DialSettings), ...settings },
