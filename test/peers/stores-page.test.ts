@@ -21,8 +21,8 @@ const blockOf = (name: string) => PAGE.find(({ text }) => text.includes(`functio
 /** Loads a function from its code block in the page. */
 async function load<Loaded>(name: string): Promise<Loaded> {
   const { language, text } = blockOf(name)
-  mkdirSync(join(ROOT, 'test/dist'), { recursive: true })
-  const directory = mkdtempSync(join(ROOT, 'test/dist/stores-page-'))
+  mkdirSync(join(ROOT, '.leastwise/tests'), { recursive: true })
+  const directory = mkdtempSync(join(ROOT, '.leastwise/tests/stores-page-'))
   const file = join(directory, `store.${language}`)
   try {
     writeFileSync(file, text)

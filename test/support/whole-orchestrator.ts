@@ -13,9 +13,9 @@ export const EXAMPLE_FILES: ReadonlyMap<string, string> = new Map(
 
 /** Compiles the example, and returns its folder. The caller removes that folder. */
 export function buildExample(): string {
-  // Inside the repository, so that the imports resolve.
-  mkdirSync(join(ROOT, 'test/dist'), { recursive: true })
-  const built = mkdtempSync(join(ROOT, 'test/dist/whole-orchestrator-'))
+  // Inside the repository, so that the imports resolve. In a folder `dist`, a parallel setup would delete it.
+  mkdirSync(join(ROOT, '.leastwise/tests'), { recursive: true })
+  const built = mkdtempSync(join(ROOT, '.leastwise/tests/whole-orchestrator-'))
   for (const [name, text] of EXAMPLE_FILES)
     writeFileSync(join(built, name), text.replaceAll("'leastwise/", "'@leastwise/"))
   const tsc = join(ROOT, 'node_modules/typescript-native/bin/tsc')

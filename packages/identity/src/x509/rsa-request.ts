@@ -1,7 +1,3 @@
-// This file is loaded on demand. It does not import `door.ts`, because the build puts a file that two entry points
-// import into the part that every program loads. The polyfill `reflect-metadata` must be loaded before the library.
-import 'reflect-metadata'
-import { Pkcs10CertificateRequest } from '@peculiar/x509'
 import { canSign, readSignatureAlgorithm, skipPublicKey } from '../algorithms.ts'
 import { descend, openDer, skipContent } from '../der/reader.ts'
 import { SEQUENCE } from '../der/tags.ts'
@@ -38,11 +34,9 @@ export async function readRsaRequest(
   provider: { readonly subtle: object },
 ): Promise<Csr> {
   const { refusal } = CSR_DOCUMENT
-  const request = orRefuse(
-    'CSR_MALFORMED',
-    'cannot be read; make it again',
-    () => new Pkcs10CertificateRequest(der.slice()),
-  )
+  // With a static import, the build would put the library into the part that every program loads.
+  const { toPkcs10 } = await import('./index.ts')
+  const request = orRefuse('CSR_MALFORMED', 'cannot be read; make it again', () => toPkcs10({ der } as Csr))
   const key = orRefuse('CSR_KEY_UNSUPPORTED', UNSUPPORTED_KEY, () => {
     const publicKey = new Uint8Array(request.publicKey.rawData)
     const { keyType, bitsAt } = skipPublicKey(openDer(publicKey, refusal), 'CSR_KEY_UNSUPPORTED')
