@@ -2,6 +2,11 @@
 export interface Clock {
   /** Returns the current time in epoch milliseconds. */
   readonly now: () => number
+  /**
+   * Returns milliseconds since any fixed instant. Setting the time does not change this clock, and it may stand still
+   * while the machine is suspended. The default is `now`.
+   */
+  readonly monotonic?: () => number
   /** Resolves after `ms`. Rejects with `signal.reason` as soon as the signal aborts. */
   readonly sleep: (ms: number, options: { readonly signal: AbortSignal }) => Promise<void>
 }

@@ -7,6 +7,7 @@ export const LONGEST_TIMER_MS: number = 2 ** 31 - 1
 /** The {@link Clock} that uses the system time and real timers. */
 export const systemClock: Clock = {
   now: () => Date.now(),
+  monotonic: () => performance.now(),
   sleep: async (ms, { signal }) => {
     signal.throwIfAborted()
     let left = Math.max(0, ms)

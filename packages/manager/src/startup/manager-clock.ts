@@ -1,3 +1,4 @@
+import { readMonotonic } from '@leastwise/base'
 import { systemClock } from '@leastwise/base/node'
 import type { AnnounceManagerEvent, SteadyClock } from '@leastwise/contract'
 import { type Certificate, issuerClock, SKEW_TOLERANCE_MS } from '@leastwise/identity'
@@ -38,7 +39,8 @@ export interface ManagerClockOptions {
  * issued while the clock was ahead. Using that issue time would expire evictions too early.
  */
 export function createManagerClock(options: ManagerClockOptions): ManagerClock {
-  const { memberSince, certificate, announce, system = systemClock, elapsed = () => performance.now() } = options
+  const { memberSince, certificate, announce, system = systemClock } = options
+  const { elapsed = system.monotonic ?? (() => performance.now()) } = options
   const startedAt = elapsed()
   let isDoubted = false
   let isConfirmed = false
@@ -47,6 +49,7 @@ export function createManagerClock(options: ManagerClockOptions): ManagerClock {
       isConfirmed = true
     },
     sleep: system.sleep,
+    monotonic: () => readMonotonic(system),
     isSteady: options.system?.isSteady === true,
     now: () => {
       const [said, passed] = [system.now(), elapsed() - startedAt]
