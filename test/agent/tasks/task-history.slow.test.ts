@@ -1,4 +1,4 @@
-import { appendFileSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { appendFileSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { openTaskHistory, type TaskEnd, UNKNOWN_TASK_END } from '../../../packages/agent/src/tasks/task-history.ts'
@@ -24,6 +24,18 @@ describe('the task history of a worker', () => {
     expect(again.endOf('b')).toEqual(UNKNOWN_TASK_END)
     expect(again.endOf('never-begun')?.error).toBe('no room')
     expect(again.endOf('other')).toBeNull()
+  })
+
+  it('writes nothing before the first task, and opens although the file cannot be rewritten', async () => {
+    const { history, data, path } = await open()
+    expect(readdirSync(data)).toEqual([])
+    await history.begin('interrupted')
+    await history.close()
+    mkdirSync(`${path}.new`)
+    expect((await open(data)).history.interrupted).toEqual(['interrupted'])
+    rmSync(`${path}.new`, { recursive: true })
+    expect((await open(data)).history.interrupted).toEqual(['interrupted'])
+    expect((await open(data)).history.interrupted).toEqual([])
   })
 
   it('forgets the oldest ended tasks beyond 100,000, and never a running task', async () => {

@@ -55,10 +55,8 @@ export async function openNodeDirectory(settings: NodeSettings): Promise<NodeSto
       trustMarker: openMetadataVerifiedMarker(path),
       loadManagers: () => readManagers(managersFile),
       saveManagers: async (named) => {
-        await replaceJsonFile(
-          managersFile,
-          named.map((manager) => manager.address),
-        )
+        const addresses = named.map((manager) => manager.address)
+        if (addresses.join() !== readManagers(managersFile).join()) await replaceJsonFile(managersFile, addresses)
       },
       openIdentityState: async (credentials) => {
         // The directory is now in use, so a later failure must not remove it.

@@ -190,7 +190,9 @@ export async function openTaskHistory(dataDirectory: string): Promise<TaskHistor
     await next
   }
 
-  await rewrite()
+  // The first task creates or rewrites the file, so a node can start on a full disk. Interrupted tasks get their end at
+  // once if there is room, so that the next start does not report them again.
+  if (interrupted.length > 0) await rewrite().catch(() => undefined)
   return {
     interrupted,
     endOf: (taskId) => ends.get(taskId) ?? null,
