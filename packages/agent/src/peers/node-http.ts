@@ -19,6 +19,7 @@ import {
 import type { SignedPolicy } from '@leastwise/peer/node-trust'
 import type { NodeCredentials } from '@leastwise/swarm'
 import type { ManagerSyncedClock } from './manager-time.ts'
+import type { OwnExpiry } from './own-expiry.ts'
 
 export interface NodeHttpOptions {
   readonly evictions: HeldEvictions
@@ -32,6 +33,7 @@ export interface NodeHttpOptions {
   readonly credentials: () => NodeCredentials
   readonly roots: CurrentTrustProvider<readonly Certificate[]>
   readonly time: ManagerSyncedClock
+  readonly expiry: OwnExpiry
 }
 
 /**
@@ -91,6 +93,7 @@ export function createNodeHttp(
     },
     now: async () => {
       await time.settled()
+      if (ended === null) await options.expiry.check()
       return time.now()
     },
   })

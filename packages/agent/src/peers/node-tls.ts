@@ -10,6 +10,7 @@ import {
 } from '@leastwise/peer'
 import type { NodeCredentials } from '@leastwise/swarm'
 import { createEvictionCheck, createNodeHttp, type NodeHttpOptions } from './node-http.ts'
+import { createOwnExpiry, type OwnExpiry } from './own-expiry.ts'
 
 /**
  * The TLS configuration and the request proofs of a node. Both use only data that managers have already sent, and never
@@ -17,6 +18,7 @@ import { createEvictionCheck, createNodeHttp, type NodeHttpOptions } from './nod
  */
 export interface NodeTls extends Pick<InternalServiceTls, 'end' | 'tls'> {
   readonly http: NodeHttp
+  readonly expiry: Pick<OwnExpiry, 'onSeen'>
   /** Switches to new credentials. Call this function when the node has a new certificate or a new trust bundle. */
   readonly adopt: (credentials: NodeCredentials) => void
   /**
@@ -38,7 +40,7 @@ function parseTrustedCertificates({ trustBundle, certificateChain }: NodeCredent
   return { roots: parseTrustBundle(trustBundle).roots, knownIssuers: () => issuers }
 }
 
-export type NodeTlsOptions = Omit<NodeHttpOptions, 'credentials' | 'roots'>
+export type NodeTlsOptions = Omit<NodeHttpOptions, 'credentials' | 'expiry' | 'roots'>
 
 /**
  * Creates the TLS configuration of a node. If the managers have sent no eviction list for a day, every peer with a
@@ -63,7 +65,9 @@ export function createNodeTls(first: NodeCredentials, options: NodeTlsOptions): 
     },
   })
   const changing = { present: () => trust, formerRootsDrain: () => formerRootsDrain }
+  const expiry = createOwnExpiry(() => credentials, options.time)
   const door: CreateConnectionVerifier = () => {
+    expiry.notice()
     const verified = createConnectionTrustCheck(changing)
     return {
       // `identify` does not check evictions; `judge` does. The peer is then already identified, so the refusal can
@@ -75,7 +79,7 @@ export function createNodeTls(first: NodeCredentials, options: NodeTlsOptions): 
   }
   const services = createServiceTls(toTlsIdentity(credentials), { door, announce })
   const roots = { ...changing, present: () => trust.roots }
-  const proofs = createNodeHttp({ ...options, roots, credentials: () => credentials })
+  const proofs = createNodeHttp({ ...options, expiry, roots, credentials: () => credentials })
   const recheck = (): void => {
     services.recheck()
     proofs.recheck()
@@ -85,14 +89,17 @@ export function createNodeTls(first: NodeCredentials, options: NodeTlsOptions): 
   return {
     tls: services.tls,
     http: proofs.http,
+    expiry,
     end: (reason) => {
       services.end(reason)
       proofs.end(reason)
+      expiry.changed()
     },
     adopt: (next) => {
       credentials = next
       trust = parseTrustedCertificates(next)
       services.update(toTlsIdentity(next))
+      expiry.changed()
       recheck()
     },
     onFormerRoots: (drain) => {

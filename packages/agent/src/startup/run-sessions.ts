@@ -13,7 +13,7 @@ import { createDepartureAnnouncer } from './departure.ts'
 export interface SessionParts
   extends Pick<
     RunAgentOptions,
-    'description' | 'onFormerRoots' | 'onManagerTime' | 'recoveryKey' | 'renewalJwt' | 'worker'
+    'description' | 'onFormerRoots' | 'onManagerTime' | 'onRenewer' | 'recoveryKey' | 'renewalJwt' | 'worker'
   > {
   readonly member: Member
   readonly credentials: NodeCredentials

@@ -117,6 +117,9 @@ export async function serveNode(settings: NodeSettings, node: RunningNode, stop:
         node.time.measure(skew)
         observer?.onClockSkew(skew)
       },
+      onRenewer: ({ renewIfExpired }) => {
+        node.tls.expiry.onSeen(renewIfExpired)
+      },
       onEvent,
       onStop: async (tasksEnded) => {
         // The node's other processes keep running, and no other process can take over before the tasks have ended.

@@ -1,5 +1,5 @@
-import { type Clock, joinSignals } from '@leastwise/base'
-import { errorCodeOf } from '@leastwise/contract'
+import { joinSignals } from '@leastwise/base'
+import { errorCodeOf, type SteadyClock } from '@leastwise/contract'
 import { renewals, type Trigger } from '@leastwise/identity'
 import { systemRandom } from '@leastwise/identity/node'
 import { certificateValidityOf } from '../../keys/identity-views.ts'
@@ -8,8 +8,11 @@ import type { ManagerComponents } from '../../ports/components.ts'
 interface CertificateRenewalDependencies
   extends Pick<ManagerComponents, 'announce' | 'identity' | 'keys' | 'nodeId'>,
     Pick<Trigger, 'wake'> {
-  readonly clock: Clock
+  readonly clock: SteadyClock
 }
+
+/** Timers stand still while a machine is suspended. So the clock is read this often, unless it is steady. */
+const CLOCK_CHECK_MS = 15_000
 
 /** Renews this manager's own certificate before it expires, and whenever `wake` resolves. */
 export async function keepManagerCertificateRenewed(
@@ -44,6 +47,7 @@ async function renewOnSchedule(
         announce({ event: 'renewal-failed', code: errorCodeOf(lastError) ?? 'INTERNAL', nextRenewalAt })
     },
     wake,
+    ...(clock.isSteady === true ? {} : { maxSleepMs: CLOCK_CHECK_MS }),
   })
   for await (const { notAfter } of schedule) announce({ event: 'renewed', nodeId, notAfter })
 }

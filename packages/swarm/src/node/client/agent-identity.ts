@@ -1,4 +1,4 @@
-import { awaitUnlessAborted, createSerialQueue, equalBytes, joinSignals } from '@leastwise/base'
+import { awaitUnlessAborted, createSerialQueue, equalBytes, joinSignals, readMonotonic } from '@leastwise/base'
 import { type ClockSkew, createTrigger, isSkewed, issuerClock, type Trigger } from '@leastwise/identity'
 import { createRenewer, type NextKey, systemVerifier } from '@leastwise/identity/node'
 import { randomFraction } from '../../client/backoff.ts'
@@ -111,10 +111,15 @@ interface RenewalDependencies {
   readonly onEvicted: (error: unknown) => void
 }
 
+/** The shortest time between two attempts that `renewIfExpired` starts. Each request of the program may call it. */
+const EXPIRY_WAKE_SPACING_MS = 10_000
+
 /** The renewals of a node's certificate. */
 export interface CertificateRenewer {
   readonly renewForever: (signal: AbortSignal) => Promise<void>
   readonly askForRenewal: () => void
+  /** Starts the recovery if the certificate has expired. Timers stand still while a machine is suspended. */
+  readonly renewIfExpired: () => void
   /** True if a manager may already have granted an earlier certificate request. */
   readonly wasAsked: () => boolean
   /**
@@ -170,6 +175,13 @@ export function createCertificateRenewer(
     requested = true
   }
 
+  let wokenAt = -Infinity
+  const renewIfExpired = (): void => {
+    if (renewing || !expired() || readMonotonic(clock) - wokenAt < EXPIRY_WAKE_SPACING_MS) return
+    if (!requested) void renewer.renewNow()
+    requested = true
+  }
+
   const askForNext = async (nextKey: NextKey, signal: AbortSignal): Promise<NodeCredentials> => {
     const { nodeId, clusterId } = current()
     const fetchInstead = (): string => {
@@ -216,6 +228,7 @@ export function createCertificateRenewer(
   const renew = async (nextKey: NextKey, signal: AbortSignal): Promise<NodeCredentials> => {
     renewing = true
     requested = false
+    if (expired()) wokenAt = readMonotonic(clock)
     const reason = expired() ? 'recovered' : asked ? 'asked' : 'due'
     try {
       const given = await (reason === 'recovered' ? recoverIdentity : askForNext)(nextKey, signal)
@@ -267,5 +280,12 @@ export function createCertificateRenewer(
     },
   })
 
-  return { renewForever: renewer.run, askForRenewal, wasAsked: renewer.wasAsked, certified, expiryEnded }
+  return {
+    renewForever: renewer.run,
+    askForRenewal,
+    renewIfExpired,
+    wasAsked: renewer.wasAsked,
+    certified,
+    expiryEnded,
+  }
 }

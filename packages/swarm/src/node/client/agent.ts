@@ -62,7 +62,7 @@ interface SessionDependencies {
 
 /** Keeps a session with one manager of the pool. After a failure it waits, and picks a manager again. */
 function createSessionLoop(options: RunAgentOptions, { pool, identity, renewal, notices, emit }: SessionDependencies) {
-  const { clock, random, worker, description, evictions = null } = options
+  const { clock, random, worker, description, evictions = null, onManagerTime } = options
   const { current, expired, trustChanged, linkTo, learnBridges } = identity
   const { certified, expiryEnded } = renewal
   let address = pool.pick(randomFraction(random))
@@ -122,7 +122,12 @@ function createSessionLoop(options: RunAgentOptions, { pool, identity, renewal, 
           clock,
           random,
           emit: emitFromSession,
-          onManagerTime: options.onManagerTime,
+          onManagerTime:
+            onManagerTime &&
+            ((skew) => {
+              renewal.renewIfExpired()
+              onManagerTime(skew)
+            }),
           onNotice: async (notice) => {
             if (notice.networkKeys.length > 0) options.onNetworkKeys?.(notice.networkKeys)
             options.onFormerRoots?.(notice.formerRootsDrain === true)
@@ -136,7 +141,7 @@ function createSessionLoop(options: RunAgentOptions, { pool, identity, renewal, 
   }
 
   const keepSession = async (signal: AbortSignal): Promise<void> => {
-    for (let backoffMs = 0; ; ) {
+    for (let backoffMs = 0, wasExpired = expired(); ; ) {
       const startedAt = clock.now()
       try {
         await runSessionsWithHandover(signal, session, async (error, waiting) => {
@@ -164,6 +169,8 @@ function createSessionLoop(options: RunAgentOptions, { pool, identity, renewal, 
         // The manager no longer accepts the current certificate. That means that an earlier renewal request was
         // granted, so the node fetches the new certificate.
         if (errorCodeOf(error) === 'CALLER_ANONYMOUS' && renewal.wasAsked()) renewal.askForRenewal()
+        if (!wasExpired) renewal.renewIfExpired()
+        wasExpired = expired()
         await learnBridges(error, address, signal)
         pool.observe(address, good ? 'good' : 'bad')
         if (expired())
@@ -236,6 +243,7 @@ export async function* runAgent(options: RunAgentOptions): AsyncGenerator<AgentE
     random,
   })
   const sessions = createSessionLoop(options, { pool, identity, renewal, notices, emit })
+  options.onRenewer?.({ renewIfExpired: renewal.renewIfExpired })
   provideDepartureFunctions(options, { identity, pool, address: sessions.address })
 
   const watchEvictions = async (signal: AbortSignal): Promise<void> => {

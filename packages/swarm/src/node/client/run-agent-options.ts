@@ -37,6 +37,11 @@ export interface RunAgentOptions extends AgentOptions, LinkOptions {
     calls: Readonly<Record<'leave' | 'stop', (options: { readonly signal: AbortSignal }) => Promise<void>>>,
   ) => void
   /**
+   * Called once, at the start. Call `renewIfExpired` when the application finds that the certificate has expired, as
+   * after a suspension. The recovery then starts at once.
+   */
+  readonly onRenewer?: (renewer: { readonly renewIfExpired: () => void }) => void
+  /**
    * Returns the JWT for a certificate renewal, for a node that has joined through a join rule. Such a node cannot
    * recover an expired identity. If its certificate expires, the agent ends as if the node were evicted.
    */
