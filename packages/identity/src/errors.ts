@@ -108,6 +108,9 @@ export const IDENTITY_ERROR_CODES = [
   'PEER_ROLE_STALE',
   // The peer was removed from the cluster. Cause: An operator removed it. Remedy: Let it join again with a new token.
   'PEER_EVICTED',
+  // Two machines use the identity of the peer. Cause: Its data directory was copied. Remedy: Switch one machine off and
+  // approve the node, or remove the node.
+  'PEER_DUPLICATED',
   // The cluster has no record of the peer's certificate, or has issued a newer one. Cause: A backup was restored, or
   // the key was copied. Remedy: Let the node join again. Check whether its key was copied.
   'PEER_UNKNOWN',

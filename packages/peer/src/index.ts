@@ -1,3 +1,4 @@
+export { duplicatedPeerError } from './duplicated-peer.ts'
 export { readIdentityStanding, type StandingAnswer } from './joining/read-standing.ts'
 export {
   createJoinTokenWithZeroSecret,

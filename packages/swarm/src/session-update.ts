@@ -40,4 +40,6 @@ export interface SessionUpdate {
    * requests. Otherwise a node closes those connections at once.
    */
   readonly formerRootsDrain?: boolean
+  /** The nodes whose identity two machines use. Each node refuses them as peers. */
+  readonly duplicatedNodeIds?: readonly string[]
 }

@@ -1,10 +1,11 @@
+import { cpSync, lstatSync } from 'node:fs'
 import { createServer } from 'node:http'
 import { join } from 'node:path'
 import type { Clock } from '@leastwise/base'
 import { type Manager, openManager } from '@leastwise/cluster'
 import type { Agent, AgentOptions } from '@leastwise/cluster/agent'
 import { onTestFinished, vi } from 'vitest'
-import { openAgentWithDependencies } from '../../../packages/agent/src/api/agent.ts'
+import { type NodePorts, openAgentWithDependencies } from '../../../packages/agent/src/api/agent.ts'
 import { setProxyVariables } from '../../support/forward-proxy.ts'
 import { type MachineClock, machineClock } from '../../support/machine-clock.ts'
 import { tempDir } from '../../support/temp-dir.ts'
@@ -21,7 +22,9 @@ export interface AgentFleet {
   readonly verdicts: string[]
   readonly restart: (meanwhile?: () => void) => Promise<void>
   readonly token: (terms?: { readonly removeAfterMs?: number; readonly zone?: string }) => Promise<string>
-  readonly open: (name: string, options?: Partial<AgentOptions>, clock?: Clock) => Promise<Agent>
+  readonly open: (name: string, options?: Partial<AgentOptions>, clock?: Clock, ports?: NodePorts) => Promise<Agent>
+  /** Copies a directory below `root`, as a snapshot or an image does. */
+  readonly copy: (from: string, to: string) => void
   /** Sends one request with `http.fetch`, and returns the verdict. */
   readonly ask: (agent: Pick<Agent, 'http'>) => Promise<string>
 }
@@ -64,11 +67,14 @@ export async function openAgentFleet(offMs = 0): Promise<AgentFleet> {
       meanwhile?.()
       manager = await start()
     },
-    open: async (name, options = { token: async () => await token() }, own = machineClock()) => {
+    open: async (name, options = { token: async () => await token() }, own = machineClock(), ports = {}) => {
       const place = { directory: join(root, name), managers: [`${origin}/leastwise`] }
-      const agent = await openAgentWithDependencies('openAgent', { ...place, ...options }, { clock: own })
+      const agent = await openAgentWithDependencies('openAgent', { ...place, ...options }, { ...ports, clock: own })
       onTestFinished(agent.close)
       return agent
+    },
+    copy: (from, to) => {
+      cpSync(join(root, from), join(root, to), { recursive: true, filter: (path) => !lstatSync(path).isSocket() })
     },
     ask: async ({ http }) => await (await http.fetch(`${origin}/jobs`)).text(),
   }

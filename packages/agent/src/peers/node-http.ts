@@ -5,18 +5,17 @@ import {
   IdentityError,
   listedIssuers,
   notEvicted,
+  type PeerIdentity,
   verifyPeerSync,
 } from '@leastwise/identity'
 import { systemVerifier } from '@leastwise/identity/node'
 import {
   type CurrentTrustProvider,
   createRequestVerifier,
-  createSignedManagerCheck,
   createSigningHttpClient,
   type InternalRequestVerifier,
   type NodeHttp,
 } from '@leastwise/peer'
-import type { SignedPolicy } from '@leastwise/peer/node-trust'
 import type { NodeCredentials } from '@leastwise/swarm'
 import type { ManagerSyncedClock } from './manager-time.ts'
 import type { OwnExpiry } from './own-expiry.ts'
@@ -26,8 +25,8 @@ export interface NodeHttpOptions {
   /** The option `acceptStaleEvictions`. */
   readonly acceptStaleEvictions: boolean | undefined
   readonly announce: AnnounceNodeEvent
-  /** Decides which managers are accepted; null accepts every manager that the CA has certified. */
-  readonly policy: Pick<SignedPolicy, 'admitsManager' | 'failure' | 'follow'> | null
+  /** Throws to refuse a peer that is not evicted. Mutual TLS uses the same check. */
+  readonly checkPeer: (peer: PeerIdentity, leaf: Certificate) => void
   /** The URL origins at which other nodes reach this node. */
   readonly origins: readonly string[]
   readonly credentials: () => NodeCredentials
@@ -57,10 +56,9 @@ export function createEvictionCheck(
 export function createNodeHttp(
   options: NodeHttpOptions,
 ): Pick<InternalRequestVerifier, 'end' | 'recheck'> & { readonly http: NodeHttp } {
-  const { credentials, roots, time, origins, evictions, policy, announce } = options
+  const { credentials, roots, time, origins, evictions, checkPeer, announce } = options
   const isRevokedIssuer = listedIssuers({ readView: () => evictions.view, now: time.now })
   const checkNotEvicted = createEvictionCheck(options, time.now)
-  const checkSigned = policy === null ? null : createSignedManagerCheck(policy)
   const { peerOf, recheck, end } = createRequestVerifier({
     origins,
     roots,
@@ -82,7 +80,7 @@ export function createNodeHttp(
           'PEER_ISSUER_REVOKED',
           "the issuer of the peer's certificate was withdrawn; it must renew",
         )
-      checkSigned?.(peer, leaf)
+      checkPeer(peer, leaf)
     },
   })
   let ended: Error | null = null

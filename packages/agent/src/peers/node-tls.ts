@@ -5,9 +5,11 @@ import {
   createConnectionTrustCheck,
   createServiceTls,
   createSignedManagerCheck,
+  duplicatedPeerError,
   type InternalServiceTls,
   type NodeHttp,
 } from '@leastwise/peer'
+import type { SignedPolicy } from '@leastwise/peer/node-trust'
 import type { NodeCredentials } from '@leastwise/swarm'
 import { createEvictionCheck, createNodeHttp, type NodeHttpOptions } from './node-http.ts'
 import { createOwnExpiry, type OwnExpiry } from './own-expiry.ts'
@@ -26,6 +28,8 @@ export interface NodeTls extends Pick<InternalServiceTls, 'end' | 'tls'> {
    * root certificate may finish their requests.
    */
   readonly onFormerRoots: (drain: boolean) => void
+  /** Refuses these nodes as peers, in place of those of the last call. */
+  readonly onDuplicatedNodes: (nodeIds: readonly string[]) => void
   readonly close: () => void
 }
 
@@ -40,7 +44,10 @@ function parseTrustedCertificates({ trustBundle, certificateChain }: NodeCredent
   return { roots: parseTrustBundle(trustBundle).roots, knownIssuers: () => issuers }
 }
 
-export type NodeTlsOptions = Omit<NodeHttpOptions, 'credentials' | 'expiry' | 'roots'>
+export interface NodeTlsOptions extends Omit<NodeHttpOptions, 'checkPeer' | 'credentials' | 'expiry' | 'roots'> {
+  /** Decides which managers are accepted; null accepts every manager that the CA has certified. */
+  readonly policy: Pick<SignedPolicy, 'admitsManager' | 'failure' | 'follow'> | null
+}
 
 /**
  * Creates the TLS configuration of a node. If the managers have sent no eviction list for a day, every peer with a
@@ -53,6 +60,11 @@ export function createNodeTls(first: NodeCredentials, options: NodeTlsOptions): 
   let formerRootsDrain = false
   const checkNotEvicted = createEvictionCheck(options, Date.now)
   const checkSigned = policy === null ? null : createSignedManagerCheck(policy)
+  let duplicated: ReadonlySet<string> = new Set()
+  const checkPeer: NodeHttpOptions['checkPeer'] = (peer, leaf) => {
+    if (duplicated.has(peer.nodeId)) throw duplicatedPeerError()
+    checkSigned?.(peer, leaf)
+  }
   const gate = createPeerGate({
     roots: () => trust.roots,
     evictions,
@@ -61,7 +73,7 @@ export function createNodeTls(first: NodeCredentials, options: NodeTlsOptions): 
     whenStale: 'pass',
     authorize: (peer, leaf) => {
       checkNotEvicted(peer)
-      checkSigned?.(peer, leaf)
+      checkPeer(peer, leaf)
     },
   })
   const changing = { present: () => trust, formerRootsDrain: () => formerRootsDrain }
@@ -79,7 +91,7 @@ export function createNodeTls(first: NodeCredentials, options: NodeTlsOptions): 
   }
   const services = createServiceTls(toTlsIdentity(credentials), { door, announce })
   const roots = { ...changing, present: () => trust.roots }
-  const proofs = createNodeHttp({ ...options, expiry, roots, credentials: () => credentials })
+  const proofs = createNodeHttp({ ...options, checkPeer, expiry, roots, credentials: () => credentials })
   const recheck = (): void => {
     services.recheck()
     proofs.recheck()
@@ -106,6 +118,11 @@ export function createNodeTls(first: NodeCredentials, options: NodeTlsOptions): 
       const hasEnded = formerRootsDrain && !drain
       formerRootsDrain = drain
       if (hasEnded) recheck()
+    },
+    onDuplicatedNodes: (nodeIds) => {
+      const hasNew = nodeIds.some((nodeId) => !duplicated.has(nodeId))
+      duplicated = new Set(nodeIds)
+      if (hasNew) recheck()
     },
     close: () => {
       leave()

@@ -123,6 +123,9 @@ export async function runAsSessionHolder(
         onFormerRoots: (drain) => {
           update({ type: 'former-roots', drain })
         },
+        onDuplicatedNodes: (nodeIds) => {
+          update({ type: 'duplicated-nodes', nodeIds })
+        },
         onClockSkew: (skew) => {
           update({ type: 'clock', skew })
         },

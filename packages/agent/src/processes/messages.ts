@@ -36,6 +36,7 @@ export type NodeStateUpdate =
   /** `view` is encoded in the same format as the file `evictions`. */
   | { readonly type: 'evictions'; readonly view: Uint8Array }
   | { readonly type: 'former-roots'; readonly drain: boolean }
+  | { readonly type: 'duplicated-nodes'; readonly nodeIds: readonly string[] }
   | { readonly type: 'signed-managers'; readonly managers: SignedManagers }
   | { readonly type: 'clock'; readonly skew: ClockSkew | null }
   | { readonly type: 'network-keys'; readonly keys: readonly NetworkKey[] }

@@ -96,6 +96,7 @@ export function createNodeMirror(settings: NodeSettings): NodeMirror {
       if (message.type === 'identity') takeIdentity(message.credentials, message.formerId)
       else if (message.type === 'evictions') node?.takeEvictions(message.view)
       else if (message.type === 'former-roots') node?.own.onFormerRoots(message.drain)
+      else if (message.type === 'duplicated-nodes') node?.own.onDuplicatedNodes(message.nodeIds)
       else if (message.type === 'clock') time.measure(message.skew)
       else if (message.type === 'network-keys') settings.onNetworkKeys?.(message.keys)
       else if (message.type === 'secret') client.take(message)

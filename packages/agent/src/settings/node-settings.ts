@@ -49,6 +49,7 @@ export interface NodeObserver {
   /** Called only on a node with a reader key. */
   readonly onSignedManagers: (managers: SignedManagers) => void
   readonly onFormerRoots: (drain: boolean) => void
+  readonly onDuplicatedNodes: (nodeIds: readonly string[]) => void
   readonly onClockSkew: (skew: ClockSkew | null) => void
 }
 

@@ -13,7 +13,14 @@ import { createDepartureAnnouncer } from './departure.ts'
 export interface SessionParts
   extends Pick<
     RunAgentOptions,
-    'description' | 'onFormerRoots' | 'onManagerTime' | 'onRenewer' | 'recoveryKey' | 'renewalJwt' | 'worker'
+    | 'description'
+    | 'onDuplicatedNodes'
+    | 'onFormerRoots'
+    | 'onManagerTime'
+    | 'onRenewer'
+    | 'recoveryKey'
+    | 'renewalJwt'
+    | 'worker'
   > {
   readonly member: Member
   readonly credentials: NodeCredentials

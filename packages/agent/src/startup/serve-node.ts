@@ -113,6 +113,10 @@ export async function serveNode(settings: NodeSettings, node: RunningNode, stop:
         node.tls.onFormerRoots(drain)
         observer?.onFormerRoots(drain)
       },
+      onDuplicatedNodes: (nodeIds) => {
+        node.tls.onDuplicatedNodes(nodeIds)
+        observer?.onDuplicatedNodes(nodeIds)
+      },
       onManagerTime: (skew) => {
         node.time.measure(skew)
         observer?.onClockSkew(skew)

@@ -1,4 +1,4 @@
-import { IdentityError, nodeOf, recoveryClaimOf } from '@leastwise/identity'
+import { IdentityError, listRecoveryClaims, nodeOf, recoveryClaimOf } from '@leastwise/identity'
 import type { ClusterCommand, ClusterState } from '../state/cluster-state.ts'
 
 /**
@@ -11,6 +11,17 @@ export function hasDuplicatedIdentity({ membership, recoveries }: ClusterState, 
   if (claim?.approvedUntil !== null) return false
   const notAfter = nodeOf(membership, nodeId)?.notAfter ?? null
   return notAfter !== null && claim.askedAt <= notAfter
+}
+
+const duplicatedByClaims = new WeakMap<ClusterState['recoveries'], readonly string[]>()
+
+/** Returns the ids of all nodes with a duplicated identity. Each session asks for them, so the result is cached. */
+export function listDuplicatedNodes(state: ClusterState): readonly string[] {
+  const nodeIds =
+    duplicatedByClaims.get(state.recoveries) ??
+    listRecoveryClaims(state.recoveries).flatMap(({ nodeId }) => (hasDuplicatedIdentity(state, nodeId) ? [nodeId] : []))
+  duplicatedByClaims.set(state.recoveries, nodeIds)
+  return nodeIds
 }
 
 /**

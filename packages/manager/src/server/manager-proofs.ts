@@ -14,6 +14,7 @@ import { watchMembers } from '../nodes/watch-members.ts'
 import { SUPERSEDED_CERTIFICATE_GRACE_MS } from '../nodes/watch-membership.ts'
 import { createRevokedIssuerCheck } from '../state/revoked-issuers.ts'
 import type { ClusterStore } from '../state/store.ts'
+import { checkServicePeer } from './service-peer-check.ts'
 
 export interface ManagerProofVerifierOptions {
   readonly origins: readonly string[]
@@ -57,7 +58,7 @@ async function recordSupersededCertificates(
  * renews its certificate while the request is in transit.
  */
 export function createManagerProofVerifier(options: ManagerProofVerifierOptions): InternalRequestVerifier {
-  const { origins, store, identifying, standing, logLag, roots, clock, announce } = options
+  const { origins, store, identifying, standing, roots, clock, announce } = options
   const startedAt = Promise.resolve(clock.now())
   const isRevokedIssuer = createRevokedIssuerCheck(store.state, clock.now)
   const supersededAt = new Map<string, number>()
@@ -83,7 +84,7 @@ export function createManagerProofVerifier(options: ManagerProofVerifierOptions)
     },
     identify: identifying.verifyChain,
     judge: ({ peer, chain }, madeAt) => {
-      logLag.check()
+      checkServicePeer(options, peer)
       try {
         standing.authorize(peer)
       } catch (error) {

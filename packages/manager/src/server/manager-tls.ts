@@ -12,9 +12,11 @@ import {
 } from '@leastwise/peer'
 import { toTlsIdentity } from '../keys/identity-views.ts'
 import type { ManagerIdentity } from '../keys/manager-keys.ts'
+import { listDuplicatedNodes } from '../nodes/duplicated-identity.ts'
 import { labelsOf } from '../state/parts/labels.ts'
 import type { ClusterStore } from '../state/store.ts'
 import { createManagerProofVerifier, type ManagerProofVerifierOptions } from './manager-proofs.ts'
+import { checkServicePeer } from './service-peer-check.ts'
 
 /**
  * A manager's TLS and its request proofs, for the application's own services. A member node is identified
@@ -37,7 +39,7 @@ function addLabels<Found extends Peer>({ state }: ClusterStore, peer: Found): Fo
 }
 
 export function createManagerTls(first: ManagerIdentity, options: ManagerProofVerifierOptions): ManagerTls {
-  const { identifying, standing, logLag, store, roots, announce } = options
+  const { identifying, standing, store, roots, announce } = options
   const door: CreateConnectionVerifier = () => {
     const verified = createConnectionTrustCheck(roots)
     // Saves the membership as it is when the handshake starts, because the node may renew its certificate during the
@@ -51,7 +53,7 @@ export function createManagerTls(first: ManagerIdentity, options: ManagerProofVe
         return peer
       },
       judge: (socket, peer) => {
-        logLag.check()
+        checkServicePeer(options, peer)
         const isSuperseded = standing.judgeOpen(peer) === 'superseded'
         const { verdict } = verified((trusted) => identifying.verify(socket, trusted))
         return isSuperseded ? 'drain' : verdict
@@ -81,6 +83,9 @@ export function createManagerTls(first: ManagerIdentity, options: ManagerProofVe
     proofs.recheck()
     return services.recheck()
   }
+  store.onChange(({ before, after }) => {
+    if (before.recoveries !== after.recoveries && listDuplicatedNodes(after).length > 0) recheck()
+  })
   return {
     tls: services.tls,
     http: { ...client, peerOf: async (...given) => complete(await proofs.peerOf(...given)) },

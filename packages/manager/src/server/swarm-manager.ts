@@ -15,6 +15,7 @@ import {
   buildDuplicatedIdentityCommands,
   checkIdentityNotDuplicated,
   hasDuplicatedIdentity,
+  listDuplicatedNodes,
 } from '../nodes/duplicated-identity.ts'
 import type { JoinRefusalReporter } from '../nodes/join-refusals.ts'
 import { createJoinByRulePort } from '../nodes/join-rules/rule-join-port.ts'
@@ -75,10 +76,11 @@ function createCommonSessionFieldsCache(managers: () => ManagerList): (state: Cl
       managers: managers(),
       trustBundle: encodeTrustBundle(state),
       formerRootsDrain: shouldDrainOldRootConnections(requireFoundedAuthority(state)),
+      duplicatedNodeIds: listDuplicatedNodes(state),
       ...(state.networkKeys === null ? {} : { networkKeys: toWireKeys(state.networkKeys) }),
     }
     const times = news.networkKeys?.map(({ lamportTime }) => String(lamportTime))
-    const said = JSON.stringify([news.managers, times, news.formerRootsDrain])
+    const said = JSON.stringify([news.managers, times, news.formerRootsDrain, news.duplicatedNodeIds])
     if (last?.said !== said || Buffer.compare(last.news.trustBundle, news.trustBundle) !== 0) last = { said, news }
     return last.news
   }

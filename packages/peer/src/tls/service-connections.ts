@@ -12,8 +12,8 @@ import { underlyingSocketOf } from '../private-fields.ts'
 // - a [planned root rotation](../operations/root-rotation.md) | drain
 // - a certificate of either side expires within 10 minutes | drain
 // - a certificate of either side has expired | are cut
-// - the peer is evicted or changes its role, or autolock withdraws its key | are cut at once, with the event
-//   `peer-refused`
+// - the peer is evicted, is found duplicated or changes its role, or autolock withdraws its key | are cut at once, with
+//   the event `peer-refused`
 // - an exposed root leaves | are cut at once, with the event `peer-refused`
 // - this node is evicted | are cut by the peers, or else after 2 seconds
 // - `node.close()` or `manager.close()` | drain, and are cut after 30 seconds; new requests fail with `NODE_CLOSED` or

@@ -7,6 +7,9 @@ import { availabilityCodec, issuanceStateCodec } from './enum-codecs.ts'
 import { malformedFieldError, toSafeNumber, validateIdField, validateTextField } from './fields.ts'
 import { MAX_MANAGERS, MAX_NETWORK_KEYS } from './limits.ts'
 
+// Limit (Node protocol): duplicated nodes that other nodes learn of | $ | only managers refuse the others
+const MAX_DUPLICATED_NODES = 10_000
+
 /**
  * Encodes one session message.
  *
@@ -41,6 +44,7 @@ export function encodeSessionMessage(nodeId: string, sessionId: string, update: 
     })),
     rootCa: update.trustBundle,
     ...(update.formerRootsDrain === true ? { formerRootsDrain: true } : {}),
+    duplicatedNodeIds: update.duplicatedNodeIds?.slice(0, MAX_DUPLICATED_NODES) ?? [],
   })
 }
 
@@ -54,6 +58,8 @@ export interface SessionNotice {
   readonly networkKeys: readonly NetworkKey[]
   /** See `formerRootsDrain` in {@link SessionUpdate}. An absent value means false. */
   readonly formerRootsDrain?: boolean | undefined
+  /** See `duplicatedNodeIds` in {@link SessionUpdate}. An absent value means none. */
+  readonly duplicatedNodeIds?: readonly string[] | undefined
 }
 
 /**
@@ -65,6 +71,7 @@ export function decodeSessionMessage(message: SessionMessage): SessionNotice {
   if (message.managers.length > MAX_MANAGERS) throw malformedFieldError('manager', 'number of managers')
   if (message.networkBootstrapKeys.length > MAX_NETWORK_KEYS)
     throw malformedFieldError('manager', 'number of network keys')
+  const duplicatedNodeIds = message.duplicatedNodeIds.map((id) => validateIdField(id, 'manager', 'node id'))
   const state = message.node?.certificate?.status?.state
   const availability = message.node?.spec?.availability
   return {
@@ -85,6 +92,7 @@ export function decodeSessionMessage(message: SessionMessage): SessionNotice {
     ),
     trustBundle: message.rootCa.length === 0 ? null : message.rootCa.slice(),
     ...(message.formerRootsDrain === true ? { formerRootsDrain: true } : {}),
+    ...(duplicatedNodeIds.length === 0 ? {} : { duplicatedNodeIds }),
     networkKeys: message.networkBootstrapKeys.map(({ subsystem, key, lamportTime }) => ({
       subsystem: validateTextField(subsystem, 'manager', 'subsystem of a network key'),
       key: key.slice(),

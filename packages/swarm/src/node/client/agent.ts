@@ -131,6 +131,7 @@ function createSessionLoop(options: RunAgentOptions, { pool, identity, renewal, 
           onNotice: async (notice) => {
             if (notice.networkKeys.length > 0) options.onNetworkKeys?.(notice.networkKeys)
             options.onFormerRoots?.(notice.formerRootsDrain === true)
+            options.onDuplicatedNodes?.(notice.duplicatedNodeIds ?? [])
             await notices.take(notice)
           },
           signal,

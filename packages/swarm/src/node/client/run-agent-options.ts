@@ -23,6 +23,8 @@ export interface RunAgentOptions extends AgentOptions, LinkOptions {
    * that were verified with former roots may finish their requests.
    */
   readonly onFormerRoots?: (drain: boolean) => void
+  /** Called for each session message, with all nodes whose identity two machines use. Refuse them as peers. */
+  readonly onDuplicatedNodes?: (nodeIds: readonly string[]) => void
   /**
    * Called with the offset of the manager's clock: at the start of each session, about every five minutes, and after
    * this machine's clock was changed. Null means that the manager does not report its time.

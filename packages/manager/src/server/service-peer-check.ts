@@ -1,0 +1,19 @@
+import type { PeerIdentity } from '@leastwise/identity'
+import { duplicatedPeerError } from '@leastwise/peer'
+import { hasDuplicatedIdentity } from '../nodes/duplicated-identity.ts'
+import type { LogLagMonitor } from '../nodes/eviction/log-lag.ts'
+import type { ClusterStore } from '../state/store.ts'
+
+/**
+ * The checks that each peer of the application passes, with a proof or with mutual TLS. The node protocol refuses a
+ * duplicated node by itself, with a code that older nodes know.
+ *
+ * @throws IdentityError `EVICTIONS_STALE`, `PEER_DUPLICATED`
+ */
+export function checkServicePeer(
+  { logLag, store }: { readonly logLag: Pick<LogLagMonitor, 'check'>; readonly store: ClusterStore },
+  { nodeId }: PeerIdentity,
+): void {
+  logLag.check()
+  if (hasDuplicatedIdentity(store.state(), nodeId)) throw duplicatedPeerError()
+}
