@@ -24,7 +24,7 @@ import { createNetworkKeyStore, type NetworkKeys } from './network-keys.ts'
  * manager, renews its certificate, and runs only the functions that you register.
  */
 export interface Agent extends AsyncDisposable {
-  /** The id changes if a node of a join rule loses its identity and joins again. The event `joined` tells of that. */
+  /** The id changes if the node loses its identity and joins again. The event `joined` tells of that. */
   readonly id: string
   readonly clusterId: string
   /** Mutual TLS for services between the nodes of the cluster. */
@@ -65,8 +65,8 @@ export interface Agent extends AsyncDisposable {
   readonly events: EventStream<NodeAnnouncement>['read']
   /**
    * Resolves with `closed` when the program has closed the node. Resolves with `evicted` when the node was removed or
-   * has left the cluster. Rejects if an error stopped the node. After `evicted` the directory has no identity, so the
-   * next start joins as a new node.
+   * has left the cluster. Rejects if an error stopped the node, such as `IDENTITY_LOST`. After `evicted` the directory
+   * has no identity, so the next start joins as a new node.
    */
   readonly closed: Promise<'closed' | 'evicted'>
   /** Closes the node. Each task is stopped within its grace period, and then its secrets are wiped. */

@@ -9,6 +9,7 @@ import {
   type FirstIdentity,
   formatManagerAddresses,
   joinAgain,
+  joinWithToken,
   loadIdentityOrJoin,
   type RejoinTarget,
 } from './node-identity.ts'
@@ -26,6 +27,8 @@ export interface Member extends FirstIdentity, IdentityState {
   readonly saveCredentials: (credentials: NodeCredentials) => Promise<void>
   /** Joins by the node's rule again, and saves the new identity. */
   readonly joinAgain: (target: RejoinTarget) => Promise<NodeCredentials>
+  /** Joins the same cluster with a token, and saves the new identity. */
+  readonly joinWithToken: (request: Parameters<typeof joinWithToken>[1]) => Promise<NodeCredentials>
 }
 
 /**
@@ -78,5 +81,7 @@ export async function joinNode(
     reader,
     saveCredentials: save,
     joinAgain: async (target) => await joinAgain({ ...context, policy }, target),
+    joinWithToken: async (request) =>
+      await joinWithToken({ ...context, policy }, request, identity.credentials.clusterId),
   }
 }

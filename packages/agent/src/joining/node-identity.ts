@@ -23,6 +23,8 @@ export const formatManagerAddresses = ([first, ...others]: NodeSettings['manager
 interface JoinRequest extends Pick<JoinOptions, 'addresses' | 'signal' | 'token'> {
   /** If set, a JWT is sent only if it has this owner. */
   readonly owner?: string | undefined
+  /** If set, an identity in another cluster is not saved. */
+  readonly clusterId?: string
   /** Called after the manager has granted the join, and before the new identity is saved. */
   readonly beforeSave?: () => Promise<void>
 }
@@ -100,6 +102,8 @@ async function joinAndSave(context: IdentityContext, request: JoinRequest): Prom
     throw ruleJoin === null ? error : explainForRule(error)
   })
   const { nodeId, clusterId, role, notBefore, notAfter } = credentials
+  if (clusterId !== (request.clusterId ?? clusterId))
+    throw new ClusterError('TOKEN_OF_ANOTHER_CLUSTER', 'the token is for another cluster; use an empty data directory')
   await request.beforeSave?.()
   if (ruleJoin !== null) await store.saveRecord(ruleJoin.record(nodeId))
   await store.save(credentials)
@@ -135,6 +139,13 @@ export async function loadIdentityOrJoin(context: IdentityContext): Promise<Firs
   })
   return { credentials, origin: 'joined' }
 }
+
+/** Gets a new identity for a running node, with a join token. */
+export const joinWithToken = async (
+  context: IdentityContext,
+  request: Pick<JoinRequest, 'addresses' | 'signal' | 'token'>,
+  clusterId: string,
+): Promise<NodeCredentials> => await joinAndSave(context, { ...request, clusterId })
 
 /** The manager at which a running node joins again, and the current digest of its cluster. */
 export interface RejoinTarget {

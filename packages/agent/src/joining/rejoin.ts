@@ -1,6 +1,6 @@
 import { createBackoff } from '@leastwise/base'
 import { systemClock } from '@leastwise/base/node'
-import { errorCodeOf } from '@leastwise/contract'
+import { ClusterError, errorCodeOf } from '@leastwise/contract'
 import { readIdentityStanding, restrictLinksToSignedManagers, type StandingAnswer } from '@leastwise/peer'
 import type { NodeCredentials } from '@leastwise/swarm'
 import type { NodeSettings } from '../settings/node-settings.ts'
@@ -39,6 +39,36 @@ const FINAL_ERROR_CODES: ReadonlySet<string> = new Set(['JOIN_JWT_REJECTED', 'JO
 const MAX_OTHER_FAILURES = 6
 const COMPARISON_PAUSES = { firstMs: 100, maxMs: 8000 }
 const REJOIN_PAUSES = { firstMs: 2000, maxMs: 15_000 }
+
+/**
+ * Gets a running node a new identity with its option `token`. It waits for a manager without a time limit.
+ *
+ * @throws ClusterError `IDENTITY_LOST` if the node gets no token, or the manager refuses it. The reason of the signal.
+ */
+export async function rejoinWithToken(
+  { announce, clock = systemClock, token: source }: NodeSettings,
+  member: Member,
+  signal: AbortSignal,
+): Promise<NodeCredentials> {
+  let token: string | undefined
+  for (const pauses = createBackoff(REJOIN_PAUSES); ; )
+    try {
+      token ??= await source.obtain(signal)
+      return await member.joinWithToken({ addresses: member.managers, token, signal })
+    } catch (cause) {
+      signal.throwIfAborted()
+      const code = errorCodeOf(cause) ?? 'INTERNAL'
+      if (!PASSING_ERROR_CODES.has(code))
+        throw new ClusterError(
+          'IDENTITY_LOST',
+          `the managers do not accept the identity of this node, as after a restore, and a new join has failed with ${code}; start the node with a new join token`,
+          { cause },
+        )
+      const retryInMs = pauses.next()
+      announce({ event: 'join-failed', code, address: member.managers.join(), retryInMs })
+      await clock.sleep(retryInMs, { signal })
+    }
+}
 
 export function createRejoiner(
   rule: string,

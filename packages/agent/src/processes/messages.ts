@@ -31,7 +31,7 @@ export async function protocolOf(settings: NodeSettings): Promise<Protocol> {
 
 /** A change of the node's state. A process that has just connected gets the latest update of each type. */
 export type NodeStateUpdate =
-  /** `formerId` is the id that the node had before it joined again by its rule. */
+  /** `formerId` is the id that the node had before it joined again. */
   | { readonly type: 'identity'; readonly credentials: NodeCredentials; readonly formerId?: string }
   /** `view` is encoded in the same format as the file `evictions`. */
   | { readonly type: 'evictions'; readonly view: Uint8Array }

@@ -42,9 +42,9 @@ export interface AgentOptions {
    */
   readonly tunnel?: TunnelOptions
   /**
-   * The join token. It is needed only at the first start. You can also pass a function that returns the token. The
-   * function is called only if the node has to join, and at most once. If it throws, the call fails with
-   * `TOKEN_NEEDED`, and the function's error is the `cause`.
+   * The join token. It is needed at the first start, and when the node has lost its identity. You can also pass a
+   * function that returns the token. The function is called only if the node has to join, and once for each join. If it
+   * throws at the first start, the call fails with `TOKEN_NEEDED`, and the function's error is the `cause`.
    */
   readonly token?: string | ((options: { readonly signal: AbortSignal }) => Promise<string> | string)
   /** Joins with a JWT that the platform (such as Kubernetes) has issued, instead of with `token`. */

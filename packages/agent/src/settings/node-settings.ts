@@ -24,7 +24,7 @@ import type { NodeStorage } from './node-storage.ts'
 /** A node that has joined its cluster. */
 export interface JoinedNode {
   readonly credentials: NodeCredentials
-  /** Returns the current id. It changes when a node of a join rule joins again. */
+  /** Returns the current id. It changes when the node joins again. */
   readonly nodeId: () => string
   readonly evictions: HeldEvictions
   readonly tls: ServiceTls

@@ -16,6 +16,7 @@ export interface SessionParts
     | 'description'
     | 'onDuplicatedNodes'
     | 'onFormerRoots'
+    | 'onIdentityLost'
     | 'onManagerTime'
     | 'onRenewer'
     | 'recoveryKey'

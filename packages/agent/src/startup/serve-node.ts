@@ -4,7 +4,7 @@ import { certificateSerialOf, formatAddress, type NodeAnnouncement } from '@leas
 import { checkUnusedJoinToken } from '@leastwise/peer'
 import type { AgentEvent, NodeCredentials, NodeDescription } from '@leastwise/swarm'
 import type { Member } from '../joining/join-node.ts'
-import { createRejoiner } from '../joining/rejoin.ts'
+import { createRejoiner, rejoinWithToken } from '../joining/rejoin.ts'
 import type { NodeSettings } from '../settings/node-settings.ts'
 import { createRuleJoin } from '../settings/rule-join.ts'
 import { runSessions, type SessionsEnd } from './run-sessions.ts'
@@ -77,8 +77,9 @@ export interface StopControl {
 const LOST: SessionsEnd = { isLost: true, hasLeft: async () => await Promise.resolve(false) }
 
 /**
- * Keeps a session with a manager, until the node stops or is evicted. A node of a join rule that loses its identity
- * joins again.
+ * Keeps a session with a manager, until the node stops or is evicted. A node that loses its identity joins again.
+ *
+ * @throws ClusterError `IDENTITY_LOST`
  */
 export async function serveNode(settings: NodeSettings, node: RunningNode, stop: StopControl): Promise<SessionsEnd> {
   const { announce, clock = systemClock, join, observer } = settings
@@ -92,10 +93,13 @@ export async function serveNode(settings: NodeSettings, node: RunningNode, stop:
   refused.signal.throwIfAborted()
   await node.expose()
 
+  /** Whether a node without a join rule has to replace its identity. An evicted one must not. */
+  const token = { isNeeded: false }
   const onEvent = async (event: AgentEvent): Promise<boolean> => {
     if (event.type === 'renewed' || event.type === 'trust-bundle') node.adopt(event.credentials)
     const announcement = event.type === 'evicted' ? null : toNodeAnnouncement(event)
     if (announcement !== null) announce(announcement)
+    if (token.isNeeded) return true
     if (event.type !== 'disconnected') return false
     if (event.code === 'MANAGER_UNTRUSTED') reportToken?.()
     return event.code === 'MANAGER_REFUSED' && (await rejoiner?.isLost(node.credentials())) === true
@@ -108,7 +112,7 @@ export async function serveNode(settings: NodeSettings, node: RunningNode, stop:
       description: describeThisNode(secretReader.labels, settings.name),
       worker: { ...secretReader.wrap(node.executor().worker), labels: node.labels },
       ...(recoveryKey === null ? {} : { recoveryKey }),
-      ...(byRule === null ? {} : { renewalJwt: byRule.jwt }),
+      ...(byRule === null ? { onIdentityLost: () => void (token.isNeeded = true) } : { renewalJwt: byRule.jwt }),
       onFormerRoots: (drain) => {
         node.tls.onFormerRoots(drain)
         observer?.onFormerRoots(drain)
@@ -137,18 +141,22 @@ export async function serveNode(settings: NodeSettings, node: RunningNode, stop:
   // No session is opened before the comparison, so the node gets no secret and no task of another zone.
   const fits = member.origin !== 'unchecked' || (await ruleClient?.awaitComparison(member.credentials)) === true
   let end = fits ? await serve(member.recoveryKey) : LOST
-  while (end.isLost && rejoiner !== undefined && !signal.aborted) {
+  while (end.isLost && (rejoiner !== undefined || token.isNeeded) && !signal.aborted) {
     announce({ event: 'identity-lost', nodeId: node.credentials().nodeId })
     await node.dropIdentity()
-    const next = await rejoiner.rejoin(node.credentials()).catch((error: unknown) => {
+    const joining = rejoiner?.rejoin(node.credentials()) ?? rejoinWithToken(settings, member, life)
+    const next = await joining.catch((error: unknown) => {
       // The node is being stopped. If it was to leave the cluster, it has nothing left to do.
       if (!leaves()) throw error
       return null
     })
     if (next === null) break
+    token.isNeeded = false
     await node.takeIdentity(next)
     end = await serve(null)
   }
+  // A node that was stopped before it could replace its identity keeps its directory.
+  if (token.isNeeded && !leaves()) signal.throwIfAborted()
   if (end.isLost) announce({ event: 'evicted' })
   return end
 }

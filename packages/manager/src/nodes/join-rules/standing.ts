@@ -21,7 +21,7 @@ export function wasRemovedAutomatically({ membership }: ClusterState, nodeId: st
   return Object.values(AUTOMATIC_REMOVAL_REASONS).some((one) => one === reason)
 }
 
-/** Returns the standing of the identity that a worker has, for a worker that was started with this rule. */
+/** Returns the standing of a worker's identity. `rule` is empty unless the worker was started with a rule. */
 export function standingOfIdentity(
   state: ClusterState,
   { nodeId, serial, rule }: { readonly nodeId: string; readonly serial: string; readonly rule: string },
@@ -34,6 +34,6 @@ export function standingOfIdentity(
     node.removeAfterMs === undefined
       ? node.zone === lookUpEntry(state.joinRules.rules, rule)?.zone
       : joinRuleNodeOf(state.joinRules, nodeId)?.rule === rule
-  if (!fitsRule) return 'other-rule'
+  if (!fitsRule && rule !== '') return 'other-rule'
   return node.accepted?.some((one) => one.serial === serial) === true ? 'member' : 'lost'
 }

@@ -1,6 +1,6 @@
 import { awaitUnlessAborted, createSerialQueue, equalBytes, joinSignals, readMonotonic } from '@leastwise/base'
 import { type ClockSkew, createTrigger, isSkewed, issuerClock, type Trigger } from '@leastwise/identity'
-import { createRenewer, type NextKey, systemVerifier } from '@leastwise/identity/node'
+import { createRenewer, type NextKey, type Renewer, systemVerifier } from '@leastwise/identity/node'
 import { randomFraction } from '../../client/backoff.ts'
 import type { AgentEvent, NodeCredentials } from '../../client/events.ts'
 import { RESPONSIVE_MANAGER_TIMEOUT_MS } from '../../client/session-timeout.ts'
@@ -14,6 +14,7 @@ import {
   isUntrustedManagerError,
 } from '../server/cross-signed-roots.ts'
 import { obtainCredentials } from './certificate-request.ts'
+import { createIdentityWatch, type IdentityWatch } from './identity-watch.ts'
 import { type ManagerLink, openManagerLink } from './manager-link.ts'
 import { RECOVERY_POLL_MS, recoverWhenApproved } from './recover.ts'
 import type { RunAgentOptions } from './run-agent-options.ts'
@@ -118,6 +119,7 @@ const EXPIRY_WAKE_SPACING_MS = 10_000
 export interface CertificateRenewer {
   readonly renewForever: (signal: AbortSignal) => Promise<void>
   readonly askForRenewal: () => void
+  readonly watch: IdentityWatch
   /** Starts the recovery if the certificate has expired. Timers stand still while a machine is suspended. */
   readonly renewIfExpired: () => void
   /** True if a manager may already have granted an earlier certificate request. */
@@ -182,8 +184,25 @@ export function createCertificateRenewer(
     requested = true
   }
 
+  let savedKey = options.recoveryKey ?? null
+  /** True if the certificate for the pending key has to be fetched, because the current one is not accepted. */
+  let isGranted = false
+  const watch = createIdentityWatch({
+    ...options,
+    current,
+    open: () => identity.linkAnonymously(address(), current()),
+    pendingCsr: () => (renewer.wasAsked() ? (savedKey?.csr ?? null) : null),
+    onGranted: () => {
+      isGranted = true
+      askForRenewal()
+    },
+  })
+
   const askForNext = async (nextKey: NextKey, signal: AbortSignal): Promise<NodeCredentials> => {
     const { nodeId, clusterId } = current()
+    const fetches = isGranted
+    isGranted = false
+    const open = (): ManagerLink => (fetches ? identity.linkAnonymously : linkTo)(address(), current())
     const fetchInstead = (): string => {
       nextKey.hold()
       return nodeId
@@ -191,10 +210,11 @@ export function createCertificateRenewer(
     const jwt = await options.renewalJwt?.(clusterId, { signal })
     const again = nextKey.wasAsked()
     const key = await nextKey.take()
-    using link = linkTo(address(), current())
+    using link = open()
     await waitForHandshake(link, clock, signal)
     return await obtainCredentials(link, {
-      reopen: () => linkTo(address(), current()),
+      reopen: open,
+      ...(fetches ? { issue: async () => await Promise.resolve(nodeId) } : {}),
       key,
       ...(jwt === undefined ? {} : { proof: { jwt } }),
       ...(again ? { fetchInstead } : {}),
@@ -244,6 +264,7 @@ export function createCertificateRenewer(
         throw error
       }
       await learnBridges(error, address(), signal)
+      if (reason === 'recovered') await watch.failed(error, signal).catch(onEvicted)
       throw error
     } finally {
       renewing = false
@@ -252,10 +273,13 @@ export function createCertificateRenewer(
 
   let isUnreachable = false
   let isFailing = false
-  const renewer = createRenewer({
+  const renewer: Renewer<NodeCredentials> = createRenewer({
     current,
-    savedKey: options.recoveryKey ?? null,
-    saveKey: async (key) => await options.saveRecoveryKey?.(key),
+    savedKey,
+    saveKey: async (key) => {
+      await options.saveRecoveryKey?.(key)
+      savedKey = key
+    },
     renew,
     clock,
     jitter: () => randomFraction(random),
@@ -283,6 +307,7 @@ export function createCertificateRenewer(
   return {
     renewForever: renewer.run,
     askForRenewal,
+    watch,
     renewIfExpired,
     wasAsked: renewer.wasAsked,
     certified,

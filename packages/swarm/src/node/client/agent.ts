@@ -80,6 +80,7 @@ function createSessionLoop(options: RunAgentOptions, { pool, identity, renewal, 
     if (event.type === 'session') {
       registrations.note(clock.now())
       sessionTimeout.reset()
+      renewal.watch.accepted()
       lastSessionId = event.sessionId
     }
     emit(event)
@@ -166,6 +167,7 @@ function createSessionLoop(options: RunAgentOptions, { pool, identity, renewal, 
         const retryInMs = expired()
           ? RECOVERY_POLL_MS * (1 - randomFraction(random) / 2)
           : Math.max(backoffMs * randomFraction(random), limitMs)
+        await renewal.watch.failed(error, signal)
         emit({ type: 'disconnected', code: errorCodeForEvent(error), address, retryInMs })
         // The manager no longer accepts the current certificate. That means that an earlier renewal request was
         // granted, so the node fetches the new certificate.

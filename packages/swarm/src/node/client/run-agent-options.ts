@@ -44,6 +44,11 @@ export interface RunAgentOptions extends AgentOptions, LinkOptions {
    */
   readonly onRenewer?: (renewer: { readonly renewIfExpired: () => void }) => void
   /**
+   * Called if a manager confirms that it will never accept the node's identity again, as after a restore of the node's
+   * disk. The event about the failure follows. Stop the agent then. Without this option the agent keeps trying.
+   */
+  readonly onIdentityLost?: () => void
+  /**
    * Returns the JWT for a certificate renewal, for a node that has joined through a join rule. Such a node cannot
    * recover an expired identity. If its certificate expires, the agent ends as if the node were evicted.
    */

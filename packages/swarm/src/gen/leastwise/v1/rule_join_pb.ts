@@ -32,7 +32,7 @@ export type ReadStandingRequest = Message<"leastwise.v1.ReadStandingRequest"> & 
   serial: string;
 
   /**
-   * The rule that the node was started with.
+   * The rule that the node was started with. Empty for a node with a join token.
    *
    * @generated from field: string rule = 3;
    */
@@ -249,7 +249,7 @@ export const RuleJoin: GenService<{
  */
 export const IdentityStanding: GenService<{
   /**
-   * Tells a node of a join rule whether its identity is still valid. Open to callers without an identity.
+   * Tells a node whether its identity is still valid. Open to callers without an identity.
    *
    * @generated from rpc leastwise.v1.IdentityStanding.Read
    */
