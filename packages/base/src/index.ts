@@ -60,7 +60,7 @@ export {
   withoutEntry,
 } from './immutable-map.ts'
 export { decodeJoinToken, encodeJoinToken, MAX_JOIN_TOKEN_CHARS } from './join-token-text.ts'
-export { readMonotonic } from './monotonic.ts'
+export { createStepDetector, readMonotonic } from './monotonic.ts'
 export { isOpaqueState, type OpaqueState, STORED_FORM } from './opaque-state.ts'
 export type { Clock, Decider, Digest, KeyWrapper, RandomSource } from './ports.ts'
 export { encodeRandomId, ID_RANDOM_BYTES } from './random-id.ts'

@@ -14,12 +14,15 @@ export {
   rootDigestOfToken,
 } from './joining/rule-join.ts'
 export { checkUnusedJoinToken } from './joining/unused-token.ts'
+export { type LastUseRecord, openLastUseFile } from './proofs/last-use-file.ts'
+export type { HeldTicket, SignerClock } from './proofs/proof-dating.ts'
 export { createProofSigner, EMPTY_CONTENT_DIGEST, PROOF_HEADER } from './proofs/proof-format.ts'
 export { MAX_UPLOAD_AGE_MS } from './proofs/proof-freshness.ts'
 export type { NodeHttp, PeerOfOptions, RequestPeer, RequestVerifier } from './proofs/proof-types.ts'
 export { HTTP_METHOD_PATTERN, parseHttpUrl, parseOrigins, parseRequestUrl } from './proofs/proof-url.ts'
 export { createSigningHttpClient } from './proofs/proving-client.ts'
 export { createRequestVerifier, type InternalRequestVerifier } from './proofs/request-verifier.ts'
+export { isTimeTicket } from './proofs/time-tickets.ts'
 export { serveIdentityEndpoint } from './tls/service.ts'
 export {
   type CreateConnectionVerifier,

@@ -1,6 +1,7 @@
 // The private and undocumented members of Node that this package uses. SECURITY.md says what happens without each.
 
-import type { ClientRequest } from 'node:http'
+import type { ClientRequest, IncomingMessage, ServerResponse } from 'node:http'
+import type { Http2ServerRequest, Http2ServerResponse } from 'node:http2'
 import type { Agent } from 'node:https'
 import type { Readable } from 'node:stream'
 import type { SecureContext, Server, TLSSocket } from 'node:tls'
@@ -22,6 +23,19 @@ export function markBodyUnread(request: Readable): void {
 
 /** Whether the HTTP/1 server has passed the socket of a request to a listener for `upgrade` or `connect`. */
 export const isUpgraded = (request: Readable): boolean => Reflect.get(request, 'upgrade') === true
+
+/** Returns the response to a request of `node:http` or `node:http2`; null if the request has none now. */
+export function responseOf(request: IncomingMessage | Http2ServerRequest): Http2ServerResponse | ServerResponse | null {
+  const { stream } = request as Partial<Http2ServerRequest>
+  const holder = Object(stream ?? request.socket) as object
+  const key =
+    stream === undefined
+      ? '_httpMessage'
+      : Object.getOwnPropertySymbols(stream).find(({ description }) => description === 'response')
+  const response = Reflect.get(holder, key ?? '') as Http2ServerResponse | ServerResponse | null | undefined
+  // With pipelining, the socket may still have the response to an earlier request.
+  return response?.req === request ? response : null
+}
 
 /** Returns the TCP socket that carries a server's TLS socket. Addresses cannot identify it on a Unix socket. */
 export const underlyingSocketOf = (socket: TLSSocket): object | null =>

@@ -10,6 +10,7 @@ import type { NodePrograms } from '../tasks/program-port.ts'
 import { openTaskHistory, type TaskHistory } from '../tasks/task-history.ts'
 import { openEvictions } from './evictions.ts'
 import { openIdentityFiles, openNodeKeyFile, replaceJsonFile } from './identity-store.ts'
+import { openLastProofUse } from './last-proof.ts'
 
 /** Reads the managers that the node learned of earlier. The file is only a cache, so invalid content is ignored. */
 function readManagers(path: string): readonly string[] {
@@ -53,6 +54,7 @@ export async function openNodeDirectory(settings: NodeSettings): Promise<NodeSto
       programs,
       identity,
       trustMarker: openMetadataVerifiedMarker(path),
+      lastProofUse: openLastProofUse(path),
       loadManagers: () => readManagers(managersFile),
       saveManagers: async (named) => {
         const addresses = named.map((manager) => manager.address)

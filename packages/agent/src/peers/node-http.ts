@@ -14,6 +14,7 @@ import {
   createRequestVerifier,
   createSigningHttpClient,
   type InternalRequestVerifier,
+  type LastUseRecord,
   type NodeHttp,
 } from '@leastwise/peer'
 import type { NodeCredentials } from '@leastwise/swarm'
@@ -32,6 +33,7 @@ export interface NodeHttpOptions {
   readonly credentials: () => NodeCredentials
   readonly roots: CurrentTrustProvider<readonly Certificate[]>
   readonly time: ManagerSyncedClock
+  readonly lastUse: LastUseRecord | undefined
   readonly expiry: OwnExpiry
 }
 
@@ -64,6 +66,7 @@ export function createNodeHttp(
     roots,
     announce,
     clock: time,
+    lastUse: options.lastUse,
     startedAt: time.startedAt,
     isTimeKnown: time.isMeasured,
     identify: (chain, trusted) =>
@@ -89,11 +92,8 @@ export function createNodeHttp(
       if (ended !== null) throw ended
       return credentials()
     },
-    now: async () => {
-      await time.settled()
-      if (ended === null) await options.expiry.check()
-      return time.now()
-    },
+    clock: time,
+    beforeSigning: () => (ended === null ? options.expiry.check() : null),
   })
   return {
     http: { ...client, peerOf },

@@ -126,6 +126,9 @@ export async function runAsSessionHolder(
         onDuplicatedNodes: (nodeIds) => {
           update({ type: 'duplicated-nodes', nodeIds })
         },
+        onTimeTicket: (ticket) => {
+          update({ type: 'time-ticket', ticket })
+        },
         onClockSkew: (skew) => {
           update({ type: 'clock', skew })
         },

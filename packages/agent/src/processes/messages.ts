@@ -38,6 +38,7 @@ export type NodeStateUpdate =
   | { readonly type: 'former-roots'; readonly drain: boolean }
   | { readonly type: 'duplicated-nodes'; readonly nodeIds: readonly string[] }
   | { readonly type: 'signed-managers'; readonly managers: SignedManagers }
+  | { readonly type: 'time-ticket'; readonly ticket: string }
   | { readonly type: 'clock'; readonly skew: ClockSkew | null }
   | { readonly type: 'network-keys'; readonly keys: readonly NetworkKey[] }
 

@@ -1,5 +1,6 @@
+import { resolve } from 'node:path'
 import { createNotifier } from '@leastwise/base'
-import { systemClock } from '@leastwise/base/node'
+import { resolveDataDirectory, systemClock } from '@leastwise/base/node'
 import { createSharedAbortController } from '@leastwise/contract'
 import {
   decodeEvictionView,
@@ -11,6 +12,7 @@ import {
 import { systemDigest, systemVerifier } from '@leastwise/identity/node'
 import { parseOrigins } from '@leastwise/peer'
 import type { NodeCredentials } from '@leastwise/swarm'
+import { openLastProofUse } from '../directory/last-proof.ts'
 import { createManagerSyncedClock } from '../peers/manager-time.ts'
 import { createNodeTls, type NodeTls } from '../peers/node-tls.ts'
 import type { NodeSettings, SignedManagers } from '../settings/node-settings.ts'
@@ -62,6 +64,8 @@ function createEvictionsMirror(credentials: NodeCredentials): {
 
 export function createNodeMirror(settings: NodeSettings): NodeMirror {
   const { acceptStaleEvictions, announce, clock = systemClock } = settings
+  // The program may change its working directory.
+  const directory = resolve(settings.directory)
   const origins = parseOrigins('openNode', settings.origin)
   const closed = createSharedAbortController()
   const evicted = new AbortController()
@@ -78,7 +82,16 @@ export function createNodeMirror(settings: NodeSettings): NodeMirror {
   const takeIdentity = (credentials: NodeCredentials, formerId?: string): void => {
     if (node === null) {
       const { held: evictions, take } = createEvictionsMirror(credentials)
-      const own = createNodeTls(credentials, { evictions, acceptStaleEvictions, announce, policy, origins, time })
+      const lastUse = openLastProofUse(resolveDataDirectory(directory))
+      const own = createNodeTls(credentials, {
+        evictions,
+        acceptStaleEvictions,
+        announce,
+        policy,
+        origins,
+        time,
+        lastUse,
+      })
       node = { id: credentials.nodeId, own, takeEvictions: take }
       const nodeId = (): string => node?.id ?? ''
       settings.joined?.({ credentials, nodeId, evictions, secrets: client.secrets, tls: own.tls, http: own.http })
@@ -97,6 +110,7 @@ export function createNodeMirror(settings: NodeSettings): NodeMirror {
       else if (message.type === 'evictions') node?.takeEvictions(message.view)
       else if (message.type === 'former-roots') node?.own.onFormerRoots(message.drain)
       else if (message.type === 'duplicated-nodes') node?.own.onDuplicatedNodes(message.nodeIds)
+      else if (message.type === 'time-ticket') time.takeTicket(message.ticket)
       else if (message.type === 'clock') time.measure(message.skew)
       else if (message.type === 'network-keys') settings.onNetworkKeys?.(message.keys)
       else if (message.type === 'secret') client.take(message)

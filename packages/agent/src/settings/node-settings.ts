@@ -50,6 +50,7 @@ export interface NodeObserver {
   readonly onSignedManagers: (managers: SignedManagers) => void
   readonly onFormerRoots: (drain: boolean) => void
   readonly onDuplicatedNodes: (nodeIds: readonly string[]) => void
+  readonly onTimeTicket: (ticket: string) => void
   readonly onClockSkew: (skew: ClockSkew | null) => void
 }
 

@@ -1,5 +1,5 @@
 import type { HeldEvictions } from '@leastwise/identity'
-import type { MetadataVerifiedMarker } from '@leastwise/peer'
+import type { LastUseRecord, MetadataVerifiedMarker } from '@leastwise/peer'
 import type { AgentOptions, NodeCredentials } from '@leastwise/swarm'
 import type { PendingKey, RunAgentOptions } from '@leastwise/swarm/node'
 import type { TrustMemory } from '@leastwise/trust'
@@ -46,6 +46,8 @@ export interface NodeStorage extends Pick<AgentOptions, 'saveManagers'> {
   readonly programs: NodePrograms | undefined
   readonly identity: IdentityStore
   readonly trustMarker: MetadataVerifiedMarker
+  /** Missing for a node without a directory. */
+  readonly lastProofUse?: LastUseRecord
   /** Keeps the verified metadata of a node that has a reader key, but no directory. */
   readonly trustMemory?: TrustMemory
   /** Returns the addresses that `saveManagers` has saved. */

@@ -21,6 +21,7 @@ export interface SessionParts
     | 'onRenewer'
     | 'recoveryKey'
     | 'renewalJwt'
+    | 'timeTickets'
     | 'worker'
   > {
   readonly member: Member

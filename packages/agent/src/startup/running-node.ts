@@ -47,7 +47,8 @@ export async function openRunningNode(settings: NodeSettings, member: Member, li
   const openSealed = policy === null ? undefined : reader?.openGrants(policy)
   const secretReader = createNodeSecretReader({ clock, announce, openSealed })
   const time = createManagerSyncedClock(clock, life, acceptStaleEvictions)
-  const own = createNodeTls(credentials, { evictions, acceptStaleEvictions, announce, policy, time, origins })
+  const lastUse = member.storage.lastProofUse
+  const own = createNodeTls(credentials, { evictions, acceptStaleEvictions, announce, policy, time, origins, lastUse })
   let endService = (): void => undefined
   const adopt = (next: NodeCredentials): void => {
     credentials = next

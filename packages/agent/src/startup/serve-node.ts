@@ -125,6 +125,14 @@ export async function serveNode(settings: NodeSettings, node: RunningNode, stop:
         node.time.measure(skew)
         observer?.onClockSkew(skew)
       },
+      timeTickets: {
+        // The node's other processes do not say when they use the time.
+        isWanted: () => observer !== undefined || node.time.isInUse(),
+        take: (ticket) => {
+          node.time.takeTicket(ticket)
+          observer?.onTimeTicket(ticket)
+        },
+      },
       onRenewer: ({ renewIfExpired }) => {
         node.tls.expiry.onSeen(renewIfExpired)
       },

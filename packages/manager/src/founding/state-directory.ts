@@ -13,11 +13,12 @@ import { rethrowWithRollbackHint } from './rollback-refusal.ts'
 /** The paths of a manager's durable state inside its data directory. */
 export const managerStatePathsOf = (
   dataDirectory: string,
-): Readonly<Record<'keyFile' | 'log' | 'movedLog' | 'sightings' | 'state', string>> => {
+): Readonly<Record<'keyFile' | 'lastProof' | 'log' | 'movedLog' | 'sightings' | 'state', string>> => {
   const state = join(dataDirectory, 'state')
   return {
     state,
     keyFile: join(state, 'node.key'),
+    lastProof: join(state, 'last-proof'),
     log: join(state, 'log'),
     movedLog: join(state, 'log.moved'),
     sightings: join(state, 'sightings'),

@@ -1,10 +1,11 @@
-import type { Clock } from '@leastwise/base'
+import { type Clock, createStepDetector } from '@leastwise/base'
 import { type AnnounceManagerEvent, errorCodeOf } from '@leastwise/contract'
 import { type Certificate, changedNodes, IdentityError, nodeOf, type PeerIdentity } from '@leastwise/identity'
 import {
   type CurrentTrustProvider,
   createRequestVerifier,
   type InternalRequestVerifier,
+  type LastUseRecord,
   MAX_UPLOAD_AGE_MS,
 } from '@leastwise/peer'
 import type { LogLagMonitor } from '../nodes/eviction/log-lag.ts'
@@ -24,6 +25,7 @@ export interface ManagerProofVerifierOptions {
   readonly logLag: Pick<LogLagMonitor, 'check'>
   readonly roots: CurrentTrustProvider<readonly Certificate[]>
   readonly clock: Clock
+  readonly lastUse: LastUseRecord | undefined
   readonly announce: AnnounceManagerEvent
   /** Fires when the manager stops. */
   readonly signal: AbortSignal
@@ -59,7 +61,8 @@ async function recordSupersededCertificates(
  */
 export function createManagerProofVerifier(options: ManagerProofVerifierOptions): InternalRequestVerifier {
   const { origins, store, identifying, standing, roots, clock, announce } = options
-  const startedAt = Promise.resolve(clock.now())
+  const detectStep = createStepDetector(clock)
+  let startedAt = clock.now()
   const isRevokedIssuer = createRevokedIssuerCheck(store.state, clock.now)
   const supersededAt = new Map<string, number>()
   if (origins.length > 0) recordSupersededCertificates(supersededAt, options).catch(() => undefined)
@@ -78,7 +81,9 @@ export function createManagerProofVerifier(options: ManagerProofVerifierOptions)
     roots,
     clock,
     announce,
-    startedAt: async () => await startedAt,
+    lastUse: options.lastUse,
+    // The start moves with each step of the clock.
+    startedAt: async () => await Promise.resolve((startedAt += detectStep())),
     catchUp: async () => {
       await store.upToDate()
     },

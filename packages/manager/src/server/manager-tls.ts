@@ -24,6 +24,7 @@ import { checkServicePeer } from './service-peer-check.ts'
  */
 export interface ManagerTls extends Pick<InternalServiceTls, 'end' | 'recheck' | 'tls'> {
   readonly http: NodeHttp
+  readonly issueTimeTicket: () => string
   readonly adopt: (identity: ManagerIdentity) => void
 }
 
@@ -76,7 +77,7 @@ export function createManagerTls(first: ManagerIdentity, options: ManagerProofVe
       if (ended !== null) throw ended
       return own
     },
-    now: async () => await Promise.resolve(options.clock.now()),
+    clock: options.clock,
   })
   const proofs = createManagerProofVerifier(options)
   const recheck = (): number => {
@@ -88,6 +89,7 @@ export function createManagerTls(first: ManagerIdentity, options: ManagerProofVe
   })
   return {
     tls: services.tls,
+    issueTimeTicket: proofs.issueTimeTicket,
     http: { ...client, peerOf: async (...given) => complete(await proofs.peerOf(...given)) },
     end: (reason) => {
       ended = reason

@@ -143,6 +143,7 @@ export async function listenForNodes(
     announce,
     store,
     clock,
+    lastUse: parts.lastProofUse,
     signal,
     origins: parseOrigins('openManager', settings.origin ?? (url === '' ? [] : new URL(url).origin)),
     roots: {
@@ -163,6 +164,7 @@ export async function listenForNodes(
         ...withRollbackDetection({ ...manager, evictions: pushing }, parts),
         assignmentsFailed,
         isCutOff: ports.isCutOff,
+        timeTicket: services.issueTimeTicket,
         metadata,
       },
       { clock, sessions, logs, ...standing },

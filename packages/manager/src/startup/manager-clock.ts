@@ -1,4 +1,3 @@
-import { readMonotonic } from '@leastwise/base'
 import { systemClock } from '@leastwise/base/node'
 import type { AnnounceManagerEvent, SteadyClock } from '@leastwise/contract'
 import { type Certificate, issuerClock, SKEW_TOLERANCE_MS } from '@leastwise/identity'
@@ -49,7 +48,7 @@ export function createManagerClock(options: ManagerClockOptions): ManagerClock {
       isConfirmed = true
     },
     sleep: system.sleep,
-    monotonic: () => readMonotonic(system),
+    ...(system.monotonic === undefined ? {} : { monotonic: system.monotonic }),
     isSteady: options.system?.isSteady === true,
     now: () => {
       const [said, passed] = [system.now(), elapsed() - startedAt]

@@ -108,6 +108,7 @@ export async function openLocalManagerComponents(opened: UnlockedManager, option
     intermediate,
     presence,
     sightings,
+    lastProofUse: opened.lastProofUse,
     rootSigner: signer,
     isReadOnly: () => isReadOnly,
   }

@@ -1,7 +1,7 @@
 import type { Socket } from 'node:net'
 import { Readable } from 'node:stream'
 import { ClusterError } from '@leastwise/contract'
-import { hasStreamEnded, isUpgraded, markBodyUnread } from '../private-fields.ts'
+import { hasStreamEnded, isUpgraded, markBodyUnread, responseOf } from '../private-fields.ts'
 import { PROOF_HEADER } from './proof-format.ts'
 import type { RequestVerifier } from './proof-types.ts'
 
@@ -18,6 +18,8 @@ export interface IncomingRequest {
   readonly address: string
   /** Returns the whole body without consuming it. Later code can still read the body from the request. */
   readonly peekBody: (maxBytes: number) => Promise<Uint8Array>
+  /** Sets a header of the response, if the server has made a response and has not sent it. */
+  readonly setResponseHeader?: (name: string, value: string) => void
 }
 
 const NO_BODY = new Uint8Array()
@@ -125,6 +127,10 @@ function fromNodeJsRequest(request: NodeJsRequest): IncomingRequest {
     proof: proof === undefined ? null : String(proof),
     address: (request.socket as Socket | null)?.remoteAddress ?? '',
     peekBody: async (maxBytes) => await peekStreamBody(request, maxBytes),
+    setResponseHeader: (name, value) => {
+      const response = responseOf(request)
+      if (response?.headersSent === false) response.setHeader(name, value)
+    },
   }
 }
 

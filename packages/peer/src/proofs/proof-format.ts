@@ -46,7 +46,15 @@ export interface ProofClaims {
   readonly qph: string | undefined
   /** The SHA-256 of the body; missing if the proof is valid with any body. */
   readonly bsh: string | undefined
+  /** When the proof was made, by the clocks of single verifiers. Releases before 0.5 neither send nor read it. */
+  readonly tks?: readonly TicketDate[] | undefined
 }
+
+/** A time ticket of a verifier, and the milliseconds from its arrival at the signer to the signing. */
+export type TicketDate = readonly [ticket: string, sinceMs: number]
+
+// Limit (Proofs of requests): time tickets in a proof | $ | the oldest is dropped
+export const MAX_PROOF_TICKETS = 12
 
 export const EMPTY_CONTENT_DIGEST = hash('sha256', '', 'base64url')
 
@@ -80,6 +88,9 @@ export interface RequestToSign {
   readonly bodyDigest: string | undefined
   /** The time of signing, in epoch milliseconds. */
   readonly now: number
+  readonly tickets?: readonly TicketDate[]
+  /** The id of the proof. The default is a new one. */
+  readonly id?: string
 }
 
 export type SignProof = (request: RequestToSign) => Promise<string>
@@ -96,15 +107,16 @@ export async function createProofSigner(identity: {
   if (leaf?.keyType !== 'p256') throw malformedProofError('needs a P-256 key')
   const x5c = chain.map(({ der }) => Buffer.from(der).toString('base64'))
   const header = { typ: PROOF_JWT_TYPE, alg: PROOF_ALGORITHM, jwk: toPublicJwk(leaf), x5c }
-  return async ({ method, target, bodyDigest, now }) => {
+  return async ({ method, target, bodyDigest, now, tickets = [], id = randomUUID() }) => {
     const claims: ProofClaims = {
-      jti: randomUUID(),
+      jti: id,
       htm: method,
       htu: target.resource,
       iat: Math.floor(now) / 1000,
       qsh: hashContent(normalizeEncoding(target.query)),
       qph: target.query === '' ? undefined : hashContent(toCanonicalQuery(target.query)),
       bsh: bodyDigest,
+      tks: tickets.length === 0 ? undefined : tickets,
     }
     // The bytes are copied because `jose` requires a `Uint8Array` of its own JavaScript realm. Under Jest, the encoders
     // of Node.js return arrays of another realm.
@@ -159,12 +171,16 @@ export async function parseProofChain(proof: string): Promise<readonly [Certific
 const isStringOrAbsent = (value: unknown): value is string | undefined =>
   value === undefined || typeof value === 'string'
 
-function toClaims({ jti, htm, htu, iat, qsh, qph, bsh }: Readonly<Record<string, unknown>>): ProofClaims {
+const isTicketDate = (value: unknown): value is TicketDate =>
+  Array.isArray(value) && typeof value[0] === 'string' && typeof value[1] === 'number'
+
+function toClaims({ jti, htm, htu, iat, qsh, qph, bsh, tks }: Readonly<Record<string, unknown>>): ProofClaims {
   const hasId = typeof jti === 'string' && PROOF_ID_PATTERN.test(jti)
   const hasTarget = typeof htm === 'string' && typeof htu === 'string' && typeof qsh === 'string'
   if (!hasId || !hasTarget || typeof iat !== 'number' || !isStringOrAbsent(qph) || !isStringOrAbsent(bsh))
     throw malformedProofError('lacks a claim')
-  return { jti, htm, htu, iat, qsh, qph, bsh }
+  const tickets = Array.isArray(tks) ? tks.slice(0, MAX_PROOF_TICKETS).filter(isTicketDate) : undefined
+  return { jti, htm, htu, iat, qsh, qph, bsh, tks: tickets }
 }
 
 /** Verifies the signature of a proof that has passed `readProofJwtHeader`, and returns its claims. */

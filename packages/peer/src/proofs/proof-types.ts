@@ -40,6 +40,12 @@ export interface PeerOfOptions {
    * an uncaught exception.
    */
   readonly onRefused?: (refusal: Refusal) => void
+  /**
+   * Sets a header of the response. `peerOf` tells its time in that header if the proof does not fit its clock, and
+   * `http.fetch` then repeats the request. Pass it with a `Request` of `fetch`. With `node:http` and `node:http2`,
+   * `peerOf` finds the response by itself.
+   */
+  readonly setHeader?: (name: string, value: string) => void
 }
 
 /** Verifies the proofs that nodes send with their requests. */
@@ -92,6 +98,8 @@ export interface NodeHttp extends RequestVerifier {
   /**
    * Like the global `fetch`, with a proof of the method, the URL and the body. It reads the whole body before it sends.
    * It uses `HTTPS_PROXY` and `NO_PROXY`, unless `init` has a `dispatcher`.
+   *
+   * If the server refuses the proof only because of its time, the request is repeated once, dated by the server's clock.
    *
    * By default a redirect is returned and not followed, because a proxy could otherwise get a proof for any path. With
    * `redirect: 'follow'` in `init`, redirects within the origin are followed, each with a new proof.

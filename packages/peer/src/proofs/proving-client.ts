@@ -1,5 +1,7 @@
+import { randomUUID } from 'node:crypto'
 import { awaitUnlessAborted } from '@leastwise/base'
 import { validateOptions } from '@leastwise/contract'
+import { createProofDating, type ProofDate, type SentProof, type SignerClock } from './proof-dating.ts'
 import { createProofSigner, hashContent, PROOF_HEADER, type SignProof } from './proof-format.ts'
 import type { NodeHttp } from './proof-types.ts'
 import { HTTP_METHOD_PATTERN, parseRequestUrl } from './proof-url.ts'
@@ -13,8 +15,9 @@ export interface SigningHttpClientOptions {
    * or manager has stopped.
    */
   readonly identity: () => SigningIdentity
-  /** Returns the manager's time in epoch milliseconds. */
-  readonly now: () => Promise<number>
+  readonly clock: SignerClock
+  /** Called before each proof. If it returns a promise, the proof waits for it. */
+  readonly beforeSigning?: () => Promise<void> | null
 }
 
 // Limit (Proofs of requests): redirects that `http.fetch` follows | $ | `TypeError`, as in `fetch`
@@ -45,28 +48,33 @@ function toRedirectedRequest(sent: OutgoingRequest, { status, headers: answered 
   return { url: target.href, method: 'GET', headers, body: null }
 }
 
-export function createSigningHttpClient({
-  identity,
-  now,
-}: SigningHttpClientOptions): Pick<NodeHttp, 'fetch' | 'headers'> {
+export function createSigningHttpClient(options: SigningHttpClientOptions): Pick<NodeHttp, 'fetch' | 'headers'> {
+  const { identity, clock, beforeSigning } = options
   const signers = new WeakMap<SigningIdentity, Promise<SignProof>>()
+  const dating = createProofDating(clock)
 
-  const prove = async (call: string, request: Parameters<NodeHttp['headers']>[0]): Promise<string> => {
-    const { method, url, body } = request
+  /** Checks a request, and returns a function that makes its proof. All proofs of that function have one id. */
+  const prepare = async (call: string, { method, url, body }: Parameters<NodeHttp['headers']>[0]) => {
     if (!HTTP_METHOD_PATTERN.test(method)) throw new TypeError(`${call}: method has to be an HTTP method, such as GET`)
     const target = parseRequestUrl(call, url)
-    const time = await now()
+    await clock.settled?.()
+    await beforeSigning?.()
     const own = identity()
     const signer = signers.get(own) ?? createProofSigner(own)
     signers.set(own, signer)
-    const bodyDigest = body === undefined ? undefined : hashContent(body)
-    return await (await signer)({ method: method.toUpperCase(), target, bodyDigest, now: time })
+    const sign = await signer
+    const [id, bodyDigest] = [randomUUID(), body === undefined ? undefined : hashContent(body)]
+    return {
+      origin: new URL(target.resource).origin,
+      prove: async (date: ProofDate) => await sign({ method: method.toUpperCase(), target, bodyDigest, id, ...date }),
+    }
   }
 
   return {
     headers: async (request) => {
       validateOptions('http.headers', request, { method: 'a string', url: 'anything', body: 'a string or bytes?' })
-      return { [PROOF_HEADER]: await prove('http.headers', request) }
+      const { origin, prove } = await prepare('http.headers', request)
+      return { [PROOF_HEADER]: await prove(dating.date(origin, true)) }
     },
     fetch: async (input, init = {}) => {
       // `Request` is used because it encodes every kind of body and sets the matching content type.
@@ -86,9 +94,23 @@ export function createSigningHttpClient({
       }
       for (let redirects = 0; ; redirects += 1) {
         const { url, ...parts } = sent
-        const proof = prove('http.fetch', { url, method: parts.method, body: parts.body ?? '' })
-        parts.headers.set(PROOF_HEADER, await unlessAborted(proof))
-        const response = await fetchWithProxy(url, { ...init, ...parts, redirect, signal })
+        const { origin, prove } = await unlessAborted(
+          prepare('http.fetch', { url, method: parts.method, body: parts.body ?? '' }),
+        )
+        const send = async (date: ProofDate): Promise<Response> => {
+          parts.headers.set(PROOF_HEADER, await prove(date))
+          return await fetchWithProxy(url, { ...init, ...parts, redirect, signal })
+        }
+        let date: SentProof = { ...dating.date(origin, false), isUpload: (parts.body?.length ?? 0) > 0, refusedBy: [] }
+        let response = await send(date)
+        // Each further proof has the id and the instant of the first, so no verifier accepts two of them.
+        while (dating.learn(origin, response)) {
+          const again = await unlessAborted(dating.redate(origin, date, response))
+          if (again === null) break
+          await response.body?.cancel().catch(() => undefined)
+          date = { ...date, ...again }
+          response = await send(date)
+        }
         // Only `init` can ask for redirects, because `follow` is also the default of each `Request`.
         const next = init.redirect === 'follow' ? toRedirectedRequest(sent, response) : null
         if (next === null)

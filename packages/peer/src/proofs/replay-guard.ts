@@ -35,16 +35,28 @@ interface ProofIdBucket {
   readonly ids: Set<string>
   /** The creation time of the newest proof in this set. */
   newest: number
+  /** When the last proof in this set was used, by the monotonic clock. */
+  usedAt: number
 }
+
+/** The latest times of the proofs whose ids were dropped. */
+type Forgotten = Pick<ProofIdBucket, 'newest' | 'usedAt'>
 
 interface UsedProofIds {
   older: ProofIdBucket
   recent: ProofIdBucket
-  /** The time of the newest proof whose id was dropped. */
-  forgotten: number
+  forgotten: Forgotten
 }
 
-const createProofIdBucket = (): ProofIdBucket => ({ ids: new Set(), newest: -Infinity })
+const latestOf = (one: Forgotten, other: Forgotten): Forgotten => ({
+  newest: Math.max(one.newest, other.newest),
+  usedAt: Math.max(one.usedAt, other.usedAt),
+})
+
+export const replayedProofError = (): ClusterError =>
+  new ClusterError('PROOF_REPLAYED', 'the proof may have been used already; make one for each request')
+
+const createProofIdBucket = (): ProofIdBucket => ({ ids: new Set(), newest: -Infinity, usedAt: -Infinity })
 
 /** Remembers which proofs were used. */
 export interface ReplayGuard {
@@ -54,8 +66,12 @@ export interface ReplayGuard {
    * @throws ClusterError `PROOF_REPLAYED`
    */
   readonly take: (proof: ProofUse, now: number) => void
-  /** Whether ids from the time of this proof were dropped. The guard then cannot tell whether the proof was used. */
-  readonly hasForgotten: (proof: ProofUse) => boolean
+  /** Marks a proof as used, without a check. `usedAt` is by the monotonic clock. */
+  readonly add: (proof: ProofUse, now: number, usedAt: number) => void
+  /** Whether the id of the proof is in memory. */
+  readonly has: (proof: ProofUse) => boolean
+  /** The guard cannot tell whether a proof of the node from these times or earlier was used. */
+  readonly forgottenOf: (nodeId: string) => Readonly<Forgotten>
   /** The number of ids in memory. */
   readonly size: () => number
 }
@@ -75,39 +91,50 @@ export function createReplayGuard(limits: Partial<ProofIdStorageLimits> = {}): R
    * The creation time of the newest proof of all nodes that were deleted from `nodes`. A node without an entry cannot
    * use a proof from that time or earlier. This matters only if the clock is set back.
    */
-  let forgotten = -Infinity
+  let forgotten: Forgotten = { newest: -Infinity, usedAt: -Infinity }
 
   const rotate = (used: UsedProofIds): void => {
     size -= used.older.ids.size
-    used.forgotten = Math.max(used.forgotten, used.older.newest)
+    used.forgotten = latestOf(used.forgotten, used.older)
     used.older = used.recent
     used.recent = createProofIdBucket()
   }
-  const sweep = (now: number): void => {
-    sweptAt = now
-    const expired = now - lifetimeMs
+  const sweep = (now: number, monotonic: number): void => {
+    sweptAt = monotonic
+    const isExpired = ({ newest, usedAt }: Forgotten): boolean =>
+      newest < now - lifetimeMs && usedAt < monotonic - lifetimeMs
     for (const [nodeId, used] of nodes) {
-      if (used.older.newest < expired) rotate(used)
-      if (Math.max(used.older.newest, used.recent.newest, used.forgotten) >= expired) continue
+      if (isExpired(used.older)) rotate(used)
+      if (![used.older, used.recent, used.forgotten].every(isExpired)) continue
       rotate(used)
-      forgotten = Math.max(forgotten, used.forgotten)
+      forgotten = latestOf(forgotten, used.forgotten)
       nodes.delete(nodeId)
     }
+  }
+  const forgottenOf: ReplayGuard['forgottenOf'] = (nodeId) => nodes.get(nodeId)?.forgotten ?? forgotten
+  const has: ReplayGuard['has'] = ({ nodeId, id }) => {
+    const used = nodes.get(nodeId)
+    return used !== undefined && (used.recent.ids.has(id) || used.older.ids.has(id))
+  }
+  const add: ReplayGuard['add'] = ({ nodeId, id, madeAt }, now, usedAt) => {
+    if (Math.abs(usedAt - sweptAt) >= lifetimeMs / 2) sweep(now, usedAt)
+    const used = nodes.get(nodeId) ?? { older: createProofIdBucket(), recent: createProofIdBucket(), forgotten }
+    if (used.recent.ids.size >= (size < total ? share : leastShare)) rotate(used)
+    used.recent.ids.add(id)
+    used.recent.newest = Math.max(used.recent.newest, madeAt)
+    used.recent.usedAt = Math.max(used.recent.usedAt, usedAt)
+    size += 1
+    nodes.set(nodeId, used)
   }
 
   return {
     size: () => size,
-    hasForgotten: ({ nodeId, madeAt }) => madeAt <= (nodes.get(nodeId)?.forgotten ?? forgotten),
-    take: ({ nodeId, id, madeAt }, now) => {
-      if (Math.abs(now - sweptAt) >= lifetimeMs / 2) sweep(now)
-      const used = nodes.get(nodeId) ?? { older: createProofIdBucket(), recent: createProofIdBucket(), forgotten }
-      if (madeAt <= used.forgotten || used.recent.ids.has(id) || used.older.ids.has(id))
-        throw new ClusterError('PROOF_REPLAYED', 'the proof may have been used already; make one for each request')
-      if (used.recent.ids.size >= (size < total ? share : leastShare)) rotate(used)
-      used.recent.ids.add(id)
-      used.recent.newest = Math.max(used.recent.newest, madeAt)
-      size += 1
-      nodes.set(nodeId, used)
+    forgottenOf,
+    has,
+    add,
+    take: (proof, now) => {
+      if (proof.madeAt <= forgottenOf(proof.nodeId).newest || has(proof)) throw replayedProofError()
+      add(proof, now, now)
     },
   }
 }

@@ -11,21 +11,27 @@ import {
 import type { PeerIdentity } from '@leastwise/identity'
 import { toPublicPeer } from '../tls/service-connections.ts'
 import { type IncomingRequest, toIncomingRequest } from './incoming-request.ts'
+import type { LastUseRecord } from './last-use-file.ts'
 import { hashContent, type ProofClaims } from './proof-format.ts'
-import { createFreshnessGuard, isUploadProof, MAX_UPLOAD_AGE_MS } from './proof-freshness.ts'
+import { createFreshnessGuard, type DatedProof, isUploadProof, MAX_UPLOAD_AGE_MS } from './proof-freshness.ts'
 import type { PeerOfOptions, RequestPeer, RequestVerifier } from './proof-types.ts'
 import { normalizeEncoding, splitTarget, toCanonicalPath, toCanonicalQuery } from './proof-url.ts'
 import { createVerifiedSignerCache, type ProofSignerAcceptanceRules, type VerifiedSigner } from './proven-signers.ts'
 import { PROOF_LIFETIME_MS } from './replay-guard.ts'
+import { createTicketIssuer, formatToldTime, TIME_HEADER } from './time-tickets.ts'
 
 // Limit (Proofs of requests): bytes of a body that `peerOf` reads | $ unless set | `PROOF_BODY_UNCHECKED`
 const DEFAULT_MAX_BODY_BYTES = 1_048_576
+
+/** A signer is told the time if its request has to wait this long for the time of its proof. */
+const NOTABLE_WAIT_MS = 100
 
 const VERIFY_REQUEST_OPTION_TYPES = {
   body: 'a string or bytes?',
   maxBodyBytes: 'a whole number?',
   maxUploadAgeMs: 'a whole number from 1 up?',
   onRefused: 'a function?',
+  setHeader: 'a function?',
   url: 'a string?',
 } as const
 
@@ -39,6 +45,8 @@ export interface RequestVerifierOptions extends ProofSignerAcceptanceRules {
    * known.
    */
   readonly startedAt: () => Promise<number>
+  /** The record of earlier processes; missing for a verifier without a disk. */
+  readonly lastUse?: LastUseRecord | undefined
   /** Returns false while `clock` is the local clock, and may be wrong. By default the time is known. */
   readonly isTimeKnown?: () => boolean
   /**
@@ -55,6 +63,8 @@ export interface InternalRequestVerifier extends RequestVerifier {
    * evictions change.
    */
   readonly recheck: () => void
+  /** Returns a ticket by which a signer can date its proofs for this verifier. */
+  readonly issueTimeTicket: () => string
   /** Aborts the signals of all peers, and accepts no further request. */
   readonly end: (reason: Error) => void
 }
@@ -154,7 +164,7 @@ async function checkBody(accepted: AcceptedRequest, request: IncomingRequest, op
 }
 
 export function createRequestVerifier(options: RequestVerifierOptions): InternalRequestVerifier {
-  const { origins, clock, catchUp, announce } = options
+  const { origins, clock, catchUp, lastUse, announce } = options
   const over = createSharedAbortController()
   const judge: ProofSignerAcceptanceRules['judge'] = (signer, madeAt) => {
     options.judge(signer, madeAt)
@@ -165,10 +175,30 @@ export function createRequestVerifier(options: RequestVerifierOptions): Internal
   /** What is known about each request object, so that a second call does not count as a replay. */
   const seen = new WeakMap<object, KnownRequestDetails>()
 
+  const tickets = createTicketIssuer(clock)
+
+  /** Runs a check of a proof's time. If it fails for a proof that may be unused, the signer is told the time. */
+  const tellingTime = <Result>(
+    proof: DatedProof,
+    tell: (isRefusal: boolean) => void,
+    check: (proof: DatedProof) => Result,
+  ) => {
+    try {
+      return check(proof)
+    } catch (error) {
+      if (!freshness.wasUsed(proof)) tell(true)
+      throw error
+    }
+  }
+
   const accept = async (
     request: IncomingRequest,
     found: KnownRequestDetails,
-    { url = request.pathAndQuery, maxUploadAgeMs = MAX_UPLOAD_AGE_MS }: PeerOfOptions,
+    {
+      url = request.pathAndQuery,
+      maxUploadAgeMs = MAX_UPLOAD_AGE_MS,
+      setHeader = request.setResponseHeader,
+    }: PeerOfOptions,
   ): Promise<AcceptedRequest> => {
     if (request.proof === null)
       throw new ClusterError('PROOF_MISSING', 'the request has no proof; send it with http.fetch or http.headers')
@@ -182,10 +212,21 @@ export function createRequestVerifier(options: RequestVerifierOptions): Internal
     const madeAt = Math.round(claims.iat * 1000)
     const isUpload = isUploadProof(claims)
     const maxAgeMs = isUpload ? maxUploadAgeMs : PROOF_LIFETIME_MS
-    const proof = { nodeId: signer.peer.nodeId, id: claims.jti, madeAt, isUpload, maxAgeMs, startedAt: await starting }
-    freshness.checkTime(proof)
+    const started = await starting
+    const proof: DatedProof = {
+      nodeId: signer.peer.nodeId,
+      id: claims.jti,
+      madeAt,
+      isUpload,
+      maxAgeMs,
+      startedAt: lastUse?.firstUnused(started, clock.now()) ?? started,
+      dateByTicket: () => tickets.date(claims.tks),
+    }
+    const tell = (isRefusal: boolean): void =>
+      setHeader?.(TIME_HEADER, formatToldTime({ isRefusal, saidAt: clock.now(), ticket: tickets.issue() }))
+    const datedAt = tellingTime(proof, tell, freshness.checkTime)
     try {
-      judge(signer, madeAt)
+      judge(signer, datedAt)
     } catch (error) {
       // For an unknown node, the state log is read and the check is repeated. The node may have just joined or renewed
       // its certificate through another manager.
@@ -193,16 +234,17 @@ export function createRequestVerifier(options: RequestVerifierOptions): Internal
       await awaitUnlessAborted(catchUp(), over.signal).catch((cause: unknown) => {
         throw checkUnavailableError(cause)
       })
-      freshness.checkTime(proof)
-      judge(signer, madeAt)
+      judge(signer, tellingTime(proof, tell, freshness.checkTime))
     }
-    freshness.take(proof)
+    tellingTime(proof, tell, freshness.take)
+    if (madeAt - clock.now() > NOTABLE_WAIT_MS) tell(false)
     // Waits until the proof's timestamp has passed. Every accepted proof is then older than the next start of this
     // verifier, so it cannot be replayed after a restart.
     while (clock.now() < madeAt) {
       freshness.checkTime(proof)
       await clock.sleep(madeAt - clock.now(), { signal: over.signal })
     }
+    lastUse?.note(clock.now())
     return { signer, claims }
   }
 
@@ -242,6 +284,7 @@ export function createRequestVerifier(options: RequestVerifierOptions): Internal
 
   return {
     peerOf,
+    issueTimeTicket: tickets.issue,
     recheck: signers.recheck,
     end: (reason) => {
       over.abort(reason)

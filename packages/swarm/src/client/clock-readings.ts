@@ -1,3 +1,4 @@
+import { createStepDetector } from '@leastwise/base'
 import { type ClockSkew, measureSkew } from '@leastwise/identity'
 import type { Clock } from '../ports.ts'
 
@@ -29,18 +30,26 @@ export interface ManagerClockSampler {
 }
 
 export function createManagerClockSampler(
-  clock: Pick<Clock, 'now'>,
+  clock: Pick<Clock, 'monotonic' | 'now'>,
   onReading: (skew: ClockSkew | null) => void,
+  isWanted: () => boolean = () => false,
 ): ManagerClockSampler {
   let [askedAt, answeredAt, beatsLeft] = [0, 0, 0]
+  const detectStep = createStepDetector(clock)
   return {
     begin: (pauseMs) => {
+      if (detectStep() !== 0) beatsLeft = 0
       askedAt = clock.now()
-      if (Math.abs(askedAt - answeredAt - pauseMs) > CLOCK_JUMP_THRESHOLD_MS) beatsLeft = 0
+      if (isWanted() || Math.abs(askedAt - answeredAt - pauseMs) > CLOCK_JUMP_THRESHOLD_MS) beatsLeft = 0
       return beatsLeft === 0
     },
     end: (timeMs) => {
       answeredAt = clock.now()
+      // A step of the local clock between the question and the answer spoils the measurement.
+      if (detectStep() !== 0) {
+        beatsLeft = 0
+        return
+      }
       const isExact = answeredAt >= askedAt && answeredAt - askedAt <= MAX_ROUND_TRIP_FOR_EXACT_CLOCK_MS
       if (beatsLeft > 0) {
         beatsLeft = Math.abs(answeredAt - askedAt) > CLOCK_JUMP_THRESHOLD_MS ? 0 : beatsLeft - 1

@@ -20,6 +20,7 @@ import { validateIdField } from '../wire/fields.ts'
 import { decodeSecretReports } from '../wire/secret-report.ts'
 import { encodeSessionMessage } from '../wire/session-message.ts'
 import { decodeTaskStatuses } from '../wire/task-status.ts'
+import { CLOCK_STEP_NOTICE_DELAY_MS, createClockStepNotice } from './clock-step-notice.ts'
 import { createHeartbeatMonitor } from './heartbeats.ts'
 import type { SwarmManager, Waiting } from './port.ts'
 import { OneStreamPerNode, ServerStream } from './server-stream.ts'
@@ -196,6 +197,7 @@ export function dispatcherService(
   }
 
   const answerFor = createHeartbeatAnswerCache()
+  const missesClockStep = createClockStepNotice(clock)
 
   return {
     session,
@@ -208,7 +210,10 @@ export function dispatcherService(
       const isCutOff = manager.isCutOff?.() === true
       if (isCutOff && ofOlderNodes.has(live)) throw cutOffError()
       const answer = isCutOff ? { ...answerFor(period), isCutOff } : answerFor(period)
-      return wantsTime === true ? { ...answer, timeMs: BigInt(Math.floor(clock.now())) } : answer
+      if (missesClockStep(live, wantsTime === true)) await clock.sleep(CLOCK_STEP_NOTICE_DELAY_MS, context)
+      if (wantsTime !== true) return answer
+      const ticket = manager.timeTicket === undefined ? {} : { timeTicket: manager.timeTicket() }
+      return { ...answer, ...ticket, timeMs: BigInt(Math.floor(clock.now())) }
     },
     updateTaskStatus: async (request, context) => {
       const { nodeId, sessionId } = sessionOf(context, request.sessionId)

@@ -270,6 +270,8 @@ export interface SwarmManager {
    * release 0.4 lose their session instead, and connect again.
    */
   readonly isCutOff?: () => boolean
+  /** Returns a text that a node gets with the manager's time, and puts into its request proofs. */
+  readonly timeTicket?: () => string
   /**
    * Called when a node's connection state changes. For `down`, `heardAt` is the time of the last heartbeat. Must not
    * throw.

@@ -2,6 +2,7 @@ import { existsSync } from 'node:fs'
 import { ClusterError } from '@leastwise/contract'
 import { parseCertificateChain, parseNodeSubject } from '@leastwise/identity'
 import { clearWrapper, type KeyFileContent, openKeyFile } from '@leastwise/identity/node'
+import { type LastUseRecord, openLastUseFile } from '@leastwise/peer'
 import { acceptRolledBackLog, type DerivedKeyWrapper } from '@leastwise/raftlog'
 import { openLog } from '@leastwise/raftlog/node'
 import { rethrowWithRollbackHint } from '../../founding/rollback-refusal.ts'
@@ -18,6 +19,8 @@ import { recordRestore } from './record-restore.ts'
 export interface UnlockedManager extends Pick<ManagerComponents, 'engine' | 'keys' | 'nodeId'> {
   readonly clusterId: string
   readonly sightingsFile: LastSeenFile
+  /** Missing for a manager without a data directory. */
+  readonly lastProofUse?: LastUseRecord
 }
 
 const missingKeyFileError = (): ClusterError =>
@@ -64,6 +67,7 @@ export async function openManager(
   const { clusterId, nodeId } = readClusterAndNodeId(content)
   const keys = createManagerKeys({ file, wrapper: used, content, sealed: await decryptKeyFileEntries(content, used) })
   const sightingsFile = openLastSeenFile(places.sightings)
+  const lastProofUse = openLastUseFile(places.lastProof)
   const bytes = keys.companion(MEMBERSHIP_ENTRY_NAME)
   if ((bytes !== null) !== (shared !== null)) {
     throw new ClusterError(
@@ -93,8 +97,8 @@ export async function openManager(
       throw error
     }
     wrapper?.forget()
-    return { clusterId, nodeId, keys, sightingsFile, engine: createFileEngine(log, keys) }
+    return { clusterId, nodeId, keys, sightingsFile, lastProofUse, engine: createFileEngine(log, keys) }
   }
   const engine = await shared.open({ clusterId, nodeId, keys, bytes, wrapper, now, signal })
-  return { clusterId, nodeId, keys, sightingsFile, engine }
+  return { clusterId, nodeId, keys, sightingsFile, lastProofUse, engine }
 }

@@ -129,6 +129,7 @@ function createSessionLoop(options: RunAgentOptions, { pool, identity, renewal, 
               renewal.renewIfExpired()
               onManagerTime(skew)
             }),
+          timeTickets: options.timeTickets,
           onNotice: async (notice) => {
             if (notice.networkKeys.length > 0) options.onNetworkKeys?.(notice.networkKeys)
             options.onFormerRoots?.(notice.formerRootsDrain === true)

@@ -31,6 +31,11 @@ export interface RunAgentOptions extends AgentOptions, LinkOptions {
    */
   readonly onManagerTime?: (skew: ClockSkew | null) => void
   /**
+   * For a node that signs or verifies requests. `isWanted` is called before each heartbeat, which reads the manager's
+   * clock if the result is true. `take` gets the manager's time ticket, before `onManagerTime` is called.
+   */
+  readonly timeTickets?: { readonly isWanted: () => boolean; readonly take: (ticket: string) => void }
+  /**
    * Called once, at the start, with two functions. `leave` removes the node from the cluster, and also resolves if the
    * node was already removed. `stop` tells the manager that the node stops intentionally. Both functions reject with
    * `MANAGER_UNREACHABLE`, or with `MANAGER_REFUSED` if the manager does not implement the call.

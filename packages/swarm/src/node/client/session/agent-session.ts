@@ -40,11 +40,13 @@ async function sendHeartbeats({
   clock,
   random,
   onManagerTime,
+  timeTickets,
   onCutOff,
   signal,
 }: RunningSession): Promise<void> {
   const pauseAfter = createHeartbeatPauseChooser(random)
-  const readings = onManagerTime === undefined ? null : createManagerClockSampler(clock, onManagerTime)
+  const readings =
+    onManagerTime === undefined ? null : createManagerClockSampler(clock, onManagerTime, timeTickets?.isWanted)
   for (let pauseMs = 0; ; ) {
     const request = readings?.begin(pauseMs) === true ? { sessionId, wantsTime: true } : { sessionId }
     const wasStalled = createProcessStallDetector(clock, CALL_TIMEOUT_MS)
@@ -58,6 +60,7 @@ async function sendHeartbeats({
     // The heartbeat failed while this process was stalled, so it is sent again. The manager keeps a session for several
     // heartbeat periods.
     if (answer === null) continue
+    if (answer.timeTicket !== undefined) timeTickets?.take(answer.timeTicket)
     readings?.end(answer.timeMs)
     if (answer.isCutOff === true) onCutOff()
     const ms = Math.min(MAX_HEARTBEAT_MS, Math.max(MIN_HEARTBEAT_MS, wireDurationToMs(answer.period, 'manager')))

@@ -4,6 +4,7 @@ import type { NodeDescription } from '../../../node-description.ts'
 import type { Clock, RandomSource } from '../../../ports.ts'
 import type { SessionNotice } from '../../../wire/session-message.ts'
 import type { ManagerLink } from '../manager-link.ts'
+import type { RunAgentOptions } from '../run-agent-options.ts'
 import type { ReportOffers } from './report-offers.ts'
 
 /** The options of one session. */
@@ -39,6 +40,7 @@ export interface AgentSessionOptions {
   /** Handles a message from the manager. The next message waits until the returned promise resolves. */
   readonly onNotice: (notice: SessionNotice) => Promise<void>
   readonly onManagerTime?: ((skew: ClockSkew | null) => void) | undefined
+  readonly timeTickets?: RunAgentOptions['timeTickets']
   readonly signal: AbortSignal
 }
 

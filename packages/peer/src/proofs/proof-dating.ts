@@ -1,0 +1,128 @@
+import { type Clock, readMonotonic } from '@leastwise/base'
+import { LRUCache } from '../bounded-cache.ts'
+import { MAX_PROOF_TICKETS, type TicketDate } from './proof-format.ts'
+import { MAX_CLOCK_AHEAD_MS, MAX_UPLOAD_AGE_MS } from './proof-freshness.ts'
+import { PROOF_LIFETIME_MS } from './replay-guard.ts'
+import { issuerOfTicket, parseToldTime, TIME_HEADER } from './time-tickets.ts'
+
+/** A time ticket, and when it has arrived by the signer's monotonic clock. */
+export interface HeldTicket {
+  readonly ticket: string
+  readonly arrivedAt: number
+}
+
+/** The clock of a signer. `now` is the manager's time, as far as the signer knows it. */
+export interface SignerClock extends Pick<Clock, 'monotonic' | 'now'> {
+  /** Returns the newest ticket of the signer's manager. */
+  readonly ticket?: () => HeldTicket | null
+  /**
+   * Resolves when `now` is as good as it gets, or after a timeout.
+   *
+   * @param isDoubted - A server seems to have another time, so the manager is asked again.
+   */
+  readonly settled?: (isDoubted?: boolean) => Promise<void>
+}
+
+/** The time of one proof, by each clock that the signer knows. */
+export interface ProofDate {
+  /** The instant of signing, by the signer's monotonic clock. */
+  readonly instant: number
+  /** The same instant in epoch milliseconds, by the clock that is furthest behind. */
+  readonly now: number
+  readonly tickets: readonly TicketDate[]
+}
+
+/** Dates proofs, and learns the clocks of the servers from their responses. */
+export interface ProofDating {
+  /**
+   * @param isBlind - True if no response will come back. Only clocks that were read recently are then used.
+   */
+  readonly date: (origin: string, isBlind: boolean) => ProofDate
+  /** Call it with each response. Returns true if the response may be a refusal because of the time. */
+  readonly learn: (origin: string, response: Response) => boolean
+  /**
+   * Call it if `learn` has returned true. Returns the same instant by better clocks, if the proof was refused because of
+   * its time. Otherwise it returns null, and the request must not be repeated.
+   */
+  readonly redate: (origin: string, sent: SentProof, response: Response) => Promise<ProofDate | null>
+}
+
+/** What is known about a proof that was answered. */
+export interface SentProof extends ProofDate {
+  readonly isUpload: boolean
+  /** The verifiers that have refused the request so far. An empty text stands for one that does not tell its time. */
+  readonly refusedBy: string[]
+}
+
+/** A reading of a server's clock. */
+interface ServerClock extends HeldTicket {
+  /** The server's time, in epoch milliseconds. */
+  readonly saidAt: number
+  /** The signer's `now` at the arrival. */
+  readonly heardAt: number
+}
+
+/** Two monotonic clocks differ by less than this fraction. A proof is dated earlier by it, and so is never ahead. */
+const MAX_DRIFT = 0.0002
+const MAX_BLIND_READING_AGE_MS = 300_000
+/** A request is repeated once for each verifier, because a balancer may give the repetition to another replica. */
+// Limit (Proofs of requests): replicas for which `http.fetch` repeats one request | $ | the response is returned
+const MAX_REPEATS = 4
+const MAX_REMEMBERED_ORIGINS = 1000
+/** With these statuses an application says that it has not acted on a request. */
+const REFUSAL_STATUSES: ReadonlySet<number> = new Set([401, 403, 503])
+
+const msSince = ({ arrivedAt }: HeldTicket, instant: number): number =>
+  Math.floor(instant - arrivedAt - Math.abs(instant - arrivedAt) * MAX_DRIFT)
+
+/** Whether a verifier whose time was `serverTime` at the signing has refused a proof. */
+const isOutOfTime = ({ now, isUpload }: SentProof, serverTime: number): boolean =>
+  now - serverTime > MAX_CLOCK_AHEAD_MS || serverTime - now > (isUpload ? MAX_UPLOAD_AGE_MS : PROOF_LIFETIME_MS)
+
+export function createProofDating(clock: SignerClock): ProofDating {
+  /** For each origin, the clocks of the servers behind it. The newest reading comes first. */
+  const servers = new LRUCache<string, readonly ServerClock[]>({ max: MAX_REMEMBERED_ORIGINS })
+
+  const dateAt = (instant: number, read: readonly ServerClock[]): ProofDate => {
+    const tickets: TicketDate[] = []
+    let now = clock.now() - Math.max(0, Math.floor(readMonotonic(clock) - instant))
+    for (const server of read) {
+      now = Math.min(now, server.saidAt + msSince(server, instant))
+      tickets.push([server.ticket, msSince(server, instant)])
+    }
+    const ofManager = clock.ticket?.() ?? null
+    if (ofManager !== null) tickets.push([ofManager.ticket, msSince(ofManager, instant)])
+    return { instant, now, tickets }
+  }
+
+  return {
+    date: (origin, isBlind) => {
+      const isRecent = ({ heardAt }: ServerClock): boolean => Math.abs(clock.now() - heardAt) < MAX_BLIND_READING_AGE_MS
+      const read = servers.get(origin) ?? []
+      return dateAt(readMonotonic(clock), isBlind ? read.filter(isRecent) : read)
+    },
+    learn: (origin, { headers, status }) => {
+      const told = parseToldTime(headers.get(TIME_HEADER))
+      if (told === null) return status === 401
+      const { ticket, saidAt } = told
+      const others = (servers.get(origin) ?? []).filter((one) => issuerOfTicket(one.ticket) !== issuerOfTicket(ticket))
+      const reading = { ticket, saidAt, arrivedAt: readMonotonic(clock), heardAt: clock.now() }
+      servers.set(origin, [reading, ...others].slice(0, MAX_PROOF_TICKETS - 1))
+      return told.isRefusal && REFUSAL_STATUSES.has(status)
+    },
+    redate: async (origin, sent, { headers }) => {
+      const told = parseToldTime(headers.get(TIME_HEADER))
+      const verifier = issuerOfTicket(told?.ticket ?? '')
+      if (sent.refusedBy.includes(verifier) || sent.refusedBy.push(verifier) > MAX_REPEATS) return null
+      if (told !== null) return dateAt(sent.instant, servers.get(origin) ?? [])
+      // The server does not tell its time. Its header `Date` is only a hint, because a proxy may have written it. The
+      // manager's time decides.
+      const hinted = Date.parse(headers.get('date') ?? '') - (readMonotonic(clock) - sent.instant)
+      const isDoubted = isOutOfTime(sent, hinted)
+      if (isDoubted) servers.delete(origin)
+      await clock.settled?.(isDoubted)
+      const next = dateAt(sent.instant, [])
+      return isOutOfTime(sent, next.now) && (isDoubted || !servers.has(origin)) ? next : null
+    },
+  }
+}
