@@ -64,6 +64,16 @@ describe.each(['without a proxy', 'behind a forward proxy'])('http.fetch %s', (r
     ])
   })
 
+  it('sends a body whose length the caller has given', async () => {
+    const { origin, seen, fetch } = await startServer()
+    await fetch(`${origin}/jobs`, {
+      method: 'PUT',
+      body: 'done',
+      headers: { 'content-type': 'a/b', 'content-length': '4' },
+    })
+    expect(seen).toEqual(['proven PUT /jobs a/b done'])
+  })
+
   it('makes no proof for a redirect to another origin, and ends a loop', async () => {
     const [{ origin, seen, fetch }, other] = [await startServer(), await startServer()]
     expect((await fetch(`${origin}/307?${other.origin}/jobs`, { redirect: 'follow' })).status).toBe(307)

@@ -36,7 +36,10 @@ async function createFetchThrough({ origin, headers }: ForwardProxyAddress): Pro
   return async (url, init) => {
     waitingCount += 1
     try {
-      return await fetch(url, { ...init, dispatcher } as RequestInit)
+      // The `fetch` of Node 20 appends the length of the body to the caller's header, and the dispatcher refuses that.
+      const sent = new Headers(init.headers)
+      if (!(init.body instanceof ReadableStream)) sent.delete('content-length')
+      return await fetch(url, { ...init, headers: sent, dispatcher } as RequestInit)
     } finally {
       waitingCount -= 1
       if (waitingCount === 0) {
