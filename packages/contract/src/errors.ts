@@ -148,7 +148,7 @@ export const CLUSTER_ERROR_CODES = [
   // The body of a request could not be compared with its proof. Cause: A parser has already read the body, the body is
   // too large, or the connection ended. Remedy: Call `http.peerOf` before the parser, or pass `body` or `maxBodyBytes`.
   'PROOF_BODY_UNCHECKED',
-  // `http.peerOf` cannot check the proof of a node now. Cause: The manager or node is closed, cannot read its log, has an
+  // `http.peerOf` cannot check the proof of a `Request` now. Cause: The manager or node is closed, cannot read its log, has an
   // outdated eviction list or does not know the manager's time. Remedy: Answer with
   // HTTP 503, so that the caller tries again with a new proof. The error's `cause` has the details.
   'PROOF_CHECK_UNAVAILABLE',

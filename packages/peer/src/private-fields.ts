@@ -3,6 +3,7 @@
 import type { ClientRequest, IncomingMessage, ServerResponse } from 'node:http'
 import type { Http2ServerRequest, Http2ServerResponse } from 'node:http2'
 import type { Agent } from 'node:https'
+import type { Socket } from 'node:net'
 import type { Readable } from 'node:stream'
 import type { SecureContext, Server, TLSSocket } from 'node:tls'
 
@@ -36,6 +37,16 @@ export function responseOf(request: IncomingMessage | Http2ServerRequest): Http2
   // With pipelining, the socket may still have the response to an earlier request.
   return response?.req === request ? response : null
 }
+/** Returns what HTTP/1 sends on a socket at present: the response of a server, or the request of a client. */
+export const currentMessageOf = (socket: Socket): ClientRequest | ServerResponse | null =>
+  (Reflect.get(socket, '_httpMessage') as ClientRequest | ServerResponse | null | undefined) ?? null
+
+/** Returns the response to a client's request; null until its headers have arrived. */
+export const responseTo = (request: ClientRequest): IncomingMessage | null =>
+  (Reflect.get(request, 'res') as IncomingMessage | null | undefined) ?? null
+
+/** Whether HTTP/1 has used a socket and has released it, as after an upgrade. */
+export const hasLeftHttp = (socket: Socket): boolean => Reflect.get(socket, 'parser') === null
 
 /** Returns the TCP socket that carries a server's TLS socket. Addresses cannot identify it on a Unix socket. */
 export const underlyingSocketOf = (socket: TLSSocket): object | null =>

@@ -63,9 +63,11 @@ export interface RequestVerifier {
    *   verifier started. A second call with the same request object is allowed.
    * - **Time.** A proof is valid for a minute by the manager's clock, and for 15 minutes if the request has a body. If
    *   it is dated up to 5 seconds ahead, the call waits until that time.
+   * - **Not now.** A node's proof cannot be checked during a shutdown, for example. For a request of `node:http` or
+   *   `node:http2`, the result is then `null`, and the application's answer gets the status 503.
    *
-   * @throws ClusterError `PROOF_CHECK_UNAVAILABLE` if a node has signed the request, but the proof cannot be checked
-   * now. This happens during a shutdown, for example. Answer with HTTP 503. The error has `statusCode: 503`.
+   * @throws ClusterError `PROOF_CHECK_UNAVAILABLE` if a node has signed a `Request` of `fetch`, but the proof cannot be
+   * checked now. Answer with HTTP 503. The error has `statusCode: 503`.
    * @throws TypeError if no origin is configured.
    *
    * @example

@@ -10,6 +10,7 @@ import {
 } from '@leastwise/contract'
 import type { PeerIdentity } from '@leastwise/identity'
 import { toPublicPeer } from '../tls/service-connections.ts'
+import { answerUnavailable } from './answer-unavailable.ts'
 import { type IncomingRequest, toIncomingRequest } from './incoming-request.ts'
 import type { LastUseRecord } from './last-use-file.ts'
 import { hashContent, type ProofClaims } from './proof-format.ts'
@@ -276,7 +277,7 @@ export function createRequestVerifier(options: RequestVerifierOptions): Internal
       if (request.proof !== null && !found.isAnnounced)
         announce({ event: 'peer-refused', code, from: address, ...peer })
       found.isAnnounced = true
-      if (UNAVAILABLE_CODES.has(code)) throw checkUnavailableError(error)
+      if (UNAVAILABLE_CODES.has(code) && !answerUnavailable(given)) throw checkUnavailableError(error)
       if (onRefused !== undefined) callListener(onRefused, { peer, address, code, reason: asError(error).message })
       return null
     }

@@ -6,6 +6,7 @@ import { asError, errorCodeOf, type NodeLabels } from '@leastwise/contract'
 import type { PeerIdentity, Role } from '@leastwise/identity'
 import { type DialOptions, type HotTls, hotTls, type OwnedHotTls, type TlsIdentity } from '@leastwise/identity/node'
 import { underlyingSocketOf } from '../private-fields.ts'
+import { createEndlessStreams } from './endless-streams.ts'
 
 // Table (ends of connections):
 // - either side renews its certificate | drain
@@ -16,8 +17,8 @@ import { underlyingSocketOf } from '../private-fields.ts'
 //   the event `peer-refused`
 // - an exposed root leaves | are cut at once, with the event `peer-refused`
 // - this node is evicted | are cut by the peers, or else after 2 seconds
-// - `node.close()` or `manager.close()` | drain, and are cut after 30 seconds; new requests fail with `NODE_CLOSED` or
-//   `MANAGER_NOT_RUNNING`
+// - `node.close()` or `manager.close()` | drain, and are cut after 30 seconds; a WebSocket, and a response that streams
+//   without a length, after 5 seconds; new requests fail with `NODE_CLOSED` or `MANAGER_NOT_RUNNING`
 
 /** The node at the other end of a connection. */
 export interface Peer {
@@ -124,6 +125,7 @@ export function createServiceConnections(
    */
   const open = new Map<TLSSocket, (changed?: ReadonlySet<string>) => boolean>()
   const anonymous = new Set<TLSSocket>()
+  const endless = createEndlessStreams()
   /** For each open connection, a function that asks it to end after its requests. */
   const finishers = new Set<() => void>()
   /** For each server, a function that makes its open connections refuse further requests. */
@@ -171,6 +173,7 @@ export function createServiceConnections(
         hot.finish(socket)
       }
       finishers.add(finish)
+      endless.addSocket(socket)
       socket.once('close', () => finishers.delete(finish))
       if (peer === null) anonymous.add(socket.once('close', () => anonymous.delete(socket)))
       else watch(socket, peer, rules)
@@ -190,6 +193,7 @@ export function createServiceConnections(
         const sessions = new Set<Http2Session>()
         const track = (session: Http2Session): void => {
           sessions.add(session.once('close', () => sessions.delete(session)))
+          endless.addSession(session)
         }
         const stopRequests = (): void => {
           ;(server as Partial<HttpsServer>).closeIdleConnections?.()
@@ -218,7 +222,9 @@ export function createServiceConnections(
     recheck: (changed) => [...open.values()].filter((judgeAgain) => judgeAgain(changed)).length,
     end: (reason) => {
       ended = reason
+      const stopCutting = endless.cutSoon()
       const cutAll = (): void => {
+        stopCutting()
         for (const hot of all) hot.cut(reason)
       }
       const isEvicted = errorCodeOf(reason) === 'NODE_EVICTED'
