@@ -254,11 +254,31 @@ it('a task that repeats the command of a removed task waits for its end, and ano
   expect(hasEnded(first)).toBe(true)
 })
 
-it('a short secret is masked in a thrown error, but not in a returned message', async () => {
+it.each([
+  ['starts at once', '', 'running'],
+  ['waits if the removed task has a port', 'IO::Socket::INET->new(Listen => 1, LocalAddr => "127.0.0.1")', 'assigned'],
+  ['waits if the removed task has a lock', 'do { open my $f, "<", $^X; flock $f, 1; $f }', 'assigned'],
+])('a task with another last operand than a removed task %s', async (_title, held, state) => {
+  const { bed, manager, node, taskOf } = await openCluster()
+  const script = `$| = 1; $held = ${held || '0'}; $SIG{TERM} = "IGNORE"; print "up\\n"; sleep 1 while 1`
+  const run = async (operand: string, stopGraceMs: number) => {
+    const command = ['perl', '-MIO::Socket::INET', '-e', script, operand]
+    return (await manager.tasks.create({ nodeId: node.id, command, stopGraceMs })).id
+  }
+  const first = await run('bob', LONG_MS)
+  for await (const _ of manager.tasks.output(first, { follow: true })) break
+  await manager.tasks.remove(first)
+  const second = await run('cyd', 0)
+  await manager.tasks.ended((await manager.tasks.create({ nodeId: node.id, command: ['sh', '-c', 'true'] })).id)
+  await until(`the state ${state}`, () => taskOf(second)?.state === state)
+  await bed.advance(LONG_MS)
+})
+
+it('a short secret is masked in a thrown error and in a failed result, but not in a successful result', async () => {
   const text = `{"rows":1210,"password":"${PASSWORD}"}`
   const { manager, node } = await openCluster(({ spec }) => {
     if (spec === 'throws') throw new Error(text)
-    return { message: text }
+    return spec === 'fails' ? { exitCode: 1, message: text } : { message: text }
   })
   await manager.secrets.create({ name: 'shard', value: '2' })
   const run = async (spec: string) => {
@@ -266,5 +286,6 @@ it('a short secret is masked in a thrown error, but not in a returned message', 
     return (await manager.tasks.ended(id)).message
   }
   expect(await run('returns')).toBe('{"rows":1210,"password":"***"}')
+  expect(await run('fails')).toBe('{"rows":1***10,"password":"***"}')
   expect(await run('throws')).toBe('the handler failed: {"rows":1***10,"password":"***"}')
 })

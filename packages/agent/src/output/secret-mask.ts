@@ -34,7 +34,7 @@ const findTrimmedRange = (secret: Secret): readonly [from: number, to: number] =
 /** Programs parse a returned message, and a shorter value, such as a user name or a number, occurs there by chance. */
 const MIN_MASKED_BYTES_IN_RESULTS = 8
 
-/** Whether the secret is masked in a message that a task's function returns. */
+/** Whether the secret is masked in a message that a task's function returns with the exit code 0. */
 export function isMaskedInResults(secret: Secret): boolean {
   const [from, to] = findTrimmedRange(secret)
   return to - from >= MIN_MASKED_BYTES_IN_RESULTS

@@ -167,7 +167,7 @@ export function createExecutor(options: TaskRunOptions): TaskExecutor {
     preparations.cancel(taskId)
     board.forget(taskId)
     if (!runs.has(taskId)) return
-    removals.removed(taskId, runs.hasPrograms(taskId))
+    removals.removed(taskId, runs.programPidOf(taskId))
     void runs.stop(taskId).then(() => {
       board.forget(taskId)
     })

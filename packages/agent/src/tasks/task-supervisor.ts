@@ -21,8 +21,8 @@ export interface TaskSupervisor {
   readonly start: (turn: Waiting, after?: Promise<void>) => Promise<void>
   /** Whether the task was started, and its outcome is not reported yet. */
   readonly has: (taskId: string) => boolean
-  /** Whether the task is running, and has started a program. */
-  readonly hasPrograms: (taskId: string) => boolean
+  /** Returns the process id of a running task that has started a program, or null. It is 0 for a function. */
+  readonly programPidOf: (taskId: string) => number | null
   /** Whether the node has reached its limit of running tasks. A task counts until its grace period is over. */
   readonly isFull: () => boolean
   /** Delivers new secret values to a task. Call this function when the task's secrets may have changed. */
@@ -81,6 +81,9 @@ async function timesOutBeforeExit(exited: Promise<unknown>, ms: number, clock: P
   )
 }
 
+const programPidOf = (launched: LaunchedTask | null | undefined): number | null =>
+  launched?.hasPrograms() === true ? launched.running.pid : null
+
 export function createTaskSupervisor(options: TaskRunOptions, parts: TaskSupervisorParts): TaskSupervisor {
   const { hold, board, reporter } = parts
   const { mount, history, announce, clock } = options
@@ -136,7 +139,7 @@ export function createTaskSupervisor(options: TaskRunOptions, parts: TaskSupervi
     if (isLate) stop(run, 'unwanted')
     const exit = await exited
     run.launched = null
-    const masked = { ...exit, message: printer.mask(exit.message, exit.isThrown === true ? 'error' : 'result') }
+    const masked = { ...exit, message: printer.mask(exit.message, exit.code === 0 ? 'result' : 'error') }
     const end = isLate ? toTimedOutTaskEnd(masked, limitMs) : toTaskEnd(masked, run.stopReason)
     await statuses.storeAndReport(run.id, end, () => wipeTask(run.id).then(printer.end))
     announce({ event: 'task-ended', taskId: run.id, exitCode: exit.code, signal: exit.signal })
@@ -195,7 +198,7 @@ export function createTaskSupervisor(options: TaskRunOptions, parts: TaskSupervi
     start,
     wipeEarlierRun,
     has: (taskId) => started.has(taskId),
-    hasPrograms: (taskId) => started.get(taskId)?.launched?.hasPrograms() === true,
+    programPidOf: (taskId) => programPidOf(started.get(taskId)?.launched),
     isFull: () => started.size >= (options.maxTasks ?? Infinity),
     renew: (taskId) => {
       const run = started.get(taskId)
