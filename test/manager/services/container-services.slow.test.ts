@@ -182,6 +182,24 @@ describe.skipIf(tmpfsMissing() !== null)('updates of services with an image', ()
     expect(performance.now() - awayAt).toBeGreaterThanOrEqual(1000)
   })
 
+  it('a service with its own command settles with a condition, until its health check has passed once', async () => {
+    const { manager, addWorker, apply, settled, next } = await startCluster()
+    const { engine } = await addWorker()
+    engine.images.set(imageOf('first'), { Healthcheck: { Test: ['CMD', 'check'], Interval: 1e8, Retries: 2 } })
+    const reasons = async () =>
+      ((await manager.status()).conditions ?? []).flatMap(({ kind, reason }) =>
+        kind === 'service-failing' ? reason : [],
+      )
+    await apply({ command: ['queue'] })
+    expect((await settled()).running).toBe(1)
+    await expect.poll(reasons, { timeout: 20_000 }).toEqual(['the health check of its image has never passed'])
+    const first = await next()
+    first.execCode = 0
+    await expect.poll(reasons, { timeout: 20_000 }).toEqual([])
+    await apply({ command: ['queue', '--broken'] })
+    await expect(settled()).rejects.toThrow('the health check of its image fails')
+  })
+
   it("the worker's option noHealthCheck lets a copy run whose check fails", async () => {
     const { addWorker, apply, settled } = await startCluster()
     const { engine } = await addWorker({ noHealthCheck: ['db'] })

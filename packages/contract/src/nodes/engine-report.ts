@@ -12,6 +12,8 @@ export interface EngineReport {
   readonly volumes: readonly string[]
   /** The ids of the tasks whose health check fails. */
   readonly unhealthy: readonly string[]
+  /** The ids of the tasks that count as running although their check fails, because it may be for another command. */
+  readonly neverHealthy: readonly string[]
   /** The services that publish a port on this worker. */
   readonly ports: readonly string[]
   /** The services with a port that another container or program holds. */
@@ -21,7 +23,7 @@ export interface EngineReport {
 const ENGINE_UP_WORD = 'engine-up'
 const ENGINE_DOWN_WORD = 'engine-down'
 /** The lists of a report, the most important first. */
-const LIST_NAMES = ['volumes', 'unhealthy', 'ports', 'takenPorts'] as const
+const LIST_NAMES = ['volumes', 'unhealthy', 'ports', 'takenPorts', 'neverHealthy'] as const
 /** The size of a label. A longer report loses its last words. */
 const MAX_REPORT_CHARS = 4096
 
@@ -44,6 +46,7 @@ export function parseEngineReport(words: readonly string[]): EngineReport | null
     isDown,
     volumes: read('volumes'),
     unhealthy: read('unhealthy'),
+    neverHealthy: read('neverHealthy'),
     ports: read('ports'),
     takenPorts: read('takenPorts'),
   }

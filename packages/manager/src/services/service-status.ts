@@ -21,6 +21,7 @@ export type ServiceProblem =
   | 'a copy is unhealthy'
   | 'a copy keeps failing'
   | 'its update has stopped'
+  | 'the health check of its image has never passed'
 
 /** Whether a copy of a revision has failed, and has not run for `monitorMs` since the failure. */
 function isCopyFailing({ copy }: ServiceCopyView, revision: number, monitorMs: number, now: number): boolean {
@@ -34,7 +35,7 @@ function findCopyProblem(
   { monitorMs }: ServiceRecord,
   view: ServiceView,
   { revision, isRefused, now }: { readonly revision: number; readonly isRefused: boolean; readonly now: number },
-): Exclude<ServiceProblem, 'its update has stopped'> | null {
+): Extract<ServiceProblem, `a copy ${string}`> | null {
   if (isRefused) return 'a copy cannot be created'
   if (view.preparations.some(hasPreparationFailed)) return 'a copy cannot be prepared'
   if (view.plan.lacksNode) return 'a copy has no node'
@@ -52,7 +53,10 @@ export const findServiceProblem = (
 ): ServiceProblem | null =>
   service.update.state === 'stopped'
     ? 'its update has stopped'
-    : findCopyProblem(service, view, { revision: service.current.number, isRefused, now })
+    : (findCopyProblem(service, view, { revision: service.current.number, isRefused, now }) ??
+      (view.copies.some(({ isNeverHealthy }) => isNeverHealthy)
+        ? 'the health check of its image has never passed'
+        : null))
 
 export interface ServiceStatusInputs extends PlacementInputs {
   readonly state: ClusterState

@@ -57,6 +57,8 @@ export interface ServiceCopyView {
   readonly isReachable: boolean
   /** Whether the health check of the copy's image fails. */
   readonly isUnhealthy: boolean
+  /** Whether the copy counts as running although its health check has never passed. */
+  readonly isNeverHealthy: boolean
 }
 
 /** The actual state of a service, and its next steps. */
@@ -95,11 +97,9 @@ function buildServiceCopyView(
   const task = findTask(state.tasks, taskId ?? endedTaskIds.at(-1) ?? '')
   const isReachable = nodeOf(state.membership, nodeId) !== null && isNodeReady(state, presence, nodeId)
   // The health check of a copy that stops is expected to fail.
-  const isUnhealthy =
-    isReachable &&
-    task?.isUnwanted !== true &&
-    presence.abilitiesOf(nodeId)?.engine?.unhealthy.includes(taskId ?? '') === true
-  const facts = { task, isReachable, isUnhealthy }
+  const engine = isReachable && task?.isUnwanted !== true ? presence.abilitiesOf(nodeId)?.engine : null
+  const isUnhealthy = engine?.unhealthy.includes(taskId ?? '') === true
+  const facts = { task, isReachable, isUnhealthy, isNeverHealthy: engine?.neverHealthy.includes(taskId ?? '') === true }
   // The planner prefers the node of a waiting copy. So the copy starts where it was prepared.
   const nextNodeId = copy.hasData ? nodeId : (preparedNodeId ?? nodeId)
   if (taskId === null) return { copy: { ...copy, nodeId: nextNodeId, state: 'waiting', startedAt: null }, ...facts }

@@ -1,4 +1,5 @@
 import { join } from 'node:path'
+import { isDeepStrictEqual } from 'node:util'
 import { type ContainerOptions, type DeliveryMount, type EngineReporter, type RegistryLogin } from '@leastwise/agent'
 import type { Clock } from '@leastwise/base'
 import { type AnnounceNodeEvent, ClusterError, createSharedAbortController, toPublicError } from '@leastwise/contract'
@@ -130,6 +131,7 @@ export async function connectContainerEngine(
       const start: PreparedContainer['start'] = async () => {
         const name = containerNameOf(taskId, owner.run)
         const reservation = await reserveVolumes(volumes, cancelled)
+        const command = containerCommandOf(task, image)
         active.add(taskId)
         const running = await runContainer({
           api,
@@ -142,7 +144,7 @@ export async function connectContainerEngine(
             endpoints,
             volumes,
           }),
-          command: containerCommandOf(task, image),
+          command,
           stopSignal: image.stopSignal,
           remove: async () => {
             active.delete(taskId)
@@ -156,8 +158,9 @@ export async function connectContainerEngine(
         })
         if (task.slot === 0) return running
         const check = settings.noHealthCheck.includes(task.serviceName) ? null : image.healthCheck
+        const hasOwnCommand = !isDeepStrictEqual(command.words, [...image.entryPoint, ...image.command])
         const ready = new Promise<void>((resolve) => {
-          engine.watchCopy(task, { name, check, exited: running.exited }, resolve)
+          engine.watchCopy(task, { name, check, hasOwnCommand, exited: running.exited }, resolve)
         })
         return { ...running, ready }
       }

@@ -12,11 +12,17 @@ export interface EngineWatch extends EngineReporter {
   /**
    * Watches the container of a service's copy until it has ended.
    *
-   * @param onReady - Called when the container has passed its health check, or at once if `check` is null.
+   * @param onReady - Called when the container has passed its health check, or at once if `check` is null. Also
+   * called when the check fails, if the task replaces the image's command and no copy of its service has ever passed.
    */
   readonly watchCopy: (
     task: Task,
-    container: { readonly name: string; readonly check: HealthCheck | null; readonly exited: Promise<unknown> },
+    container: {
+      readonly name: string
+      readonly check: HealthCheck | null
+      readonly hasOwnCommand: boolean
+      readonly exited: Promise<unknown>
+    },
     onReady: () => void,
   ) => void
 }
@@ -35,6 +41,9 @@ export function watchEngine(
   /** The service of each running copy, by the id of its task. */
   const copies = new Map<string, string>()
   const unhealthy = new Set<string>()
+  const neverHealthy = new Set<string>()
+  /** The services of which a copy has passed its check since this worker has started. */
+  const passed = new Set<string>()
   let isDown = false
   let takenPorts: readonly string[] = []
   const format = (): string =>
@@ -42,6 +51,7 @@ export function watchEngine(
       isDown,
       volumes: volumes.map(({ service }) => service),
       unhealthy: [...unhealthy],
+      neverHealthy: [...neverHealthy],
       ports: ports.map(({ service }) => service),
       takenPorts,
     })
@@ -74,7 +84,7 @@ export function watchEngine(
   return {
     changed,
     report: () => report,
-    watchCopy: ({ id, serviceName }, { name, check, exited }, onReady) => {
+    watchCopy: ({ id, serviceName }, { name, check, hasOwnCommand, exited }, onReady) => {
       const ended = new AbortController()
       copies.set(id, serviceName)
       takenPorts = takenPorts.filter((service) => service !== serviceName)
@@ -83,14 +93,17 @@ export function watchEngine(
         ended.abort()
         copies.delete(id)
         unhealthy.delete(id)
+        neverHealthy.delete(id)
         update()
       })
       const onVerdict = (isHealthy: boolean): void => {
         if (ended.signal.aborted) return
-        if (isHealthy) unhealthy.delete(id)
-        else unhealthy.add(id)
+        if (isHealthy) passed.add(serviceName)
+        const isExcused = hasOwnCommand && !passed.has(serviceName)
+        for (const failing of [unhealthy, neverHealthy]) failing.delete(id)
+        if (!isHealthy) (isExcused ? neverHealthy : unhealthy).add(id)
         update()
-        if (isHealthy) onReady()
+        if (isHealthy || isExcused) onReady()
       }
       if (check === null) onReady()
       else void watchHealth(check, { api, name, clock, signal: ended.signal }, onVerdict)
