@@ -287,6 +287,17 @@ describePeer('faults of PostgreSQL', needs('initdb', 'pgbouncer'), () => {
       for (const schema of ['', 'a'.repeat(64)]) await expect(openIn({ schema })).rejects.toThrow(TypeError)
     })
 
+    it('a role with a schema of its own founds its cluster there, although it can read another cluster', async () => {
+      const { open, database } = await replicasOn(postgres)
+      const shop = await open()
+      await database.admin(`CREATE ROLE blog LOGIN; CREATE SCHEMA blog AUTHORIZATION blog;
+        GRANT ALL ON ALL TABLES IN SCHEMA public TO blog`)
+      const openAsBlog = async (more: object) =>
+        await open({ log: postgresLog({ connectionString: database.url.replace('app@', 'blog@') }), ...more })
+      expect((await openAsBlog({})).clusterId).toBe(shop.clusterId)
+      expect((await openAsBlog({ unlockKey: createUnlockKey() })).clusterId).not.toBe(shop.clusterId)
+    })
+
     it('a dump of the data opens in tables that a migration has created', async () => {
       const source = await replicasOn(postgres)
       const manager = await source.open()

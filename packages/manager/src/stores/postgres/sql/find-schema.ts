@@ -24,6 +24,8 @@ interface SchemaSurvey {
     readonly schema: string
     readonly isReadable: boolean
     readonly isHidden: boolean
+    /** Whether the table belongs to the role. */
+    readonly isOwned: boolean
     /** Whether the search path names the schema, although the role may not use it. */
     readonly isSkipped: boolean
   }[]
@@ -36,6 +38,7 @@ const SURVEY_SQL = `json_build_object(
     SELECT coalesce(json_agg(json_build_object(
       'schema', nspname,
       'isReadable', has_schema_privilege(n.oid, 'USAGE') AND has_table_privilege(c.oid, 'SELECT'),
+      'isOwned', pg_get_userbyid(relowner) = current_user,
       'isHidden', ${ROWS_ARE_HIDDEN_SQL},
       'isSkipped', NOT has_schema_privilege(n.oid, 'USAGE') AND nspname::text IN (
         SELECT replace(trim(both ' "' FROM entry), '$user', current_user::text)
@@ -49,8 +52,8 @@ const NAME_THE_SCHEMA = 'name the schema with the option schema or LEASTWISE_POS
  * example when a migration creates a schema with the role's name. So an existing cluster is preferred to the first
  * schema of the path.
  *
- * A program that sets its own search path can keep one cluster in each schema. For such a program, a cluster in a later
- * schema counts only if it has one of `ownKeys`.
+ * Each schema can hold a cluster. So a cluster in a later schema counts only if it has one of `ownKeys`. The role's own
+ * tables count with any key, unless the program has set the search path. A wrong key then founds no second cluster.
  *
  * @param ownKeys - Keys that only the caller's own cluster has.
  */
@@ -64,8 +67,9 @@ export async function findSchema(select: SelectJson, ownKeys: readonly string[])
       ...(keys === null ? [] : [JSON.stringify(keys)]),
     )) === true
   const [first] = path
-  for (const schema of path)
-    if (await hasRows(schema, isSetByProgram && schema !== first ? ownKeys : null)) return schema
+  const countsWithAnyKey = (schema: string): boolean =>
+    schema === first || (!isSetByProgram && tables.some((table) => table.schema === schema && table.isOwned))
+  for (const schema of path) if (await hasRows(schema, countsWithAnyKey(schema) ? null : ownKeys)) return schema
   for (const { schema, isSkipped, isHidden } of tables) {
     // The hidden rows may be a cluster. `prepareTables` refuses this schema, and names the cause.
     if (isHidden && !isSetByProgram && path.includes(schema)) return schema
