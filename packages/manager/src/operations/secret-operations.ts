@@ -34,6 +34,7 @@ import { listVersionHolders } from '../secrets/secret-holders.ts'
 import { checkNotFromSource } from '../secrets/sources/sourced-secrets.ts'
 import type { ClusterCommand, ClusterState } from '../state/cluster-state.ts'
 import { requireFoundedAuthority } from '../state/founded-cluster.ts'
+import { resolveSkippedVersion } from '../state/last-restore.ts'
 import { granteesOf } from '../state/parts/grant-book.ts'
 import { listStoredReceipts } from '../state/parts/receipt-book.ts'
 import { isSealedSecret } from '../state/parts/sealed-secrets.ts'
@@ -79,10 +80,10 @@ export function createSecretHandlers(context: OperationContext): readonly Operat
   }
   const change = async (
     { secret: given, isSealed }: SealedChange & { readonly secret: string },
-    commandFor: (id: string) => SecretValueCommand,
+    commandFor: (id: string, resolve: (version: number) => number) => SecretValueCommand,
   ): Promise<SecretAnswer> =>
     await commit(given, (state, secret) => {
-      const command = commandFor(secret.id)
+      const command = commandFor(secret.id, (version) => resolveSkippedVersion(state.secrets, secret.id, version))
       if (command.type !== 'retire') checkNotFromSource(secret)
       if (!erasesFormerValue(state, command)) checkSealing(state, secret.id, isSealed)
       return [{ part: 'secrets', command }]
@@ -112,10 +113,20 @@ export function createSecretHandlers(context: OperationContext): readonly Operat
     defineHandler(
       rollBackSecret,
       async ({ to, ...given }) =>
-        await change(given, (id) => ({ type: 'rollback', id, now: now(), ...(to === undefined ? {} : { to }) })),
+        await change(given, (id, resolve) => ({
+          type: 'rollback',
+          id,
+          now: now(),
+          ...(to === undefined ? {} : { to: resolve(to) }),
+        })),
     ),
-    defineHandler(retireSecretVersion, async ({ version: valueVersion, ...given }) => {
-      const secret = await change(given, (id) => ({ type: 'retire', id, valueVersion, now: now() }))
+    defineHandler(retireSecretVersion, async ({ version, ...given }) => {
+      const secret = await change(given, (id, resolve) => ({
+        type: 'retire',
+        id,
+        valueVersion: resolve(version),
+        now: now(),
+      }))
       await eraser.erase()
       return secret
     }),

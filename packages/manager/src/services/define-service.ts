@@ -4,6 +4,7 @@ import { nodeOf, parseZone } from '@leastwise/identity'
 import { checkPlace, grantOf, inspectSecret, MAX_REFERENCES, SecretsError, secretVersions } from '@leastwise/secrets'
 import { findSecret } from '../secrets/find-secret.ts'
 import type { ClusterCommand, ClusterState } from '../state/cluster-state.ts'
+import { resolveSkippedVersion } from '../state/last-restore.ts'
 import {
   findService,
   listServiceCopies,
@@ -129,7 +130,7 @@ function resolveSecretIds(state: ClusterState, service: string, work: ServiceTas
     const { id, zones, services } = findSecret(state, source, target)
     checkPlace({ services, zones: isPlaced ? zones : undefined }, { service, ...(zone === undefined ? {} : { zone }) })
     const isKept = (one: { readonly valueVersion: number; readonly state: string }): boolean =>
-      one.valueVersion === version && one.state !== 'retired'
+      one.valueVersion === resolveSkippedVersion(state.secrets, id, version ?? 0) && one.state !== 'retired'
     if (version !== undefined && !secretVersions(state.secrets, id).some(isKept))
       throw new SecretsError(
         'SECRET_VERSION_UNKNOWN',

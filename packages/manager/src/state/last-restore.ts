@@ -1,5 +1,5 @@
 import type { EvictionBook } from '@leastwise/identity'
-import { inspectSecret, type SecretCatalogueState, secretVersions } from '@leastwise/secrets'
+import { inspectSecret, MAX_VERSIONS, type SecretCatalogueState, secretVersions } from '@leastwise/secrets'
 import { activeNodeReadersOf, type GrantsState } from './parts/grant-book.ts'
 
 // A restore sets every counter of the state back, but nodes and partners remember the lost numbers. The state cannot
@@ -62,3 +62,20 @@ export function mayHaveLostVersions(state: SecretsAndReaders, secretId: string):
 /** Returns the lowest number that the next version of a secret may have. */
 export const minNextVersionOf = (state: SecretsAndReaders, secretId: string, now: number): number =>
   mayHaveLostVersions(state, secretId) ? Math.max(toPlausibleTime(now), lastRestoreTimeOf(state)) : 1
+
+/**
+ * Returns the version that a caller means by a number that it has counted back from a version with a number from the
+ * clock. One below that version is the version before it, and so on. Any other number is returned unchanged, so the
+ * number of a lost version names no stored version.
+ */
+export function resolveSkippedVersion(secrets: SecretCatalogueState, secretId: string, asked: number): number {
+  const versions = asked < EARLIEST_PLAUSIBLE_TIME - MAX_VERSIONS ? [] : secretVersions(secrets, secretId)
+  const at = versions.findLastIndex(({ valueVersion }) => valueVersion >= asked)
+  const [above, below] = [versions[at], versions[at + 1]]
+  if (above === undefined || below === undefined) return asked
+  const steps = above.valueVersion - asked
+  // A full list also has gaps where erased versions were dropped. A number from the clock is not older than its version.
+  const isFromClock = versions.length < MAX_VERSIONS || above.valueVersion >= Math.floor(above.createdAt)
+  if (steps === 0 || steps > MAX_VERSIONS || !isFromClock) return asked
+  return resolveSkippedVersion(secrets, secretId, below.valueVersion - (steps - 1))
+}

@@ -15,6 +15,7 @@ import { findSecret } from '../secrets/find-secret.ts'
 import { type ExternalSecretReference, parseExternalSecretReference } from '../secrets/sources/sourced-reference.ts'
 import type { FetchedTaskSecrets } from '../secrets/sources/take-values.ts'
 import type { ClusterCommand, ClusterState } from '../state/cluster-state.ts'
+import { resolveSkippedVersion } from '../state/last-restore.ts'
 import { checkTaskDefinition, type TaskDefinition } from '../state/parts/decide-tasks.ts'
 import { isSealedSecret } from '../state/parts/sealed-secrets.ts'
 import type { TaskRecord } from '../state/parts/task-list.ts'
@@ -106,7 +107,9 @@ export function buildTaskCreationCommands(
   const secrets = references.map((asked) => {
     const { source, from: _, ...reference } = asked
     const secret = own?.secretOf(asked) ?? findSecret(state, source, reference.target)
-    return { secretId: secret.id, name: secret.name, ...reference }
+    const { version } = reference
+    const pin = version === undefined ? {} : { version: resolveSkippedVersion(state.secrets, secret.id, version) }
+    return { secretId: secret.id, name: secret.name, ...reference, ...pin }
   })
   const grant = {
     taskId,
