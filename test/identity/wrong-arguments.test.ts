@@ -138,8 +138,8 @@ const CASES: readonly (readonly [string, () => unknown, string])[] = [
   ['an unknown command', () => onMembers({ type: 'remove', nodeId }), 'type of the command'],
   ['a promotion to an unknown role', () => onMembers({ type: 'set-role', nodeId, role: 'Manager', now }), 'role'],
   [
-    'a date as the time of an eviction',
-    () => onMembers({ type: 'evict', nodeId, reason: '', now: new Date(now) }),
+    'an invalid date as the time of an eviction',
+    () => onMembers({ type: 'evict', nodeId, reason: '', now: new Date(Number.NaN) }),
     'now',
   ],
   ['no time for an operator', () => first(identity.operators, { type: 'admit', operatorId: nodeId, name: 'a' }), 'now'],
@@ -204,6 +204,25 @@ describe('a value of a wrong type', () => {
 
   it('is refused as the signature of a certificate request', async () => {
     await expect(identity.createCsr({ ...signer, sign: () => wrong(new ArrayBuffer(64)) })).rejects.toThrow(TypeError)
+  })
+
+  it('is converted in a command: a date gives the same events as a number', () => {
+    const commands = [
+      [identity.membership, admit],
+      [identity.operators, { type: 'admit', operatorId: nodeId, name: 'a', now }],
+      [identity.recoveries, { type: 'claim-recovery', nodeId, serial: '01', now }],
+      [identity.clusterAuthority, found],
+    ] as const
+    for (const [decider, command] of commands)
+      expect(first(decider, { ...command, now: new Date(now) })).toEqual(first(decider, command))
+  })
+
+  it('does not stop the replay of a stored event: a root key in an ArrayBuffer, and a number as an id', () => {
+    const { initial, evolve } = identity.clusterAuthority
+    const [founded] = first(identity.clusterAuthority, { ...found, privateKey: rootKey.slice().buffer })
+    expect(evolve(initial, wrong(founded)).phase).not.toBe('unfounded')
+    const [admitted] = identity.membership.decide(identity.membership.initial, admit)
+    expect(identity.listNodes(identity.membership.evolve(members, wrong({ ...admitted, nodeId: 7 })))).toHaveLength(2)
   })
 
   it('is accepted if the result is still right: a date is compared like a number', async () => {

@@ -31,9 +31,9 @@ import { createOn, openOn, readAll, utf8 } from './log-support.ts'
 /** Values that have the right length, but are not bytes. */
 const notBytes = (length: number): readonly unknown[] => [
   '1'.repeat(length),
-  Array.from({ length }, () => 1),
+  Array.from({ length }, () => 256),
   new Uint16Array(length),
-  new ArrayBuffer(length),
+  new DataView(new ArrayBuffer(length)),
   undefined,
 ]
 const NOT_STRINGS = [1, ['a'], utf8('a'), undefined]
@@ -94,7 +94,7 @@ describe('a value of a wrong type from plain JavaScript', () => {
     const directory = join(tempDir(), 'log')
     const options = { directory, clusterId: 'a', logId: 'a', keys: fileKeyStore(`${directory}-keys`), wrapper }
     for (const wrong of [
-      { logId: 1 },
+      { logId: ['a'] },
       { logId: undefined },
       { clusterId: null },
       { wrapper: 'SWMKEY-1-' },
@@ -110,7 +110,7 @@ describe('a value of a wrong type from plain JavaScript', () => {
     await log.append([utf8('a')])
     const calls: readonly ((open: SealedLog) => Promise<unknown>)[] = [
       async (open) => await open.append(['1234' as never]),
-      ...[2, undefined].map(
+      ...[['a'], undefined].map(
         (vote) => async (open: SealedLog) => await open.saveState({ term: 1n, vote: vote as never, commit: 0n }),
       ),
       async (open) => await open.saveSnapshot({ index: 1n, term: 1n, data: '1234' as never }),
@@ -127,5 +127,27 @@ describe('a value of a wrong type from plain JavaScript', () => {
     await log.close()
     await using again = await openOn(disk)
     expect([await readAll(again), again.state, again.snapshotAt]).toEqual([['1:1:a', '2:1:b'], null, null])
+  })
+})
+
+describe('a value from plain JavaScript that converts without loss', () => {
+  it('is taken as the end of a read, and as a vote', async () => {
+    await using onDisk = await createOn(crashDisk())
+    for (const log of [onDisk, memoryLog()]) {
+      await log.append([utf8('a'), utf8('b')])
+      await log.saveState({ term: 1n, vote: 2 as never, commit: 0n })
+      const countUpTo = async (to: number): Promise<number> => {
+        let count = 0
+        for await (const _ of log.entries({ to: to as never })) count += 1
+        return count
+      }
+      expect([await countUpTo(Infinity), await countUpTo(1), String(log.state?.vote)]).toEqual([2, 1, '2'])
+    }
+  })
+
+  it.each([[[...key]], [key.buffer]])('is taken as bytes (%#)', async (bytes) => {
+    expect(await clearWrapper.wrap(bytes as never)).toEqual(await clearWrapper.wrap(key))
+    expect(dekId(bytes as never, nodeCipherSuite)).toEqual(dekId(key, nodeCipherSuite))
+    await backUp({ logId: 1, companions: [{ name: 1, bytes }] })
   })
 })

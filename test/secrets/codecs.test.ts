@@ -49,7 +49,9 @@ describe('the codec of catalogue events', () => {
     const stored = (event: unknown): object => JSON.parse(textOf(encodeCatalogueEvent(event as never))) as object
     for (const event of events)
       for (const [field, value] of Object.entries(event).filter(([, value]) => value !== true)) {
-        const change = { [field]: typeof value === 'number' || value === null ? String(value) : 5 }
+        // An id or a name may be a number.
+        const notText = ['id', 'name', 'nodeId', 'taskId'].includes(field) ? true : 5
+        const change = { [field]: typeof value === 'number' || value === null ? String(value) : notText }
         expect(() => stored({ ...event, ...change }), `${event.type} ${field}`).toThrow(TypeError)
         expect(() => decodeCatalogueEvent(JSON.stringify({ ...stored(event), ...change }))).toThrowCode(
           'CATALOGUE_EVENT_INVALID',

@@ -1,10 +1,13 @@
 import {
   assignmentsOf,
+  catalogueHistory,
   checkFiles,
   checkReach,
   checkTarget,
   completeSet,
   createHold,
+  decodeCatalogueEvent,
+  encodeCatalogueEvent,
   inspectSecret,
   memoryMount,
   parseReference,
@@ -14,6 +17,7 @@ import {
   planDelivery,
   restrict,
   Secret,
+  type SecretCatalogueEvent,
   secretCatalogue,
   secretHasValue,
   withdraw,
@@ -29,8 +33,19 @@ catalogue.run(grantTask('t1', 'n1', 's1'))
 const state = catalogue.state()
 const set = completeSet(assignmentsOf(state, 'n1'))
 
-const NOT_BYTES = ['1234', 4, [1, 2], { 0: 1 }, new ArrayBuffer(2), new Uint16Array(2), null, undefined]
-const NOT_STRINGS = [5, ['a'], bytesOf('a'), null, undefined]
+const NOT_BYTES = [
+  '1234',
+  4,
+  [1, 256],
+  ['1'],
+  { 0: 1 },
+  new DataView(new ArrayBuffer(2)),
+  new Uint16Array(2),
+  null,
+  undefined,
+]
+const NOT_IDS = [Number.NaN, ['a'], bytesOf('a'), null, undefined]
+const NOT_STRINGS = [5, ...NOT_IDS]
 const NOT_TIMES = [new Date(0), '1000', 1000n, null, undefined]
 const NOT_NUMBERS = ['1', 1n, null]
 
@@ -43,10 +58,10 @@ describe('a value of a wrong type from plain JavaScript', () => {
   it.each<readonly [string, object, readonly unknown[]]>([
     ['type', create, ['Create', undefined]],
     ['value', create, NOT_BYTES],
-    ['id', create, NOT_STRINGS],
-    ['name', create, NOT_STRINGS],
+    ['id', create, NOT_IDS],
+    ['name', create, NOT_IDS],
     ['now', create, NOT_TIMES],
-    ['labels', create, ['a', ['a'], { a: 1 }, { a: undefined }, new Map([['a', 'b']]), null]],
+    ['labels', create, ['a', ['a'], { a: {} }, { a: undefined }, new Map([['a', 'b']]), null]],
     ['zones', create, ['eu', [undefined], [['eu']]]],
     ['value', update, NOT_BYTES],
     ['now', update, NOT_TIMES],
@@ -55,15 +70,15 @@ describe('a value of a wrong type from plain JavaScript', () => {
     ['next', update, ['false']],
     ['version', { type: 'update-labels', id: 's1', labels: {}, version: 1, now: 1 }, NOT_NUMBERS],
     ['now', { type: 'clear-up', now: 1 }, NOT_TIMES],
-    ['taskId', grant, NOT_STRINGS],
-    ['nodeId', grant, NOT_STRINGS],
+    ['taskId', grant, NOT_IDS],
+    ['nodeId', grant, NOT_IDS],
     [
       'references',
       grant,
-      ['', ...[{ target: undefined }, { secretId: 5 }, { version: null }].map((one) => [{ ...reference, ...one }])],
+      ['', ...[{ target: undefined }, { secretId: null }, { version: null }].map((one) => [{ ...reference, ...one }])],
     ],
-    ['taskId', { type: 'release', taskId: 't1' }, NOT_STRINGS],
-    ['nodeId', { type: 'release-node', nodeId: 'n1' }, NOT_STRINGS],
+    ['taskId', { type: 'release', taskId: 't1' }, NOT_IDS],
+    ['nodeId', { type: 'release-node', nodeId: 'n1' }, NOT_IDS],
   ])('in the field %s of a command gives a TypeError (%#)', (field, command, values) => {
     expect(() => secretCatalogue.decide(state, command as never)).not.toThrow()
     for (const value of values)
@@ -86,15 +101,15 @@ describe('a value of a wrong type from plain JavaScript', () => {
   } as const
 
   it.each<readonly [string, (value: never) => unknown, readonly unknown[]]>([
-    ['new Secret', (value) => new Secret(value), NOT_BYTES],
+    ['new Secret', (value) => new Secret(value), [...NOT_BYTES, [1, 2], new ArrayBuffer(2)]],
     ['Secret.copyOf', (value) => Secret.copyOf(value), NOT_BYTES],
     ['secretHasValue', (value) => secretHasValue(state, 's1', value), NOT_BYTES],
-    ['inspectSecret', (value) => inspectSecret(state, value), NOT_STRINGS],
-    ['assignmentsOf', (value) => assignmentsOf(state, value), NOT_STRINGS],
-    ['parseSecretName', parseSecretName, NOT_STRINGS],
+    ['inspectSecret', (value) => inspectSecret(state, value), NOT_IDS],
+    ['assignmentsOf', (value) => assignmentsOf(state, value), NOT_IDS],
+    ['parseSecretName', parseSecretName, NOT_IDS],
     ['parseService', parseService, NOT_STRINGS],
     ['parseReference', parseReference, NOT_STRINGS],
-    ['checkTarget', checkTarget, NOT_STRINGS],
+    ['checkTarget', checkTarget, NOT_IDS],
     ['checkReach', (value) => checkReach({ services: [value] }), NOT_STRINGS],
     ['parseTemplate', async (value) => await parseTemplate(value, 'none'), NOT_STRINGS],
     ['parseTemplate with a format', async (value) => await parseTemplate('a', value), ['JSON', 'toString', undefined]],
@@ -105,10 +120,10 @@ describe('a value of a wrong type from plain JavaScript', () => {
       (value) => planIsolation(asRoot, { ...request, user: value }),
       [1000, {}, { uid: '1', gid: '1' }],
     ],
-    ['restrict', (value) => restrict(createHold().reader('t1'), value), ['s1', [5], undefined]],
-    ['withdraw', async (value) => await withdraw(memoryMount(), value), NOT_STRINGS],
-    ['withdrawExcept', async (value) => await withdrawExcept(memoryMount(), value), ['t1', [5], undefined]],
-    ['hold.release', (value) => createHold().release(value), NOT_STRINGS],
+    ['restrict', (value) => restrict(createHold().reader('t1'), value), ['s1', [null], undefined]],
+    ['withdraw', async (value) => await withdraw(memoryMount(), value), NOT_IDS],
+    ['withdrawExcept', async (value) => await withdrawExcept(memoryMount(), value), ['t1', [null], undefined]],
+    ['hold.release', (value) => createHold().release(value), NOT_IDS],
   ])('gives a TypeError in %s', async (_name, call, values) => {
     for (const value of values) await expect(Promise.resolve(value as never).then(call)).rejects.toThrow(TypeError)
   })
@@ -126,8 +141,46 @@ describe('a value of a wrong type from plain JavaScript', () => {
       action: 'update',
       item: { kind: 'task', task: { id: 't2', secretIds } },
     })
-    for (const wrong of [JSON.parse(JSON.stringify(set)), { ...set, resultsIn: 1 }, { ...set, changes: [task('s1')] }])
+    for (const wrong of [
+      JSON.parse(JSON.stringify(set)),
+      { ...set, resultsIn: null },
+      { ...set, changes: [task('s1')] },
+    ])
       expect(() => hold.apply(wrong as never)).toThrow(TypeError)
     expect([hold.ids(), hold.tasks().map(({ id }) => id)]).toEqual([['s1'], ['t1']])
+  })
+})
+
+describe('a value from plain JavaScript that converts without loss', () => {
+  const replay = (events: readonly unknown[]) =>
+    (events as readonly SecretCatalogueEvent[]).reduce(secretCatalogue.evolve, secretCatalogue.initial)
+
+  it.each([[[1, 2]], [Uint8Array.of(1, 2).buffer]])(
+    'is taken as a value, in a command and in an event: %o',
+    (value) => {
+      const [event] = secretCatalogue.decide(secretCatalogue.initial, { ...create, value } as never)
+      for (const stored of [event, { ...event, value }])
+        expect(secretHasValue(replay([stored]), 's2', Uint8Array.of(1, 2))).toBe(true)
+      expect(secretCatalogue.decide(state, { ...update, value } as never)).toMatchObject([
+        { value: Uint8Array.of(1, 2) },
+      ])
+    },
+  )
+
+  it('is kept as an id or a label, from the command through the stored event to the task', async () => {
+    const { run, log } = driveCatalogue()
+    const [id, taskId, nodeId] = [5, 17, 3] as unknown as readonly [string, string, string]
+    run({ ...createSecret(id, 'db'), labels: { shard: 1, isLive: true } } as never)
+    run({ ...grant, taskId, nodeId, references: [{ ...reference, secretId: id }] } as never)
+    const stored = replay([...catalogueHistory(replay(log))].map(encodeCatalogueEvent).map(decodeCatalogueEvent))
+    expect(inspectSecret(stored, id)).toMatchObject({ id, labels: { shard: 1, isLive: true } })
+    const hold = createHold()
+    expect(hold.apply(completeSet(assignmentsOf(stored, nodeId))).updated).toMatchObject([{ id: taskId }])
+    await hold.reader(taskId).read(id, { signal: new AbortController().signal })
+    hold.release(taskId)
+    expect(hold.ids()).toEqual([])
+    expect(secretCatalogue.decide(stored, { type: 'release-node', nodeId })).toEqual([
+      { type: 'task-released', taskId },
+    ])
   })
 })

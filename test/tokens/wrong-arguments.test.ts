@@ -4,6 +4,7 @@ import {
   findLeaks,
   findToken,
   formatJoinToken,
+  formatUnlockKey,
   hashTokenSecret,
   listTokens,
   parseId,
@@ -48,6 +49,12 @@ describe('a value of a wrong type', () => {
   ])('gets a TypeError: %s', (_title, call, name) => {
     expect(call).toThrow(TypeError)
     expect(call).toThrow(`${name} must be`)
+  })
+
+  it('is converted without loss: an array of bytes', () => {
+    const bytes = new Uint8Array(32).fill(7)
+    expect(formatUnlockKey(new UnlockKey(wrong([...bytes])))).toBe(formatUnlockKey(new UnlockKey(bytes)))
+    expect(formatJoinToken({ ...made, trustDigest: wrong([...made.trustDigest]) })).toBe(made.token)
   })
 
   it('is accepted if the result is still right: a date as a time, and bytes as a text to scan', () => {

@@ -35,6 +35,23 @@ export function checkBytes(name: string, value: unknown): asserts value is Uint8
   if (!isBytes(value)) throw wrongArgument(name, 'a Uint8Array', value)
 }
 
+/**
+ * Returns the argument as a `Uint8Array`. An `ArrayBuffer` and an array of bytes are converted, because database
+ * drivers return them. Any other type throws a `TypeError`.
+ */
+export function toBytes(name: string, value: unknown): Uint8Array {
+  if (isBytes(value)) return value
+  if (tagOf(value) === 'ArrayBuffer') return new Uint8Array(value as ArrayBuffer)
+  if (Array.isArray(value) && Array.from(value).every((one) => isWholeNumber(one) && one < 256))
+    return Uint8Array.from(value as readonly number[])
+  throw wrongArgument(name, 'a Uint8Array', value)
+}
+
+/** Throws a `TypeError` unless the argument is a string, or a number such as the id of a row. */
+export function checkStringOrNumber(name: string, value: unknown): void {
+  if (!Number.isFinite(value) && typeof value !== 'bigint') checkString(name, value)
+}
+
 /** Throws a `TypeError` unless the argument is a string. An empty string is accepted. */
 export function checkString(name: string, value: unknown): asserts value is string {
   if (!isString(value)) throw wrongArgument(name, 'a string', value)

@@ -1,4 +1,4 @@
-import { checkString } from './argument-checks.ts'
+import { checkStringOrNumber } from './argument-checks.ts'
 import { concatBytes } from './bytes.ts'
 
 const encoder = new TextEncoder()
@@ -12,7 +12,7 @@ export const u64 = (value: bigint): Uint8Array =>
 
 /** Encodes an ASCII string of at most 255 characters, with a length prefix of one byte. */
 export function shortText(value: string): Uint8Array {
-  checkString('an id or a name', value)
+  checkStringOrNumber('an id or a name', value)
   const bytes = encoder.encode(value)
   return concatBytes([u8(bytes.length), bytes])
 }

@@ -1,4 +1,5 @@
-import { checkBytes } from './argument-checks.ts'
+import { toBytes } from './argument-checks.ts'
+import { isBytes } from './realms.ts'
 
 /** Compares two byte strings, in a time that depends only on their lengths. */
 export function equalBytes(a: Uint8Array, b: Uint8Array): boolean {
@@ -10,12 +11,10 @@ export function equalBytes(a: Uint8Array, b: Uint8Array): boolean {
 
 /** Copies all parts into one new array. */
 export function concatBytes(parts: readonly Uint8Array[]): Uint8Array<ArrayBuffer> {
+  // A string would be copied as zeros.
+  if (!parts.every(isBytes)) return concatBytes((parts as readonly unknown[]).map((one) => toBytes('binary data', one)))
   let length = 0
-  for (const part of parts) {
-    // A string would be copied as zeros.
-    checkBytes('binary data', part)
-    length += part.length
-  }
+  for (const part of parts) length += part.length
   const out = new Uint8Array(length)
   let at = 0
   for (const part of parts) {

@@ -13,8 +13,10 @@ export {
   checkOption,
   checkOptions,
   checkString,
+  checkStringOrNumber,
   checkWholeNumber,
   OPTION_TYPES,
+  toBytes,
   type ValueCheck,
   wrongArgument,
 } from './argument-checks.ts'
@@ -64,7 +66,7 @@ export { createStepDetector, readMonotonic } from './monotonic.ts'
 export { isOpaqueState, type OpaqueState, STORED_FORM } from './opaque-state.ts'
 export type { Clock, Decider, Digest, KeyWrapper, RandomSource } from './ports.ts'
 export { encodeRandomId, ID_RANDOM_BYTES } from './random-id.ts'
-export { isBytes, isError, isPromise, plainClassOf } from './realms.ts'
+export { isBytes, isError, isPromise, plainClassOf, tagOf } from './realms.ts'
 export { createSerialQueue, type SerialQueue } from './serial-queue.ts'
 export { type JsonRules, type JsonSpan, parseStrictJson, type StrictJson } from './strict-json.ts'
 export { type CredentialKind, decodeText, findCredential } from './typed-text.ts'

@@ -1,6 +1,6 @@
 // These checks validate arguments such as ids and roles, for callers in plain JavaScript. Each throws a `TypeError`.
 
-import { checkBytes, checkOneOf, wrongArgument } from '@leastwise/base'
+import { checkOneOf, tagOf, toBytes, wrongArgument } from '@leastwise/base'
 import { isClusterId, isNodeId, type Role } from './membership/node-identity.ts'
 import { isSpiffeId, isTrustDomain } from './spiffe/spiffe-id.ts'
 import { isZone } from './zone.ts'
@@ -35,21 +35,31 @@ export type CommandChecks<Command extends { readonly type: string }> = {
   readonly [Type in Command['type']]: { readonly [Field in keyof Extract<Command, { type: Type }>]?: Check }
 }
 
-/** Throws a `TypeError` if a command has an unknown type, or if one of its fields fails its check. */
+/**
+ * Returns the command, with each `Date` converted to epoch milliseconds.
+ *
+ * @throws TypeError if the command has an unknown type, or if one of its fields fails its check.
+ */
 export function checkCommand<Command extends { readonly type: string }>(
   command: Command,
   checks: NoInfer<CommandChecks<Command>>,
-): void {
+): Command {
   const { type } = command
   if (!Object.hasOwn(checks, type)) checkOneOf('the type of the command', type, Object.keys(checks))
   const fields = checks[type as Command['type']] as Readonly<Record<string, Check>>
-  for (const name in fields) fields[name]?.(name, command[name as keyof Command])
+  let checked = command
+  for (const name in fields) {
+    const value = command[name as keyof Command]
+    if (typeof value === 'object' && tagOf(value) === 'Date') checked = { ...checked, [name]: Number(value) }
+    fields[name]?.(name, checked[name as keyof Command])
+  }
+  return checked
 }
 
 /**
- * Throws a `TypeError` unless a root's private key is bytes, or is absent because the key is stored elsewhere. This
- * catches a key that JSON has turned into an object.
+ * Throws a `TypeError` unless a root's private key converts to bytes, or is absent because the key is stored elsewhere.
+ * This catches a key that JSON has turned into an object.
  */
 export function checkRootKey(privateKey: unknown): void {
-  if (privateKey !== null && privateKey !== undefined) checkBytes('privateKey', privateKey)
+  if (privateKey !== null && privateKey !== undefined) toBytes('privateKey', privateKey)
 }

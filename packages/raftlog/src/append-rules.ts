@@ -1,4 +1,4 @@
-import { isBytes, wrongArgument } from '@leastwise/base'
+import { checkStringOrNumber, isBytes } from '@leastwise/base'
 import {
   MAX_ENTRY_BYTES,
   MAX_FRAME_ENTRIES,
@@ -79,7 +79,7 @@ export function checkAt(at: bigint, { snapshot, commit, last }: AppendBounds): v
 export function checkState(state: HardState, before: HardState | null, last: bigint): void {
   const { term, vote, commit } = state
   if (typeof term !== 'bigint' || typeof commit !== 'bigint') throw new TypeError('term and commit must be bigint')
-  if (vote !== null && typeof vote !== 'string') throw wrongArgument('vote', 'a string or null', vote)
+  if (vote !== null) checkStringOrNumber('vote', vote)
   if (vote !== null && !isLogId(vote)) throw new RangeError('vote must be 1 to 64 visible ASCII characters, or null')
   if (term < (before?.term ?? 0n) || term > MAX_INDEX) throw new RangeError('term of the hard state must never fall')
   if (commit < (before?.commit ?? 0n) || commit > last) {
@@ -99,6 +99,14 @@ export function checkInstalled(snapshot: Snapshot, newest: bigint, commit: bigin
 /** Throws a `TypeError` if the index is not a bigint. */
 export function checkIndex(index: bigint): void {
   if (typeof index !== 'bigint') throw new TypeError('index must be a bigint')
+}
+
+/** Returns the last index of a read as a bigint. It may be given as a number, such as `Infinity`. */
+export function toLastIndex(to: bigint | number): bigint {
+  if (to === Infinity) return MAX_INDEX
+  const index = Number.isSafeInteger(to) ? BigInt(to) : (to as bigint)
+  checkIndex(index)
+  return index
 }
 
 /** Throws `LOG_GAP` if a read would start at an entry that compaction has removed. */

@@ -1,4 +1,4 @@
-import { checkFrom, checkIndex } from './append-rules.ts'
+import { checkFrom, checkIndex, toLastIndex } from './append-rules.ts'
 import type { Entry, Position } from './entry.ts'
 import type { Segments } from './files/segments.ts'
 import { flatten } from './flatten.ts'
@@ -19,8 +19,8 @@ export function logReads(
     const first = segments.firstIndex()
     const last = segments.last().index
     if (from !== undefined) checkFrom(from, first)
-    if (to !== undefined) checkIndex(to)
-    const until = to !== undefined && to < last ? to : last
+    const asked = to === undefined ? last : toLastIndex(to)
+    const until = asked < last ? asked : last
     return segments.read({ from: from ?? first, to: until, signal })
   }
 

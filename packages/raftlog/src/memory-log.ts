@@ -10,6 +10,7 @@ import {
   checkTerm,
   closedLog,
   settledIndex,
+  toLastIndex,
 } from './append-rules.ts'
 import type { Entry, Snapshot } from './entry.ts'
 import { flatten } from './flatten.ts'
@@ -75,8 +76,7 @@ export function memoryLog(): SealedLog {
     check()
     const first = dropped.index + 1n
     if (from !== undefined) checkFrom(from, first)
-    if (to !== undefined) checkIndex(to)
-    return read([...entries], from ?? first, to ?? last().index, signal)
+    return read([...entries], from ?? first, to === undefined ? last().index : toLastIndex(to), signal)
   }
   return {
     get firstIndex() {

@@ -1,4 +1,4 @@
-import { checkArray, checkOneOf, checkString, checkWholeNumber } from '@leastwise/base'
+import { checkArray, checkOneOf, checkStringOrNumber, checkWholeNumber } from '@leastwise/base'
 import type { AssignedSecret, AssignedTask, Assignments } from './assignments.ts'
 import { SecretsError } from './errors.ts'
 import { checkId, checkValueSize } from './limits.ts'
@@ -146,8 +146,8 @@ function checkChange(change: AssignmentChange<AssignedTask>): void {
 export function checkSet(cursor: string, set: AssignmentSet<AssignedTask>): void {
   const { type, appliesTo, resultsIn, changes } = set
   checkOneOf('the type of an assignment set', type, SET_TYPES)
-  checkString('appliesTo', appliesTo)
-  checkString('resultsIn', resultsIn)
+  checkStringOrNumber('appliesTo', appliesTo)
+  checkStringOrNumber('resultsIn', resultsIn)
   checkArray('changes', changes)
   const opens = type === 'complete'
   if (

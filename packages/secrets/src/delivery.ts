@@ -1,4 +1,4 @@
-import { checkString, joinSignals } from '@leastwise/base'
+import { checkStringOrNumber, joinSignals } from '@leastwise/base'
 import type { GrantReference } from './catalogue/catalogue-events.ts'
 import { SecretsError } from './errors.ts'
 import { checkId, checkValueSize, toIdSet } from './limits.ts'
@@ -146,7 +146,7 @@ export async function deliver(
  * @returns `false` if the task had no files.
  */
 export async function withdraw(mount: SecretMount, taskId: string): Promise<boolean> {
-  checkString('taskId', taskId)
+  checkStringOrNumber('taskId', taskId)
   stopDeliveries(mount, (id) => id === taskId)
   return await mount.withdraw(taskId)
 }

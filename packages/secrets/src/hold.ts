@@ -1,4 +1,4 @@
-import { checkString } from '@leastwise/base'
+import { checkStringOrNumber } from '@leastwise/base'
 import { type AssignmentSet, checkSet, FRESH_CURSOR } from './assignment-set.ts'
 import type { AssignedSecret, AssignedTask } from './assignments.ts'
 import { SecretsError } from './errors.ts'
@@ -255,7 +255,7 @@ export function createHold<Task extends AssignedTask>(options?: HoldOptions): Ho
       return ids.filter((id) => !known.has(id))
     },
     release: (taskId) => {
-      checkString('taskId', taskId)
+      checkStringOrNumber('taskId', taskId)
       if (!tasks.has(taskId)) return
       const ids = leave(taskId)
       ended.set(taskId, ids)

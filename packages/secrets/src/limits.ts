@@ -1,4 +1,4 @@
-import { checkObject, checkString, wrongArgument } from '@leastwise/base'
+import { checkObject, checkStringOrNumber, wrongArgument } from '@leastwise/base'
 import { SecretsError } from './errors.ts'
 
 /** The maximum length of a secret's name, in characters. Docker Swarm has the same limit. */
@@ -50,7 +50,7 @@ export const isPlainText = (text: string): boolean => !BROKEN_TEXT.test(text)
  * @throws {@link SecretsError} `ID_INVALID` if it is not.
  */
 export function checkId(id: string, of: 'secret' | 'task' | 'node'): void {
-  if (typeof id !== 'string') throw wrongArgument(`a ${of} id`, 'a string', id)
+  if (typeof id !== 'string') checkStringOrNumber(`a ${of} id`, id)
   if (id.length > MAX_ID_LENGTH || !ID.test(id)) {
     throw new SecretsError(
       'ID_INVALID',
@@ -62,13 +62,13 @@ export function checkId(id: string, of: 'secret' | 'task' | 'node'): void {
 /**
  * Copies a list of ids into a set.
  *
- * @throws TypeError if `ids` is a single string, which would be read as a list of characters, or if an id is not a
- *   string.
+ * @throws TypeError if `ids` is a single string, which would be read as a list of characters, or if an id has a
+ *   wrong type.
  */
 export function toIdSet(name: string, ids: Iterable<string>): ReadonlySet<string> {
   if (typeof ids !== 'object' || (ids as unknown) === null) throw wrongArgument(name, 'a list of ids', ids)
   const set = new Set(ids)
-  for (const id of set) checkString(`an id in ${name}`, id)
+  for (const id of set) checkStringOrNumber(`an id in ${name}`, id)
   return set
 }
 
@@ -88,6 +88,11 @@ export function checkValueSize(sizeBytes: number): void {
   }
 }
 
+/** @throws TypeError unless the value is a string, a number or a boolean. */
+export function checkLabelValue(name: string, value: unknown): void {
+  if (typeof value !== 'boolean') checkStringOrNumber(name, value)
+}
+
 /**
  * Validates the labels of a secret, and returns a frozen copy.
  *
@@ -101,7 +106,7 @@ export function checkLabels(labels: Readonly<Record<string, string>>): Readonly<
     throw new SecretsError('SECRET_LABELS_INVALID', `a secret has at most ${MAX_LABELS} labels; remove some`)
   }
   for (const [key, value] of entries) {
-    checkString('the value of a label', value)
+    checkLabelValue('the value of a label', value)
     const keyBytes = utf8Length(key)
     if (keyBytes < 1 || keyBytes > MAX_LABEL_KEY_BYTES || utf8Length(value) > MAX_LABEL_VALUE_BYTES) {
       throw new SecretsError(

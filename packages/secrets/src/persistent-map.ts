@@ -1,5 +1,5 @@
 import {
-  checkString,
+  checkStringOrNumber,
   diffMaps,
   emptyImmutableMap,
   entriesOfMap,
@@ -19,6 +19,12 @@ const LAYOUT: MapLayout = {
   listsAddedLast: true,
 }
 
+/** A caller in plain JavaScript may use numbers as ids. The entries keep them as they are. */
+function toKey(id: number | string): string {
+  checkStringOrNumber('an id', id)
+  return String(id)
+}
+
 /** Wraps an {@link ImmutableMap} for the catalogue. It checks each id, and a printed state shows none of its entries. */
 export class PersistentMap<V> {
   readonly #map: ImmutableMap<V>
@@ -34,8 +40,7 @@ export class PersistentMap<V> {
   }
 
   get(key: string): V | undefined {
-    checkString('an id', key)
-    return lookUpEntry(this.#map, key) ?? undefined
+    return lookUpEntry(this.#map, toKey(key)) ?? undefined
   }
 
   has(key: string): boolean {
@@ -43,12 +48,11 @@ export class PersistentMap<V> {
   }
 
   with(key: string, value: V): PersistentMap<V> {
-    checkString('an id', key)
-    return new PersistentMap(withEntry(this.#map, key, value))
+    return new PersistentMap(withEntry(this.#map, toKey(key), value))
   }
 
   without(key: string): PersistentMap<V> {
-    return this.size > 0 && this.has(key) ? new PersistentMap(withoutEntry(this.#map, key)) : this
+    return this.size > 0 && this.has(key) ? new PersistentMap(withoutEntry(this.#map, toKey(key))) : this
   }
 
   /** Returns the keys that were added, removed or changed since `before`. The time grows with the number of changes. */

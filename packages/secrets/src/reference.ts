@@ -1,4 +1,4 @@
-import { checkString, checkWholeNumber } from '@leastwise/base'
+import { checkString, checkStringOrNumber, checkWholeNumber } from '@leastwise/base'
 import { SecretsError } from './errors.ts'
 import { isPlainText, utf8Length } from './limits.ts'
 import { parseSecretName, type SecretName } from './secret-name.ts'
@@ -70,7 +70,7 @@ const refuse = (message: string): SecretsError => new SecretsError('REFERENCE_IN
  * @throws {@link SecretsError} `REFERENCE_INVALID` otherwise.
  */
 export function checkTarget(target: string): void {
-  checkString('the name of a file', target)
+  checkStringOrNumber('the name of a file', target)
   const sizeBytes = utf8Length(target)
   if (
     sizeBytes < 1 ||

@@ -1,4 +1,4 @@
-import { checkString } from '@leastwise/base'
+import { checkStringOrNumber } from '@leastwise/base'
 import { SecretsError } from './errors.ts'
 import { MAX_SECRET_NAME_LENGTH } from './limits.ts'
 
@@ -16,7 +16,7 @@ const NAME = /^[a-zA-Z0-9](?:[a-zA-Z0-9._-]*[a-zA-Z0-9])?$/
  * @throws {@link SecretsError} `SECRET_NAME_INVALID` for anything else.
  */
 export function parseSecretName(text: string): SecretName {
-  checkString('the name of a secret', text)
+  checkStringOrNumber('the name of a secret', text)
   if (text.length > MAX_SECRET_NAME_LENGTH || !NAME.test(text)) {
     throw new SecretsError(
       'SECRET_NAME_INVALID',

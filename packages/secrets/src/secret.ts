@@ -1,4 +1,4 @@
-import { checkBytes, equalBytes, wrongArgument } from '@leastwise/base'
+import { checkBytes, equalBytes, toBytes, wrongArgument } from '@leastwise/base'
 import { SecretsError } from './errors.ts'
 
 const REDACTED = '[secret]'
@@ -37,8 +37,7 @@ export class Secret implements Disposable {
    * @param bytes - The value. The caller keeps this array, and it is never wiped.
    */
   static copyOf(bytes: Uint8Array): Secret {
-    checkBytes('the value of a secret', bytes)
-    return new Secret(new Uint8Array(bytes))
+    return new Secret(new Uint8Array(toBytes('the value of a secret', bytes)))
   }
 
   /** The length of the value in bytes. It is still available after wiping. */

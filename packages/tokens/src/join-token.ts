@@ -1,4 +1,4 @@
-import { checkBytes, decodeJoinToken, encodeJoinToken } from '@leastwise/base'
+import { checkBytes, decodeJoinToken, encodeJoinToken, toBytes } from '@leastwise/base'
 import { TokenError } from './errors.ts'
 import type { RandomSource } from './ports.ts'
 import { createTokenSecret, TokenSecret } from './token-secret.ts'
@@ -128,7 +128,8 @@ export function formatJoinToken(parts: JoinTokenParts): JoinToken {
 }
 
 function checkDigest(trustDigest: Uint8Array): void {
-  checkBytes('trustDigest', trustDigest)
+  if (Array.isArray(trustDigest)) toBytes('trustDigest', trustDigest)
+  else checkBytes('trustDigest', trustDigest)
   if (trustDigest.length !== TRUST_DIGEST_BYTES) {
     throw new RangeError(`a trust digest has ${TRUST_DIGEST_BYTES} bytes, not ${trustDigest.length}`)
   }

@@ -1,4 +1,4 @@
-import { checkBytes } from '@leastwise/base'
+import { toBytes } from '@leastwise/base'
 import { draw } from './draw.ts'
 import type { RandomSource } from './ports.ts'
 import { SecretBytes } from './secret-bytes.ts'
@@ -19,11 +19,11 @@ export class TokenSecret extends SecretBytes {
    * @throws RangeError if there are more or fewer bytes.
    */
   constructor(bytes: Uint8Array) {
-    checkBytes('bytes', bytes)
-    if (bytes.length !== TOKEN_SECRET_BYTES) {
-      throw new RangeError(`a token secret has ${TOKEN_SECRET_BYTES} bytes, not ${bytes.length}`)
+    const given = toBytes('bytes', bytes)
+    if (given.length !== TOKEN_SECRET_BYTES) {
+      throw new RangeError(`a token secret has ${TOKEN_SECRET_BYTES} bytes, not ${given.length}`)
     }
-    super(bytes)
+    super(given)
   }
 
   override get kind(): 'token secret' {

@@ -1,4 +1,4 @@
-import { checkBytes, decodeUnlockKey, encodeUnlockKey } from '@leastwise/base'
+import { decodeUnlockKey, encodeUnlockKey, toBytes } from '@leastwise/base'
 import { draw } from './draw.ts'
 import { TokenError } from './errors.ts'
 import type { RandomSource } from './ports.ts'
@@ -17,11 +17,11 @@ export class UnlockKey extends SecretBytes {
    * @throws RangeError if there are more or fewer bytes.
    */
   constructor(bytes: Uint8Array) {
-    checkBytes('bytes', bytes)
-    if (bytes.length !== UNLOCK_KEY_BYTES) {
-      throw new RangeError(`an unlock key has ${UNLOCK_KEY_BYTES} bytes, not ${bytes.length}`)
+    const given = toBytes('bytes', bytes)
+    if (given.length !== UNLOCK_KEY_BYTES) {
+      throw new RangeError(`an unlock key has ${UNLOCK_KEY_BYTES} bytes, not ${given.length}`)
     }
-    super(bytes)
+    super(given)
   }
 
   override get kind(): 'unlock key' {

@@ -1,4 +1,4 @@
-import { checkBytes } from '@leastwise/base'
+import { toBytes } from '@leastwise/base'
 import { type KeyType, skipPublicKey } from '../algorithms.ts'
 import { encodeEcdsaSignature } from '../certificate/ecdsa-signature.ts'
 import { finish, openDer } from '../der/reader.ts'
@@ -45,13 +45,8 @@ const MAX_RSA_BYTES = 1024
 const refused = (problem: string, options?: ErrorOptions): IdentityError =>
   new IdentityError('SIGNER_FAILED', `${problem}; see that it is reachable and may use the key`, options)
 
-/**
- * Validates and copies bytes. It also accepts an `ArrayBuffer`, because Web Crypto returns its results in that form.
- */
-function copyOf(name: string, bytes: Uint8Array): Uint8Array<ArrayBuffer> {
-  if (Object.prototype.toString.call(bytes) !== '[object ArrayBuffer]') checkBytes(name, bytes)
-  return new Uint8Array(bytes)
-}
+/** Validates and copies bytes. Web Crypto returns its results as an `ArrayBuffer`. */
+const copyOf = (name: string, bytes: Uint8Array): Uint8Array<ArrayBuffer> => new Uint8Array(toBytes(name, bytes))
 
 function signatureOf(keyType: KeyType, raw: Uint8Array<ArrayBuffer>): Uint8Array<ArrayBuffer> {
   const fits =

@@ -1,4 +1,4 @@
-import { checkString } from '@leastwise/base'
+import { checkStringOrNumber } from '@leastwise/base'
 import { changedKeys, emptyShardedMap, lookUp, perRow, type ShardedMap, valuesOf } from '../sharded-map.ts'
 import type { EvictionRecord, NodeRecord } from './node-record.ts'
 
@@ -52,7 +52,7 @@ export const changedNodes = (before: Membership, after: Membership): Generator<s
 
 /** Returns the reason and the expiry of a node's eviction, or `null` if the node is not evicted. */
 export function evictionOf(state: Membership, nodeId: string): EvictionRecord | null {
-  checkString('nodeId', nodeId)
+  checkStringOrNumber('nodeId', nodeId)
   return lookUp(state.evictions, nodeId)
 }
 

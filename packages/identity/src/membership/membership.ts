@@ -1,4 +1,11 @@
-import { checkComparableTime, checkEpochMs, checkNumber, checkOneOf, checkString } from '@leastwise/base'
+import {
+  checkComparableTime,
+  checkEpochMs,
+  checkNumber,
+  checkOneOf,
+  checkString,
+  checkStringOrNumber,
+} from '@leastwise/base'
 import { type CommandChecks, checkCommand, checkNodeId, checkRole, checkZone, optional } from '../argument-checks.ts'
 import { IdentityError } from '../errors.ts'
 import type { Decider } from '../ports.ts'
@@ -124,7 +131,7 @@ const CHECKS: CommandChecks<MembershipCommand> = {
     publicKeyHash: checkString,
     availability: optional((name, value) => checkOneOf(name, value, ['active', 'pause', 'drain'])),
     zone: optional(checkZone),
-    tokenId: optional(checkString),
+    tokenId: optional(checkStringOrNumber),
     removeAfterMs: optional(checkNumber),
     now: checkEpochMs,
   },
@@ -134,19 +141,19 @@ const CHECKS: CommandChecks<MembershipCommand> = {
     nodeId: checkString,
     csr: checkString,
     certificate: checkString,
-    serial: checkString,
+    serial: checkStringOrNumber,
     notAfter: checkEpochMs,
     fingerprint: optional(checkString),
     now: optional(checkEpochMs),
   },
   'use-certificate': { nodeId: checkString },
   'set-role': { nodeId: checkString, role: checkRole, now: checkEpochMs },
-  evict: { nodeId: checkString, reason: checkString, now: checkEpochMs, until: optional(checkComparableTime) },
+  evict: { nodeId: checkString, reason: checkStringOrNumber, now: checkEpochMs, until: optional(checkComparableTime) },
   prune: { now: checkComparableTime },
 }
 
-function decide(state: Membership, command: MembershipCommand): readonly MembershipEvent[] {
-  checkCommand(command, CHECKS)
+function decide(state: Membership, given: MembershipCommand): readonly MembershipEvent[] {
+  const command = checkCommand(given, CHECKS)
   switch (command.type) {
     case 'admit':
       return admit(state, command)

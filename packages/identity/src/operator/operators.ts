@@ -1,4 +1,4 @@
-import { checkComparableTime, checkEpochMs, checkString } from '@leastwise/base'
+import { checkComparableTime, checkEpochMs, checkString, checkStringOrNumber } from '@leastwise/base'
 import { type CommandChecks, checkCommand, checkNodeId, optional } from '../argument-checks.ts'
 import { IdentityError } from '../errors.ts'
 import type { Eviction } from '../eviction/eviction.ts'
@@ -147,19 +147,19 @@ function evict(state: Operators, command: OperatorCommand & { type: 'evict' }): 
 }
 
 const CHECKS: CommandChecks<OperatorCommand> = {
-  admit: { operatorId: checkNodeId, name: checkString, now: checkEpochMs },
+  admit: { operatorId: checkNodeId, name: checkStringOrNumber, now: checkEpochMs },
   'record-certificate': {
     operatorId: checkString,
-    serial: checkString,
+    serial: checkStringOrNumber,
     notAfter: checkEpochMs,
     fingerprint: optional(checkString),
   },
-  evict: { operatorId: checkString, reason: checkString, now: checkEpochMs },
+  evict: { operatorId: checkString, reason: checkStringOrNumber, now: checkEpochMs },
   prune: { now: checkComparableTime },
 }
 
-function decide(state: Operators, command: OperatorCommand): readonly OperatorEvent[] {
-  checkCommand(command, CHECKS)
+function decide(state: Operators, given: OperatorCommand): readonly OperatorEvent[] {
+  const command = checkCommand(given, CHECKS)
   switch (command.type) {
     case 'admit':
       return admit(state, command)

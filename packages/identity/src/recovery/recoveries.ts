@@ -81,8 +81,8 @@ const CHECKS: CommandChecks<RecoveryCommand> = {
   'forget-recovery': { nodeId: checkString },
 }
 
-function decide(state: Recoveries, command: RecoveryCommand): readonly RecoveryEvent[] {
-  checkCommand(command, CHECKS)
+function decide(state: Recoveries, given: RecoveryCommand): readonly RecoveryEvent[] {
+  const command = checkCommand(given, CHECKS)
   switch (command.type) {
     case 'set-recovery-grace': {
       const { graceMs } = command

@@ -1,4 +1,4 @@
-import { checkArray, checkEpochMs, checkNumberType, checkString } from '@leastwise/base'
+import { checkArray, checkComparableTime, checkNumberType, checkString } from '@leastwise/base'
 import { checkClusterId, checkRootKey } from '../argument-checks.ts'
 import { parseCertificate } from '../certificate/certificate.ts'
 import { inWords } from '../duration.ts'
@@ -109,7 +109,7 @@ function decide(state: AuthorityState, command: AuthorityCommand): readonly Auth
       checkString('certificate', certificate)
       checkRootKey(privateKey)
       if (intermediates !== undefined) checkArray('intermediates', intermediates)
-      checkEpochMs('now', now)
+      checkComparableTime('now', now)
       checkLifetime(lifetimeMs, shortestFor(command), certificate)
       // The caller may wipe its copy of the key.
       return [
@@ -120,7 +120,7 @@ function decide(state: AuthorityState, command: AuthorityCommand): readonly Auth
           privateKey: privateKey?.slice() ?? null,
           ...(intermediates === undefined ? {} : { intermediates: [...intermediates] }),
           lifetimeMs,
-          at: now,
+          at: now.valueOf(),
         },
       ]
     }

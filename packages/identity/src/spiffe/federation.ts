@@ -110,9 +110,9 @@ function taken(
   return [{ type: 'bundle-taken', trustDomain, document, at }]
 }
 
-function decide(own: TrustDomain, state: Federation, command: FederationCommand): readonly FederationEvent[] {
+function decide(own: TrustDomain, state: Federation, given: FederationCommand): readonly FederationEvent[] {
   const withBundle = { trustDomain: checkTrustDomain, now: checkEpochMs }
-  checkCommand(command, { federate: withBundle, refresh: withBundle, end: { trustDomain: checkString } })
+  const command = checkCommand(given, { federate: withBundle, refresh: withBundle, end: { trustDomain: checkString } })
   const { type, trustDomain } = command
   const known = state.get(trustDomain)
   if (type === 'end') {

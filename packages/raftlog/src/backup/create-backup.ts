@@ -1,4 +1,4 @@
-import { checkBigint, checkBytes, checkEpochMs, checkString, concatBytes, u32, u64 } from '@leastwise/base'
+import { checkBigint, checkEpochMs, checkStringOrNumber, concatBytes, toBytes, u32, u64 } from '@leastwise/base'
 import { type Entry, MAX_ENTRY_BYTES, MAX_FRAME_ENTRIES, type Position, type Snapshot } from '../entry.ts'
 import { isLogId } from '../format/file-header.ts'
 import type { HardState } from '../format/hard-state.ts'
@@ -70,11 +70,10 @@ function checkOptions({ clusterId, logId, wrapper, now, upTo, companions = [] }:
     throw new RangeError('names of companions must differ')
   }
   for (const { name, bytes } of companions) {
-    checkString('the name of a companion', name)
-    checkBytes('the bytes of a companion', bytes)
+    checkStringOrNumber('the name of a companion', name)
+    const { length } = toBytes('the bytes of a companion', bytes)
     if (!isCompanionName(name)) throw new RangeError('name of a companion must be 1 to 64 visible ASCII characters')
-    if (bytes.length > MAX_COMPANION_BYTES)
-      throw new RangeError(`a companion must have at most ${MAX_COMPANION_BYTES} bytes`)
+    if (length > MAX_COMPANION_BYTES) throw new RangeError(`a companion must have at most ${MAX_COMPANION_BYTES} bytes`)
   }
 }
 

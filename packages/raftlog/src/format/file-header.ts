@@ -1,4 +1,4 @@
-import { byteCursor, checkString, concatBytes, shortText, u8, u16, u32, u64 } from '@leastwise/base'
+import { byteCursor, checkStringOrNumber, concatBytes, shortText, u8, u16, u32, u64 } from '@leastwise/base'
 import { RaftLogError, type RecordPlace } from '../errors.ts'
 import { type FileKeyContext, KEY_ID_BYTES, SALT_BYTES } from '../keys/data-key.ts'
 import type { Aead, CipherSuite } from '../ports.ts'
@@ -88,7 +88,7 @@ const NOTHING = new Uint8Array(0)
 
 /** Whether a string is a valid cluster id or log id: 1 to 64 visible ASCII characters. */
 export function isLogId(text: string): boolean {
-  checkString('the id of a cluster, log or node', text)
+  checkStringOrNumber('the id of a cluster, log or node', text)
   return ID.test(text)
 }
 

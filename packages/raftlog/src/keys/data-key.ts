@@ -1,4 +1,4 @@
-import { checkBytes, concatBytes, shortText, u8, u64 } from '@leastwise/base'
+import { concatBytes, shortText, toBytes, u8, u64 } from '@leastwise/base'
 import type { CipherSuite, RandomSource } from '../ports.ts'
 
 /** The length in bytes of a data key (DEK), the key that encrypts a log. */
@@ -37,8 +37,7 @@ export const createDek = (random: RandomSource): Uint8Array<ArrayBuffer> => rand
 // - nonce of a frame in versions 1 and 2 | not in the file: zero(4) ‖ number of the frame, from 1 (8)
 /** Returns the public id of a data key (DEK). The id is derived from the key, so it cannot be given to another key. */
 export function dekId(dek: Uint8Array, suite: CipherSuite): Uint8Array<ArrayBuffer> {
-  checkBytes('a data key', dek)
-  return suite.hkdf(dek, new Uint8Array(0), KEY_ID_INFO, KEY_ID_BYTES)
+  return suite.hkdf(toBytes('a data key', dek), new Uint8Array(0), KEY_ID_INFO, KEY_ID_BYTES)
 }
 
 /** Derives the key of one file from the data key. It differs for each cluster, log, file kind, sequence and salt. */

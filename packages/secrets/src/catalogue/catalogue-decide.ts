@@ -1,3 +1,4 @@
+import { toBytes } from '@leastwise/base'
 import { SecretsError } from '../errors.ts'
 import { checkId, checkLabels, checkValueSize } from '../limits.ts'
 import { checkPlace, checkReach } from '../reach.ts'
@@ -59,7 +60,7 @@ function remove(parts: CatalogueParts, id: string): readonly SecretCatalogueEven
   const users = parts.tasksBySecret.get(id)
   if (users !== undefined) {
     throw neededBy(
-      [...users.entries()].map(([taskId]) => taskId),
+      [...users.entries()].map(([, task]) => task.id),
       'the secret is in use',
     )
   }
@@ -144,11 +145,11 @@ export function decide(state: SecretCatalogueState, command: SecretCatalogueComm
   checkCommandTypes(command)
   switch (command.type) {
     case 'create':
-      return create(parts, command)
+      return create(parts, { ...command, value: toBytes('value', command.value) })
     case 'update-labels':
       return updateLabels(parts, command)
     case 'update':
-      return update(parts, existing(parts, command.id), command)
+      return update(parts, existing(parts, command.id), { ...command, value: toBytes('value', command.value) })
     case 'rollback':
       return rollback(parts, existing(parts, command.id), command)
     case 'switch':
@@ -164,7 +165,7 @@ export function decide(state: SecretCatalogueState, command: SecretCatalogueComm
     case 'release':
       return parts.tasks.has(command.taskId) ? [{ type: 'task-released', taskId: command.taskId }] : []
     case 'release-node': {
-      const taskIds = [...(parts.tasksByNode.get(command.nodeId)?.entries() ?? [])].map(([taskId]) => taskId).sort()
+      const taskIds = [...(parts.tasksByNode.get(command.nodeId)?.entries() ?? [])].map(([, { id }]) => id).sort()
       return taskIds.map((taskId) => ({ type: 'task-released', taskId }) as const)
     }
   }

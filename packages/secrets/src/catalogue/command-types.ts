@@ -1,10 +1,9 @@
 import {
   checkArray,
-  checkBytes,
   checkEpochMs,
   checkNumberType,
   checkOneOf,
-  checkString,
+  checkStringOrNumber,
   wrongArgument,
 } from '@leastwise/base'
 import type { SecretCatalogueCommand } from './catalogue-events.ts'
@@ -29,8 +28,7 @@ function checkNow(now: unknown): void {
   checkEpochMs('now', now)
 }
 
-function checkUpdate({ value, expiresAt, keep, next }: SecretCatalogueCommand & { readonly type: 'update' }): void {
-  checkBytes('value', value)
+function checkUpdate({ expiresAt, keep, next }: SecretCatalogueCommand & { readonly type: 'update' }): void {
   if (expiresAt !== undefined) checkNumberType('expiresAt', expiresAt)
   if (keep !== undefined) checkNumberType('keep', keep)
   if (next !== undefined && typeof next !== 'boolean') throw wrongArgument('next', 'true or false', next)
@@ -40,25 +38,24 @@ function checkGrant({ references, now }: SecretCatalogueCommand & { readonly typ
   if (now !== undefined) checkNow(now)
   checkArray('references', references)
   for (const { secretId, version } of references) {
-    checkString('secretId', secretId)
+    checkStringOrNumber('secretId', secretId)
     if (version !== undefined) checkNumberType('version', version)
   }
 }
 
 /**
- * Checks the types of a command's fields, for callers in plain JavaScript.
+ * Checks the types of a command's fields except `value`, for callers in plain JavaScript.
  *
  * @throws TypeError if a field has a wrong type.
  */
 export function checkCommandTypes(command: SecretCatalogueCommand): void {
   checkOneOf('the type of a command', command.type, COMMAND_TYPES)
   if (command.type === 'grant') checkGrant(command)
-  else if (command.type === 'release') checkString('taskId', command.taskId)
-  else if (command.type === 'release-node') checkString('nodeId', command.nodeId)
+  else if (command.type === 'release') checkStringOrNumber('taskId', command.taskId)
+  else if (command.type === 'release-node') checkStringOrNumber('nodeId', command.nodeId)
   else {
-    if (command.type !== 'clear-up') checkString('id', command.id)
+    if (command.type !== 'clear-up') checkStringOrNumber('id', command.id)
     if (command.type !== 'remove') checkNow(command.now)
-    if (command.type === 'create') checkBytes('value', command.value)
     if (command.type === 'update') checkUpdate(command)
     if ((command.type === 'update' || command.type === 'rollback') && command.minVersion !== undefined)
       checkNumberType('minVersion', command.minVersion)

@@ -1,4 +1,5 @@
-import { checkArray, checkNumber, checkObject, checkOneOf, checkString } from '@leastwise/base'
+import { checkArray, checkNumber, checkObject, checkOneOf, checkString, checkStringOrNumber } from '@leastwise/base'
+import { checkLabelValue } from '../limits.ts'
 import type { SecretCatalogueEvent } from './catalogue-events.ts'
 
 type Check = (name: string, value: unknown) => void
@@ -26,7 +27,7 @@ const listOf =
 
 const checkLabels: Check = (name, value) => {
   checkObject(name, value)
-  for (const label of Object.values(value as Fields)) checkString(`each value of ${name}`, label)
+  for (const label of Object.values(value as Fields)) checkLabelValue(`each value of ${name}`, label)
 }
 
 /** Returns the checks of the fields for each type of event. */
@@ -34,16 +35,16 @@ function createChecks(): Readonly<Record<SecretCatalogueEvent['type'], Readonly<
   const [optionalNumber, numberOrNull] = [allowing(undefined, checkNumber), allowing(null, checkNumber)]
   const optionalNames = allowing(undefined, listOf(checkString))
   const secret = {
-    id: checkString,
-    name: checkString,
+    id: checkStringOrNumber,
+    name: checkStringOrNumber,
     labels: checkLabels,
     zones: optionalNames,
     services: optionalNames,
   }
   const version = { valueVersion: checkNumber, at: checkNumber, from: optionalNumber, expiresAt: optionalNumber }
   const reference = {
-    secretId: checkString,
-    target: checkString,
+    secretId: checkStringOrNumber,
+    target: checkStringOrNumber,
     uid: numberOrNull,
     gid: numberOrNull,
     mode: checkNumber,
@@ -51,8 +52,8 @@ function createChecks(): Readonly<Record<SecretCatalogueEvent['type'], Readonly<
   }
   return {
     'secret-created': { ...secret, at: checkNumber },
-    'secret-labelled': { id: checkString, labels: checkLabels, version: checkNumber, at: checkNumber },
-    'secret-removed': { id: checkString },
+    'secret-labelled': { id: checkStringOrNumber, labels: checkLabels, version: checkNumber, at: checkNumber },
+    'secret-removed': { id: checkStringOrNumber },
     'secret-restored': {
       ...secret,
       createdAt: checkNumber,
@@ -64,11 +65,15 @@ function createChecks(): Readonly<Record<SecretCatalogueEvent['type'], Readonly<
       keep: checkNumber,
       versions: listOf(objectOf({ ...version, sizeBytes: checkNumber, retiredAt: optionalNumber })),
     },
-    'task-granted': { taskId: checkString, nodeId: checkString, references: listOf(objectOf(reference)) },
-    'task-released': { taskId: checkString },
-    'value-switched': { id: checkString, at: checkNumber },
-    'value-updated': { id: checkString, ...version, keep: optionalNumber },
-    'version-retired': { id: checkString, valueVersion: checkNumber, at: checkNumber },
+    'task-granted': {
+      taskId: checkStringOrNumber,
+      nodeId: checkStringOrNumber,
+      references: listOf(objectOf(reference)),
+    },
+    'task-released': { taskId: checkStringOrNumber },
+    'value-switched': { id: checkStringOrNumber, at: checkNumber },
+    'value-updated': { id: checkStringOrNumber, ...version, keep: optionalNumber },
+    'version-retired': { id: checkStringOrNumber, valueVersion: checkNumber, at: checkNumber },
   }
 }
 

@@ -1,4 +1,4 @@
-import { checkBytes } from '@leastwise/base'
+import { toBytes } from '@leastwise/base'
 import { MAX_VERSIONS } from '../limits.ts'
 import { Secret } from '../secret.ts'
 import type { KeptVersion, ValueUpdated } from './catalogue-events.ts'
@@ -8,8 +8,7 @@ import type { KeptVersion, ValueUpdated } from './catalogue-events.ts'
  * JSON, which would otherwise give an empty value.
  */
 export function valueOfEvent(value: Uint8Array): Secret {
-  checkBytes('the value in an event (store events with encodeCatalogueEvent)', value)
-  return Secret.copyOf(value)
+  return Secret.copyOf(toBytes('the value in an event (store events with encodeCatalogueEvent)', value))
 }
 
 /** The number of former values that a secret keeps, unless an update sets `keep`. */
