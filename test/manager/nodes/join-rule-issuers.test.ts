@@ -113,6 +113,18 @@ describe('a join rule', () => {
     expect([workers().length, (await manager.status()).cluster?.warnings]).toEqual([2, []])
   })
 
+  it.each([
+    { workflow_ref: 'ada/shop/.github/workflows/deploy.yml@refs/heads/main' },
+    { environment: 'production' },
+    { sub: 'repo:ada/shop:environment:production' },
+  ])('for GitHub that names %o admits every event, and has a warning', async (claims) => {
+    await using bed = createTestbed()
+    const { manager, open, jwtWith } = await clusterWith(bed, { ...BUILDS, claims })
+    await open('a', () => jwtWith({ ...claims, event_name: 'workflow_run' }))
+    expect(manager.joinRules.list()[0]?.warnings).toEqual([expect.stringContaining('with the claim event_name')])
+    expect((await manager.status()).cluster?.warnings).toMatchObject([{ kind: 'join-rules-open' }])
+  })
+
   it('for GitHub that release 0.3 has stored keeps admitting those events, and counts as open', () => {
     const sample = new URL('../../vectors/cluster/join-rules-0.4.json', import.meta.url)
     const { events } = JSON.parse(readFileSync(sample, 'utf8')) as { readonly events: readonly JoinRuleEvent[] }

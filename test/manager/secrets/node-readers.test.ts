@@ -90,7 +90,7 @@ describe('nodes that read a granted secret', () => {
       { part: 'secrets', command: { type: 'remove', id: 's1' } },
     ])
     expect([storedBytes, ...Object.values<{ readonly size: number }>({ ...grants }).map(({ size }) => size)]).toEqual([
-      0, 0, 0, 0, 0,
+      0, 0, 0, 0, 0, 0,
     ])
   })
 

@@ -42,7 +42,7 @@ export function formatWarning({ kind, count, some, at }: Warning, now: number): 
     case 'certificates-ending':
       return `${formatCountWithNoun(count, 'node')} did not renew in time, and the first certificate ${ends}: ${names}`
     case 'join-rules-open':
-      return `${formatCountWithNoun(count, 'join rule')} also ${count === 1 ? 'admits' : 'admit'} GitHub jobs that a stranger can start, such as by pull_request_target: ${names}. To refuse those jobs, repeat: leastwise join-rule create`
+      return `${formatCountWithNoun(count, 'join rule')} also ${count === 1 ? 'admits' : 'admit'} GitHub jobs that a stranger can start, such as by pull_request_target: ${names}. To refuse those jobs, repeat: leastwise join-rule create. A rule that names a workflow or an environment also needs --claim event_name=EVENT`
     case 'nodes-waiting':
       return `${formatCountWithNoun(count, 'node')} came back too late and wait for you: ${names}. See: leastwise node waiting`
     case 'secrets-rotating':

@@ -134,7 +134,10 @@ export function describeWarningKinds(context: ProblemContext, { count, some, at 
     ],
     'join-rules-open': [
       html`A stranger can start GitHub jobs that these join rules admit: ${listed(some)}`,
-      ['Create each rule again, with the same options.', command`join-rule create ${first} OPTIONS`],
+      [
+        'Create each rule again. A rule that names a workflow or an environment also needs the claim event_name.',
+        command`join-rule create ${first} OPTIONS`,
+      ],
     ],
     'secrets-rotating': [
       html`A rotation is not finished, so two values are valid: ${secrets}`,

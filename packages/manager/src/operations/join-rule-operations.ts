@@ -11,7 +11,11 @@ import {
 import { nodeOf } from '@leastwise/identity'
 import { joinAudienceOf } from '@leastwise/peer'
 import { buildJoinRule } from '../nodes/join-rules/define-rule.ts'
-import { admitsJobsOfStrangers, isGitHubRuleWithoutEvent } from '../nodes/join-rules/github-events.ts'
+import {
+  admitsJobsOfStrangers,
+  isGitHubRuleWithoutEvent,
+  namesGitHubWorkflow,
+} from '../nodes/join-rules/github-events.ts'
 import { findIssuerFileProblems } from '../nodes/join-rules/issuer-files.ts'
 import { clusterDigestOf } from '../nodes/join-rules/standing.ts'
 import { buildNodeRemovalCommands } from '../nodes/temporary/departure.ts'
@@ -30,6 +34,9 @@ const MAX_JOIN_RULES = 256
 const OPEN_RULE_WARNING =
   'the rule also admits GitHub jobs that a stranger can start, such as by pull_request_target; to refuse them, create it again when all managers run release 0.4 or later'
 
+const NAMED_WORKFLOW_WARNING =
+  'the rule admits every event of its workflow or environment; if a stranger can cause one, such as pull_request_target, remove the rule and create it with the claim event_name'
+
 /** The options that a second `create` replaces, with their flags. */
 const REPLACEABLE_OPTIONS = [
   ['maxNodes', '--max-nodes'],
@@ -46,7 +53,8 @@ function toJoinRuleAnswer(
   problems: readonly string[] = [],
 ): JoinRuleAnswer {
   const { keys, checksGitHubEvent: _, ...rule } = stored
-  const warnings = [...(admitsJobsOfStrangers(stored) ? [OPEN_RULE_WARNING] : []), ...problems]
+  const openWarning = namesGitHubWorkflow(stored) ? NAMED_WORKFLOW_WARNING : OPEN_RULE_WARNING
+  const warnings = [...(admitsJobsOfStrangers(stored) ? [openWarning] : []), ...problems]
   return {
     ...rule,
     claims: { ...rule.claims },
@@ -68,9 +76,14 @@ const listResetOptions = (before: JoinRule | null, after: JoinRule, given: NewJo
       `the rule had ${name} (${flag}), which this call has reset; to keep it, create the rule again with it`,
   )
 
-/** Adds the check of GitHub's events to a rule, unless the cluster has a manager that would ignore that check. */
+/**
+ * Adds the check of GitHub's events to a rule. A rule that names its workflow gets no check. Neither does a rule in a
+ * cluster with a manager that would ignore the check.
+ */
 const withGitHubEventCheck = (state: ClusterState, rule: JoinRule): JoinRule =>
-  isGitHubRuleWithoutEvent(rule) && findManagerWithOlderGeneration(state, GITHUB_EVENT_CHECK_GENERATION) === null
+  isGitHubRuleWithoutEvent(rule) &&
+  !namesGitHubWorkflow(rule) &&
+  findManagerWithOlderGeneration(state, GITHUB_EVENT_CHECK_GENERATION) === null
     ? { ...rule, checksGitHubEvent: true }
     : rule
 

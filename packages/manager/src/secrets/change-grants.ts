@@ -1,8 +1,10 @@
+import { lookUpEntry } from '@leastwise/base'
 import { ClusterError, type Grantee } from '@leastwise/contract'
 import { type NodeRecord, parseZone } from '@leastwise/identity'
 import { type Reach, type SecretSummary, SecretsError } from '@leastwise/secrets'
 import { type FindNodeOptions, findNode } from '../nodes/find-node.ts'
 import type { ClusterCommand, ClusterState } from '../state/cluster-state.ts'
+import { buildDropKeptGrantsCommands } from '../state/kept-grants.ts'
 import { findGrant, findGrantForNode } from '../state/parts/grant-book.ts'
 import { newestSecretVersionOf } from './node-readers.ts'
 import { toExternalSecret } from './sources/sourced-secrets.ts'
@@ -91,6 +93,8 @@ export function buildRevokeSecretCommands(
   named: GranteeInput,
   wanted: FindNodeOptions,
 ): readonly ClusterCommand[] {
+  if (named.zone === undefined && lookUpEntry(state.grants.kept, named.nodeId ?? '') !== null)
+    return buildDropKeptGrantsCommands(state, (id, { nodeId }) => id === secretId && nodeId === named.nodeId)
   const { to, node = null } = findGrantee(state, named, wanted) ?? {}
   const zone = node === null ? undefined : findGrantForNode(state.grants, secretId, node)?.to.zone
   // Refuses the call if the node would still have the secret through its zone. A successful answer would wrongly
@@ -103,5 +107,6 @@ export function buildRevokeSecretCommands(
   const newest = newestSecretVersionOf(state, secretId)
   return [
     { part: 'grants', command: { type: 'secret-revoked', secretId, newest, ...(to === undefined ? {} : { to }) } },
+    ...(to === undefined ? buildDropKeptGrantsCommands(state, (id) => id === secretId) : []),
   ]
 }

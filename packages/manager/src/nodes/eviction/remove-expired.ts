@@ -2,6 +2,7 @@ import { errorCodeOf, type SteadyClock, sleepAndMeasure } from '@leastwise/contr
 import { evictionsIn, MAX_INTERMEDIATE_LIFETIME_MS, trustedTime } from '@leastwise/identity'
 import type { ManagerComponents } from '../../ports/components.ts'
 import type { ClusterState } from '../../state/cluster-state.ts'
+import { buildExpireKeptGrantsCommands } from '../../state/kept-grants.ts'
 
 /** The interval between two cleanups. Entries expire only at the start of an hour. */
 export const CLEANUP_INTERVAL_MS = 3_600_000
@@ -55,6 +56,7 @@ export async function removeExpiredEntries(options: ExpiryCleanupOptions, signal
           { part: 'evictions', command: { type: 'forget-ended', now: at } },
           { part: 'issuers', command: { type: 'forget-ended', now: at } },
           { part: 'joinRules', command: { type: 'forget-ended', now: at } },
+          ...buildExpireKeptGrantsCommands(state, at),
         ]
       })
     } catch (error) {

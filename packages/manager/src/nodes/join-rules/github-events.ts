@@ -35,6 +35,12 @@ export const isGitHubRuleWithoutEvent = ({ issuer, claims }: Pick<JoinRule, 'cla
     GITHUB_CLAIMS.some((name) => Object.hasOwn(claims, name)) ||
     /^repo(?:sitory\w*)?:/.test(claims['sub'] ?? ''))
 
+/** Whether a rule names a workflow file or an environment. Its author then knows which events start those jobs. */
+export const namesGitHubWorkflow = ({ claims }: Pick<JoinRule, 'claims'>): boolean =>
+  Object.hasOwn(claims, 'workflow_ref') ||
+  Object.hasOwn(claims, 'environment') ||
+  /:(?:environment|workflow_ref):/.test(claims['sub'] ?? '')
+
 /** Whether a stored rule admits GitHub jobs that a stranger can start, although it does not name their event. */
 export const admitsJobsOfStrangers = (rule: JoinRule): boolean =>
   rule.checksGitHubEvent !== true && isGitHubRuleWithoutEvent(rule)

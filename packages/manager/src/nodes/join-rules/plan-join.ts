@@ -1,7 +1,10 @@
 import { lookUpEntry, valuesOfMap } from '@leastwise/base'
 import { JOIN_RULE_NODE_REMOVE_AFTER_MS } from '@leastwise/contract'
 import { type MembershipCommand, type NodeRecord, nodeOf, parseZone } from '@leastwise/identity'
+import { inspectSecret } from '@leastwise/secrets'
+import { buildGrantCommands } from '../../secrets/change-grants.ts'
 import type { ClusterCommand, ClusterState } from '../../state/cluster-state.ts'
+import { planGrantsOfSuccessor } from '../../state/kept-grants.ts'
 import {
   countJoinRuleNodes,
   type JoinRule,
@@ -95,11 +98,25 @@ function findDeadNode(state: ClusterState, { rule, admission, awayMsOf }: RuleJo
   return null
 }
 
+/** Whether the worker's former node is still a member without a connection, so that the new node replaces it. */
+const replacesFormerNode = (state: ClusterState, request: RuleJoinRequest): boolean =>
+  isOfSameWorker(joinRuleNodeOf(state.joinRules, request.formerNodeId), request) &&
+  request.awayMsOf(request.formerNodeId) !== null
+
+/** Returns the commands that give a new node the grants of its worker's former node. */
+function planGrants(state: ClusterState, request: RuleJoinRequest, node: JoinRuleNode): readonly ClusterCommand[] {
+  const { now } = request.admission
+  const former = { nodeId: request.formerNodeId, isReplaced: replacesFormerNode(state, request) }
+  const { secretIds, commands } = planGrantsOfSuccessor(state, node, former, now)
+  const target = { to: { nodeId: node.nodeId }, zone: request.rule.zone }
+  const secrets = secretIds.flatMap((secretId) => inspectSecret(state.secrets, secretId) ?? [])
+  return [...commands, ...secrets.flatMap((secret) => buildGrantCommands(state, secret, target, now))]
+}
+
 /** Returns the commands that remove the nodes which the new node replaces. Throws if the rule then has no room. */
 function planRemovals(state: ClusterState, request: RuleJoinRequest): readonly ClusterCommand[] {
-  const { rule, formerNodeId, admission, awayMsOf } = request
-  const isFormerReplaced =
-    isOfSameWorker(joinRuleNodeOf(state.joinRules, formerNodeId), request) && awayMsOf(formerNodeId) !== null
+  const { rule, formerNodeId, admission } = request
+  const isFormerReplaced = replacesFormerNode(state, request)
   const replaced = [...new Set([checkInstance(state, request), isFormerReplaced ? formerNodeId : null])].filter(
     (nodeId) => nodeId !== null,
   )
@@ -148,6 +165,7 @@ export function planJoinByRule(
       buildSetLabelsCommand('nodes', nodeId, rule.labels),
       { part: 'joinRules', command: { type: 'add-node', node } },
       buildMarkJwtUsedCommand(node, rule, jwt),
+      ...planGrants(state, request, node),
     ],
   }
 }

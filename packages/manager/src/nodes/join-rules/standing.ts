@@ -6,7 +6,7 @@ import { systemDigest, systemRandom } from '@leastwise/tokens/node'
 import type { ClusterState } from '../../state/cluster-state.ts'
 import { requireFoundedAuthority } from '../../state/founded-cluster.ts'
 import { joinRuleNodeOf } from '../../state/parts/identity/join-rules.ts'
-import { AUTOMATIC_REMOVAL_REASONS } from '../temporary/departure.ts'
+import { isAutomaticRemoval } from '../temporary/departure.ts'
 
 /** Returns the digest with which a worker of a join rule verifies its manager. */
 export function clusterDigestOf(state: ClusterState, now: number): string {
@@ -17,8 +17,7 @@ export function clusterDigestOf(state: ClusterState, now: number): string {
 
 /** Whether the managers have removed a node by themselves. False if an operator has removed it, or if it has left. */
 export function wasRemovedAutomatically({ membership }: ClusterState, nodeId: string): boolean {
-  const reason = evictionOf(membership, nodeId)?.reason
-  return Object.values(AUTOMATIC_REMOVAL_REASONS).some((one) => one === reason)
+  return isAutomaticRemoval(evictionOf(membership, nodeId)?.reason)
 }
 
 /** Returns the standing of a worker's identity. `rule` is empty unless the worker was started with a rule. */

@@ -3,6 +3,7 @@ import { SwarmError, type SwarmManager } from '@leastwise/swarm'
 import type { ManagerComponents } from '../../ports/components.ts'
 import type { ClusterCommand, ClusterState } from '../../state/cluster-state.ts'
 import { buildEvictionCommands } from '../../state/eviction-commands.ts'
+import { buildKeepGrantsCommands } from '../../state/kept-grants.ts'
 import { absenceOf } from '../../state/parts/absences.ts'
 import type { ClusterStore } from '../../state/store.ts'
 
@@ -28,6 +29,9 @@ export const AUTOMATIC_REMOVAL_REASONS = {
   replaced: 'replaced by a new node of the same worker or pod',
 } as const
 
+export const isAutomaticRemoval = (reason: string | undefined): boolean =>
+  Object.values(AUTOMATIC_REMOVAL_REASONS).some((one) => one === reason)
+
 /**
  * Returns the commands that evict a node. The commands also trim the task history to its limit, because the node's
  * tasks now end as `orphaned`, without a report from the node.
@@ -39,6 +43,7 @@ export const buildNodeRemovalCommands = (
   now: number,
 ): readonly ClusterCommand[] => [
   ...buildEvictionCommands(state, nodeId, reason, now),
+  ...(isAutomaticRemoval(reason) ? buildKeepGrantsCommands(state, nodeId, now) : []),
   { part: 'tasks', command: { type: 'trim-history' } },
 ]
 

@@ -34,6 +34,19 @@ export interface NodeReaderRecord {
   readonly holding: HeldSecretState
 }
 
+/** The grants of a node of a join rule that the managers have removed. Only its successor can get them. */
+export interface KeptGrants {
+  readonly nodeId: string
+  /** A hash of the node's rule, subject and rejoin secret. The successor has the same hash. */
+  readonly owner: string
+  readonly secretIds: readonly string[]
+  /** When the grants are forgotten, in epoch milliseconds. */
+  readonly until: number
+}
+
+/** The first generation whose managers know `grants-kept`. */
+export const KEPT_GRANTS_GENERATION = 5
+
 /** A map whose entries are found by two keys. */
 type TwoLevelIndex<Entry> = ImmutableMap<ImmutableMap<Entry>>
 
@@ -44,6 +57,8 @@ export interface GrantsState {
   readonly grantsByNode: TwoLevelIndex<SecretGrant>
   readonly readers: TwoLevelIndex<NodeReaderRecord>
   readonly readersByNode: TwoLevelIndex<NodeReaderRecord>
+  /** By the id of the removed node. */
+  readonly kept: ImmutableMap<KeptGrants>
 }
 
 /** An event about grants. Each command is stored unchanged as an event, unless the command changes nothing. */
@@ -59,6 +74,8 @@ export type GrantEvent =
   | { readonly type: 'readers-forgotten'; readonly secretId: string }
   /** The node was removed. */
   | { readonly type: 'grantee-forgotten'; readonly nodeId: string }
+  /** Replaces the kept grants of a node. An empty list of secrets removes the record. */
+  | { readonly type: 'grants-kept'; readonly kept: KeptGrants }
 
 const EMPTY_MAP = emptyImmutableMap<never>()
 
@@ -159,6 +176,7 @@ function applyGrantRevocation(
 
 function doesEventChangeGrants(book: GrantsState, event: GrantEvent): boolean {
   if (event.type === 'secret-granted') return findGrant(book, event.secretId, event.to) === null
+  if (event.type === 'grants-kept') return true
   return event.type === 'reader-noted' || findEntriesRemovedByEvent(book, event).some(({ length }) => length > 0)
 }
 
@@ -175,7 +193,13 @@ export const grantsStatePart: StatePart<
   GrantEvent,
   { readonly secrets: SecretCatalogueState }
 > = {
-  initial: { grants: EMPTY_MAP, grantsByNode: EMPTY_MAP, readers: EMPTY_MAP, readersByNode: EMPTY_MAP },
+  initial: {
+    grants: EMPTY_MAP,
+    grantsByNode: EMPTY_MAP,
+    readers: EMPTY_MAP,
+    readersByNode: EMPTY_MAP,
+    kept: EMPTY_MAP,
+  },
 
   decide: (book: GrantsState, command: GrantEvent): readonly GrantEvent[] =>
     doesEventChangeGrants(book, command) ? [command] : [],
@@ -183,13 +207,19 @@ export const grantsStatePart: StatePart<
   evolve(book: GrantsState, event: GrantEvent): GrantsState {
     if (event.type === 'secret-granted') return setGrant(book, event, { secretId: event.secretId, to: event.to })
     if (event.type === 'reader-noted') return setNodeReader(book, event.reader, event.reader)
+    if (event.type === 'grants-kept') {
+      const { nodeId, secretIds } = event.kept
+      const kept = secretIds.length === 0 ? withoutEntry(book.kept, nodeId) : withEntry(book.kept, nodeId, event.kept)
+      return { ...book, kept }
+    }
     const [grants, readers] = findEntriesRemovedByEvent(book, event)
     const withoutGrants = grants.reduce((rest, grant) => setGrant(rest, grant, null), book)
     if (event.type === 'secret-revoked') return applyGrantRevocation(withoutGrants, event)
     return readers.reduce((rest, reader) => setNodeReader(rest, reader, null), withoutGrants)
   },
 
-  *history({ grants, readers }) {
+  *history({ grants, readers, kept }) {
+    for (const one of valuesOfMap(kept)) yield { type: 'grants-kept', kept: one }
     for (const some of valuesOfMap(grants))
       for (const grant of valuesOfMap(some)) yield { type: 'secret-granted', ...grant }
     for (const some of valuesOfMap(readers))
@@ -211,8 +241,8 @@ export const grantsStatePart: StatePart<
           }
       }
     },
-    *restore({ grants }) {
-      if (grants.size > 0)
+    *restore({ grants, kept }) {
+      if (grants.size + kept.size > 0)
         yield {
           step: {
             kind: 'grant',
@@ -228,6 +258,7 @@ export const grantsStatePart: StatePart<
   kinds: {
     'secret-granted': { effect: 'gives', generation: 3 },
     'reader-noted': { effect: 'gives', generation: 3 },
+    'grants-kept': { effect: 'takes', generation: KEPT_GRANTS_GENERATION },
     // The next three events require only generation (format version) 1, so that an older manager that joins later
     // cannot block them. They occur only after a grant, which already requires generation 3.
     'secret-revoked': { effect: 'takes', generation: 1 },
@@ -239,6 +270,10 @@ export const grantsStatePart: StatePart<
     if (event.type === 'secret-granted') return doesEventChangeGrants(book, event) ? GRANT_SIZE_BYTES : 0
     if (event.type === 'reader-noted')
       return findNodeReader(book, event.reader.secretId, event.reader.nodeId) === null ? NODE_READER_SIZE_BYTES : 0
+    if (event.type === 'grants-kept') {
+      const before = lookUpEntry(book.kept, event.kept.nodeId)?.secretIds.length ?? 0
+      return (event.kept.secretIds.length - before) * GRANT_SIZE_BYTES
+    }
     const [grants, readers] = findEntriesRemovedByEvent(book, event)
     return -grants.length * GRANT_SIZE_BYTES - readers.length * NODE_READER_SIZE_BYTES
   },
