@@ -42,7 +42,7 @@ export const membershipStatePart: StatePart<Membership, MembershipCommand, Membe
         step: {
           kind: 'node',
           id: 'all',
-          why: 'Nodes that were removed since are members again. Remove them. Nodes that joined or renewed since must join again, in an empty data directory',
+          why: 'Nodes that were removed since are members again. Remove them. Nodes that joined or renewed since must join again. If one of those was removed, lost or stolen, rotate the root',
           command: ['node', 'ls'],
         },
       },

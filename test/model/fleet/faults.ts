@@ -1,0 +1,211 @@
+import { rmSync } from 'node:fs'
+import { copyDirectory, type Fleet, HOUR_MS, type Member } from './fleet.ts'
+import type { Machine } from './machine.ts'
+import type { World } from './world.ts'
+
+/** A fault or an operator's action. It resolves when the fault has stopped. */
+type Fault = (fleet: Fleet) => Promise<void>
+
+const [SECOND_MS, MINUTE_MS, DAY_MS] = [1000, 60_000, 24 * HOUR_MS]
+const CLOCK_ERRORS_MS = [10 * SECOND_MS, 4 * MINUTE_MS, 20 * MINUTE_MS, 2 * HOUR_MS, 30 * DAY_MS]
+const DURATIONS_MS = [2 * SECOND_MS, 20 * SECOND_MS, 20 * SECOND_MS, 2 * MINUTE_MS, 2 * MINUTE_MS, 12 * MINUTE_MS]
+/** After this time without an answer, TCP gives a connection up. */
+const TCP_PATIENCE_MS = 15 * MINUTE_MS
+
+const inWords = (ms: number): string => `${ms / 1000} s`
+
+/** Returns how long a fault lasts. A node of the blocks has to join again if its certificate expires meanwhile. */
+function lasting(fleet: Fleet, machine: Machine, fault: string, choices = DURATIONS_MS): number {
+  const ms = fleet.world.pick(choices)
+  fleet.world.note(machine.name, `${fault}, for ${inWords(ms)}`)
+  if (fleet.shape.kind === 'blocks' && ms > 10 * MINUTE_MS) for (const node of fleet.nodes) node.mayLoseIdentity = true
+  return ms
+}
+
+/** Gives a fault one member for itself, so that no other fault stops or starts that member. */
+const onOwn =
+  (group: 'members' | 'nodes' | 'managers', fault: (fleet: Fleet, member: Member) => Promise<void>): Fault =>
+  async (fleet) => {
+    const member = fleet.world.pick(fleet[group])
+    if (member.isBusy) return
+    member.isBusy = true
+    await fault(fleet, member)
+    member.isBusy = false
+  }
+
+async function withWrongClock(fleet: Fleet, { machine }: Member, begin: () => void): Promise<void> {
+  const errorMs = fleet.world.pick(CLOCK_ERRORS_MS) * fleet.world.pick([-1, 1])
+  machine.clockOffsetMs += errorMs
+  fleet.clockErrorMs = Math.max(fleet.clockErrorMs, Math.abs(errorMs), Math.abs(machine.clockOffsetMs))
+  const ms = lasting(fleet, machine, `has its clock off by ${inWords(errorMs)}`)
+  if (fleet.shape.kind === 'blocks' && Math.abs(errorMs) > 10 * MINUTE_MS)
+    for (const node of fleet.nodes) node.mayLoseIdentity = true
+  begin()
+  await fleet.world.sleep(ms)
+  machine.clockOffsetMs -= errorMs
+  fleet.world.note(machine.name, 'has its clock corrected')
+}
+
+async function suspend(world: World, machines: readonly Machine[], ms: number): Promise<void> {
+  for (const machine of machines) machine.isAsleep = true
+  await world.sleep(ms)
+  for (const machine of machines) {
+    const { process } = machine
+    machine.isAsleep = false
+    world.note(machine.name, 'wakes')
+    if (process === null) continue
+    process.monotonicZero += ms
+    if (ms < TCP_PATIENCE_MS) continue
+    process.inbox = process.inbox.filter(({ input }) => input.kind !== 'packet' || input.packet.type !== 'connect')
+    world.network.resetAll(machine)
+  }
+}
+
+async function renew(fleet: Fleet, node: Member): Promise<void> {
+  fleet.world.note('operator', `renews ${node.machine.name}`)
+  if (fleet.shape.kind === 'blocks') await fleet.world.call(node.machine, 'renew')
+  else await fleet.world.call(fleet.anyManager().machine, 'manager.nodes.renew', node.nodeId)
+}
+
+/** Half of the faults meet a renewal, because a renewal writes to the disk and needs its answer. */
+function sometimesRenew(fleet: Fleet, member: Member): void {
+  if (fleet.world.below(2) === 0) void renew(fleet, member.role === 'manager' ? fleet.world.pick(fleet.nodes) : member)
+}
+
+function restart(fleet: Fleet, member: Member): void {
+  fleet.world.note(member.machine.name, 'restarts')
+  void fleet.start(member)
+}
+
+const snapshotOf = ({ machine }: Member): string => `${machine.directory}.snapshot`
+const needsBackup = ({ shape }: Fleet, { role }: Member): boolean => role === 'manager' && shape.kind === 'cluster'
+
+export async function takeSnapshot(fleet: Fleet, member: Member): Promise<void> {
+  fleet.world.note(member.machine.name, 'gets a snapshot')
+  if (needsBackup(fleet, member)) await fleet.world.call(member.machine, 'manager.backup', snapshotOf(member))
+  else copyDirectory(member.machine.directory, snapshotOf(member))
+}
+
+/** Starts a second machine on a copy of a node's directory. */
+function startCopy(fleet: Fleet, { machine, role, options }: Member, name: string, more: object): Member {
+  const { managers, kind } = options
+  const copy = fleet.add(`${name}${fleet.world.machines.length}`, role, { managers, kind, ...more })
+  fleet.world.note(copy.machine.name, `starts on a copy of ${machine.name}`)
+  copyDirectory(machine.directory, copy.machine.directory)
+  void fleet.start(copy)
+  return copy
+}
+
+export const FAULTS = {
+  clockStep: async (fleet) => {
+    const member = fleet.world.pick(fleet.members)
+    await withWrongClock(fleet, member, () => sometimesRenew(fleet, member))
+  },
+
+  bootWithWrongClock: onOwn('members', async (fleet, member) => {
+    await withWrongClock(fleet, member, () => restart(fleet, member))
+  }),
+
+  sleep: onOwn('members', async (fleet, { machine }) => {
+    await suspend(fleet.world, [machine], lasting(fleet, machine, 'sleeps', [...DURATIONS_MS, 65 * MINUTE_MS]))
+  }),
+
+  lostAnswers: async (fleet) => {
+    const { world } = fleet
+    const member = world.pick(fleet.members)
+    const { machine } = member
+    machine.lostAnswers = { from: 1 + world.below(5), isSilent: world.below(2) === 0 }
+    const ms = lasting(fleet, machine, `loses answers: ${JSON.stringify(machine.lostAnswers)}`)
+    sometimesRenew(fleet, member)
+    await world.sleep(ms)
+    machine.lostAnswers = null
+    world.network.resetAll(machine, 'silenced')
+  },
+
+  fullDisk: onOwn('members', async (fleet, member) => {
+    const fill = (isFull: boolean): void => {
+      member.machine.isDiskFull = isFull
+      fleet.world.tell(member.machine, { kind: 'disk', state: { isFull } })
+    }
+    fill(true)
+    member.hasLostFiles = true
+    const ms = lasting(fleet, member.machine, 'has a full disk')
+    if (fleet.world.below(2) === 0) restart(fleet, member)
+    else sometimesRenew(fleet, member)
+    await fleet.world.sleep(ms)
+    fill(false)
+  }),
+
+  kill: onOwn('members', async (fleet, member) => {
+    const { world } = fleet
+    world.tell(member.machine, { kind: 'disk', state: { changesUntilKill: 1 + world.below(6) } })
+    sometimesRenew(fleet, member)
+    await world.sleep(world.pick([3, 8, 15, 6000]))
+    world.kill(member.machine)
+    await world.sleep(lasting(fleet, member.machine, 'is killed'))
+    restart(fleet, member)
+  }),
+
+  snapshot: async (fleet) => {
+    const node = fleet.world.pick(fleet.nodes)
+    await takeSnapshot(fleet, node)
+    await renew(fleet, node)
+  },
+
+  /** The blocks do not promise that a snapshot outlives its root. */
+  restoreNode: onOwn('nodes', async (fleet, node) => {
+    if (fleet.shape.kind === 'blocks' && fleet.hasRotatedRoot) return
+    fleet.world.kill(node.machine)
+    await fleet.world.sleep(lasting(fleet, node.machine, 'is restored from its snapshot'))
+    copyDirectory(snapshotOf(node), node.machine.directory)
+    Object.assign(node, { mayLoseIdentity: true, hasLostFiles: true, mustRefuse: new Set() })
+    restart(fleet, node)
+  }),
+
+  /** The operator repeats the evictions, as the manual says. A node cannot tell a lost root from an impostor's. */
+  restoreManager: onOwn('managers', async (fleet, manager) => {
+    if (fleet.shape.managers > 1 || fleet.hasRotatedRoot || manager.machine.clockOffsetMs !== 0) return
+    const { machine } = manager
+    fleet.world.kill(machine)
+    fleet.world.note(machine.name, 'is restored from its backup')
+    for (const member of fleet.members) member.mayLoseIdentity = member !== manager
+    Object.assign(manager, { hasLostFiles: true, mustRefuse: new Set() })
+    fleet.evicted.clear()
+    if (needsBackup(fleet, manager)) rmSync(machine.directory, { recursive: true, force: true })
+    else copyDirectory(snapshotOf(manager), machine.directory)
+    await fleet.start(manager, { backup: snapshotOf(manager) })
+  }),
+
+  copy: async (fleet) => {
+    const node = fleet.world.pick(fleet.nodes)
+    node.mayLoseIdentity = true
+    const { machine } = startCopy(fleet, node, 'copy', {})
+    await fleet.world.sleep(lasting(fleet, machine, 'runs'))
+    fleet.world.kill(machine)
+  },
+
+  /** In a cluster, the thief stays away from the managers' own ports. So it does not hear of its eviction. */
+  theftAndEviction: async (fleet) => {
+    const node = fleet.world.pick(fleet.nodes)
+    const { nodeId } = node
+    if (!fleet.isUp(node)) return
+    const isCluster = fleet.shape.kind === 'cluster'
+    const thief = startCopy(fleet, node, 'thief', isCluster ? { acceptStaleEvictions: true } : { isThief: true })
+    thief.machine.allowedPorts = [8080, 8443]
+    fleet.thieves.push(thief)
+    for (const { machine } of fleet.thieves.splice(0, fleet.thieves.length - 2)) fleet.world.kill(machine)
+    node.mayLoseIdentity = true
+    fleet.stolen.add(nodeId)
+    await fleet.world.sleep(fleet.world.pick([10, 5000]))
+    await fleet.evict(nodeId)
+  },
+
+  rotateRoot: async (fleet) => await fleet.rotateRoot(),
+} satisfies Record<string, Fault>
+
+/** The host of all machines sleeps. */
+export async function suspendAll(fleet: Fleet): Promise<void> {
+  const { world, replayer } = fleet
+  const ms = lasting(fleet, replayer, 'sleeps with all other machines', [40 * MINUTE_MS, 2 * DAY_MS, 20 * DAY_MS])
+  await suspend(world, world.machines, ms)
+}

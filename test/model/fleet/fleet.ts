@@ -1,0 +1,186 @@
+import { cpSync, existsSync, lstatSync, rmSync } from 'node:fs'
+import type { Failure, Machine, Report } from './machine.ts'
+import { BALANCER, type World } from './world.ts'
+
+export const HOUR_MS = 3_600_000
+const UNLOCK_KEY = `SWMKEY-1-${Buffer.alloc(32, 7).toString('base64').slice(0, -1)}`
+
+export interface Shape {
+  /** `cluster` runs `openManager`, `openNode` and `openAgent`. `blocks` runs `openCa` and `openIdentity`. */
+  readonly kind: 'cluster' | 'blocks'
+  /** One manager with a directory, or two replicas with a database. */
+  readonly managers: 1 | 2
+}
+
+export interface Member {
+  readonly machine: Machine
+  readonly role: 'manager' | 'worker' | 'agent'
+  readonly options: Record<string, unknown>
+  nodeId: string
+  isOpen: boolean
+  /** The code with which the program has ended. */
+  end: Failure | null
+  /** Whether a fault allows that the member has to join again. */
+  mayLoseIdentity: boolean
+  /** Whether the disk was full or restored in this round of faults. */
+  hasLostFiles: boolean
+  /** Whether a fault is stopping or starting the member. */
+  isBusy: boolean
+  /** The evicted nodes that this server must refuse. */
+  mustRefuse: Set<string>
+  /** The proofs that this server has accepted. */
+  readonly proofs: Set<string>
+}
+
+export function copyDirectory(from: string, to: string): void {
+  rmSync(to, { recursive: true, force: true })
+  if (existsSync(from)) cpSync(from, to, { recursive: true, filter: (path) => !lstatSync(path).isSocket() })
+}
+
+/** The programs on the machines, and the facts that the laws need. */
+export class Fleet {
+  readonly managers: Member[] = []
+  readonly nodes: Member[] = []
+  /** Machines with the key of an evicted node. */
+  readonly thieves: Member[] = []
+  /** Each id that a node has had. The operator evicts those that no machine has. */
+  readonly ids = new Set<string>()
+  /** The ids that the operator wants to evict, although a machine has them. */
+  readonly stolen = new Set<string>()
+  /** The ids whose eviction a manager has confirmed. */
+  readonly evicted = new Set<string>()
+  hasRotatedRoot = false
+  needsNewRoot = false
+  /** The largest error of a clock in this round of faults. */
+  clockErrorMs = 0
+  readonly world: World
+  readonly shape: Shape
+  readonly replayer: Machine
+
+  constructor(world: World, shape: Shape) {
+    this.world = world
+    this.shape = shape
+    this.replayer = world.add('replayer')
+  }
+
+  get members(): Member[] {
+    return [...this.managers, ...this.nodes]
+  }
+
+  add(name: string, role: Member['role'], options: Member['options']): Member {
+    const machine = this.world.add(name)
+    const state = { nodeId: '', isOpen: false, end: null, mayLoseIdentity: false, hasLostFiles: false, isBusy: false }
+    const member: Member = { machine, role, options, ...state, mustRefuse: new Set(), proofs: new Set() }
+    machine.onReport = (report) => this.#onReport(member, report)
+    return member
+  }
+
+  #onServed({ machine, mustRefuse, proofs }: Member, nodeId: string, proof?: string): void {
+    if (mustRefuse.has(nodeId)) this.world.fail(`${machine.name} has served the evicted node ${nodeId}`)
+    if (proof === undefined) return
+    if (proofs.has(proof)) this.world.fail(`${machine.name} has accepted a proof twice`)
+    proofs.add(proof)
+  }
+
+  #onIdentity(member: Member, nodeId: string): void {
+    const { machine, nodeId: former } = member
+    if (nodeId === former) return
+    this.world.note(machine.name, `is the node ${nodeId}`)
+    if (member.role !== 'manager') this.ids.add(nodeId)
+    Object.assign(member, { nodeId, mustRefuse: new Set() })
+    if (former !== '' && !member.mayLoseIdentity) this.world.fail(`${machine.name} has lost its identity for no cause`)
+  }
+
+  #onReport(member: Member, report: Report): void {
+    if (report.kind === 'served') this.#onServed(member, report.nodeId, report.proof)
+    else if (report.kind === 'ended') this.#end(member, report)
+    else if (report.kind === 'asks-for-token') void this.#bringToken(member.machine)
+    else this.#onIdentity(member, report.nodeId)
+  }
+
+  #end(member: Member, end: Failure): void {
+    this.world.note(member.machine.name, `has ended with ${end.code} ${end.message ?? ''}`)
+    member.end = end
+    this.world.kill(member.machine)
+  }
+
+  async #bringToken(machine: Machine): Promise<void> {
+    const { process } = machine
+    const token = await this.invite()
+    if (token === undefined) await this.world.sleep(10_000)
+    if (machine.process !== process) return
+    if (token === undefined) await this.#bringToken(machine)
+    else this.world.tell(machine, { kind: 'token', token })
+  }
+
+  isUp({ isOpen, machine }: Member): boolean {
+    return isOpen && machine.process !== null && !machine.isAsleep
+  }
+
+  /** A manager that runs, if there is one. */
+  anyManager(): Member {
+    const running = this.managers.filter((member) => this.isUp(member))
+    return this.world.pick(running.length > 0 ? running : this.managers)
+  }
+
+  async invite(): Promise<string | undefined> {
+    return (await this.world.call<string>(this.anyManager().machine, 'invite')).value
+  }
+
+  async start(member: Member, more = {}): Promise<void> {
+    const { machine, role, options } = member
+    const program = `${this.shape.kind}.${role === 'manager' ? 'manager' : 'node'}`
+    Object.assign(member, { isOpen: false, end: null })
+    // The threat model allows a second use of a proof after such a restart.
+    const keepsLastProof = options['database'] === undefined && !member.hasLostFiles
+    if (this.clockErrorMs > (keepsLastProof ? HOUR_MS / 4 : 0)) member.proofs.clear()
+    const { failure } = await this.world.boot(machine, program, { ...options, ...more, directory: machine.directory })
+    if (failure === undefined) member.isOpen = true
+    else if (failure.code !== 'OFF') this.#end(member, failure)
+  }
+
+  /** Evicts a node. The manager that confirms it must refuse the node from then on. */
+  async evict(nodeId: string): Promise<void> {
+    const manager = this.anyManager()
+    const { failure } = await this.world.call(manager.machine, 'evict', nodeId)
+    this.world.note('operator', `evicts ${nodeId} at ${manager.machine.name}: ${failure?.code ?? 'done'}`)
+    if (failure === undefined) manager.mustRefuse.add(nodeId)
+    if (failure === undefined || failure.code === 'NOT_FOUND') this.evicted.add(nodeId)
+    // A restored manager cannot evict a node that it does not know. The manual then asks for a new root.
+    if (failure?.code === 'NOT_FOUND' && this.stolen.has(nodeId)) this.needsNewRoot = true
+  }
+
+  async rotateRoot(): Promise<void> {
+    this.hasRotatedRoot = true
+    const { failure } = await this.world.call(this.anyManager().machine, 'rotateRoot')
+    this.world.note('operator', `rotates the root: ${failure?.code ?? 'begun'}`)
+    if (failure === undefined) this.needsNewRoot = false
+  }
+
+  async found(): Promise<void> {
+    const { world, shape } = this
+    const database = shape.managers === 2 ? world.add('database') : undefined
+    if (database !== undefined) await world.boot(database, 'database.database')
+    if (shape.kind === 'cluster') await world.boot(this.replayer, 'replay.replayer')
+    const options = { front: BALANCER, unlockKey: UNLOCK_KEY, database: database?.address, lifetimeMs: HOUR_MS }
+    for (let count = 1; count <= shape.managers; count += 1) {
+      const manager = this.add(`manager${count}`, 'manager', options)
+      this.managers.push(manager)
+      world.behindBalancer.push(manager.machine)
+      await this.start(manager)
+    }
+    if (shape.kind === 'cluster') {
+      await world.call(this.anyManager().machine, 'manager.settings.update', { nodeCertificateLifetimeMs: HOUR_MS })
+      const [byUrl, byPort] = [[`http://${BALANCER}/leastwise`], [`${BALANCER}:4242`]]
+      this.nodes.push(
+        this.add('worker', 'worker', { kind: 'worker', managers: byPort }),
+        this.add('agent1', 'agent', { managers: byUrl, asksForTokens: true }),
+        this.add('agent2', 'agent', { managers: byPort }),
+      )
+    } else this.nodes.push(...['node1', 'node2'].map((name) => this.add(name, 'agent', { managers: [BALANCER] })))
+    for (const node of this.nodes) {
+      node.options['token'] = await this.invite()
+      await this.start(node)
+    }
+  }
+}

@@ -1,0 +1,79 @@
+// An orchestrator on the blocks, as the manual shows it.
+import https from 'node:https'
+import { text } from 'node:stream/consumers'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { failureOf, report } from './outbox.mjs'
+import { load } from './packages.mjs'
+import { listenerOf, send } from './requests.mjs'
+
+const { openCa, openIdentity } = await load('identity/node')
+const { openJoinTokens } = await load('tokens/node')
+const POLL_MS = 20_000
+
+const reportFailure = (during, error) => report('event', { event: JSON.stringify({ during, ...failureOf(error) }) })
+
+function serve(me, routes) {
+  const all = { '/': (request) => report('served', { nodeId: me.peerOf(request).nodeId }), ...routes }
+  const listener = listenerOf(async (request) => await all[request.url](request))
+  https.createServer(me.serverOptions(), listener).listen(8443)
+}
+
+/** The program ends with these codes, as the manual advises. */
+const ENDS = ['IDENTITY_EXPIRED', 'PEER_EVICTED', 'NODE_EVICTED', 'PEER_UNTRUSTED']
+
+function onFailure(during, error) {
+  reportFailure(during, error)
+  if (ENDS.includes(error.code)) report('ended', failureOf(error))
+}
+
+export async function manager({ directory, database, unlockKey, lifetimeMs }) {
+  const home = database === undefined ? { directory } : { store: (await import('./database.mjs')).blockStore(database) }
+  const ca = await openCa({ ...home, unlockKey, lifetimeMs })
+  const trustBundle = ca.rotateRoot === undefined ? ca.trustBundle : () => ca.trustBundle
+  const tokens = await openJoinTokens({ ...home, unlockKey, trustBundle })
+  const me = await openIdentity({ directory, unlockKey, ca, onRenewalFailed: (error) => onFailure('renewal', error) })
+  serve(me, {
+    '/join': async (request) => {
+      const { csr, token } = JSON.parse(await text(request))
+      return await ca.sign(csr, await tokens.redeem(token, { csr }))
+    },
+    '/renew': async (request) => await ca.sign(await text(request), me.peerOf(request)),
+    '/list': async (request) => me.peerOf(request) && (await ca.evictions()),
+  })
+  report('opened', { nodeId: me.nodeId })
+  return {
+    evict: ca.evict,
+    rotateRoot: ca.rotateRoot,
+    invite: async () => JSON.stringify([(await tokens.create({ role: 'worker' })).token, ca.trustBundle]),
+    close: async () => {
+      for (const block of [me, tokens, ca]) await block.close()
+    },
+  }
+}
+
+/** A thief has a copy of a directory. It ignores its eviction, and it keeps asking for certificates. */
+export async function node({ directory, managers: [host], token: invitation = '[]', isThief }) {
+  const [token, trustBundle] = JSON.parse(invitation)
+  const post = async (path, body, { agent }) =>
+    await send(`https://${host}:8443${path}`, { agent, method: 'POST' }, body)
+  const fail = isThief ? reportFailure : onFailure
+  const me = await openIdentity({
+    directory,
+    ...(token === undefined ? {} : { token, trustBundle }),
+    join: async (csr, via) => await post('/join', JSON.stringify({ csr, token }), via),
+    renew: async (csr, via) => await post('/renew', csr, via),
+    onRenewed: () => report('event', { event: '"renewed"' }),
+    onRenewalFailed: (error) => fail('renewal', error),
+  })
+  serve(me, {})
+  report('opened', { nodeId: me.nodeId })
+  const poll = async () => await me.updateEvictions(await post('/list', '', me.clientOptions()))
+  void (async () => {
+    for (; ; await sleep(POLL_MS)) await poll().catch((error) => fail('poll', error))
+  })()
+  return {
+    close: me.close,
+    renew: me.renewNow,
+    callWithTls: async (to, role) => await send(`https://${to}:8443/`, me.clientOptions({ role })),
+  }
+}
