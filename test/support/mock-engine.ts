@@ -78,6 +78,10 @@ export class MockEngine {
   readonly requests: string[] = []
   /** The error with which each start fails; null for none. */
   startError: string | null = null
+  /** The labels of the named volumes. A container creates the volumes that it mounts. */
+  readonly volumes = new Map<string, object | null>()
+  /** The modes of the files in all containers, by the last part of their paths. */
+  readonly fileModes = new Map<string, number>()
   readonly #sockets = new Set<Socket>()
   readonly #server = createServer((request, response) => void this.#serve(request, response)).on(
     'connection',
@@ -149,7 +153,10 @@ export class MockEngine {
   }
   #act(name: string, action: string, query: URLSearchParams, response: ServerResponse): void {
     const container = this.containers.get(name)
-    if (container === undefined || action === 'archive') answer(response, 404, { message: 'No such container' })
+    const mode = this.fileModes.get(query.get('path')?.split('/').at(-1) ?? '')
+    if (mode !== undefined)
+      response.writeHead(200, { 'x-docker-container-path-stat': btoa(JSON.stringify({ mode })) }).end()
+    else if (container === undefined || action === 'archive') answer(response, 404, { message: 'No such container' })
     else if (action === 'json')
       answer(response, 200, { State: { Running: container.isRunning, ExitCode: container.exitCode, Pid: 0 } })
     else if (action === 'exec') answer(response, 201, { Id: name })
@@ -169,6 +176,20 @@ export class MockEngine {
       answer(response, 204)
     }
   }
+  #volume(name: string, body: string, response: ServerResponse): void {
+    const { Name = name, Labels = null } = JSON.parse(body || '{}') as { Name?: string; Labels?: object }
+    if (name === 'create' && !this.volumes.has(Name)) this.volumes.set(Name, Labels)
+    const found = { Name, Driver: 'local', Mountpoint: `/volumes/${Name}`, Labels: this.volumes.get(Name) }
+    if (this.volumes.has(Name)) answer(response, 200, found)
+    else answer(response, 404, { message: 'no such volume' })
+  }
+  #create(name: string, body: string, response: ServerResponse): void {
+    const config = JSON.parse(body) as MockConfig
+    this.containers.set(name, new MockContainer(config))
+    for (const { Source } of config.HostConfig?.Mounts ?? [])
+      if (!Source.startsWith('/') && !this.volumes.has(Source)) this.volumes.set(Source, null)
+    answer(response, 201, { Id: mockDigestOf(body).slice('sha256:'.length) })
+  }
   async #serve(request: IncomingMessage, response: ServerResponse): Promise<void> {
     const body = await text(request).catch(() => '')
     const { oldest, newest } = this.versions
@@ -187,6 +208,7 @@ export class MockEngine {
     const [, kind, name = '', action = ''] = pathname.split('/')
     if (pathname === '/images/create') this.#pull(query, request, response)
     else if (pathname === '/events') this.#watch(query, response)
+    else if (kind === 'volumes') this.#volume(name, body, response)
     else if (kind === 'images') {
       const reference = pathname.slice('/images/'.length, -'/json'.length)
       const config = this.images.get(reference)
@@ -195,9 +217,7 @@ export class MockEngine {
       const code = this.containers.get(name)?.execCode
       if (code !== null) answer(response, 200, { Running: false, ExitCode: code })
     } else if (name === 'json') answer(response, 200, this.#list(query))
-    else if (name === 'create') {
-      this.containers.set(query.get('name') ?? '', new MockContainer(JSON.parse(body) as MockConfig))
-      answer(response, 201, { Id: mockDigestOf(body).slice('sha256:'.length) })
-    } else this.#act(name, action, query, response)
+    else if (name === 'create') this.#create(query.get('name') ?? '', body, response)
+    else this.#act(name, action, query, response)
   }
 }

@@ -1,64 +1,11 @@
 import { once } from 'node:events'
 import { type AddressInfo, createServer } from 'node:net'
-import { join } from 'node:path'
-import { type ContainerOptions, type NewService, openManager, openNode } from '@leastwise/cluster'
-import { describe, expect, it, onTestFinished } from 'vitest'
+import { describe, expect, it } from 'vitest'
 import { formatServiceProgress } from '../../../packages/cli/src/output/service-table.ts'
-import { operate, withOptions } from '../../cluster/support/operator-command.ts'
 import { tmpfsMissing } from '../../secrets/tmpfs-root.ts'
-import { type MockContainer, MockEngine, mockDigestOf } from '../../support/mock-engine.ts'
-import { tempDir } from '../../support/temp-dir.ts'
+import { mockDigestOf } from '../../support/mock-engine.ts'
 import { until } from '../../support/until.ts'
-
-const NAME = 'registry.test/db'
-const imageOf = (content: string): string => `${NAME}@${mockDigestOf(content)}`
-
-/** A manager, and workers that each have a mock engine. The tag `1` holds the image `first`. */
-async function startCluster() {
-  const directory = tempDir()
-  const data = join(directory, 'manager')
-  const manager = await openManager({ directory: data, listen: '127.0.0.1:0' })
-  onTestFinished(manager.close)
-  const engines: MockEngine[] = []
-  const pushed = new Map<string, string>()
-  const push = (tag: string, content: string): void => {
-    for (const version of [tag, mockDigestOf(content)]) pushed.set(`${NAME}:${version}`, mockDigestOf(content))
-    for (const { registry } of engines) for (const [image, digest] of pushed) registry.set(image, digest)
-  }
-  const addWorker = async (options: Partial<ContainerOptions> = {}) => {
-    const engine = await MockEngine.start()
-    const name = String(engines.push(engine))
-    for (const [image, digest] of pushed) engine.registry.set(image, digest)
-    const { token } = await manager.tokens.create({ role: 'worker' })
-    const open = async (containers: Partial<ContainerOptions>) => {
-      const settings = { directory: join(directory, name), managers: [manager.address], token }
-      const node = await openNode({ ...settings, containers: { socket: engine.socket, ...containers } })
-      onTestFinished(node.close)
-      await until('the worker is ready', () => manager.nodes.inspect(node.id).state === 'ready')
-      return node
-    }
-    const node = await open(options)
-    return { engine, id: node.id, close: node.close, open }
-  }
-  const running = (): readonly MockContainer[] =>
-    engines.flatMap(({ containers }) => [...containers.values()].filter(({ isRunning }) => isRunning))
-  push('1', 'first')
-  return {
-    manager,
-    push,
-    addWorker,
-    running,
-    apply: async (fields: Partial<NewService> = {}) =>
-      await manager.services.apply({ name: 'db', image: `${NAME}:1`, monitorMs: 0, stopGraceMs: 0, ...fields }),
-    settled: async () => await manager.services.settled('db'),
-    reason: async (text: string) =>
-      await until(`the reason "${text}"`, () => manager.services.inspect('db').reason?.includes(text) === true),
-    /** Resolves with the running container that is not among `known`. */
-    next: async (...known: readonly MockContainer[]) =>
-      await until('a new container', () => running().find((one) => !known.includes(one)) ?? null),
-    cli: async (line: string) => await operate(withOptions(line.split(' '), '--data', data), '', 'leastwise'),
-  }
-}
+import { imageOf, NAME, startCluster } from './container-bed.ts'
 
 describe.skipIf(tmpfsMissing() !== null)('updates of services with an image', () => {
   it('an update to a missing image stops without a signal to the only copy, and leaves no task behind', async () => {

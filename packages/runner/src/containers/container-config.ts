@@ -76,7 +76,11 @@ interface ContainerConfigInputs {
   readonly settings: Pick<ContainerSettings, 'init' | 'network'>
   readonly endpoints: ServiceEndpoints
   readonly volumes: readonly ServiceVolume[]
+  /** Subdirectories of the volumes, each as `SOURCE:TARGET`. */
+  readonly binds: readonly string[]
 }
+
+export const toVolumeMount = ({ name, path }: ServiceVolume): object => ({ Type: 'volume', Source: name, Target: path })
 
 /** Returns the command that the engine runs for a task. */
 export function containerCommandOf({ container }: Task, image: PulledImage): ContainerCommand {
@@ -129,8 +133,9 @@ export function toContainerConfig({ id, container }: Task, facts: ContainerConfi
       // `Mounts` is used because, unlike `Binds`, it fails if the directory does not exist for the engine.
       Mounts: [
         { Type: 'bind', Source: directory, Target: SECRETS_DIRECTORY, ReadOnly: true },
-        ...facts.volumes.map(({ name, path }) => ({ Type: 'volume', Source: name, Target: path })),
+        ...facts.volumes.map(toVolumeMount),
       ],
+      ...(facts.binds.length === 0 ? {} : { Binds: facts.binds }),
       // Output and core dumps may hold secrets, so neither reaches the engine's disk.
       LogConfig: { Type: 'none' },
       Ulimits: [{ Name: 'core', Soft: 0, Hard: 0 }],

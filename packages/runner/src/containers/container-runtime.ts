@@ -1,46 +1,15 @@
-import { join } from 'node:path'
-import { isDeepStrictEqual } from 'node:util'
 import { type ContainerOptions, type DeliveryMount, type EngineReporter, type RegistryLogin } from '@leastwise/agent'
 import type { Clock } from '@leastwise/base'
-import { type AnnounceNodeEvent, ClusterError, createSharedAbortController, toPublicError } from '@leastwise/contract'
-import type { Task } from '@leastwise/swarm'
+import { type AnnounceNodeEvent, createSharedAbortController } from '@leastwise/contract'
 import { parseImage } from '@leastwise/trust'
-import {
-  CONTAINER_OWNER_LABELS,
-  containerCommandOf,
-  containerNameOf,
-  toContainerConfig,
-  validateContainerTask,
-} from './container-config.ts'
 import { openContainerFileMounts } from './container-files.ts'
 import { parseContainerOptions } from './container-options.ts'
-import { createVolumeReservations, grantVolumes } from './container-volumes.ts'
+import { createContainerPreparer, type PrepareContainerTask } from './container-preparer.ts'
 import { createEngineApi } from './engine-api.ts'
 import { watchEngine } from './engine-watch.ts'
 import { guardAgainstLeftovers } from './leftover-containers.ts'
-import { pullImage, withDefaultPortOf } from './pull-image.ts'
 import { checkRegistryLogins, findRegistryLogin } from './registry-logins.ts'
 import { createContainerRemover, createOwnerLabels, listWorkerContainers } from './remove-containers.ts'
-import { type RunningContainer, runContainer } from './run-container.ts'
-import { createEndpointGrants } from './service-endpoints.ts'
-
-/** A container task that is ready to start: its image is present in the engine. */
-export interface PreparedContainer {
-  /** The image reference with a digest, or the image's id in the container engine. */
-  readonly image: string
-  /** The mount for the task's secret files. The files must be written before `start` is called. */
-  readonly mount: DeliveryMount
-  /** For the copy of a service, `ready` resolves when the container has passed its health check. It may never resolve. */
-  readonly start: () => Promise<RunningContainer & { readonly ready?: Promise<void> }>
-}
-
-/** What the operators' signatures allow for a task. */
-interface AllowedImage {
-  /** The verified image reference. Without content trust, this is the reference in the task. */
-  readonly image: string
-  /** False if the operators have signed another image for the task's service. */
-  readonly isImageOfService: boolean
-}
 
 /** Runs the containers of one node. */
 export interface ContainerRuntime {
@@ -49,12 +18,7 @@ export interface ContainerRuntime {
   readonly engine: EngineReporter
   /** Returns the login for the registry of an image, if the worker has one. */
   readonly loginFor: (image: string) => Promise<RegistryLogin | undefined>
-  /**
-   * Validates a task, and pulls its image.
-   *
-   * @param signal - Cancels the pull and the start.
-   */
-  readonly prepare: (task: Task, allowed: AllowedImage, signal: AbortSignal) => Promise<PreparedContainer>
+  readonly prepare: PrepareContainerTask
   /** Closes the container runtime. Call this function after the tasks were killed and their files were wiped. */
   readonly close: () => void
 }
@@ -107,65 +71,9 @@ export async function connectContainerEngine(
     })
     /** The tasks that may have a container whose removal has not begun. */
     const active = new Set<string>()
-    const grantEndpoints = createEndpointGrants(settings)
-    const reserveVolumes = createVolumeReservations(api, CONTAINER_OWNER_LABELS.run)
     const engine = watchEngine(api, settings, { clock, signal: closed.signal })
-
-    const prepare: ContainerRuntime['prepare'] = async (task, { image: reference, isImageOfService }, cancelled) => {
-      const taskId = task.id
-      validateContainerTask(task)
-      const endpoints = grantEndpoints(task, isImageOfService)
-      const volumes = grantVolumes(settings.volumes, task, isImageOfService)
-      const wanted = parseImage(reference)
-      if (wanted === null)
-        throw new ClusterError('TASK_INVALID', 'the image of the task has no valid name; write REGISTRY/NAME:TAG')
-      const warn = (error: unknown): void => {
-        announce({ event: 'container-engine-failed', taskId, ...toPublicError(error) })
-      }
-      const login = async (): Promise<RegistryLogin | undefined> => await loginFor(reference)
-      const pulledName = withDefaultPortOf(task.container.image, wanted.name)
-      const image = await pullImage(
-        { ...wanted, name: pulledName },
-        { api, login, onStale: warn, clock, signal: cancelled },
-      )
-      const start: PreparedContainer['start'] = async () => {
-        const name = containerNameOf(taskId, owner.run)
-        const reservation = await reserveVolumes(volumes, cancelled)
-        const command = containerCommandOf(task, image)
-        active.add(taskId)
-        const running = await runContainer({
-          api,
-          name,
-          config: toContainerConfig(task, {
-            image,
-            directory: join(files.own.root, taskId),
-            owner,
-            settings,
-            endpoints,
-            volumes,
-          }),
-          command,
-          stopSignal: image.stopSignal,
-          remove: async () => {
-            active.delete(taskId)
-            await remover.remove({ task: taskId, run: owner.run })
-            reservation[Symbol.dispose]()
-          },
-          onEngineLost: warn,
-          clock,
-          signal: cancelled,
-          closed: closed.signal,
-        })
-        if (task.slot === 0) return running
-        const check = settings.noHealthCheck.includes(task.serviceName) ? null : image.healthCheck
-        const hasOwnCommand = !isDeepStrictEqual(command.words, [...image.entryPoint, ...image.command])
-        const ready = new Promise<void>((resolve) => {
-          engine.watchCopy(task, { name, check, hasOwnCommand, exited: running.exited }, resolve)
-        })
-        return { ...running, ready }
-      }
-      return { image: image.reference, mount: files.own, start }
-    }
+    const parts = { api, settings, owner, remover, engine, active, loginFor, announce, clock }
+    const prepare = createContainerPreparer({ ...parts, mount: files.own, closed: closed.signal })
     return {
       mount: files.all,
       engine,

@@ -15,8 +15,9 @@ export interface ServiceVolume {
 // Limit (Secrets and tasks): volumes of a worker | $ | `USAGE`
 const MAX_VOLUMES = 64
 const VOLUME_PATTERN = /^([a-z][\da-z-]{0,39})=(?:([\dA-Za-z][\w.-]{1,127}):)?(\/[^\p{C}:]*)$/u
-/** The root of the container, and the directory of its secrets. */
-const RESERVED_PATH_PATTERN = /^(?:\/run\/secrets(?:\/.*)?)?$/
+
+/** Whether a path is the root of the container, or in the directory of its secrets. */
+export const isReservedPath = (path: string): boolean => /^(?:\/|\/run\/secrets(?:\/.*)?)?$/.test(path)
 
 function parseVolume(text: string): ServiceVolume {
   const [, service, name, given = ''] = VOLUME_PATTERN.exec(text.trim()) ?? []
@@ -26,7 +27,7 @@ function parseVolume(text: string): ServiceVolume {
       'USAGE',
       `${JSON.stringify(text)} is not a volume; write SERVICE=[VOLUME_NAME:]PATH, with an absolute path in the container`,
     )
-  if (RESERVED_PATH_PATTERN.test(path))
+  if (isReservedPath(path))
     throw new ClusterError('USAGE', 'a volume cannot be at / or in /run/secrets; choose another path')
   return { service, name: name ?? `leastwise-${service}`, path }
 }

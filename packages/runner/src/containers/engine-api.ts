@@ -59,6 +59,10 @@ export function parseJsonOrNull(text: string): unknown {
   }
 }
 
+/** Returns the description of a file in a container, from the headers of its archive; null if there is none. */
+export const readPathStat = ({ headers }: IncomingMessage): unknown =>
+  parseJsonOrNull(Buffer.from(String(headers['x-docker-container-path-stat']), 'base64').toString())
+
 /** Shortens an error message of the engine to one line. The message may contain text from an image registry. */
 export const shortenEngineMessage = (message: string): string =>
   message.replace(/\p{C}+/gu, ' ').slice(0, MAX_ENGINE_MESSAGE_CHARS)

@@ -1,12 +1,8 @@
 import type { AdmittedTask, ContainerOptions } from '@leastwise/agent'
 import { ClusterError, isContainerTask } from '@leastwise/contract'
 import type { Task } from '@leastwise/swarm'
-import type {
-  ContainerEngineDependencies,
-  ContainerRuntime,
-  OpenContainerRuntime,
-  PreparedContainer,
-} from './container-runtime.ts'
+import type { PreparedContainer } from './container-preparer.ts'
+import type { ContainerEngineDependencies, ContainerRuntime, OpenContainerRuntime } from './container-runtime.ts'
 
 // Every node loads this file. The other files of this folder are loaded only by a node that has a container engine.
 

@@ -14,6 +14,7 @@ import {
   shortenEngineMessage,
 } from './engine-api.ts'
 import { type HealthCheck, readHealthCheck } from './health-check.ts'
+import { readImageVolumes } from './image-volumes.ts'
 import { registryHostOf } from './registry-logins.ts'
 
 /** An image that the engine has. */
@@ -28,6 +29,8 @@ export interface PulledImage {
   readonly env: readonly string[]
   readonly stopSignal: string
   readonly healthCheck: HealthCheck | null
+  /** The paths of the image's `VOLUME`s. */
+  readonly volumes: readonly string[]
 }
 
 interface PullOptions {
@@ -76,6 +79,7 @@ async function inspectImage(reference: string, { api, signal }: PullOptions) {
     env: stringsIn(getNestedField(body, 'Config', 'Env')),
     stopSignal: stringOrNull(getNestedField(body, 'Config', 'StopSignal')) ?? 'SIGTERM',
     healthCheck: readHealthCheck(getNestedField(body, 'Config')),
+    volumes: readImageVolumes(getNestedField(body, 'Config', 'Volumes')),
   }
   return { id, image }
 }

@@ -1,6 +1,6 @@
 import { posix } from 'node:path'
 import { buffer } from 'node:stream/consumers'
-import { type EngineApi, getNestedField, isSuccessStatus, parseJsonOrNull } from './engine-api.ts'
+import { type EngineApi, getNestedField, isSuccessStatus, readPathStat } from './engine-api.ts'
 
 /** What the command of a container and its start scripts show. */
 export interface ContainerStart {
@@ -54,9 +54,9 @@ export const createContainerFileReader =
   async (path) => {
     const request = { path: `/containers/${name}/archive`, query: { path }, signal }
     // The engine starts a process for each archive, but not for its headers alone.
-    const { statusCode, headers } = (await api.stream({ method: 'HEAD', ...request })).resume()
-    if (!isSuccessStatus(statusCode)) return null
-    const stat = parseJsonOrNull(Buffer.from(String(headers['x-docker-container-path-stat']), 'base64').toString())
+    const response = (await api.stream({ method: 'HEAD', ...request })).resume()
+    if (!isSuccessStatus(response.statusCode)) return null
+    const stat = readPathStat(response)
     const [link, size, mode] = ['linkTarget', 'size', 'mode'].map((field) => getNestedField(stat, field))
     if (typeof link === 'string' && link !== '') return { text: '', target: link }
     if (!(Number(size) <= MAX_SCRIPT_BYTES && Number(mode) < FIRST_SPECIAL_MODE)) return { text: '', target: '' }

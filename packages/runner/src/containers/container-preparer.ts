@@ -1,0 +1,149 @@
+import { join } from 'node:path'
+import type { DeliveryMount, RegistryLogin } from '@leastwise/agent'
+import type { Clock } from '@leastwise/base'
+import { type AnnounceNodeEvent, ClusterError, toPublicError, warnOnce } from '@leastwise/contract'
+import type { Task } from '@leastwise/swarm'
+import { parseImage } from '@leastwise/trust'
+import { bindCoveredPaths } from './bind-covered-paths.ts'
+import { createSuccessorCheck } from './check-successor.ts'
+import {
+  CONTAINER_OWNER_LABELS,
+  type ContainerOwner,
+  containerCommandOf,
+  containerNameOf,
+  toContainerConfig,
+  validateContainerTask,
+} from './container-config.ts'
+import type { ContainerSettings } from './container-options.ts'
+import { createVolumeReservations, grantVolumes, type ServiceVolume } from './container-volumes.ts'
+import type { EngineApi } from './engine-api.ts'
+import type { EngineWatch } from './engine-watch.ts'
+import { listCoveredPaths, listRescueVolumes } from './image-volumes.ts'
+import { type PulledImage, pullImage, withDefaultPortOf } from './pull-image.ts'
+import type { ContainerRemover } from './remove-containers.ts'
+import { type RunningContainer, runContainer } from './run-container.ts'
+import { createEndpointGrants } from './service-endpoints.ts'
+import { createTrialContainers } from './trial-container.ts'
+
+/** A container task that is ready to start: its image is present in the engine. */
+export interface PreparedContainer {
+  /** The image reference with a digest, or the image's id in the container engine. */
+  readonly image: string
+  /** The mount for the task's secret files. The files must be written before `start` is called. */
+  readonly mount: DeliveryMount
+  /** For the copy of a service, `ready` resolves when the container has passed its health check. It may never resolve. */
+  readonly start: () => Promise<RunningContainer & { readonly ready?: Promise<void> }>
+}
+
+/** What the operators' signatures allow for a task. */
+interface AllowedImage {
+  /** The verified image reference. Without content trust, this is the reference in the task. */
+  readonly image: string
+  /** False if the operators have signed another image for the task's service. */
+  readonly isImageOfService: boolean
+}
+
+/**
+ * Validates a task, and pulls its image.
+ *
+ * @param signal - Cancels the pull and the start.
+ */
+export type PrepareContainerTask = (
+  task: Task,
+  allowed: AllowedImage,
+  signal: AbortSignal,
+) => Promise<PreparedContainer>
+
+interface ContainerPreparerParts {
+  readonly api: EngineApi
+  readonly settings: ContainerSettings
+  readonly owner: ContainerOwner
+  readonly remover: ContainerRemover
+  readonly engine: EngineWatch
+  /** The mount for the secret files of containers. */
+  readonly mount: DeliveryMount
+  /** The tasks that may have a container whose removal has not begun. */
+  readonly active: Set<string>
+  readonly loginFor: (image: string) => Promise<RegistryLogin | undefined>
+  readonly announce: AnnounceNodeEvent
+  readonly clock: Clock
+  /** Aborts when the worker has ended. */
+  readonly closed: AbortSignal
+}
+
+function withRescueVolumes(volumes: readonly ServiceVolume[], image: PulledImage): readonly ServiceVolume[] {
+  const rescued = listRescueVolumes(volumes, image.volumes)
+  for (const { service, name, path } of rescued)
+    warnOnce(
+      'LEASTWISE_CONTAINER',
+      `The image of the service ${service} has the VOLUME ${path}, which no --container-volume keeps. Its files go into the volume ${name}. To keep them by choice, give --container-volume ${service}=${name}:${path}`,
+    )
+  return [...volumes, ...rescued]
+}
+
+export function createContainerPreparer(parts: ContainerPreparerParts): PrepareContainerTask {
+  const { api, settings, owner, remover, engine, mount, active, announce, clock, closed } = parts
+  const grantEndpoints = createEndpointGrants(settings)
+  const reserveVolumes = createVolumeReservations(api, CONTAINER_OWNER_LABELS.run)
+  const createTrial = createTrialContainers(api, parts)
+  const successors = createSuccessorCheck()
+
+  return async (task, { image: reference, isImageOfService }, signal) => {
+    const taskId = task.id
+    validateContainerTask(task)
+    const endpoints = grantEndpoints(task, isImageOfService)
+    const kept = grantVolumes(settings.volumes, task, isImageOfService)
+    const wanted = parseImage(reference)
+    if (wanted === null)
+      throw new ClusterError('TASK_INVALID', 'the image of the task has no valid name; write REGISTRY/NAME:TAG')
+    const warn = (error: unknown): void => {
+      announce({ event: 'container-engine-failed', taskId, ...toPublicError(error) })
+    }
+    const login = async (): Promise<RegistryLogin | undefined> => await parts.loginFor(reference)
+    const pulledName = withDefaultPortOf(task.container.image, wanted.name)
+    const image = await pullImage({ ...wanted, name: pulledName }, { api, login, onStale: warn, clock, signal })
+    if (task.desiredState === 'ready') successors.check(task, image, kept)
+
+    const start: PreparedContainer['start'] = async () => {
+      const name = containerNameOf(taskId, owner.run)
+      const volumes = withRescueVolumes(kept, image)
+      const reservation = await reserveVolumes(volumes, signal)
+      active.add(taskId)
+      const release = (error: unknown): never => {
+        active.delete(taskId)
+        reservation[Symbol.dispose]()
+        throw error
+      }
+      const binds = await bindCoveredPaths(listCoveredPaths(kept, image.volumes), {
+        api,
+        createTrial: async (mounts) => await createTrial(taskId, image.reference, mounts),
+        signal,
+      }).catch(release)
+      const directory = join(mount.root, taskId)
+      const running = await runContainer({
+        api,
+        name,
+        config: toContainerConfig(task, { image, directory, owner, settings, endpoints, volumes, binds }),
+        command: containerCommandOf(task, image),
+        stopSignal: image.stopSignal,
+        remove: async () => {
+          active.delete(taskId)
+          await remover.remove({ task: taskId, run: owner.run })
+          reservation[Symbol.dispose]()
+        },
+        onEngineLost: warn,
+        clock,
+        signal,
+        closed,
+      })
+      if (task.slot === 0) return running
+      successors.started(task, image)
+      const check = settings.noHealthCheck.includes(task.serviceName) ? null : image.healthCheck
+      const ready = new Promise<void>((resolve) => {
+        engine.watchCopy(task, { name, check, exited: running.exited }, resolve)
+      })
+      return { ...running, ready }
+    }
+    return { image: image.reference, mount, start }
+  }
+}

@@ -1,0 +1,44 @@
+import { type ContainerOwner, containerNameOf, labelsOf } from './container-config.ts'
+import { type EngineApi, engineRefusedError, isSuccessStatus, START_TIMEOUT_MS } from './engine-api.ts'
+import type { ContainerRemover } from './remove-containers.ts'
+
+/** A container that never starts. It is removed when it is disposed. */
+export interface TrialContainer extends AsyncDisposable {
+  readonly name: string
+}
+
+/** @throws ClusterError `CONTAINER_REFUSED` or `CONTAINER_ENGINE_UNREACHABLE` */
+export type CreateTrialContainer = (taskId: string, image: string, mounts: readonly object[]) => Promise<TrialContainer>
+
+interface TrialContainerOptions {
+  readonly owner: ContainerOwner
+  readonly remover: ContainerRemover
+  /** Aborts when the worker has ended. */
+  readonly closed: AbortSignal
+}
+
+/** A trial container has the name and the labels of a task. So it is removed like one if the worker is killed. */
+export const createTrialContainers =
+  (api: EngineApi, { owner, remover, closed }: TrialContainerOptions): CreateTrialContainer =>
+  async (taskId, image, mounts) => {
+    const task = `${taskId}.trial`
+    const name = containerNameOf(task, owner.run)
+    const remove = async (): Promise<void> => {
+      await remover.remove({ task, run: owner.run })
+    }
+    const body = {
+      Image: image,
+      Cmd: ['true'],
+      Labels: labelsOf(owner, task),
+      HostConfig: { Mounts: mounts, NetworkMode: 'none', LogConfig: { Type: 'none' } },
+    }
+    try {
+      const request = { method: 'POST', path: '/containers/create', query: { name }, body, signal: closed } as const
+      const created = await api.call(request, START_TIMEOUT_MS)
+      if (!isSuccessStatus(created.status)) throw engineRefusedError('create a container', created)
+    } catch (error) {
+      await remove()
+      throw error
+    }
+    return { name, [Symbol.asyncDispose]: remove }
+  }

@@ -1,0 +1,57 @@
+import { join } from 'node:path'
+import { type ContainerOptions, type NewService, openManager, openNode } from '@leastwise/cluster'
+import { onTestFinished } from 'vitest'
+import { operate, withOptions } from '../../cluster/support/operator-command.ts'
+import { type MockContainer, MockEngine, mockDigestOf } from '../../support/mock-engine.ts'
+import { tempDir } from '../../support/temp-dir.ts'
+import { until } from '../../support/until.ts'
+
+export const NAME = 'registry.test/db'
+export const imageOf = (content: string): string => `${NAME}@${mockDigestOf(content)}`
+
+/** A manager, and workers that each have a mock engine. The tag `1` holds the image `first`. */
+export async function startCluster() {
+  const directory = tempDir()
+  const data = join(directory, 'manager')
+  const manager = await openManager({ directory: data, listen: '127.0.0.1:0' })
+  onTestFinished(manager.close)
+  const engines: MockEngine[] = []
+  const pushed = new Map<string, string>()
+  const push = (tag: string, content: string): void => {
+    for (const version of [tag, mockDigestOf(content)]) pushed.set(`${NAME}:${version}`, mockDigestOf(content))
+    for (const { registry } of engines) for (const [image, digest] of pushed) registry.set(image, digest)
+  }
+  const addWorker = async (options: Partial<ContainerOptions> = {}) => {
+    const engine = await MockEngine.start()
+    const name = String(engines.push(engine))
+    for (const [image, digest] of pushed) engine.registry.set(image, digest)
+    const { token } = await manager.tokens.create({ role: 'worker' })
+    const open = async (containers: Partial<ContainerOptions>) => {
+      const settings = { directory: join(directory, name), managers: [manager.address], token }
+      const node = await openNode({ ...settings, containers: { socket: engine.socket, ...containers } })
+      onTestFinished(node.close)
+      await until('the worker is ready', () => manager.nodes.inspect(node.id).state === 'ready')
+      return node
+    }
+    const node = await open(options)
+    return { engine, id: node.id, close: node.close, open }
+  }
+  const running = (): readonly MockContainer[] =>
+    engines.flatMap(({ containers }) => [...containers.values()].filter(({ isRunning }) => isRunning))
+  push('1', 'first')
+  return {
+    manager,
+    push,
+    addWorker,
+    running,
+    apply: async (fields: Partial<NewService> = {}) =>
+      await manager.services.apply({ name: 'db', image: `${NAME}:1`, monitorMs: 0, stopGraceMs: 0, ...fields }),
+    settled: async () => await manager.services.settled('db'),
+    reason: async (text: string) =>
+      await until(`the reason "${text}"`, () => manager.services.inspect('db').reason?.includes(text) === true),
+    /** Resolves with the running container that is not among `known`. */
+    next: async (...known: readonly MockContainer[]) =>
+      await until('a new container', () => running().find((one) => !known.includes(one)) ?? null),
+    cli: async (line: string) => await operate(withOptions(line.split(' '), '--data', data), '', 'leastwise'),
+  }
+}
