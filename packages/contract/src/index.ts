@@ -53,6 +53,7 @@ export { callListener } from './events/listener.ts'
 export * as labels from './labels.ts'
 export {
   ALL_SECRETS_WILDCARD_ID,
+  COPY_FACTS_LABEL,
   ENV_TEMPLATES_LABEL,
   HANDLER_LABEL,
   IDENTITY_LABEL,
@@ -78,7 +79,7 @@ export {
   parseAbilities,
   UNNAMED_HANDLER,
 } from './nodes/abilities.ts'
-export { ENGINE_REPORT_LABEL, formatEngineReport } from './nodes/engine-report.ts'
+export { ENGINE_REPORT_LABEL, formatEngineReport, formatVolumeIds, volumeIdsOf } from './nodes/engine-report.ts'
 export type { IssueFrom } from './nodes/issue-from.ts'
 export {
   formatLabels,

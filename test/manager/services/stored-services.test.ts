@@ -1,4 +1,5 @@
 import { readFileSync } from 'node:fs'
+import { parseAbilities } from '@leastwise/contract'
 import { describe, expect, it } from 'vitest'
 import {
   buildServiceDefinitionCommands,
@@ -8,10 +9,16 @@ import {
 } from '../../../packages/manager/src/services/define-service.ts'
 import { buildResolveImageCommands } from '../../../packages/manager/src/services/preparations.ts'
 import { findActiveFallback } from '../../../packages/manager/src/services/service-versions.ts'
-import { decideCluster, emptyCluster, evolveCluster } from '../../../packages/manager/src/state/cluster-decider.ts'
+import { buildUseVolumeCommands, isVolumeLost } from '../../../packages/manager/src/services/volume-details.ts'
+import {
+  decideCluster,
+  emptyCluster,
+  evolveCluster,
+  snapshotEventsOf,
+} from '../../../packages/manager/src/state/cluster-decider.ts'
 import { listServiceCopies, listServicesUsingSecret } from '../../../packages/manager/src/state/parts/service-list.ts'
 import { listTasks } from '../../../packages/manager/src/state/parts/task-list.ts'
-import { listVolumeNodeIds } from '../../../packages/manager/src/state/parts/volumes.ts'
+import { findVolumeDetails, listVolumeNodeIds } from '../../../packages/manager/src/state/parts/volumes.ts'
 import { applyEntry, decodeClusterSnapshot } from '../../../packages/manager/src/state/validate-events.ts'
 
 const file = new URL('../../vectors/cluster/services.json', import.meta.url)
@@ -67,6 +74,33 @@ describe('stored services', () => {
         256,
       ])
     }
+  })
+
+  it('the details of a volume that release 0.5 stored can be read, and stay in a snapshot', () => {
+    const { entries } = JSON.parse(readFileSync(new URL('volume-details.json', file), 'utf8')) as typeof stored
+    const state = replay([...versions.entries, ...entries])
+    const { volumes } = [...snapshotEventsOf(state)].reduce(evolveCluster, emptyCluster)
+    expect(findVolumeDetails(volumes, 'db', 'n1')).toEqual({ slot: 2, ids: ['0123456789ab'], isSpare: true })
+  })
+
+  it('a volume of release 0.4 is adopted if it exists, and gets no details beside a manager of that release', () => {
+    const state = replay(versions.entries)
+    const event = { type: 'manager-announced', nodeId: 'old', address: 'old:4242', reads: 4 } as const
+    const mixed = evolveCluster(state, { part: 'managers', event })
+    const reporting = (words: string) => ({
+      get: () => 'ready' as const,
+      abilitiesOf: () => parseAbilities(`worker engine-up volumes=db ${words}`),
+    })
+    const [existing, missing] = [
+      reporting('copy-facts volumeIds=db:0123456789ab'),
+      reporting('copy-facts volumeIds=db:'),
+    ]
+    const lost = [existing, missing, reporting('')].map((presence) => isVolumeLost(state, presence, 'db', 'n1'))
+    expect(lost).toEqual([false, true, false])
+    const [alone, beside] = [state, mixed].map((one) =>
+      buildUseVolumeCommands(one, existing, 'db', { nodeId: 'n1', slot: 1 }),
+    )
+    expect([alone, beside]).toMatchObject([[{ command: { details: { slot: 1, ids: ['0123456789ab'] } } }], []])
   })
 
   it('beside a manager of release 0.3, a service stores no digest and does not return to its former version', () => {

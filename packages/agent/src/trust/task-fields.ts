@@ -102,6 +102,8 @@ const LABEL_RULES: Readonly<Record<TaskLabelName, FieldRule<string>>> = {
   [labels.TIMEOUT_LABEL]: (_, task) => ({ timeoutMs: timeLimitOf(task) ?? 0 }),
   // Restrictions need no signature, because they can only cause a task to be refused.
   [labels.RESTRICTIONS_LABEL]: ignoreField,
+  // These facts need no signature, because they change neither what runs nor what it gets.
+  [labels.COPY_FACTS_LABEL]: ignoreField,
   // The version label belongs on secrets, so a task must not have it.
   [labels.VERSION_LABEL]: requireEmptyField,
 }

@@ -18,20 +18,29 @@ export interface EngineReport {
   readonly ports: readonly string[]
   /** The services with a port that another container or program holds. */
   readonly takenPorts: readonly string[]
+  /** The existing volumes of each service, as `SERVICE:ID.ID`. Workers before release 0.5 omit the list. */
+  readonly volumeIds?: readonly string[]
+  /** Present if the worker reads the label `leastwise.copy` of a task. */
+  readonly readsCopyFacts?: true
 }
 
 const ENGINE_UP_WORD = 'engine-up'
 const ENGINE_DOWN_WORD = 'engine-down'
+const COPY_FACTS_WORD = 'copy-facts'
 /** The lists of a report, the most important first. */
-const LIST_NAMES = ['volumes', 'unhealthy', 'ports', 'takenPorts', 'neverHealthy'] as const
+const LIST_NAMES = ['volumes', 'unhealthy', 'ports', 'takenPorts', 'neverHealthy', 'volumeIds'] as const
 /** The size of a label. A longer report loses its last words. */
 const MAX_REPORT_CHARS = 4096
 
 /** Formats a report as words, such as `engine-down volumes=db ports=db ports=web`. */
 export function formatEngineReport(report: EngineReport): string {
-  const words = LIST_NAMES.flatMap((list) => report[list].map((item) => `${list}=${item}`).sort())
+  const words = LIST_NAMES.flatMap((list) => (report[list] ?? []).map((item) => `${list}=${item}`).sort())
   let chars = 0
-  return [report.isDown ? ENGINE_DOWN_WORD : ENGINE_UP_WORD, ...new Set(words)]
+  return [
+    report.isDown ? ENGINE_DOWN_WORD : ENGINE_UP_WORD,
+    ...(report.readsCopyFacts === true ? [COPY_FACTS_WORD] : []),
+    ...new Set(words),
+  ]
     .filter((word) => (chars += word.length + 1) <= MAX_REPORT_CHARS)
     .join(' ')
 }
@@ -49,5 +58,15 @@ export function parseEngineReport(words: readonly string[]): EngineReport | null
     neverHealthy: read('neverHealthy'),
     ports: read('ports'),
     takenPorts: read('takenPorts'),
+    ...(words.includes(COPY_FACTS_WORD) ? { readsCopyFacts: true, volumeIds: read('volumeIds') } : {}),
   }
+}
+
+/** Returns an item of the list `volumeIds`. */
+export const formatVolumeIds = (service: string, ids: readonly string[]): string => `${service}:${ids.join('.')}`
+
+/** Returns the ids of the volumes that a worker has for a service now; null if the report does not say. */
+export function volumeIdsOf(report: EngineReport | undefined, service: string): readonly string[] | null {
+  const ids = report?.volumeIds?.find((item) => item.startsWith(`${service}:`))?.slice(service.length + 1)
+  return ids === undefined ? null : ids.split('.').filter((id) => /^[\da-f]{12}$/.test(id))
 }

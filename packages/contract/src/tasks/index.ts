@@ -4,6 +4,7 @@ export {
   isContainerTask,
   secretInContainerEnvVarError,
 } from './container-task.ts'
+export { type CopyFacts, copyFactsOf } from './copy-facts.ts'
 export { formatImageMessage, parseImageMessage, type ResolvedImage } from './image-message.ts'
 export type { NewTask, PinnedSecret, SecretFile } from './new-task.ts'
 export { parseSignal } from './secret-signal.ts'

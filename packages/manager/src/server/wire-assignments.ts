@@ -1,4 +1,5 @@
 import {
+  COPY_FACTS_LABEL,
   DEFAULT_STOP_GRACE_MS,
   ENV_TEMPLATES_LABEL,
   HANDLER_LABEL,
@@ -35,6 +36,7 @@ export function toWireTask(task: TaskRecord, reaches: readonly Reach[], keyId: s
       labels: {
         ...(spec === undefined ? {} : { [SPEC_LABEL]: spec }),
         ...(task.handler === undefined ? {} : { [HANDLER_LABEL]: task.handler }),
+        ...(task.copyFacts === undefined ? {} : { [COPY_FACTS_LABEL]: JSON.stringify(task.copyFacts) }),
         ...(task.timeoutMs === undefined ? {} : { [TIMEOUT_LABEL]: String(task.timeoutMs) }),
         ...(task.identity === undefined
           ? {}

@@ -12,8 +12,9 @@ import {
 } from './preparations.ts'
 import { hasOlderServiceManager, toStopUpdateCommand } from './service-versions.ts'
 import { buildServiceView, type ServiceView, type ServiceViewInputs } from './service-view.ts'
-import { buildAddVolumeCommands, listNodesInUse } from './service-volumes.ts'
+import { buildAddVolumeCommands, listCopiesInUse } from './service-volumes.ts'
 import { createCopyTask, type StartCopyDependencies, toCopyTaskFields } from './start-copy.ts'
+import { buildSpareVolumeCommands } from './volume-details.ts'
 
 /** The maximum number of steps in one log entry, which must stay below the size limit of etcd. */
 const STEPS_PER_LOG_ENTRY = 200
@@ -75,7 +76,8 @@ function buildNextServiceStepCommands(
   const first = [
     buildResolveImageCommands(state, service),
     needsRestartForSecrets(state, service) ? [buildSecretRestartCommand(state, service, now)] : [],
-    listNodesInUse(state, presence, service).flatMap((id) => buildAddVolumeCommands(state, presence, service, id)),
+    listCopiesInUse(state, presence, service).flatMap((copy) => buildAddVolumeCommands(state, presence, service, copy)),
+    buildSpareVolumeCommands(state, service),
     buildFailedUpdateCommands(service, view),
     buildUnneededPreparationCommands(state, service, view),
   ].find(({ length }) => length > 0)

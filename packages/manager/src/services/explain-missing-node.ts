@@ -12,8 +12,9 @@ import {
   type PlacementInputs,
   serviceCopyRequirementsOf,
 } from './service-nodes.ts'
-import type { ServiceCopyView } from './service-view.ts'
+import type { ServiceView } from './service-view.ts'
 import { listDataNodeIds, offersVolume } from './service-volumes.ts'
+import { isVolumeLost } from './volume-details.ts'
 
 /** Says why a node with data of a service cannot run a copy. Returns null if it can. */
 function describeDataNodeObstacle(node: DescribedNode | undefined): string | null {
@@ -31,13 +32,16 @@ function explainPortsAndVolumes(
   state: ClusterState,
   sources: PlacementInputs,
   service: ServiceRecord,
-  copies: readonly ServiceCopyView[],
+  { copies, dataNodeIds }: ServiceView,
 ): string | null {
   const { name } = service
   const { presence } = sources
   const nodes = listNodesForServicePlan(state, sources, service, listMemberIds(state))
   const running = new Set(copies.flatMap(({ copy }) => (copy.state === 'waiting' ? [] : copy.nodeId)))
-  for (const id of listDataNodeIds(state, service)) {
+  // Unused data matters only if a copy has no data yet.
+  for (const id of dataNodeIds.length < service.replicas ? listDataNodeIds(state, service) : dataNodeIds) {
+    if (presence.get(id) === 'ready' && isVolumeLost(state, presence, name, id))
+      return `its volume on the node ${id} is missing, or is another one than before; bring the volume back, or start with what is there: service forget-volume ${name} ${id}`
     const obstacle = describeDataNodeObstacle(nodes.find((node) => node.id === id))
     if (obstacle === null || (obstacle === 'is at its limit of tasks' && running.has(id))) continue
     return `its data is on the node ${id}, which ${obstacle}; to start without that data: service forget-volume ${name} ${id}`
@@ -64,9 +68,9 @@ export function explainMissingNode(
   state: ClusterState,
   sources: PlacementInputs,
   service: ServiceRecord,
-  copies: readonly ServiceCopyView[],
+  view: ServiceView,
 ): string {
-  const reason = explainPortsAndVolumes(state, sources, service, copies)
+  const reason = explainPortsAndVolumes(state, sources, service, view)
   if (reason !== null) return reason
   const { presence } = sources
   const { work } = service.current

@@ -84,7 +84,7 @@ function explainCopyProblem(
       return `${problem} on the node ${task?.nodeId ?? ''}: ${describeTaskEnd(task)}`
     }
     case 'a copy has no node':
-      return explainMissingNode(state, facts, service, view.copies)
+      return explainMissingNode(state, facts, service, view)
     case 'a copy is unhealthy':
       return `${problem} on the node ${view.copies.find(({ isUnhealthy }) => isUnhealthy)?.copy.nodeId ?? ''}: the health check of its image fails`
     case 'a copy keeps failing': {

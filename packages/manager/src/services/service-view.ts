@@ -23,8 +23,9 @@ import {
   listNodesForServicePlan,
   type PlacementInputs,
 } from './service-nodes.ts'
-import { findActiveFallback } from './service-versions.ts'
+import { findActiveFallback, targetRevisionOf } from './service-versions.ts'
 import { listDataNodeIds } from './service-volumes.ts'
+import { listReturningCopies } from './volume-details.ts'
 
 /**
  * The time that nodes get to reconnect. Nodes retry at least every 8 seconds, and need 15 seconds to detect a broken
@@ -67,6 +68,8 @@ export interface ServiceView {
   /** The plan lacks the stop of a copy while its replacement is `waiting`. */
   readonly plan: ServicePlan
   readonly replacement: Replacement | null
+  /** The nodes on which a copy has its data, or will return to it. */
+  readonly dataNodeIds: readonly string[]
   /** The preparations for the revision that the copies should run, while a copy is to be replaced. */
   readonly preparations: readonly Preparation[]
   /** How long the service's plan stays valid. After that time the plan may be different, even if no event occurs. */
@@ -230,6 +233,9 @@ export function buildServiceView(state: ClusterState, service: ServiceRecord, so
     const mayArrive = needsNode && (obstacle === 'away' || obstacle === 'unable')
     return mayArrive && lasts(computeRemainingStartupGraceMs(state, id, sources)) ? { ...node, isExpected: true } : node
   })
+  // After a stopped update without a fallback, an added copy gets the revision of the copies that were not updated.
+  const outdated = update.state === 'stopped' && fallback === undefined ? service.former[0] : undefined
+  const returning = listReturningCopies(state, service, outdated ?? targetRevisionOf(state, service))
   const plan = planService(
     {
       replicas,
@@ -237,7 +243,7 @@ export function buildServiceView(state: ClusterState, service: ServiceRecord, so
       revision: current.number,
       ...(fallback === undefined ? {} : { fallbackRevision: fallback }),
     },
-    { now, update: update.state, copies: copies.map(({ copy }) => copy), nodes },
+    { now, update: update.state, copies: [...copies.map(({ copy }) => copy), ...returning], nodes },
   )
   if (plan.wakeAt !== null) lasts(plan.wakeAt - now)
   if (plan.lacksNode && described.some(({ obstacle }) => obstacle === 'secrets')) lasts(SOURCE_RESTRICTIONS_POLL_MS)
@@ -247,5 +253,16 @@ export function buildServiceView(state: ClusterState, service: ServiceRecord, so
   const mayHaveEnded = ({ copy, task }: ServiceCopyView): boolean =>
     task?.image !== undefined && lasts(graceMs - (times.msInState(copy.nodeId) ?? Infinity))
   const isSettled = plan.isSettled && !copies.some(mayHaveEnded)
-  return { copies, plan: { ...plan, steps, isSettled }, replacement, preparations, validForMs, wantsNode: needsNode }
+  const dataNodeIds = [...copies.map(({ copy }) => copy), ...returning].flatMap((one) =>
+    one.hasData === true ? one.nodeId : [],
+  )
+  return {
+    copies,
+    plan: { ...plan, steps, isSettled },
+    replacement,
+    dataNodeIds,
+    preparations,
+    validForMs,
+    wantsNode: needsNode,
+  }
 }

@@ -1,12 +1,20 @@
 import { ClusterError } from '@leastwise/contract'
 import { nodeOf } from '@leastwise/identity'
 import { MIN_NODE_ID_PREFIX_CHARS } from '../nodes/find-node.ts'
+import type { ServiceCopy } from '../planner/plan-types.ts'
 import { findManagerWithOlderGeneration } from '../state/cluster-decider.ts'
 import type { ClusterCommand, ClusterState } from '../state/cluster-state.ts'
 import { isDrained } from '../state/parts/drains.ts'
-import { findService, listServiceCopies, revisionsOf, type ServiceRecord } from '../state/parts/service-list.ts'
+import {
+  findService,
+  listServiceCopies,
+  revisionsOf,
+  type ServiceCopyRecord,
+  type ServiceRecord,
+} from '../state/parts/service-list.ts'
 import { listVolumeNodeIds, VOLUMES_GENERATION } from '../state/parts/volumes.ts'
 import type { NodePresenceLookup } from '../tasks/node-fit.ts'
+import { buildUseVolumeCommands, isVolumeLost } from './volume-details.ts'
 
 /** Whether the ports and volumes of workers apply to a service. */
 export const runsContainers = (service: ServiceRecord): boolean =>
@@ -23,7 +31,7 @@ export const listDataNodeIds = (state: ClusterState, service: ServiceRecord): re
 /**
  * Returns a function that says whether the volumes of a service allow a copy on a node. The rules are, in this order:
  *
- * 1. A node with data of the service is allowed while its worker still gives the service a volume.
+ * 1. A node with data of the service is allowed while its worker still gives the service the same volume.
  * 2. A node that has a copy is allowed. So the claim of another worker cannot stop a restart or an update.
  * 3. No other node is allowed while a node with data has no copy.
  * 4. If the service has or can get a volume, only the workers that give it a volume are allowed.
@@ -42,36 +50,42 @@ export function createVolumeCheck(
   const hasUnusedData = [...withData].some((nodeId) => !withCopy.has(nodeId))
   return (nodeId) =>
     withData.has(nodeId)
-      ? offersVolume(presence, nodeId, service)
+      ? offersVolume(presence, nodeId, service) && !isVolumeLost(state, presence, service.name, nodeId)
       : withCopy.has(nodeId) || (!hasUnusedData && offersVolume(presence, nodeId, service))
 }
 
-/** Returns the command that records a volume, if a copy of the service gets one on this node. */
+/** Returns the commands that record a volume, if the copy gets one on its node. */
 export function buildAddVolumeCommands(
   state: ClusterState,
   presence: NodePresenceLookup,
   service: ServiceRecord,
-  nodeId: string,
+  copy: Pick<ServiceCopy, 'nodeId' | 'slot'>,
 ): readonly ClusterCommand[] {
-  const isNew = offersVolume(presence, nodeId, service) && !listDataNodeIds(state, service).includes(nodeId)
-  if (!isNew || findManagerWithOlderGeneration(state, VOLUMES_GENERATION) !== null) return []
-  return [{ part: 'volumes', command: { type: 'volume-added', service: service.name, nodeId } }]
+  const { nodeId } = copy
+  if (!offersVolume(presence, nodeId, service) || findManagerWithOlderGeneration(state, VOLUMES_GENERATION) !== null)
+    return []
+  const added = { part: 'volumes', command: { type: 'volume-added', service: service.name, nodeId } } as const
+  return [
+    ...(listDataNodeIds(state, service).includes(nodeId) ? [] : [added]),
+    ...buildUseVolumeCommands(state, presence, service.name, copy),
+  ]
 }
 
-/** Returns the nodes on which a copy of the service has a task, and can stay. */
-export const listNodesInUse = (
+/** Returns the copies of a service that have a task, and can stay on their nodes. One copy stands for each node. */
+export const listCopiesInUse = (
   state: ClusterState,
   presence: NodePresenceLookup,
   service: ServiceRecord,
-): readonly string[] =>
-  listServiceCopies(service).flatMap(({ nodeId, taskId }) =>
-    taskId !== null &&
-    presence.get(nodeId) === 'ready' &&
-    nodeOf(state.membership, nodeId) !== null &&
-    !isDrained(state.drains, nodeId)
-      ? nodeId
-      : [],
+): readonly ServiceCopyRecord[] => {
+  const inUse = listServiceCopies(service).filter(
+    ({ nodeId, taskId }) =>
+      taskId !== null &&
+      presence.get(nodeId) === 'ready' &&
+      nodeOf(state.membership, nodeId) !== null &&
+      !isDrained(state.drains, nodeId),
   )
+  return [...new Map(inUse.map((copy) => [copy.nodeId, copy])).values()]
+}
 
 /**
  * Returns the command that lets a service start without the data on one node.
@@ -93,7 +107,7 @@ export function buildForgetVolumeCommand(
   if (
     service !== null &&
     offersVolume(presence, nodeId, service) &&
-    listNodesInUse(state, presence, service).includes(nodeId)
+    listCopiesInUse(state, presence, service).some((copy) => copy.nodeId === nodeId)
   )
     throw new ClusterError('USAGE', `a copy of ${name} uses this volume; drain the node, or scale the service to 0`)
   return { part: 'volumes', command: { type: 'volume-forgotten', service: name, nodeId } }

@@ -17,6 +17,7 @@ import type { TaskRecord } from '../state/parts/task-list.ts'
 import { buildTaskCreationCommands, type ParsedTask } from '../tasks/new-task.ts'
 import type { NodePresenceLookup } from '../tasks/node-fit.ts'
 import { buildStoreServiceCopyCommands } from './copy-commands.ts'
+import { collectCopyFacts } from './copy-facts.ts'
 import { buildAddPreparationCommands } from './preparations.ts'
 import { createPlacementChecker, isNodeLimitedToOneCopy } from './service-nodes.ts'
 import { buildAddVolumeCommands, createVolumeCheck } from './service-volumes.ts'
@@ -110,10 +111,15 @@ export async function createCopyTask(
   }
   const buildCommands = (state: ClusterState, own: FetchedTaskSecrets | undefined): readonly ClusterCommand[] => {
     const service = confirm(state)
-    const task = { ...toCopyTaskFields(presence, service, copy), id, now: now() }
+    const task = {
+      ...toCopyTaskFields(presence, service, copy),
+      ...collectCopyFacts(state, presence, service, copy),
+      id,
+      now: now(),
+    }
     return purpose === 'start'
       ? [
-          ...buildAddVolumeCommands(state, presence, service, copy.nodeId),
+          ...buildAddVolumeCommands(state, presence, service, copy),
           ...buildStoreServiceCopyCommands(state, service, copy, id),
           ...buildTaskCreationCommands(state, task, own),
         ]

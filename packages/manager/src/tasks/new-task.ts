@@ -99,7 +99,9 @@ export function buildTaskCreationCommands(
     references,
     ...task
   }: ParsedTask &
-    Pick<TaskRecord, 'id' | 'imageDigest' | 'isPreparation' | 'key' | 'nodeId' | 'slot'> & { readonly now: number },
+    Pick<TaskRecord, 'copyFacts' | 'id' | 'imageDigest' | 'isPreparation' | 'key' | 'nodeId' | 'slot'> & {
+      readonly now: number
+    },
   own?: FetchedTaskSecrets,
 ): readonly ClusterCommand[] {
   const { id: taskId, nodeId, service, now } = task

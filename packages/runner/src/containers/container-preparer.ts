@@ -1,7 +1,7 @@
 import { join } from 'node:path'
 import type { DeliveryMount, RegistryLogin } from '@leastwise/agent'
 import type { Clock } from '@leastwise/base'
-import { type AnnounceNodeEvent, ClusterError, toPublicError, warnOnce } from '@leastwise/contract'
+import { type AnnounceNodeEvent, ClusterError, copyFactsOf, toPublicError, warnOnce } from '@leastwise/contract'
 import type { Task } from '@leastwise/swarm'
 import { parseImage } from '@leastwise/trust'
 import { bindCoveredPaths } from './bind-covered-paths.ts'
@@ -24,6 +24,7 @@ import type { ContainerRemover } from './remove-containers.ts'
 import { type RunningContainer, runContainer } from './run-container.ts'
 import { createEndpointGrants } from './service-endpoints.ts'
 import { createTrialContainers } from './trial-container.ts'
+import { ensureVolumes } from './volume-identities.ts'
 
 /** A container task that is ready to start: its image is present in the engine. */
 export interface PreparedContainer {
@@ -91,6 +92,7 @@ export function createContainerPreparer(parts: ContainerPreparerParts): PrepareC
   return async (task, { image: reference, isImageOfService }, signal) => {
     const taskId = task.id
     validateContainerTask(task)
+    const facts = copyFactsOf(task)
     const endpoints = grantEndpoints(task, isImageOfService)
     const kept = grantVolumes(settings.volumes, task, isImageOfService)
     const wanted = parseImage(reference)
@@ -114,6 +116,8 @@ export function createContainerPreparer(parts: ContainerPreparerParts): PrepareC
         reservation[Symbol.dispose]()
         throw error
       }
+      await ensureVolumes(api, kept, facts.volumeIds ?? [], signal).catch(release)
+      if (kept.length > 0) await engine.refreshVolumes()
       const binds = await bindCoveredPaths(listCoveredPaths(kept, image.volumes), {
         api,
         createTrial: async (mounts) => await createTrial(taskId, image.reference, mounts),

@@ -72,6 +72,7 @@ export async function connectContainerEngine(
     /** The tasks that may have a container whose removal has not begun. */
     const active = new Set<string>()
     const engine = watchEngine(api, settings, { clock, signal: closed.signal })
+    await engine.refreshVolumes()
     const parts = { api, settings, owner, remover, engine, active, loginFor, announce, clock }
     const prepare = createContainerPreparer({ ...parts, mount: files.own, closed: closed.signal })
     return {

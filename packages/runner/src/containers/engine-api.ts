@@ -29,6 +29,7 @@ export interface EngineApi {
   readonly stream: (request: EngineRequest, timeoutMs?: number) => Promise<IncomingMessage>
 }
 
+export const HTTP_FORBIDDEN = 403
 export const HTTP_NOT_FOUND = 404
 export const HTTP_CONFLICT = 409
 

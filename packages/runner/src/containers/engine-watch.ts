@@ -6,9 +6,12 @@ import type { ContainerSettings } from './container-options.ts'
 import type { EngineApi } from './engine-api.ts'
 import { type HealthCheck, watchHealth } from './health-check.ts'
 import { findServicesWithTakenPorts } from './taken-ports.ts'
+import { reportVolumeIds } from './volume-identities.ts'
 
 /** Watches the engine, the ports of services, and the health of their copies. */
 export interface EngineWatch extends EngineReporter {
+  /** Reads the ids of the volumes at once. Never rejects: after a failure, the report keeps the known ids. */
+  readonly refreshVolumes: () => Promise<void>
   /**
    * Watches the container of a service's copy until it has ended.
    *
@@ -46,6 +49,7 @@ export function watchEngine(
   const passed = new Set<string>()
   let isDown = false
   let takenPorts: readonly string[] = []
+  let volumeIds: readonly string[] = []
   const format = (): string =>
     formatEngineReport({
       isDown,
@@ -54,6 +58,8 @@ export function watchEngine(
       neverHealthy: [...neverHealthy],
       ports: ports.map(({ service }) => service),
       takenPorts,
+      volumeIds,
+      readsCopyFacts: true,
     })
   let report = format()
   const update = (): void => {
@@ -62,12 +68,23 @@ export function watchEngine(
     changed.notify()
   }
 
+  // One reading follows the other, so that an older result never replaces a newer one.
+  let reading = Promise.resolve()
+  const refreshVolumes = async (): Promise<void> => {
+    reading = reading.then(async () => {
+      volumeIds = await reportVolumeIds(api, volumes, signal).catch(() => volumeIds)
+      update()
+    })
+    await reading
+  }
+
   const poll = async (): Promise<void> => {
     for (;;) {
       const before = [...copies.values()]
       const path = ports.length === 0 ? '/_ping' : '/containers/json'
       const answer = await api.call({ method: 'GET', path, signal }, POLL_TIMEOUT_MS).catch(() => null)
       signal.throwIfAborted()
+      if (answer !== null) await refreshVolumes()
       isDown = answer === null
       const taken = await findServicesWithTakenPorts(
         ports,
@@ -83,6 +100,7 @@ export function watchEngine(
 
   return {
     changed,
+    refreshVolumes,
     report: () => report,
     watchCopy: ({ id, serviceName }, { name, check, hasOwnCommand, exited }, onReady) => {
       const ended = new AbortController()

@@ -28,6 +28,8 @@ import { decodeSecret, decodeTask, encodeSecret, encodeTask } from './work.ts'
 //   container's file with that mode and no owner gets `0444`. Docker engines never get this bit.
 // - abilities | A node lists what it can run in its label `leastwise.abilities`, and sends a change with a heartbeat.
 //   Only such a node gets the container labels `leastwise.handler` and `leastwise.timeout` (milliseconds).
+// - copies | A worker with the word `copy-facts` in its label `leastwise.engine` gets the container label
+//   `leastwise.copy`. It is a JSON object, for example with the ids of the volumes that the copy must find.
 // - ids | `SECRET.TASK` is a value for one task. While a secret is rotated, `SECRET.next` is the other valid value, and
 //   after the switch `SECRET.previous`.
 

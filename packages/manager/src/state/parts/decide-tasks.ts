@@ -30,7 +30,10 @@ export type TaskDefinition = Pick<
 
 export type TaskCommand =
   | ({ readonly type: 'run'; readonly now: number } & TaskDefinition &
-      Pick<TaskRecord, 'id' | 'imageDigest' | 'isPreparation' | 'key' | 'nodeId' | 'secrets' | 'service' | 'slot'>)
+      Pick<
+        TaskRecord,
+        'copyFacts' | 'id' | 'imageDigest' | 'isPreparation' | 'key' | 'nodeId' | 'secrets' | 'service' | 'slot'
+      >)
   | ({ readonly type: 'report'; readonly nodeId: string; readonly now: number } & TaskReport)
   /**
    * Removes a task. Pass `now` for an active task with an identity. The time is recorded because the task's JWTs and

@@ -6,7 +6,7 @@ import {
   withEntry,
   withoutEntry,
 } from '@leastwise/base'
-import { type TaskIdentity, WORKER_STOPPING_MESSAGE } from '@leastwise/contract'
+import { type CopyFacts, type TaskIdentity, WORKER_STOPPING_MESSAGE } from '@leastwise/contract'
 import type { GrantReference, Template } from '@leastwise/secrets'
 import type { TaskState } from '@leastwise/swarm'
 import { type EndedTasks, withEndedTask, withoutEndedTask } from './ended-tasks.ts'
@@ -53,6 +53,8 @@ export interface TaskRecord {
   readonly service?: string
   /** Present if the manager has created the task as a copy of a service. */
   readonly slot?: number
+  /** Managers of release 0.4 store this field, but do not send it to the node. */
+  readonly copyFacts?: CopyFacts
   /**
    * True if the node only admits the task and pulls its image. The task never runs. It shows that the next task of a
    * service's copy can start.

@@ -7,24 +7,55 @@ import {
   withoutEntry,
 } from '@leastwise/base'
 import type { StatePart } from '../state-part.ts'
+import { jsonByteLength } from '../stored-size.ts'
+
+/** What the manager knows about the data of a service on one node. */
+export interface VolumeDetails {
+  /** The slot of the copy that has last used the data. */
+  readonly slot?: number
+  /** The ids of the engine's volumes. Empty until the first copy has created them; absent if the worker reports none. */
+  readonly ids?: readonly string[]
+  /** True if the service has run with all its copies, and without this data. */
+  readonly isSpare?: true
+}
+
+interface ServiceVolumes {
+  readonly service: string
+  readonly nodeIds: readonly string[]
+  /** The details by node id. Data that release 0.4 has recorded has none. */
+  readonly details: ReadonlyMap<string, VolumeDetails>
+}
 
 /**
  * For each service name, the nodes whose volume holds data of that service. An entry outlasts the service and the node.
  * Only an operator removes it.
  */
-export type VolumeList = ImmutableMap<{ readonly service: string; readonly nodeIds: readonly string[] }>
+export type VolumeList = ImmutableMap<ServiceVolumes>
 
 /** A command is stored unchanged as its event. */
 export type VolumeEvent =
   | { readonly type: 'volume-added'; readonly service: string; readonly nodeId: string }
+  | {
+      readonly type: 'volume-described'
+      readonly service: string
+      readonly nodeId: string
+      readonly details: VolumeDetails
+    }
   | { readonly type: 'volume-forgotten'; readonly service: string; readonly nodeId: string }
 
 export const VOLUMES_GENERATION = 4
-/** The most bytes that one event takes in a snapshot. */
+export const VOLUME_DETAILS_GENERATION = 5
+/** The most bytes that one event takes in a snapshot, without its details. */
 const VOLUME_SIZE_BYTES = 256
 
 export const listVolumeNodeIds = (volumes: VolumeList, service: string): readonly string[] =>
   lookUpEntry(volumes, service)?.nodeIds ?? []
+
+export const findVolumeDetails = (volumes: VolumeList, service: string, nodeId: string): VolumeDetails | undefined =>
+  lookUpEntry(volumes, service)?.details.get(nodeId)
+
+const sizeOfDetails = (details: VolumeDetails | undefined): number =>
+  details === undefined ? 0 : VOLUME_SIZE_BYTES + jsonByteLength(details)
 
 export const volumesStatePart: StatePart<VolumeList, VolumeEvent, VolumeEvent> = {
   initial: emptyImmutableMap(),
@@ -34,15 +65,24 @@ export const volumesStatePart: StatePart<VolumeList, VolumeEvent, VolumeEvent> =
       ? []
       : [command],
 
-  evolve(volumes, { type, service, nodeId }) {
-    const others = listVolumeNodeIds(volumes, service).filter((id) => id !== nodeId)
-    const nodeIds = type === 'volume-added' ? [...others, nodeId] : others
-    return nodeIds.length === 0 ? withoutEntry(volumes, service) : withEntry(volumes, service, { service, nodeIds })
+  evolve(volumes, event) {
+    const { type, service, nodeId } = event
+    const before = listVolumeNodeIds(volumes, service)
+    const others = before.filter((id) => id !== nodeId)
+    const nodeIds = type === 'volume-described' ? before : type === 'volume-added' ? [...others, nodeId] : others
+    const details = new Map(lookUpEntry(volumes, service)?.details)
+    if (type === 'volume-described') details.set(nodeId, event.details)
+    else details.delete(nodeId)
+    return nodeIds.length === 0
+      ? withoutEntry(volumes, service)
+      : withEntry(volumes, service, { service, nodeIds, details })
   },
 
   *history(volumes) {
-    for (const { service, nodeIds } of valuesOfMap(volumes))
+    for (const { service, nodeIds, details: all } of valuesOfMap(volumes)) {
       for (const nodeId of nodeIds) yield { type: 'volume-added', service, nodeId }
+      for (const [nodeId, details] of all) yield { type: 'volume-described', service, nodeId, details }
+    }
   },
 
   incidents: {
@@ -74,8 +114,13 @@ export const volumesStatePart: StatePart<VolumeList, VolumeEvent, VolumeEvent> =
   kinds: {
     // Without this event, a service could start empty on another node.
     'volume-added': { effect: 'takes', generation: VOLUMES_GENERATION },
+    'volume-described': { effect: 'gives', generation: VOLUME_DETAILS_GENERATION },
     'volume-forgotten': { effect: 'gives', generation: VOLUMES_GENERATION },
   },
 
-  sizeChange: (_volumes, { type }) => (type === 'volume-added' ? VOLUME_SIZE_BYTES : -VOLUME_SIZE_BYTES),
+  sizeChange(volumes, event) {
+    const before = sizeOfDetails(findVolumeDetails(volumes, event.service, event.nodeId))
+    if (event.type === 'volume-described') return sizeOfDetails(event.details) - before
+    return (event.type === 'volume-added' ? VOLUME_SIZE_BYTES : -VOLUME_SIZE_BYTES) - before
+  },
 }

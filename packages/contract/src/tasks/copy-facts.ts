@@ -1,0 +1,23 @@
+import type { Task } from '@leastwise/swarm'
+import { ClusterError } from '../errors.ts'
+import { COPY_FACTS_LABEL } from '../labels.ts'
+
+/** What the manager knows about the copy of a service, and the worker does not. No fact gives the task a right. */
+export interface CopyFacts {
+  /** The ids of the volumes that hold the copy's data. The copy does not start without them. */
+  readonly volumeIds?: readonly string[]
+}
+
+/** @throws ClusterError `TASK_INVALID` if the label is not JSON. */
+export function copyFactsOf({ container }: Task): CopyFacts {
+  let given: Readonly<Record<string, unknown>>
+  try {
+    given = { ...(JSON.parse(container.labels[COPY_FACTS_LABEL] ?? '{}') as object) }
+  } catch {
+    throw new ClusterError('TASK_INVALID', `the label ${COPY_FACTS_LABEL} of the task is not JSON; update the manager`)
+  }
+  const { volumeIds } = given
+  return {
+    ...(Array.isArray(volumeIds) ? { volumeIds: volumeIds.map(String) } : {}),
+  }
+}

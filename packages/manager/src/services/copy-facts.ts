@@ -1,0 +1,22 @@
+import type { CopyFacts } from '@leastwise/contract'
+import type { ServiceCopy } from '../planner/plan-types.ts'
+import type { ClusterState } from '../state/cluster-state.ts'
+import type { ServiceRecord } from '../state/parts/service-list.ts'
+import type { TaskRecord } from '../state/parts/task-list.ts'
+import { findVolumeDetails } from '../state/parts/volumes.ts'
+import type { NodePresenceLookup } from '../tasks/node-fit.ts'
+
+/** Returns the field `copyFacts` of a copy's task. It is absent if there are no facts, or the worker cannot read them. */
+export function collectCopyFacts(
+  state: ClusterState,
+  presence: NodePresenceLookup,
+  service: ServiceRecord,
+  { nodeId }: ServiceCopy,
+): Pick<TaskRecord, 'copyFacts'> {
+  if (presence.abilitiesOf(nodeId)?.engine?.readsCopyFacts !== true) return {}
+  const volumeIds = findVolumeDetails(state.volumes, service.name, nodeId)?.ids ?? []
+  const copyFacts: CopyFacts = {
+    ...(volumeIds.length === 0 ? {} : { volumeIds }),
+  }
+  return Object.keys(copyFacts).length === 0 ? {} : { copyFacts }
+}
