@@ -23,6 +23,8 @@ function compareRanks(a: readonly number[], b: readonly number[]): number {
 export interface CopyPlacer {
   /** Whether a node that is not avoided can take the copy now, with this revision. */
   readonly hasNodeFor: (copy: ServiceCopy, revision: number) => boolean
+  /** Whether any node can take the copy now, with this revision. */
+  readonly canPlace: (copy: ServiceCopy, revision: number) => boolean
   /**
    * Chooses and reserves a node for a copy. Returns `expected` if the copy should wait for a node that will probably be
    * available soon.
@@ -45,6 +47,7 @@ export function createCopyPlacer(nodes: readonly ServiceNode[], copies: readonly
   return {
     hasNodeFor: (copy, revision) =>
       nodes.some((node) => node.isAvoided !== true && hasPlaceFor(copy, node) && accepts(node, revision)),
+    canPlace: (copy, revision) => nodes.some((node) => hasPlaceFor(copy, node) && accepts(node, revision)),
     place: (copy) => {
       const { revision, nodeId, failedOn } = copy
       let best: { readonly node: ServiceNode; readonly rank: readonly number[] } | null = null

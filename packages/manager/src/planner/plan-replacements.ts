@@ -10,7 +10,10 @@ const chooseNextCopyToStop = (
   fits: (copy: ServiceCopy) => boolean,
 ): ServiceCopy | undefined => copies.find((copy) => copy.state === 'starting' && fits(copy)) ?? copies.find(fits)
 
-function toReplaceStep(copy: ServiceCopy, situation: PlanningContext): ServiceStep {
+function toReplaceStep(
+  copy: ServiceCopy,
+  situation: PlanningContext,
+): Extract<ServiceStep, { readonly copy: ServiceCopy }> {
   const revision = nextRevisionOf(copy, situation)
   const successor = { nodeId: situation.nextNodeOf(copy, revision), revision }
   return { type: 'stop', copy: { ...copy, state: 'stopping' }, successor }
@@ -79,4 +82,16 @@ export function planUpdate(copies: readonly ServiceCopy[], situation: PlanningCo
     return canStay || placement.hasNodeFor(copy, revision)
   })
   return next === undefined ? { ...none, lacksNode: true } : { ...none, steps: [toReplaceStep(next, situation)] }
+}
+
+/** Plans to replace an outdated copy that pauses before a restart. So an update can mend a copy that keeps failing. */
+export function planUpdateOfPausedCopy(copies: readonly ServiceCopy[], situation: PlanningContext): Replacements {
+  const { update, revision, placement } = situation
+  const isDue = (copy: ServiceCopy): boolean =>
+    copy.state === 'waiting' &&
+    copy.keepsRevision === true &&
+    copy.revision !== revision &&
+    placement.canPlace(copy, revision)
+  const copy = update === 'running' ? copies.find(isDue) : undefined
+  return { steps: copy === undefined ? [] : [{ ...toReplaceStep(copy, situation), copy }], lacksNode: false }
 }

@@ -1,7 +1,7 @@
 import { chooseCopiesToRemove, createCopyPlacer, hasActiveTask, predictNextNode } from './placement.ts'
-import { planDrain, planUpdate } from './plan-replacements.ts'
+import { planDrain, planUpdate, planUpdateOfPausedCopy } from './plan-replacements.ts'
 import type { ActualService, DesiredService, ServiceCopy, ServicePlan, ServiceStep } from './plan-types.ts'
-import { nextRevisionOf, type PlanningContext } from './planning-context.ts'
+import { listStartRevisions, type PlanningContext } from './planning-context.ts'
 
 const BASE_RESTART_PAUSE_MS = 1000
 /**
@@ -56,7 +56,8 @@ function planStepsForEndedTasks(
     if (node.state !== 'lost') return []
     // The task on the lost node may still be running. The task is abandoned only if it was being stopped, or if another
     // node can run the copy.
-    const isUseless = copy.state === 'stopping' || placement.hasNodeFor(copy, nextRevisionOf(copy, situation))
+    const isUseless =
+      copy.state === 'stopping' || listStartRevisions(copy, situation).some((one) => placement.hasNodeFor(copy, one))
     return isUseless ? [{ type: 'abandon', copy: toWaitingCopyAfterTaskEnd(copy, now) }] : []
   })
   return update === 'running' && failed !== undefined
@@ -91,7 +92,9 @@ function planCopyStarts(copies: readonly ServiceCopy[], situation: PlanningConte
   let lacksNode = false
   let tries = 0
   for (const idle of listCopiesWithoutTask(copies, situation)) {
-    const revision = nextRevisionOf(idle, situation)
+    const [preferred, other] = listStartRevisions(idle, situation)
+    const { canPlace } = situation.placement
+    const revision = other !== undefined && !canPlace(idle, preferred) && canPlace(idle, other) ? other : preferred
     const copy = revision === idle.revision ? idle : { ...idle, revision, endedAt: null, failedOn: [] }
     if (!situation.hasPassed(copy.endedAt, restartPauseMs(copy))) isDelayed = true
     else if (copy.hasData === true || !unplaced.has(revision)) {
@@ -134,6 +137,7 @@ function isUpdatedAndStableCopy(copy: ServiceCopy, situation: PlanningContext): 
  *   run for `monitorMs` before the next one is stopped.
  * - **Update.** An outdated copy is stopped, and its successor must run for `monitorMs` before the next one is stopped.
  *   That period starts again when the successor's node reconnects. The update stops when a new copy fails.
+ *   An outdated copy that ends restarts with its own revision if it has `keepsRevision`, or no node can run the new one.
  * - **Return.** With `fallbackRevision`, the copies of a stopped update return to that revision one by one.
  * - **Data.** A copy with `hasData` is never moved. It waits for its node.
  *
@@ -183,8 +187,9 @@ export function planService(desired: DesiredService, { now, update, nodes, ...ac
   const copies = all.filter((copy) => !surplus.has(copy))
   const starts = planCopyStarts(copies, situation)
   const drains = planDrain(copies, situation, starts.steps.length > 0)
-  const isBusy = starts.isDelayed || starts.steps.length + drains.steps.length > 0
-  const updates = isBusy ? { steps: [], lacksNode: false } : planUpdate(copies, situation)
+  const isBusy = starts.steps.length + drains.steps.length > 0
+  const planNext = starts.isDelayed ? planUpdateOfPausedCopy : planUpdate
+  const updates = isBusy ? { steps: [], lacksNode: false } : planNext(copies, situation)
   const steps = [...starts.steps, ...drains.steps, ...updates.steps]
   const isSettled =
     update === 'none' && all.length === desired.replicas && all.every((copy) => isUpdatedAndStableCopy(copy, situation))

@@ -39,6 +39,11 @@ export interface ServiceCopy {
   readonly starts: number
   /** True if the copy's data is on the node `nodeId`. The copy then never starts on another node. */
   readonly hasData?: boolean
+  /**
+   * True until the caller has prepared the copy's successor. In a running update, the copy then restarts with its own
+   * revision. While it pauses before a restart, the plan has a `stop` step for it, so that the caller can prepare.
+   */
+  readonly keepsRevision?: boolean
 }
 
 /** The data about a node that is needed to plan one service. */

@@ -19,3 +19,13 @@ export interface PlanningContext extends Omit<DesiredService, 'fallbackRevision'
 /** Returns the revision with which a copy starts next. Without a fallback, a copy keeps its own after a failed update. */
 export const nextRevisionOf = (copy: ServiceCopy, { update, revision }: PlanningContext): number =>
   update === 'stopped' ? copy.revision : revision
+
+/**
+ * Returns the revisions with which a copy may start, the preferred one first. In a running update, a copy that has no
+ * node for one revision starts with the other.
+ */
+export function listStartRevisions(copy: ServiceCopy, situation: PlanningContext): readonly [number, ...number[]] {
+  const next = nextRevisionOf(copy, situation)
+  if (situation.update !== 'running' || next === copy.revision) return [next]
+  return copy.keepsRevision === true ? [copy.revision, next] : [next, copy.revision]
+}

@@ -1,8 +1,9 @@
+import type { ServiceCopy } from '../planner/plan-types.ts'
 import { decideCluster } from '../state/cluster-decider.ts'
 import type { ClusterCommand, ClusterState } from '../state/cluster-state.ts'
 import { findService, findServiceCopy, listServiceCopies, type ServiceRecord } from '../state/parts/service-list.ts'
 import { buildTaskCreationCommands } from '../tasks/new-task.ts'
-import { buildServiceStepCommands, describeTaskEnd } from './copy-commands.ts'
+import { buildServiceStepCommands, describeTaskEnd, toSetCopyCommand } from './copy-commands.ts'
 import { buildSecretRestartCommand, needsRestartForSecrets } from './define-service.ts'
 import {
   buildResolveImageCommands,
@@ -20,6 +21,14 @@ import { buildSpareVolumeCommands } from './volume-details.ts'
 const STEPS_PER_LOG_ENTRY = 200
 
 type AdvanceServiceDependencies = StartCopyDependencies & ServiceViewInputs
+
+/** A service with its plan, and the kinds of task that may be created for it now. */
+interface ServiceTurn {
+  readonly service: ServiceRecord
+  readonly view: ServiceView
+  readonly mayPrepare: boolean
+  readonly mayStart: boolean
+}
 
 const isTaskReportCommand = ({ part, command }: ClusterCommand): boolean =>
   part === 'tasks' && command.type === 'report'
@@ -58,7 +67,7 @@ function buildReplacementCommands(
   const task = { ...toCopyTaskFields(presence, service, successor), id: 'successor', now: now() }
   if (task.references.every(({ from }) => from === null)) decideCluster(state, buildTaskCreationCommands(state, task))
   const copy = findServiceCopy(service, successor.slot)
-  if (progress !== 'ready' || copy === null) return []
+  if (copy === null || (progress !== 'ready' && copy.taskId !== null)) return []
   return buildSetPreparationsCommands(state, service, { ...copy, preparedNodeId: successor.nodeId }, [])
 }
 
@@ -96,20 +105,30 @@ function buildNextServiceStepCommands(
   return [...commands.filter((one) => !isTaskReportCommand(one)), ...commands.filter(isTaskReportCommand)]
 }
 
+/** Starts a copy. If an outdated copy is refused in an update, its next start has the new revision. */
+async function startCopy(parts: AdvanceServiceDependencies, service: ServiceRecord, copy: ServiceCopy): Promise<void> {
+  try {
+    await createCopyTask(parts, service, copy, 'start')
+  } catch (error) {
+    const isOutdated = service.update.state === 'running' && copy.revision !== service.current.number
+    if (!isOutdated || copy.keepsRevision !== true) throw error
+    await parts.store.commit(({ services }) => {
+      const newest = findService(services, service.name)
+      const record = newest && findServiceCopy(newest, copy.slot)
+      return record?.taskId === null ? [toSetCopyCommand(service, { ...record, preparedNodeId: copy.nodeId })] : []
+    })
+  }
+}
+
 /**
  * Performs the next steps of a service. Each step is decided again on the newest state of the log. So all managers can
  * run this function at the same time, and no step is performed twice.
  *
- * @param mayStart - If false, no task is created.
  * @returns whether a step was tried.
  */
 export async function advanceService(
   parts: AdvanceServiceDependencies,
-  {
-    service,
-    view,
-    mayStart,
-  }: { readonly service: ServiceRecord; readonly view: ServiceView; readonly mayStart: boolean },
+  { service, view, mayPrepare, mayStart }: ServiceTurn,
 ): Promise<boolean> {
   const { store } = parts
   if (buildNextServiceStepCommands(store.state(), service, view, parts).length > 0) {
@@ -121,12 +140,12 @@ export async function advanceService(
     })
     return true
   }
-  if (view.replacement?.state === 'due' && mayStart) {
+  if (view.replacement?.state === 'due' && mayPrepare) {
     await createCopyTask(parts, service, view.replacement.successor, 'prepare')
     return true
   }
   const copies = view.plan.steps.flatMap((step) => (step.type === 'start' && mayStart ? step.copy : []))
-  const results = await Promise.allSettled(copies.map((copy) => createCopyTask(parts, service, copy, 'start')))
+  const results = await Promise.allSettled(copies.map((copy) => startCopy(parts, service, copy)))
   for (const result of results) if (result.status === 'rejected') throw result.reason
   return copies.length > 0
 }

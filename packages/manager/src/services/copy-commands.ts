@@ -61,7 +61,7 @@ export const toSetCopyCommand = ({ name }: ServiceRecord, copy: ServiceCopyRecor
 export function buildStoreServiceCopyCommands(
   state: ClusterState,
   service: ServiceRecord,
-  { state: _state, startedAt: _startedAt, hasData: _hasData, ...copy }: ServiceCopy,
+  { state: _state, startedAt: _startedAt, hasData: _hasData, keepsRevision: _keeps, ...copy }: ServiceCopy,
   taskId: string | null,
 ): readonly ClusterCommand[] {
   const {
@@ -72,10 +72,19 @@ export function buildStoreServiceCopyCommands(
   } = findServiceCopy(service, copy.slot) ?? {}
   const ended = lastId === null ? endedTaskIds : [...endedTaskIds, lastId]
   const prepared = taskId === null && preparedNodeId !== undefined ? { preparedNodeId } : {}
-  const unneeded = [...ended.slice(0, -MAX_ENDED_TASKS_PER_COPY), ...preparations.map((one) => one.taskId)]
+  // The preparation of another revision goes on while the copy restarts with its own.
+  const pending = preparations.filter(({ revision }) => revision !== copy.revision)
+  const over = preparations.filter((one) => !pending.includes(one))
+  const unneeded = [...ended.slice(0, -MAX_ENDED_TASKS_PER_COPY), ...over.map((one) => one.taskId)]
   return [
     ...buildTaskRemovalCommands(state, unneeded),
-    toSetCopyCommand(service, { ...copy, ...prepared, taskId, endedTaskIds: ended.slice(-MAX_ENDED_TASKS_PER_COPY) }),
+    toSetCopyCommand(service, {
+      ...copy,
+      ...prepared,
+      ...(pending.length === 0 ? {} : { preparations: pending }),
+      taskId,
+      endedTaskIds: ended.slice(-MAX_ENDED_TASKS_PER_COPY),
+    }),
   ]
 }
 
@@ -92,8 +101,8 @@ export function buildServiceStepCommands(
   const { name } = service
   if (step.type === 'end-update') return buildEndUpdateCommands(service)
   const { copy } = step
-  const { taskId = null, endedTaskIds = [] } = findServiceCopy(service, copy.slot) ?? {}
-  const id = taskId ?? ''
+  const record = findServiceCopy(service, copy.slot)
+  const id = record?.taskId ?? ''
   switch (step.type) {
     case 'start':
       return []
@@ -116,7 +125,7 @@ export function buildServiceStepCommands(
     }
     case 'forget':
       return [
-        ...buildTaskRemovalCommands(state, endedTaskIds),
+        ...buildTaskRemovalCommands(state, record === null ? [] : listTaskIdsOfCopy(record)),
         { part: 'services', command: { type: 'copy-removed', name, slot: copy.slot } },
       ]
   }

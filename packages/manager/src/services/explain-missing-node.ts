@@ -23,6 +23,8 @@ function describeDataNodeObstacle(node: DescribedNode | undefined): string | nul
   if (node.isDrained === true) return 'is drained'
   if (node.obstacle === 'engine') return 'has a stopped container engine'
   if (node.obstacle === 'full') return 'is at its limit of tasks'
+  if (node.obstacle === 'zone') return 'is not in the zone of the service, or is not the node that it names'
+  if (node.obstacle === 'labels') return 'lacks a label that the service needs'
   if (node.obstacle !== null) return 'does not fit the service'
   return node.fitsVolumes ? null : 'has lost the option --container-volume'
 }
@@ -32,7 +34,7 @@ function explainPortsAndVolumes(
   state: ClusterState,
   sources: PlacementInputs,
   service: ServiceRecord,
-  { copies, dataNodeIds }: ServiceView,
+  { copies, dataNodeIds, isAwayForLong }: ServiceView,
 ): string | null {
   const { name } = service
   const { presence } = sources
@@ -42,9 +44,12 @@ function explainPortsAndVolumes(
   for (const id of dataNodeIds.length < service.replicas ? listDataNodeIds(state, service) : dataNodeIds) {
     if (presence.get(id) === 'ready' && isVolumeLost(state, presence, name, id))
       return `its volume on the node ${id} is missing, or is another one than before; bring the volume back, or start with what is there: service forget-volume ${name} ${id}`
-    const obstacle = describeDataNodeObstacle(nodes.find((node) => node.id === id))
+    const node = nodes.find((one) => one.id === id)
+    const obstacle = describeDataNodeObstacle(node)
     if (obstacle === null || (obstacle === 'is at its limit of tasks' && running.has(id))) continue
-    return `its data is on the node ${id}, which ${obstacle}; to start without that data: service forget-volume ${name} ${id}`
+    const isLost = node === undefined || (node.state !== 'ready' && isAwayForLong(id))
+    const remedy = isLost ? `; to start without that data: service forget-volume ${name} ${id}` : ''
+    return `its data is on the node ${id}, which ${obstacle}${remedy}`
   }
   const free = nodes.filter(({ obstacle }) => obstacle === null)
   const offering = nodes.find(

@@ -37,10 +37,16 @@ interface ServiceReconcileState {
   isBusy: boolean
   timer: AbortController | null
   /**
-   * The error of the service's last step, and the pause before the next attempt. No copy of the service is started
-   * while `isPaused` is true.
+   * The error of the service's last step, and the pause before the next attempt. No task of the service is created
+   * while `isPaused` is true. But the refusal of a successor does not delay the restart of a copy.
    */
-  refusal: { readonly message: string; readonly backoff: Backoff; readonly revision: number; isPaused: boolean } | null
+  refusal: {
+    readonly message: string
+    readonly backoff: Backoff
+    readonly revision: number
+    isPaused: boolean
+    isOfSuccessor: boolean
+  } | null
   /**
    * The zone in which this service needs a node, which is the service's key in the map `lacking`. The empty string
    * means any zone. Null if the service needs no node.
@@ -99,13 +105,22 @@ export function createServiceReconciler(options: ServiceReconcilerOptions): Serv
     clock.sleep(Math.min(Math.ceil(ms), LONGEST_SLEEP_MS), { signal }).then(wake, () => undefined)
   }
 
-  const refuse = (name: string, watch: ServiceReconcileState, revision: number, error: unknown): void => {
+  const refuse = (
+    name: string,
+    watch: ServiceReconcileState,
+    revision: number,
+    error: unknown,
+    isOfSuccessor: boolean,
+  ): void => {
     const { message } = toPublicError(error)
     reportFailure(error)
-    if (watch.refusal?.isPaused === true) return
+    if (watch.refusal?.isPaused === true) {
+      watch.refusal.isOfSuccessor &&= isOfSuccessor
+      return
+    }
     const backoff =
       watch.refusal?.backoff ?? createBackoff({ firstMs: FIRST_RETRY_PAUSE_MS, maxMs: MAX_RETRY_PAUSE_MS })
-    const refusal = { message, backoff, revision, isPaused: true }
+    const refusal = { message, backoff, revision, isPaused: true, isOfSuccessor }
     watch.refusal = refusal
     wakeAfter(backoff.next(), stopped, () => {
       refusal.isPaused = false
@@ -120,25 +135,29 @@ export function createServiceReconciler(options: ServiceReconcilerOptions): Serv
     const service = findService(state.services, name)
     if (watch.refusal?.revision !== service?.current.number) watch.refusal = null
     let view: ServiceView | null = null
+    let retryMs = Infinity
     try {
       if (service === null) return
       view = buildServiceView(state, service, parts)
       const isPaused = watch.refusal?.isPaused === true
-      const hasTried = await advanceService(parts, { service, view, mayStart: !isPaused })
+      const mayStart = !isPaused || watch.refusal?.isOfSuccessor === true
+      const hasTried = await advanceService(parts, { service, view, mayPrepare: !isPaused, mayStart })
       if (!isPaused || view.plan.steps.length === 0) watch.refusal = null
       // After a step was tried, a timer checks the service again. A committed step triggers the next check by itself,
       // but a step that was not committed does not.
-      const validForMs = Math.min(view.validForMs, hasTried ? FIRST_RETRY_PAUSE_MS : Infinity)
-      if (validForMs === Infinity || watch.isDue || stopped.aborted) return
-      watch.timer = new AbortController()
-      wakeAfter(validForMs, watch.timer.signal, () => {
-        touch(name)
-      })
+      if (hasTried) retryMs = FIRST_RETRY_PAUSE_MS
     } catch (error) {
-      if (!stopped.aborted) refuse(name, watch, service?.current.number ?? 0, error)
+      const isOfSuccessor = view !== null && view.replacement !== null
+      if (!stopped.aborted) refuse(name, watch, service?.current.number ?? 0, error, isOfSuccessor)
     } finally {
       publish(name, watch, service, view)
     }
+    const validForMs = Math.min(view?.validForMs ?? Infinity, retryMs)
+    if (validForMs === Infinity || watch.isDue || stopped.aborted) return
+    watch.timer = new AbortController()
+    wakeAfter(validForMs, watch.timer.signal, () => {
+      touch(name)
+    })
   }
 
   const work = async (name: string, watch: ServiceReconcileState): Promise<void> => {

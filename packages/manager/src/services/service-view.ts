@@ -23,7 +23,7 @@ import {
   listNodesForServicePlan,
   type PlacementInputs,
 } from './service-nodes.ts'
-import { findActiveFallback, targetRevisionOf } from './service-versions.ts'
+import { findActiveFallback, hasOlderServiceManager, targetRevisionOf } from './service-versions.ts'
 import { listDataNodeIds } from './service-volumes.ts'
 import { listReturningCopies } from './volume-details.ts'
 
@@ -70,6 +70,8 @@ export interface ServiceView {
   readonly replacement: Replacement | null
   /** The nodes on which a copy has its data, or will return to it. */
   readonly dataNodeIds: readonly string[]
+  /** Whether a node that is away has been so for the service's `lostAfterMs`. */
+  readonly isAwayForLong: (nodeId: string) => boolean
   /** The preparations for the revision that the copies should run, while a copy is to be replaced. */
   readonly preparations: readonly Preparation[]
   /** How long the service's plan stays valid. After that time the plan may be different, even if no event occurs. */
@@ -96,8 +98,10 @@ function buildServiceCopyView(
   withData: Set<string>,
 ): ServiceCopyView {
   const { nodeId } = record
-  const copy = { ...record, hasData: withData.delete(nodeId) }
   const task = findTask(state.tasks, taskId ?? endedTaskIds.at(-1) ?? '')
+  // A task is stopped for its successor only when that is prepared, or needs no preparation.
+  const keepsRevision = preparedNodeId === undefined && task?.isUnwanted !== true && !hasOlderServiceManager(state)
+  const copy = { ...record, hasData: withData.delete(nodeId), keepsRevision }
   const isReachable = nodeOf(state.membership, nodeId) !== null && isNodeReady(state, presence, nodeId)
   // The health check of a copy that stops is expected to fail.
   const engine = isReachable && task?.isUnwanted !== true ? presence.abilitiesOf(nodeId)?.engine : null
@@ -261,6 +265,7 @@ export function buildServiceView(state: ClusterState, service: ServiceRecord, so
     plan: { ...plan, steps, isSettled },
     replacement,
     dataNodeIds,
+    isAwayForLong: (id) => (times.msInState(id) ?? times.msSinceReset()) >= service.lostAfterMs,
     preparations,
     validForMs,
     wantsNode: needsNode,

@@ -73,7 +73,7 @@ export interface ServiceUpdate {
 }
 
 /** The stored record of a service copy. The copy's state and the timestamps of its task come from the task list. */
-export interface ServiceCopyRecord extends Omit<ServiceCopy, 'hasData' | 'startedAt' | 'state'> {
+export interface ServiceCopyRecord extends Omit<ServiceCopy, 'hasData' | 'keepsRevision' | 'startedAt' | 'state'> {
   /** Null while the service copy waits for a new task. */
   readonly taskId: string | null
   /** The most recent ended tasks of this copy, the newest last. */
