@@ -69,6 +69,8 @@ export class MockEngine {
   readonly registry = new Map<string, string>()
   /** The configurations of the images that the engine has, by reference. */
   readonly images = new Map<string, object>()
+  /** Further fields of the images, such as `Architecture`, by reference. */
+  readonly imageFields = new Map<string, object>()
   readonly pulls: { readonly image: string; readonly login: unknown; readonly response: ServerResponse }[] = []
   /** The API versions that the engine accepts, by their minor numbers. It refuses a request without a version. */
   versions = { oldest: 12, newest: 41 }
@@ -78,6 +80,8 @@ export class MockEngine {
   readonly requests: string[] = []
   /** The error with which each start fails; null for none. */
   startError: string | null = null
+  /** The error with which each creation of a container fails; null for none. */
+  createError: string | null = null
   /** The labels of the named volumes. A container creates the volumes that it mounts. */
   readonly volumes = new Map<string, object | null>()
   /** The modes of the files in all containers, by the last part of their paths. */
@@ -195,7 +199,8 @@ export class MockEngine {
     const { oldest, newest } = this.versions
     const [, minor = '0', url = ''] = /^(?:\/v1\.(\d+))?(.*)$/.exec(request.url ?? '') ?? []
     if (url === '/_ping') response.writeHead(200, { 'api-version': `1.${newest}` }).end('OK')
-    else if (url === '/version') answer(response, 200, { ApiVersion: `1.${newest}`, MinAPIVersion: `1.${oldest}` })
+    else if (url === '/version')
+      answer(response, 200, { ApiVersion: `1.${newest}`, MinAPIVersion: `1.${oldest}`, Os: 'linux', Arch: 'amd64' })
     else if (Number(minor) < oldest || Number(minor) > newest) answer(response, 400, { message: 'unsupported version' })
     else {
       this.lastVersion = Number(minor)
@@ -212,11 +217,16 @@ export class MockEngine {
     else if (kind === 'images') {
       const reference = pathname.slice('/images/'.length, -'/json'.length)
       const config = this.images.get(reference)
-      answer(response, config === undefined ? 404 : 200, config && { Id: mockDigestOf(reference), Config: config })
+      answer(
+        response,
+        config === undefined ? 404 : 200,
+        config && { Id: mockDigestOf(reference), Config: config, ...this.imageFields.get(reference) },
+      )
     } else if (kind === 'exec') {
       const code = this.containers.get(name)?.execCode
       if (code !== null) answer(response, 200, { Running: false, ExitCode: code })
     } else if (name === 'json') answer(response, 200, this.#list(query))
+    else if (name === 'create' && this.createError !== null) answer(response, 500, { message: this.createError })
     else if (name === 'create') this.#create(query.get('name') ?? '', body, response)
     else this.#act(name, action, query, response)
   }

@@ -34,7 +34,7 @@ export async function startCluster() {
       return node
     }
     const node = await open(options)
-    return { engine, id: node.id, close: node.close, open }
+    return { engine, directory: join(directory, name), id: node.id, close: node.close, open }
   }
   const running = (): readonly MockContainer[] =>
     engines.flatMap(({ containers }) => [...containers.values()].filter(({ isRunning }) => isRunning))

@@ -5,6 +5,7 @@ import { dirname, join } from 'node:path'
 import type { AssignmentChange, ContainerSpec, Task } from '@leastwise/swarm'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import type { ContainerOptions } from '../../../packages/agent/src/tasks/program-port.ts'
+import { openTaskHistory } from '../../../packages/agent/src/tasks/task-history.ts'
 import { containerTemplateAccess } from '../../../packages/contract/src/tasks/container-task.ts'
 import { connectContainerEngine } from '../../../packages/runner/src/containers/container-runtime.ts'
 import { openSecretsTmpfs } from '../../../packages/runner/src/mounts/mount.ts'
@@ -348,6 +349,16 @@ describe.skipIf(tmpfsMissing() !== null)('container tasks', () => {
     const { refusalOf, engine } = await startWorker()
     engine.startError = 'port is already allocated'
     expect(await refusalOf(imageTask('t'))).toMatch(/^CONTAINER_REFUSED: .*port is already allocated/)
+  })
+
+  it('a copy of a service starts although its start cannot be recorded, and a single task does not', async () => {
+    const history = await openTaskHistory(tempDir())
+    onTestFinished(history.close)
+    const begin = vi.fn<() => Promise<void>>().mockRejectedValue(Object.assign(new Error('full'), { code: 'ENOSPC' }))
+    const { run, refusalOf, saw } = await startWorker({}, { history: { ...history, begin } })
+    await refusalOf(imageTask('t'))
+    await run(imageTask('copy', {}, { serviceName: 'db', slot: 1 }), 'copy')
+    await saw('task-history-failed', 'copy')
   })
 
   it('a container task is rejected if its image cannot be pulled', async () => {

@@ -1,4 +1,4 @@
-import { timeLimitOf, translateFileSystemError } from '@leastwise/contract'
+import { timeLimitOf, toPublicError, translateFileSystemError } from '@leastwise/contract'
 import type { Hold } from '@leastwise/secrets'
 import type { Task } from '@leastwise/swarm'
 import type { TaskIdentityRenewer } from '../identities/identity-renewer.ts'
@@ -102,7 +102,10 @@ export function createCheckedStart(
           await check.reachable(setNumber, signal)
           signal.throwIfAborted()
           await history.begin(id).catch((error: unknown) => {
-            throw translateFileSystemError(error, options.dataDirectory)
+            const failure = translateFileSystemError(error, options.dataDirectory)
+            // The record keeps a task from running twice. That does no harm to a copy of a service, but a stop does.
+            if (task.slot === 0 || task.serviceId !== '') throw failure
+            options.announce({ event: 'task-history-failed', taskId: id, ...toPublicError(failure) })
           })
           try {
             await after

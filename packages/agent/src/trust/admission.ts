@@ -1,4 +1,4 @@
-import { ClusterError } from '@leastwise/contract'
+import { ClusterError, copyFactsOf } from '@leastwise/contract'
 import type { SignedPolicy } from '@leastwise/peer/node-trust'
 import type { Task } from '@leastwise/swarm'
 import { isBarredFromService, isImageOfService, parseImage } from '@leastwise/trust'
@@ -155,7 +155,12 @@ export function createSignedTaskAdmission(
     const asked = readTaskFieldsToVerify(task)
     await refresh()
     const copyOf = task.slot > 0 && asked.image !== undefined ? task.serviceName : null
-    const facts: AdmissionInputs = { files: {}, copyOf, ...(signal === undefined ? {} : { signal }) }
+    const facts: AdmissionInputs = {
+      files: {},
+      copyOf,
+      fallback: copyFactsOf(task).fallback,
+      ...(signal === undefined ? {} : { signal }),
+    }
     const { sha256: digest, openOutput } = await requireSignature(asked, facts)
     const { work, image } = digest === null ? { work: asked, image: null } : await pinImage(asked, digest, facts)
     // A task whose output goes to the managers must get no value under a signature that keeps the output at the node.

@@ -31,6 +31,8 @@ export interface AdmissionInputs {
   repository?: Repository | null
   /** The service of which the task is a copy with an image; null for any other task. */
   readonly copyOf: string | null
+  /** The revision to which the unfinished update of that service can return. */
+  readonly fallback?: number | undefined
   /** Aborts the requests that fetch these inputs. */
   readonly signal?: AbortSignal
 }
@@ -182,7 +184,13 @@ export function createWorkJudge(
     const { repository = null, signatures: keys = null } = facts
     if (!verdict.allowed || repository === null) return
     const roles = (await importImagesModule()).keepSignatures(repository, verdict)
-    await memory.remember({ service: facts.copyOf, image: work.image, roles, keys })
+    await memory.remember({
+      service: facts.copyOf,
+      image: work.image,
+      roles,
+      keys,
+      ...(facts.fallback === undefined ? {} : { fallback: facts.fallback }),
+    })
   }
 
   return { accessTo, fetchSignatures, judge, remember }

@@ -14,6 +14,8 @@ export interface RememberedVerdict {
   readonly roles: readonly KeptSignature[]
   /** The signatures in the image's registry; null if the policy names no key for the image. */
   readonly keys: ImageSignatures | null
+  /** Present if the copy was a try of an unfinished update: the revision to which that update can return. */
+  readonly fallback?: number
 }
 
 /** A worker's own record of the images that it has verified. No manager can add to it. */
@@ -45,6 +47,21 @@ async function readVerdicts(path: string): Promise<readonly RememberedVerdict[]>
   }
 }
 
+const isSameVerdict = (a: RememberedVerdict, b: RememberedVerdict): boolean =>
+  isDeepStrictEqual({ ...a, fallback: 0 }, { ...b, fallback: 0 })
+
+/**
+ * Returns the verdicts of one service with a new one, the newest first. The tries of one update never push out the
+ * version that ran before them.
+ */
+function withVerdict(before: readonly RememberedVerdict[], verdict: RememberedVerdict): readonly RememberedVerdict[] {
+  const former = verdict.fallback === undefined ? undefined : before.find((one) => one.fallback !== verdict.fallback)
+  if (former !== undefined && isSameVerdict(former, verdict)) return before
+  const all = [verdict, ...before.filter((one) => !isSameVerdict(one, verdict))]
+  const kept = all.slice(0, MAX_VERDICTS_PER_SERVICE)
+  return former === undefined || kept.includes(former) ? kept : [...kept.slice(0, -1), former]
+}
+
 export function createVerdictMemory(dataDirectory: string): VerdictMemory {
   const path = join(dataDirectory, FILE_NAME)
   let known: Promise<readonly RememberedVerdict[]> | null = null
@@ -71,9 +88,9 @@ export function createVerdictMemory(dataDirectory: string): VerdictMemory {
       (await (known ??= readVerdicts(path))).filter((one) => one.service === service && one.image === image),
     remember: async (verdict) => {
       await change((verdicts) => {
-        const own = verdicts.filter((one) => one.service === verdict.service && !isDeepStrictEqual(one, verdict))
+        const own = verdicts.filter((one) => one.service === verdict.service)
         const others = verdicts.filter((one) => one.service !== verdict.service)
-        return [verdict, ...own.slice(0, MAX_VERDICTS_PER_SERVICE - 1), ...others].slice(0, MAX_VERDICTS)
+        return [...withVerdict(own, verdict), ...others].slice(0, MAX_VERDICTS)
       })
     },
     forget: async (image) => {

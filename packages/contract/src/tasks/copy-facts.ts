@@ -6,6 +6,8 @@ import { COPY_FACTS_LABEL } from '../labels.ts'
 export interface CopyFacts {
   /** The ids of the volumes that hold the copy's data. The copy does not start without them. */
   readonly volumeIds?: readonly string[]
+  /** Present if the copy belongs to an unfinished update: the revision to which that update can return. */
+  readonly fallback?: number
 }
 
 /** @throws ClusterError `TASK_INVALID` if the label is not JSON. */
@@ -16,8 +18,9 @@ export function copyFactsOf({ container }: Task): CopyFacts {
   } catch {
     throw new ClusterError('TASK_INVALID', `the label ${COPY_FACTS_LABEL} of the task is not JSON; update the manager`)
   }
-  const { volumeIds } = given
+  const { volumeIds, fallback } = given
   return {
     ...(Array.isArray(volumeIds) ? { volumeIds: volumeIds.map(String) } : {}),
+    ...(typeof fallback === 'number' ? { fallback } : {}),
   }
 }

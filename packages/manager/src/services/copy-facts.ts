@@ -11,12 +11,14 @@ export function collectCopyFacts(
   state: ClusterState,
   presence: NodePresenceLookup,
   service: ServiceRecord,
-  { nodeId }: ServiceCopy,
+  { nodeId, revision }: ServiceCopy,
 ): Pick<TaskRecord, 'copyFacts'> {
   if (presence.abilitiesOf(nodeId)?.engine?.readsCopyFacts !== true) return {}
   const volumeIds = findVolumeDetails(state.volumes, service.name, nodeId)?.ids ?? []
+  const fallback = service.fallback?.revision.number ?? revision
   const copyFacts: CopyFacts = {
     ...(volumeIds.length === 0 ? {} : { volumeIds }),
+    ...(fallback === revision ? {} : { fallback }),
   }
   return Object.keys(copyFacts).length === 0 ? {} : { copyFacts }
 }

@@ -1,19 +1,27 @@
 import type { Task } from '@leastwise/swarm'
 import type { ServiceVolume } from './container-volumes.ts'
+import type { EngineApi } from './engine-api.ts'
+import { checkPlatform } from './image-platform.ts'
 import { checkVolumesStayInUse } from './image-volumes.ts'
 import type { PulledImage } from './pull-image.ts'
+import type { CreateTrialContainer } from './trial-container.ts'
 
-/** Compares the image of a copy's successor with the images that this worker has started for the service. */
+/** Checks that the successor of a copy can start, and compares its image with those that the service has run here. */
 export interface SuccessorCheck {
   readonly started: (copy: Task, image: PulledImage) => void
   /** @throws ClusterError `CONTAINER_REFUSED` if the old copy must not stop for this successor. */
-  readonly check: (preparation: Task, image: PulledImage, volumes: readonly ServiceVolume[]) => void
+  readonly check: (
+    preparation: Task,
+    image: PulledImage,
+    volumes: readonly ServiceVolume[],
+    signal: AbortSignal,
+  ) => Promise<void>
 }
 
 const MAX_IMAGES_PER_SERVICE = 8
 const MAX_SERVICES = 1000
 
-export function createSuccessorCheck(): SuccessorCheck {
+export function createSuccessorCheck(api: EngineApi, createTrial: CreateTrialContainer): SuccessorCheck {
   /** The images of each service, the newest first. */
   const history = new Map<string, readonly PulledImage[]>()
   return {
@@ -24,9 +32,13 @@ export function createSuccessorCheck(): SuccessorCheck {
       const [oldest = ''] = history.keys()
       if (history.size > MAX_SERVICES) history.delete(oldest)
     },
-    check: ({ serviceName }, image, volumes) => {
+    check: async ({ id, serviceName }, image, volumes, signal) => {
+      // An engine with a full disk can create no container, for the former version either.
+      await (await createTrial(id, image.reference, []))[Symbol.asyncDispose]()
       const images = history.get(serviceName) ?? []
       const [last] = images
+      const { platform } = image
+      if (platform !== null && platform !== last?.platform) await checkPlatform(api, platform, signal)
       // The return to a former version is always allowed.
       if (last === undefined || images.some(({ reference }) => reference === image.reference)) return
       checkVolumesStayInUse(volumes, last.volumes, image.volumes)

@@ -87,7 +87,7 @@ export function createContainerPreparer(parts: ContainerPreparerParts): PrepareC
   const grantEndpoints = createEndpointGrants(settings)
   const reserveVolumes = createVolumeReservations(api, CONTAINER_OWNER_LABELS.run)
   const createTrial = createTrialContainers(api, parts)
-  const successors = createSuccessorCheck()
+  const successors = createSuccessorCheck(api, createTrial)
 
   return async (task, { image: reference, isImageOfService }, signal) => {
     const taskId = task.id
@@ -104,7 +104,7 @@ export function createContainerPreparer(parts: ContainerPreparerParts): PrepareC
     const login = async (): Promise<RegistryLogin | undefined> => await parts.loginFor(reference)
     const pulledName = withDefaultPortOf(task.container.image, wanted.name)
     const image = await pullImage({ ...wanted, name: pulledName }, { api, login, onStale: warn, clock, signal })
-    if (task.desiredState === 'ready') successors.check(task, image, kept)
+    if (task.desiredState === 'ready') await successors.check(task, image, kept, signal)
 
     const start: PreparedContainer['start'] = async () => {
       const name = containerNameOf(taskId, owner.run)

@@ -14,6 +14,7 @@ import {
   shortenEngineMessage,
 } from './engine-api.ts'
 import { type HealthCheck, readHealthCheck } from './health-check.ts'
+import { formatPlatform } from './image-platform.ts'
 import { readImageVolumes } from './image-volumes.ts'
 import { registryHostOf } from './registry-logins.ts'
 
@@ -28,6 +29,8 @@ export interface PulledImage {
   /** The image's variables, each as `NAME=VALUE`. */
   readonly env: readonly string[]
   readonly stopSignal: string
+  /** The operating system and the architecture, such as `linux/amd64`; null if the image names none. */
+  readonly platform: string | null
   readonly healthCheck: HealthCheck | null
   /** The paths of the image's `VOLUME`s. */
   readonly volumes: readonly string[]
@@ -78,6 +81,7 @@ async function inspectImage(reference: string, { api, signal }: PullOptions) {
     workingDirectory: stringOrNull(getNestedField(body, 'Config', 'WorkingDir')) ?? '/',
     env: stringsIn(getNestedField(body, 'Config', 'Env')),
     stopSignal: stringOrNull(getNestedField(body, 'Config', 'StopSignal')) ?? 'SIGTERM',
+    platform: formatPlatform(getNestedField(body, 'Os'), getNestedField(body, 'Architecture')),
     healthCheck: readHealthCheck(getNestedField(body, 'Config')),
     volumes: readImageVolumes(getNestedField(body, 'Config', 'Volumes')),
   }

@@ -4,6 +4,7 @@ import { type IsolationPlan, startTask } from '@leastwise/secrets/node'
 import type { PreparedContainer } from '../containers/container-preparer.ts'
 import type { ContainerRuntime } from '../containers/container-runtime.ts'
 import { prepareContainer } from '../containers/prepare-container.ts'
+import { checkDiskSpace } from './check-disk-space.ts'
 import { createProgramRunner } from './handler-programs.ts'
 import { openOutputPipes } from './output-pipes.ts'
 import { createProgramPlanner, type PlanOptions } from './plan-program.ts'
@@ -55,6 +56,8 @@ export function createProgramRuntime(options: PlanOptions, containers?: Containe
       const { id, container } = task
       const user = capabilities.root ? await chooseTaskUser(users, task, admitted) : null
       const prepared = await prepareContainer(task, { containers, admitted, post, signal })
+      // The check follows the pull, which may have filled the same disk.
+      if (prepared !== null && task.desiredState === 'ready') await checkDiskSpace(dataDirectory)
       const planProgram = createProgramPlanner(id, user, options)
       return {
         mount: prepared?.mount ?? mount,

@@ -1,0 +1,54 @@
+import { symlinkSync } from 'node:fs'
+import { join } from 'node:path'
+import { describe, expect, it } from 'vitest'
+import { createVerdictMemory } from '../../../packages/agent/src/trust/verdict-memory.ts'
+import { tmpfsMissing } from '../../secrets/tmpfs-root.ts'
+import { tempDir } from '../../support/temp-dir.ts'
+import { imageOf, NAME, startCluster } from './container-bed.ts'
+
+type Worker = Awaited<ReturnType<Awaited<ReturnType<typeof startCluster>>['addWorker']>>
+
+describe.skipIf(tmpfsMissing() !== null)('the checks before an old copy stops', () => {
+  it.each<[string, (worker: Worker) => unknown, string]>([
+    [
+      "the worker's disk is full",
+      ({ directory }) => {
+        symlinkSync('/dev/full', join(directory, 'space-check'))
+      },
+      'is full',
+    ],
+    ["the engine's disk is full", ({ engine }) => (engine.createError = 'no space left on device'), 'no space left'],
+    [
+      'the image is for another platform',
+      ({ engine }) => engine.imageFields.set(imageOf('second'), { Os: 'linux', Architecture: 's390x' }),
+      'platform linux/s390x',
+    ],
+  ])('an update stops without a signal to the old copy if %s', async (_, spoil, reason) => {
+    const { addWorker, apply, settled, push, running } = await startCluster()
+    const worker = await addWorker()
+    await apply()
+    await settled()
+    const [first] = running()
+    spoil(worker)
+    push('2', 'second')
+    await apply({ image: `${NAME}:2` })
+    await expect(settled()).rejects.toThrow(reason)
+    expect([[...worker.engine.containers.values()], first!.signals]).toEqual([[first], []])
+  })
+})
+
+describe("a worker's memory of signatures", () => {
+  it('the tries of one update do not push out the former version, and a later update does', async () => {
+    const directory = tempDir()
+    const remember = async (image: string, fallback?: number): Promise<void> => {
+      const update = fallback === undefined ? {} : { fallback }
+      await createVerdictMemory(directory).remember({ service: 'db', image, roles: [], keys: null, ...update })
+    }
+    const isKnown = async (image: string) => (await createVerdictMemory(directory).recall('db', image)).length > 0
+    await remember('good')
+    for (const image of ['good', 'a', 'b', 'c', 'd']) await remember(image, 1)
+    expect(await Promise.all(['good', 'b', 'c', 'd'].map(isKnown))).toEqual([true, false, true, true])
+    for (const image of ['e', 'f', 'g']) await remember(image, 6)
+    expect(await Promise.all(['good', 'd'].map(isKnown))).toEqual([false, true])
+  })
+})
