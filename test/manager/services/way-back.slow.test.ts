@@ -3,6 +3,7 @@ import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
 import { createVerdictMemory } from '../../../packages/agent/src/trust/verdict-memory.ts'
 import { tmpfsMissing } from '../../secrets/tmpfs-root.ts'
+import { mockDigestOf } from '../../support/mock-engine.ts'
 import { tempDir } from '../../support/temp-dir.ts'
 import { imageOf, NAME, startCluster } from './container-bed.ts'
 
@@ -34,6 +35,31 @@ describe.skipIf(tmpfsMissing() !== null)('the checks before an old copy stops', 
     await apply({ image: `${NAME}:2` })
     await expect(settled()).rejects.toThrow(reason)
     expect([[...worker.engine.containers.values()], first!.signals]).toEqual([[first], []])
+  })
+})
+
+describe.skipIf(tmpfsMissing() !== null)('a restart whose pull fails', () => {
+  it('the restart stops, although the engine still has an image of the tag', async () => {
+    const { manager, addWorker, apply, settled, running } = await startCluster()
+    const { engine } = await addWorker()
+    await apply({ monitorMs: 200 })
+    await settled()
+    const before = running()
+    engine.images.set(`${NAME}:1`, {})
+    engine.registry.clear()
+    await manager.services.restart('db')
+    await expect(settled()).rejects.toThrow('IMAGE_UNAVAILABLE')
+    expect(running()).toEqual(before)
+  })
+
+  it("the restart succeeds for an image that was built on the worker's machine", async () => {
+    const { manager, addWorker, apply, settled } = await startCluster()
+    const { engine } = await addWorker()
+    for (const reference of [`${NAME}:built`, mockDigestOf(`${NAME}:built`)]) engine.images.set(reference, {})
+    await apply({ image: `${NAME}:built`, monitorMs: 200 })
+    await settled()
+    await manager.services.restart('db')
+    expect((await settled()).revision).toBe(2)
   })
 })
 

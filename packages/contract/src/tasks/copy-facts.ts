@@ -8,6 +8,8 @@ export interface CopyFacts {
   readonly volumeIds?: readonly string[]
   /** Present if the copy belongs to an unfinished update: the revision to which that update can return. */
   readonly fallback?: number
+  /** True if an earlier revision has pulled the same tag. The engine's stored image of that tag must then not run. */
+  readonly mustPull?: true
 }
 
 /** @throws ClusterError `TASK_INVALID` if the label is not JSON. */
@@ -18,9 +20,10 @@ export function copyFactsOf({ container }: Task): CopyFacts {
   } catch {
     throw new ClusterError('TASK_INVALID', `the label ${COPY_FACTS_LABEL} of the task is not JSON; update the manager`)
   }
-  const { volumeIds, fallback } = given
+  const { volumeIds, fallback, mustPull } = given
   return {
     ...(Array.isArray(volumeIds) ? { volumeIds: volumeIds.map(String) } : {}),
     ...(typeof fallback === 'number' ? { fallback } : {}),
+    ...(mustPull === true ? { mustPull } : {}),
   }
 }

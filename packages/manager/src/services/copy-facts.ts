@@ -6,6 +6,15 @@ import type { TaskRecord } from '../state/parts/task-list.ts'
 import { findVolumeDetails } from '../state/parts/volumes.ts'
 import type { NodePresenceLookup } from '../tasks/node-fit.ts'
 
+/** Whether a revision looks a tag up again that an earlier one has found in a registry. */
+function mustPull({ current, former, fallback }: ServiceRecord, revision: number): boolean {
+  if (revision !== current.number || current.resolvedImage !== undefined) return false
+  return [...former, fallback?.revision ?? current].some(
+    ({ work, resolvedImage }) =>
+      work.image === current.work.image && resolvedImage !== undefined && resolvedImage.isLocal !== true,
+  )
+}
+
 /** Returns the field `copyFacts` of a copy's task. It is absent if there are no facts, or the worker cannot read them. */
 export function collectCopyFacts(
   state: ClusterState,
@@ -19,6 +28,7 @@ export function collectCopyFacts(
   const copyFacts: CopyFacts = {
     ...(volumeIds.length === 0 ? {} : { volumeIds }),
     ...(fallback === revision ? {} : { fallback }),
+    ...(mustPull(service, revision) ? { mustPull: true } : {}),
   }
   return Object.keys(copyFacts).length === 0 ? {} : { copyFacts }
 }

@@ -103,7 +103,11 @@ export function createContainerPreparer(parts: ContainerPreparerParts): PrepareC
     }
     const login = async (): Promise<RegistryLogin | undefined> => await parts.loginFor(reference)
     const pulledName = withDefaultPortOf(task.container.image, wanted.name)
-    const image = await pullImage({ ...wanted, name: pulledName }, { api, login, onStale: warn, clock, signal })
+    const onStale = (error: ClusterError): void => {
+      if (facts.mustPull === true) throw error
+      warn(error)
+    }
+    const image = await pullImage({ ...wanted, name: pulledName }, { api, login, onStale, clock, signal })
     if (task.desiredState === 'ready') await successors.check(task, image, kept, signal)
 
     const start: PreparedContainer['start'] = async () => {

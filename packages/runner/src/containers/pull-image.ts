@@ -39,7 +39,7 @@ export interface PulledImage {
 interface PullOptions {
   readonly api: EngineApi
   readonly login: () => Promise<RegistryLogin | undefined>
-  /** Called when an image tag cannot be pulled, so that the engine's local image with that tag is used instead. */
+  /** Called when an image tag cannot be pulled, so that the engine's local image with that tag is used instead. It may throw. */
   readonly onStale: (error: ClusterError) => void
   readonly clock: Clock
   readonly signal: AbortSignal
