@@ -63,7 +63,7 @@ describe('the service commands', () => {
     expect((await run('rm shop')).stderr).toContain('NOT_FOUND')
   })
 
-  it('after a backup is restored, a service runs with the definition and the number of copies that the backup contains', async () => {
+  it('after a backup is restored, newer copies keep running, and a restart returns to the definition and the number of copies of the backup', async () => {
     const directory = tempDir()
     const [file, unlockKey] = [join(directory, 'backup'), createUnlockKey()]
     const manager = await openManager({ directory: join(directory, 'manager'), listen: '127.0.0.1:0' })
@@ -83,6 +83,12 @@ describe('the service commands', () => {
       listen: manager.address,
       unlockKey,
     })
+    await until(
+      'the newer copies are named',
+      async () => (await restored.status()).conditions?.filter(({ service }) => service === 'shop').length === 3,
+    )
+    expect(running().join()).toBe('2,2,2')
+    await restored.services.restart('shop')
     await until('the copies of the backup', () => running().join() === '1,1')
     expect((await restored.services.settled('shop')).tasks).toHaveLength(2)
   })

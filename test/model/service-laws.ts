@@ -1,10 +1,13 @@
 import type { Manager } from '@leastwise/cluster'
 import { expect } from 'vitest'
+import { NEWER_COPY_HANDLER } from '../../packages/manager/src/services/newer-copies.ts'
 import { valueAt } from './expected-value.ts'
 import { MACHINES, type Model, ZONES } from './model.ts'
 import type { System } from './system.ts'
 
-type ServiceReader = Pick<Manager, 'services'>
+type ServiceReader = Pick<Manager, 'services' | 'tasks'>
+
+const isNewerThanBackup = ({ handler }: { readonly handler?: string }): boolean => handler === NEWER_COPY_HANDLER
 
 /** The laws of services that hold after every command. */
 export function checkServicesAlways(model: Model, { copies, openManager: manager }: System): void {
@@ -15,19 +18,20 @@ export function checkServicesAlways(model: Model, { copies, openManager: manager
   expect(Object.fromEntries(services.map(({ name, replicas }) => [name, replicas])), 'services').toEqual(
     Object.fromEntries([...model.services].map(([name, { replicas }]) => [name, replicas])),
   )
-  const tasks = manager.tasks.list().filter(({ service }) => service !== undefined)
+  const tasks = manager.tasks.list().filter((task) => task.service !== undefined && !isNewerThanBackup(task))
   const owned = services.flatMap(({ name }) => {
     const { tasks: active, endedTasks, state } = manager.services.inspect(name)
     const { mostReplicas = 0, hasCrashed = false } = model.services.get(name) ?? {}
     expect(active.length, 'active tasks of a service').toBeLessThanOrEqual(mostReplicas)
     if (!hasCrashed) expect(state, 'an update without a failure').not.toBe('update-stopped')
-    return [...active, ...endedTasks].map(({ id }) => id)
+    return [...active, ...endedTasks].filter((task) => !isNewerThanBackup(task)).map(({ id }) => id)
   })
   expect(tasks.map(({ id }) => id).sort(), 'tasks of services').toEqual(owned.sort())
 }
 
-/** Does what an operator does after a copy has crashed during an update. */
-export function continueStoppedUpdates({ services }: ServiceReader): void {
+/** Does what an operator does after a copy has crashed during an update, or to return to a restored backup. */
+export function continueStoppedUpdates({ services, tasks }: ServiceReader): void {
+  for (const { id } of tasks.list().filter(isNewerThanBackup)) tasks.remove(id).catch(() => undefined)
   for (const { name } of services.list({ state: 'update-stopped' })) services.restart(name).catch(() => undefined)
 }
 

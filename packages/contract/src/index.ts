@@ -97,6 +97,13 @@ export {
   TEMPORARY_CERTIFICATE_LIFETIME_MS,
 } from './nodes/temporary-nodes.ts'
 export {
+  fingerprintOfWork,
+  formatWorkReport,
+  parseWorkReport,
+  type ReportedCopy,
+  WORK_REPORT_LABEL,
+} from './nodes/work-report.ts'
+export {
   type CaMethods,
   createCaMethods,
   listIssuers,

@@ -46,6 +46,19 @@ export async function openServiceBed(
     reopenManager: async (): Promise<void> => {
       cluster.manager = await openManager()
     },
+    /** Backs the manager up, and returns a function that restores it. */
+    backUp: async (): Promise<() => Promise<void>> => {
+      await cluster.manager.close()
+      const restore = await bed.backUp('manager')
+      await cluster.reopenManager()
+      await cluster.pass(20_000)
+      return async () => {
+        await cluster.manager.close()
+        await restore()
+        await cluster.reopenManager()
+        await cluster.pass(20_000)
+      }
+    },
     open: async (name: string, zone?: string, settings: Partial<NodeOptions> = {}): Promise<void> => {
       const token =
         zone === undefined ? {} : { token: (await cluster.manager.tokens.create({ role: 'worker', zone })).token }

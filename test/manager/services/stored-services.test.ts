@@ -83,6 +83,12 @@ describe('stored services', () => {
     expect(findVolumeDetails(volumes, 'db', 'n1')).toEqual({ slot: 2, ids: ['0123456789ab'], isSpare: true })
   })
 
+  it('the checks after a restore that release 0.5 stored can be read, and stay in a snapshot', () => {
+    const { entries } = JSON.parse(readFileSync(new URL('restore-checks.json', file), 'utf8')) as typeof stored
+    const { restoreChecks } = [...snapshotEventsOf(replay(entries))].reduce(evolveCluster, emptyCluster)
+    expect(restoreChecks.size).toBe(2)
+  })
+
   it('a volume of release 0.4 is adopted if it exists, and gets no details beside a manager of that release', () => {
     const state = replay(versions.entries)
     const event = { type: 'manager-announced', nodeId: 'old', address: 'old:4242', reads: 4 } as const

@@ -43,6 +43,7 @@ export interface GrantedSecretStore {
   /** Finds a value by `NAME`, `NAME.next` or `NAME.previous`, in lower case. */
   readonly find: (name: string) => GrantedValue | null
   readonly hasVersion: (id: string, version: number) => boolean
+  readonly names: () => readonly string[]
   /** Wipes all values, and accepts no more. */
   readonly close: () => void
 }
@@ -155,6 +156,25 @@ export function createGrantedSecretStore({
     secret.values.set(id, { value: kept ?? value.clone(), version })
   }
 
+  /**
+   * Keeps the value of a secret that was created anew, when a restored manager sends the removed secret of that name. A
+   * manager sends only the secrets that the node has asked for, and the node does not ask for a name that it holds.
+   */
+  const keepLostValue = ({ id, name, labels, value: bytes }: AssignedSecret, missing: readonly string[]): void => {
+    const lost = byName.get(name.toLowerCase())
+    const held = lost?.values.get(lost.id)
+    const version = Number(labels[VERSION_LABEL])
+    if (lost === undefined || held === undefined || !missing.includes(lost.id) || !Number.isSafeInteger(version)) return
+    if (id !== stripRotationSuffix(id) || byId.has(id) || labels[SEALED_LABEL] !== undefined) return
+    if (!id.startsWith(`${readerId}.`) || held.value.expose((own) => Buffer.compare(own, bytes) === 0)) return
+    const secret = createGrantedSecret(id, lost.name, reporter)
+    // The value counts as the next version. So it is replaced by the next update, and by nothing older.
+    secret.values.set(id, { value: held.value, version: version + 1 })
+    lost.values.delete(lost.id)
+    byId.set(id, secret)
+    byName.set(secret.name, secret)
+  }
+
   const report = (secret: GrantedSecret): void => {
     const { id, name, values, uptake, changed } = secret
     // The versions are sorted, because the manager accepts a report only if its version is higher than all earlier
@@ -181,6 +201,8 @@ export function createGrantedSecretStore({
       const own = set.changes.filter(isGrantedSecretChange)
       const named = new Set(own.map(changedSecretIdOf))
       const missing = set.kind === 'complete' ? allIds().filter((id) => !named.has(id)) : []
+      for (const change of own)
+        if (change.action === 'update' && change.item.kind === 'secret') keepLostValue(change.item.secret, missing)
       for (const id of missing) drop(id)
       for (const change of own)
         if (change.action === 'remove') drop(change.item.id)
@@ -194,6 +216,7 @@ export function createGrantedSecretStore({
         : { ...set, changes: set.changes.filter((change) => !isGrantedSecretChange(change)) }
     },
     hasVersion,
+    names: () => [...byName.keys()],
     find: (name) => {
       const base = stripRotationSuffix(name)
       return findIn(name, '') ?? findIn(base, name.slice(base.length))

@@ -39,6 +39,8 @@ export interface NodeSecretReader {
   readonly secrets: AgentSecrets
   /** The labels to add to the node's description. */
   readonly labels: Readonly<Record<string, string>>
+  /** Returns the names of the secrets that are in memory. */
+  readonly names: GrantedSecretStore['names']
   /**
    * Wraps the task executor's `Worker`. The wrapper passes on all assignments, except the secret values that the node's
    * own program reads.
@@ -215,6 +217,7 @@ export function createNodeSecretReader({ clock, announce, openSealed }: NodeSecr
       watch: (name, options = {}) => watch(validateNameArgument('node.secrets.watch', name, options), options),
     },
     labels: { [NODE_READER_LABEL]: readerId },
+    names: values.names,
     wrap: (worker) => {
       reports = worker.secretReports
       return {

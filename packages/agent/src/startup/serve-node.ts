@@ -1,6 +1,12 @@
 import { hostname } from 'node:os'
 import { systemClock } from '@leastwise/base/node'
-import { certificateSerialOf, formatAddress, type NodeAnnouncement } from '@leastwise/contract'
+import {
+  certificateSerialOf,
+  formatAddress,
+  formatWorkReport,
+  type NodeAnnouncement,
+  WORK_REPORT_LABEL,
+} from '@leastwise/contract'
 import { checkUnusedJoinToken } from '@leastwise/peer'
 import type { AgentEvent, NodeCredentials, NodeDescription } from '@leastwise/swarm'
 import type { Member } from '../joining/join-node.ts'
@@ -104,13 +110,20 @@ export async function serveNode(settings: NodeSettings, node: RunningNode, stop:
     if (event.code === 'MANAGER_UNTRUSTED') reportToken?.()
     return event.code === 'MANAGER_REFUSED' && (await rejoiner?.isLost(node.credentials())) === true
   }
+  const labels: RunningNode['labels'] = {
+    ...node.labels,
+    current: () => ({
+      ...node.labels.current(),
+      [WORK_REPORT_LABEL]: formatWorkReport(node.executor().copies(), secretReader.names()),
+    }),
+  }
   const serve = async (recoveryKey: Member['recoveryKey']): Promise<SessionsEnd> =>
     await runSessions(settings, {
       member,
       credentials: node.credentials(),
       executor: node.executor(),
       description: describeThisNode(secretReader.labels, settings.name),
-      worker: { ...secretReader.wrap(node.executor().worker), labels: node.labels },
+      worker: { ...secretReader.wrap(node.executor().worker), labels },
       ...(recoveryKey === null ? {} : { recoveryKey }),
       ...(byRule === null ? { onIdentityLost: () => void (token.isNeeded = true) } : { renewalJwt: byRule.jwt }),
       onFormerRoots: (drain) => {

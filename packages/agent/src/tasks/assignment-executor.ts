@@ -22,6 +22,8 @@ import { createTaskSupervisor, nodeStoppingError, type TaskSupervisor } from './
 /** Runs exactly the tasks that are assigned to this node. */
 export interface TaskExecutor {
   readonly worker: Worker
+  /** Returns the running copies of services. */
+  readonly copies: () => readonly Task[]
   /**
    * Stops accepting tasks, and stops each running task within its grace period. Resolves when all tasks have ended, or
    * when `wipe` is called.
@@ -243,6 +245,10 @@ export function createExecutor(options: TaskRunOptions): TaskExecutor {
         identities.connect(askForIdentity ?? null)
       },
     },
+    copies: () =>
+      hold
+        .tasks()
+        .flatMap(({ task }) => (task.slot > 0 && task.serviceId === '' && runs.isRunning(task.id) ? task : [])),
     stop: async () => {
       stopAccepting()
       await runs.stopAll()

@@ -21,6 +21,8 @@ export interface TaskSupervisor {
   readonly start: (turn: Waiting, after?: Promise<void>) => Promise<void>
   /** Whether the task was started, and its outcome is not reported yet. */
   readonly has: (taskId: string) => boolean
+  /** Whether the task is running, and was not told to stop. */
+  readonly isRunning: (taskId: string) => boolean
   /** Returns the process id of a running task that has started a program, or null. It is 0 for a function. */
   readonly programPidOf: (taskId: string) => number | null
   /** Whether the node has reached its limit of running tasks. A task counts until its grace period is over. */
@@ -198,6 +200,7 @@ export function createTaskSupervisor(options: TaskRunOptions, parts: TaskSupervi
     start,
     wipeEarlierRun,
     has: (taskId) => started.has(taskId),
+    isRunning: (taskId) => started.get(taskId)?.stopReason === null && started.get(taskId)?.launched !== null,
     programPidOf: (taskId) => programPidOf(started.get(taskId)?.launched),
     isFull: () => started.size >= (options.maxTasks ?? Infinity),
     renew: (taskId) => {

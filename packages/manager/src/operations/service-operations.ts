@@ -16,6 +16,7 @@ import {
   updateService,
 } from '@leastwise/contract'
 import { findNode } from '../nodes/find-node.ts'
+import { buildTaskRemovalCommands } from '../services/copy-commands.ts'
 import {
   buildServiceDefinitionCommands,
   buildServiceRemovalCommands,
@@ -27,6 +28,7 @@ import {
   parseServiceRequest,
   requireService,
 } from '../services/define-service.ts'
+import { listNewerCopiesWithoutSlot } from '../services/newer-copies.ts'
 import { buildForgetVolumeCommand } from '../services/service-volumes.ts'
 import type { ClusterCommand, ClusterState } from '../state/cluster-state.ts'
 import { findService } from '../state/parts/service-list.ts'
@@ -74,7 +76,12 @@ async function waitUntilServiceSettled(
 export function createServiceHandlers(context: OperationContext): readonly OperationHandler[] {
   const { store, presence, reconciler, now } = context
   const change = async (name: string, plan: (state: ClusterState) => readonly ClusterCommand[]) => {
-    const state = await store.commit(plan)
+    const state = await store.commit((before) => {
+      const commands = plan(before)
+      // The operator's change decides about the copies that a restore has left without a slot.
+      const newer = commands.length === 0 ? [] : listNewerCopiesWithoutSlot(before, name)
+      return [...buildTaskRemovalCommands(before, newer, now()), ...commands]
+    })
     return toServiceAnswer(context, findService(store.state().services, name) ?? requireService(state, name))
   }
   const parse = async ({ nodeId: given, ...request }: ServiceRequest): Promise<ParsedService> => {

@@ -31,6 +31,7 @@ import { toWireKeys } from '../state/parts/network-ring.ts'
 import { findTask, hasTaskEnded } from '../state/parts/task-list.ts'
 import type { PresenceTracker } from '../state/presence-tracker.ts'
 import { createIdentityIssuer } from '../tasks/identities/issue-identity.ts'
+import { prepareAdoption } from './adopt-reported-work.ts'
 import { followAssignmentSets } from './assignment-sets.ts'
 import { createCertificateCalls } from './certificate-calls.ts'
 import { toDockerEngineAssignments } from './engine-assignments.ts'
@@ -165,7 +166,9 @@ export function createSwarmManager(
       const { hostname, labels } = description
       presence.named(nodeId, hostname)
       presence.described(nodeId, readAbilitiesFromDescription(description))
-      const begin = prepareStaleNodeReaderCleanup(options, nodeId, labels[NODE_READER_LABEL])
+      const cleanUp = prepareStaleNodeReaderCleanup(options, nodeId, labels[NODE_READER_LABEL])
+      const adopt = prepareAdoption(options, nodeId, description)
+      const begin = adopt === null ? cleanUp : () => Promise.resolve(cleanUp?.()).then(adopt)
       return store.follow(findNodesWithAffectedSessions, new SessionUpdateFollower(nodeId, commonNews), begin)
     },
 

@@ -18,6 +18,7 @@ import {
 import { resolveTaskIdentityNames } from '../tasks/identities/task-names.ts'
 import { parseTask } from '../tasks/new-task.ts'
 import { buildTaskRemovalCommands, listTaskIdsOfCopy } from './copy-commands.ts'
+import { buildRestoreCheckCommands, hasNewerCopy, listNewerCopiesWithoutSlot } from './newer-copies.ts'
 import {
   findActiveFallback,
   findFormerVersion,
@@ -214,7 +215,8 @@ const renewRevision = (state: ClusterState, service: ServiceRecord, revision: Se
 
 /** Whether the service's copies must restart because one of the service's secrets has a new value. */
 export function needsRestartForSecrets(state: ClusterState, service: ServiceRecord): boolean {
-  if (!service.restartOnSecretChange) return false
+  // A restart would replace a copy that is newer than the restored log by an older version.
+  if (!service.restartOnSecretChange || hasNewerCopy(state, service)) return false
   const current = targetRevisionOf(state, service)
   if (sumUnpinnedSecretVersions(state, current.work) !== current.secretVersions) return true
   if (current.work.references.every(({ from }) => from === null)) return false
@@ -245,5 +247,7 @@ export const buildServiceRemovalCommands = (
   ...listServiceCopies(requireService(state, name)).flatMap((copy) =>
     buildTaskRemovalCommands(state, listTaskIdsOfCopy(copy), now),
   ),
+  ...buildTaskRemovalCommands(state, listNewerCopiesWithoutSlot(state, name), now),
+  ...buildRestoreCheckCommands(state, `service ${name}`, now),
   { part: 'services', command: { type: 'service-removed', name } },
 ]

@@ -13,6 +13,7 @@ import {
   type ServiceVersion,
 } from '../state/parts/service-list.ts'
 import { findTask } from '../state/parts/task-list.ts'
+import { hasNewerCopy } from './newer-copies.ts'
 
 /** The first generation of managers that prepares successors, keeps digests and returns to former versions. */
 const SAFE_UPDATES_GENERATION = 4
@@ -93,7 +94,7 @@ function findLastGoodVersion(state: ClusterState, service: ServiceRecord): Servi
   const keepsFailing = ({ failedOn, taskId }: ServiceCopyRecord): boolean =>
     failedOn.length > 1 && findTask(state.tasks, taskId ?? '')?.state !== 'running'
   const isBroken = service.copies.size > 0 && listServiceCopies(service).every(keepsFailing)
-  return isBroken ? null : { request: service.request, revision: service.current }
+  return isBroken || hasNewerCopy(state, service) ? null : { request: service.request, revision: service.current }
 }
 
 /** Returns the command that begins an update to the revision `current`, and stores the version to return to. */

@@ -63,7 +63,7 @@ function isStartStillDue(
 export function toCopyTaskFields(
   presence: NodePresenceLookup,
   service: ServiceRecord,
-  { nodeId, revision, slot }: ServiceCopy,
+  { nodeId, revision, slot }: Pick<ServiceCopy, 'nodeId' | 'revision' | 'slot'>,
 ): ParsedTask & Pick<TaskRecord, 'imageDigest' | 'nodeId' | 'slot'> {
   const { work, resolvedImage: image } =
     revisionsOf(service).find(({ number }) => number === revision) ?? service.current

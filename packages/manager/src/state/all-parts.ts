@@ -16,6 +16,7 @@ import { networkKeysStatePart } from './parts/network-ring.ts'
 import { publicationStatePart } from './parts/publication.ts'
 import { receiptsStatePart } from './parts/receipt-book.ts'
 import { replicaIdentityStatePart } from './parts/replica-identity.ts'
+import { restoreChecksStatePart } from './parts/restore-checks.ts'
 import { sealedStatePart } from './parts/sealed-secrets.ts'
 import { secretsStatePart } from './parts/secrets.ts'
 import { servicesStatePart } from './parts/service-list.ts'
@@ -54,4 +55,5 @@ export const STATE_PARTS = {
   sealed: sealedStatePart,
   volumes: volumesStatePart,
   publication: publicationStatePart,
+  restoreChecks: restoreChecksStatePart,
 } as const

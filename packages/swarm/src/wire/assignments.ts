@@ -30,6 +30,8 @@ import { decodeSecret, decodeTask, encodeSecret, encodeTask } from './work.ts'
 //   Only such a node gets the container labels `leastwise.handler` and `leastwise.timeout` (milliseconds).
 // - copies | A worker with the word `copy-facts` in its label `leastwise.engine` gets the container label
 //   `leastwise.copy`. It is a JSON object, for example with the ids of the volumes that the copy must find.
+// - work | A node lists its running copies and the secrets of its own program in its label `leastwise.work`. A manager
+//   reads it at the node's first session after a restore.
 // - ids | `SECRET.TASK` is a value for one task. While a secret is rotated, `SECRET.next` is the other valid value, and
 //   after the switch `SECRET.previous`.
 

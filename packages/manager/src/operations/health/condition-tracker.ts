@@ -5,6 +5,7 @@ import type { ManagerComponents } from '../../ports/components.ts'
 import type { HealthConditionTracker } from '../../ports/condition-tracker.ts'
 import type { ExternalSources } from '../../secrets/sources/external-sources.ts'
 import { toExternalSecret } from '../../secrets/sources/sourced-secrets.ts'
+import { listNewerCopyConditions } from '../../services/newer-copies.ts'
 import type { ServiceReconciler } from '../../services/service-reconciler.ts'
 import {
   findReportedNodeConditions,
@@ -87,6 +88,7 @@ export function createHealthConditionTracker(parts: HealthConditionTrackerOption
       ...findTrustExpiry(state.publication, now()),
       ...findReportedNodeConditions(parts),
       ...parts.reconciler.conditions(),
+      ...listNewerCopyConditions(state),
       ...(parts.joinRefusals?.conditions() ?? []),
     ]
     const [before, at] = [standing, now()]

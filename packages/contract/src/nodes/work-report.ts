@@ -1,0 +1,57 @@
+import { createHash } from 'node:crypto'
+import type { Task } from '@leastwise/swarm'
+import { ENV_TEMPLATES_LABEL, HANDLER_LABEL, SECRET_SIGNAL_LABEL, SPEC_LABEL, TEMPLATES_LABEL } from '../labels.ts'
+
+/** The label in a node's description that holds its {@link WorkReport}. Nodes before release 0.5 omit it. */
+export const WORK_REPORT_LABEL = 'leastwise.work'
+
+/** A copy of a service that runs on a node. */
+export interface ReportedCopy {
+  readonly service: string
+  readonly slot: number
+  readonly taskId: string
+  readonly fingerprint: string
+}
+
+/** What a node runs and holds when it connects. A manager reads it after a restore. */
+export interface WorkReport {
+  readonly copies: readonly ReportedCopy[]
+  /** The names of the secrets that the node's own program reads. */
+  readonly secrets: readonly string[]
+}
+
+// Limit (Secrets and tasks): copies and names of secrets that a node reports after a restore | $ characters, or about 70 copies | the others return to the backup
+const MAX_REPORT_CHARS = 4096
+const FINGERPRINT_CHARS = 12
+const COPY_PATTERN = /^([a-z][\da-z-]{0,39}):([1-9]\d{0,3}):([\da-z]{1,64}):([\da-f]{12})$/
+const WORK_LABELS = [HANDLER_LABEL, SPEC_LABEL, TEMPLATES_LABEL, ENV_TEMPLATES_LABEL, SECRET_SIGNAL_LABEL]
+
+/** Returns a text that is equal for two tasks that run the same work with the same secrets. */
+export function fingerprintOfWork({ container: { image, command, env, labels, secrets } }: Task): string {
+  const files = secrets.map(({ secretId, target }) => [secretId, target])
+  const work = [image, command, env, WORK_LABELS.map((name) => labels[name]), files]
+  return createHash('sha256').update(JSON.stringify(work)).digest('hex').slice(0, FINGERPRINT_CHARS)
+}
+
+/** Formats a report as words: `SERVICE:SLOT:TASK:FINGERPRINT` for a copy, and `=NAME` for a secret. */
+export function formatWorkReport(copies: readonly Task[], secrets: readonly string[]): string {
+  let chars = 0
+  return [
+    ...copies.map((task) => [task.serviceName, task.slot, task.id, fingerprintOfWork(task)].join(':')),
+    ...secrets.map((name) => `=${name}`),
+  ]
+    .filter((word) => (chars += word.length + 1) <= MAX_REPORT_CHARS)
+    .join(' ')
+}
+
+/** Parses a report, and skips unknown words. */
+export function parseWorkReport(text: string): WorkReport {
+  const words = [...new Set(text.slice(0, MAX_REPORT_CHARS).split(' '))]
+  return {
+    copies: words.flatMap((word) => {
+      const [, service, slot, taskId = '', fingerprint = ''] = COPY_PATTERN.exec(word) ?? []
+      return service === undefined ? [] : { service, slot: Number(slot), taskId, fingerprint }
+    }),
+    secrets: words.flatMap((word) => (word.startsWith('=') ? word.slice(1) : [])),
+  }
+}

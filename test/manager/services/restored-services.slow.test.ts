@@ -1,0 +1,81 @@
+import { describe, expect, it } from 'vitest'
+import { openServiceBed } from './service-bed.ts'
+
+describe('a restore under running services', () => {
+  it('a copy that has only restarted since the backup keeps running, with its newer secret', async () => {
+    await using cluster = await openServiceBed({ a: 'api' })
+    await cluster.manager.secrets.create({ name: 'db', value: 'former-value' })
+    await cluster.apply({ replicas: 1, secrets: { db: 'db' }, restartOnSecretChange: true })
+    await cluster.settled()
+    const restore = await cluster.backUp()
+    await cluster.manager.secrets.update('db', 'present-value')
+    await cluster.settled()
+    await restore()
+    expect(cluster.runs).toMatchObject([{ value: 'former-value' }, { value: 'present-value', isRunning: true }])
+    expect((await cluster.manager.status()).conditions).toMatchObject([{ kind: 'task-held-back', secret: 'db' }])
+    await cluster.manager.secrets.update('db', 'third-value')
+    await cluster.settled()
+    expect(cluster.running()).toMatchObject([{ value: 'third-value' }])
+  })
+
+  it('newer copies keep running, and status names them until the operator gives the definition again', async () => {
+    await using cluster = await openServiceBed({ a: 'api' })
+    await cluster.apply({ replicas: 1, spec: 1 })
+    await cluster.settled()
+    const restore = await cluster.backUp()
+    await cluster.apply({ replicas: 2, spec: 2 })
+    await cluster.settled()
+    const before = [...cluster.running()]
+    await restore()
+    expect(cluster.running()).toEqual(before)
+    const newer = { kind: 'service-failing', service: 'shop' }
+    expect((await cluster.manager.status()).conditions).toMatchObject([newer, newer])
+    await cluster.apply({ replicas: 2, spec: 2 })
+    await cluster.settled()
+    expect(cluster.running()).toMatchObject([{ spec: 2 }, { spec: 2 }])
+    expect(cluster.runs.filter(({ spec }) => spec === 1)).toHaveLength(1)
+    expect((await cluster.manager.status()).conditions).toEqual([])
+  })
+
+  it('a service that the backup lacks keeps running, and a copy that is removed meanwhile is not adopted again', async () => {
+    await using cluster = await openServiceBed({ a: 'api' })
+    const restore = await cluster.backUp()
+    await cluster.apply({ replicas: 1 })
+    await cluster.settled()
+    await restore()
+    const [run] = cluster.running()
+    const reconnect = cluster.bed.disconnect(cluster.nodes['a']!)
+    await cluster.manager.tasks.remove(run!.taskId)
+    reconnect()
+    await cluster.pass(20_000)
+    expect([cluster.runs.length, cluster.running()]).toEqual([1, []])
+  })
+
+  it.each(['created anew', 'updated'])(
+    'a node keeps a secret that was %s, and first read, after the backup',
+    async (way) => {
+      await using cluster = await openServiceBed({ a: 'api' })
+      const { id: nodeId, secrets } = cluster.nodes['a']!
+      const create = async (value: string): Promise<void> => {
+        await cluster.manager.secrets.create({ name: 'key', value })
+        await cluster.manager.secrets.grant('key', { nodeId })
+      }
+      const read = async (): Promise<string> => String(await cluster.drive(secrets.get('key')))
+      await create('leaked-value')
+      const restore = await cluster.backUp()
+      if (way === 'updated') await cluster.manager.secrets.update('key', 'present-value')
+      else {
+        await cluster.manager.secrets.revoke('key', { nodeId })
+        await cluster.manager.secrets.remove('key')
+        await create('present-value')
+      }
+      await read()
+      await restore()
+      expect(await read()).toBe('present-value')
+      expect((await cluster.manager.status()).conditions).toMatchObject([{ kind: 'node-held-back', secret: 'key' }])
+      await cluster.manager.secrets.update('key', 'third-value')
+      await cluster.pass(2000)
+      expect(await read()).toBe('third-value')
+    },
+  )
+})
