@@ -213,6 +213,7 @@ export class MockEngine {
     const [, kind, name = '', action = ''] = pathname.split('/')
     if (pathname === '/images/create') this.#pull(query, request, response)
     else if (pathname === '/events') this.#watch(query, response)
+    else if (kind === 'networks') answer(response, 200, {})
     else if (kind === 'volumes') this.#volume(name, body, response)
     else if (kind === 'images') {
       const reference = pathname.slice('/images/'.length, -'/json'.length)

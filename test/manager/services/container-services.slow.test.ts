@@ -252,3 +252,29 @@ describe.skipIf(tmpfsMissing() !== null)('services with a volume', () => {
     expect((await settled()).volumeNodeIds).toEqual([second.id])
   })
 })
+
+describe.skipIf(tmpfsMissing() !== null)('the names and the checks of a copy', () => {
+  it('a copy has a host name from its slot, and gets the name of its service when its check has passed', async () => {
+    const { addWorker, apply, settled, next, reason } = await startCluster()
+    const { engine } = await addWorker({ network: 'inner' })
+    engine.images.set(imageOf('first'), { Healthcheck: { Test: ['CMD', 'check'], Interval: 1e8, Retries: 1 } })
+    await apply()
+    const copy = await next()
+    await reason('a copy is unhealthy')
+    expect([copy.config['Hostname'], engine.requests.join().includes('Aliases')]).toEqual(['1-db', false])
+    copy.execCode = 0
+    await settled()
+    expect(
+      engine.requests.filter((one) => /^POST \/networks\/inner\/connect .*"Aliases":\["db"\]/.test(one)),
+    ).toHaveLength(1)
+  })
+
+  it('a check that exceeds its timeout is killed', async () => {
+    const { addWorker, apply, next } = await startCluster()
+    const { engine } = await addWorker()
+    engine.images.set(imageOf('first'), { Healthcheck: { Test: ['CMD', 'check'], Timeout: 1e8 } })
+    await apply()
+    ;(await next()).execCode = null
+    await until('the kill', () => engine.requests.some((one) => one.includes('leastwise-end-check')))
+  })
+})

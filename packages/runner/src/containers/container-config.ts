@@ -11,7 +11,7 @@ import type { Task } from '@leastwise/swarm'
 import type { ContainerSettings } from './container-options.ts'
 import type { ServiceVolume } from './container-volumes.ts'
 import type { PulledImage } from './pull-image.ts'
-import type { ServiceEndpoints } from './service-endpoints.ts'
+import { ownHostNameOf, type ServiceEndpoints } from './service-endpoints.ts'
 import type { ContainerCommand } from './start-scripts.ts'
 
 const SECRETS_DIRECTORY = '/run/secrets'
@@ -75,6 +75,8 @@ interface ContainerConfigInputs {
   readonly owner: ContainerOwner
   readonly settings: Pick<ContainerSettings, 'init' | 'network'>
   readonly endpoints: ServiceEndpoints
+  /** If true, only the container itself knows it by the name of its service, until `announceName` is called. */
+  readonly isNameDelayed: boolean
   readonly volumes: readonly ServiceVolume[]
   /** Subdirectories of the volumes, each as `SOURCE:TARGET`. */
   readonly binds: readonly string[]
@@ -100,9 +102,14 @@ export interface ContainerConfig {
 }
 
 /** Returns the configuration of a task's container, if its image has no init of its own. */
-export function toContainerConfig({ id, container }: Task, facts: ContainerConfigInputs): ContainerConfig {
+export function toContainerConfig(task: Task, facts: ContainerConfigInputs): ContainerConfig {
+  const { id, container } = task
   const { image, directory, owner, settings } = facts
   const { hostName, ports } = facts.endpoints
+  const ownHostName = ownHostNameOf(task, settings.network)
+  const endpoint = facts.isNameDelayed
+    ? { Links: [`${containerNameOf(id, owner.run)}:${hostName ?? ''}`] }
+    : { Aliases: [hostName] }
   // `command` and `args` are joined, because a signature covers them as one list. Moving words from one field to the
   // other must not change what runs.
   const words = [...container.command, ...container.args]
@@ -113,6 +120,7 @@ export function toContainerConfig({ id, container }: Task, facts: ContainerConfi
   }
   return {
     Image: image.reference,
+    ...(ownHostName === null ? {} : { Hostname: ownHostName }),
     ...(words.length === 0 ? {} : { Cmd: words }),
     Env: [
       ...container.env.filter((variable) => !Object.hasOwn(own, variable.split('=', 1)[0] ?? '')),
@@ -126,9 +134,7 @@ export function toContainerConfig({ id, container }: Task, facts: ContainerConfi
     // The engine would write the output of health checks to its disk. `watchHealth` runs them instead.
     Healthcheck: { Test: ['NONE'] },
     ExposedPorts: Object.fromEntries(ports.map(({ containerPort }) => [containerPort, {}])),
-    ...(hostName === null
-      ? {}
-      : { NetworkingConfig: { EndpointsConfig: { [settings.network]: { Aliases: [hostName] } } } }),
+    ...(hostName === null ? {} : { NetworkingConfig: { EndpointsConfig: { [settings.network]: endpoint } } }),
     HostConfig: {
       // `Mounts` is used because, unlike `Binds`, it fails if the directory does not exist for the engine.
       Mounts: [

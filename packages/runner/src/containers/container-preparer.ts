@@ -4,6 +4,7 @@ import type { Clock } from '@leastwise/base'
 import { type AnnounceNodeEvent, ClusterError, copyFactsOf, toPublicError, warnOnce } from '@leastwise/contract'
 import type { Task } from '@leastwise/swarm'
 import { parseImage } from '@leastwise/trust'
+import { announceName, canReconnect } from './announce-name.ts'
 import { bindCoveredPaths } from './bind-covered-paths.ts'
 import { createSuccessorCheck } from './check-successor.ts'
 import {
@@ -112,6 +113,9 @@ export function createContainerPreparer(parts: ContainerPreparerParts): PrepareC
 
     const start: PreparedContainer['start'] = async () => {
       const name = containerNameOf(taskId, owner.run)
+      const check = settings.noHealthCheck.includes(task.serviceName) ? null : image.healthCheck
+      const [{ hostName }, { network }] = [endpoints, settings]
+      const isNameDelayed = hostName !== null && check !== null && (await canReconnect(api, network, signal))
       const volumes = withRescueVolumes(kept, image)
       const reservation = await reserveVolumes(volumes, signal)
       active.add(taskId)
@@ -131,7 +135,16 @@ export function createContainerPreparer(parts: ContainerPreparerParts): PrepareC
       const running = await runContainer({
         api,
         name,
-        config: toContainerConfig(task, { image, directory, owner, settings, endpoints, volumes, binds }),
+        config: toContainerConfig(task, {
+          image,
+          directory,
+          owner,
+          settings,
+          endpoints,
+          isNameDelayed,
+          volumes,
+          binds,
+        }),
         command: containerCommandOf(task, image),
         stopSignal: image.stopSignal,
         remove: async () => {
@@ -146,10 +159,10 @@ export function createContainerPreparer(parts: ContainerPreparerParts): PrepareC
       })
       if (task.slot === 0) return running
       successors.started(task, image)
-      const check = settings.noHealthCheck.includes(task.serviceName) ? null : image.healthCheck
-      const ready = new Promise<void>((resolve) => {
-        engine.watchCopy(task, { name, check, exited: running.exited }, resolve)
-      })
+      const announceTo = async (ended: AbortSignal): Promise<void> => {
+        if (isNameDelayed) await announceName({ api, name, network, hostName, onFailure: warn, clock, signal: ended })
+      }
+      const ready = engine.watchCopy(task, { name, check, exited: running.exited }, announceTo)
       return { ...running, ready }
     }
     return { image: image.reference, mount, start }

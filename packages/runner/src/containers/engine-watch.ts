@@ -15,8 +15,9 @@ export interface EngineWatch extends EngineReporter {
   /**
    * Watches the container of a service's copy until it has ended.
    *
-   * @param onReady - Called when the container has passed its health check, or at once if `check` is null. Also
+   * @param onHealthy - Called once, when the container has passed its health check, or at once if `check` is null. Also
    * called when the check fails, if the task replaces the image's command and no copy of its service has ever passed.
+   * @returns a promise that resolves when `onHealthy` has succeeded. It may never resolve.
    */
   readonly watchCopy: (
     task: Task,
@@ -26,8 +27,8 @@ export interface EngineWatch extends EngineReporter {
       readonly hasOwnCommand: boolean
       readonly exited: Promise<unknown>
     },
-    onReady: () => void,
-  ) => void
+    onHealthy: (ended: AbortSignal) => Promise<void>,
+  ) => Promise<void>
 }
 
 // Limit (Secrets and tasks): time until a worker notices a stopped container engine | 2 seconds, or 12 if the engine hangs | `engine-unreachable`
@@ -102,7 +103,7 @@ export function watchEngine(
     changed,
     refreshVolumes,
     report: () => report,
-    watchCopy: ({ id, serviceName }, { name, check, hasOwnCommand, exited }, onReady) => {
+    watchCopy: async ({ id, serviceName }, { name, check, hasOwnCommand, exited }, onHealthy) => {
       const ended = new AbortController()
       copies.set(id, serviceName)
       takenPorts = takenPorts.filter((service) => service !== serviceName)
@@ -121,10 +122,16 @@ export function watchEngine(
         for (const failing of [unhealthy, neverHealthy]) failing.delete(id)
         if (!isHealthy) (isExcused ? neverHealthy : unhealthy).add(id)
         update()
-        if (isHealthy || isExcused) onReady()
       }
-      if (check === null) onReady()
-      else void watchHealth(check, { api, name, clock, signal: ended.signal }, onVerdict)
+      await new Promise<void>((resolve) => {
+        if (check === null) resolve()
+        else
+          void watchHealth(check, { api, name, clock, signal: ended.signal }, (isHealthy) => {
+            onVerdict(isHealthy)
+            if (isHealthy || neverHealthy.has(id)) resolve()
+          })
+      })
+      await onHealthy(ended.signal).catch(async () => await new Promise(() => undefined))
     },
   }
 }

@@ -1,5 +1,6 @@
 import { finished } from 'node:stream/promises'
 import { type Clock, createDeadline } from '@leastwise/base'
+import { endHealthCheck, HEALTH_CHECK_MARK } from './end-health-check.ts'
 import { type EngineApi, getNestedField, isSuccessStatus } from './engine-api.ts'
 
 /** The `HEALTHCHECK` of an image. */
@@ -20,6 +21,7 @@ const STARTING_INTERVAL_MS = 1000
 /** An image cannot make the worker ask the engine more often, or set a timer that is too long. */
 const SHORTEST_TIME_MS = 100
 const LONGEST_TIME_MS = 86_400_000
+const END_CHECK_TIMEOUT_MS = 3000
 
 const wordsOf = (value: unknown): readonly string[] => (Array.isArray(value) ? value.map(String) : [])
 
@@ -61,7 +63,7 @@ interface HealthWatchOptions {
  */
 async function probe({ command, timeoutMs }: HealthCheck, options: HealthWatchOptions): Promise<boolean | null> {
   const { api, name, clock } = options
-  const body = { Cmd: command, AttachStdout: true, AttachStderr: true }
+  const body = { Cmd: command, Env: [HEALTH_CHECK_MARK], AttachStdout: true, AttachStderr: true }
   const created = await api
     .call({ method: 'POST', path: `/containers/${name}/exec`, body, signal: options.signal })
     .catch(() => null)
@@ -78,7 +80,10 @@ async function probe({ command, timeoutMs }: HealthCheck, options: HealthWatchOp
       await clock.sleep(SHORTEST_TIME_MS, { signal })
     }
   } catch {
-    return signal.aborted ? false : null
+    if (!signal.aborted) return null
+    using patience = createDeadline(options.signal, END_CHECK_TIMEOUT_MS, clock)
+    await endHealthCheck(api, name, path, patience.signal)
+    return false
   }
 }
 

@@ -54,3 +54,12 @@ export function createEndpointGrants(settings: Pick<ContainerSettings, 'network'
     return { hostName, ports }
   }
 }
+
+/**
+ * Returns the host name that a copy sees as its own; null if the engine chooses it. The slot comes first, because a
+ * newer engine resolves this name on the network, and no service has a name that begins with a digit.
+ */
+export const ownHostNameOf = ({ serviceName, slot }: Task, network: string): string | null =>
+  slot === 0 || /^(?:host|container:.*)$/.test(network) || !HOST_NAME_PATTERN.test(serviceName)
+    ? null
+    : `${slot}-${serviceName}`
