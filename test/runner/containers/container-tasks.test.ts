@@ -386,6 +386,27 @@ describe.skipIf(tmpfsMissing() !== null)('container tasks', () => {
     await until('the pull is cancelled', () => pull.response.destroyed)
   })
 
+  it('a progress line that repeats, as with the containerd image store, is no progress', async () => {
+    const { apply, engine, told, tickUntil } = await startWorker()
+    await apply(password(), imageTask('t', { image: 'registry.test/hangs' }))
+    const { response } = await until('the pull', () => engine.pulls[0] ?? null)
+    const line = { status: 'Downloading', progressDetail: { current: 1_048_576, total: 2_000_000 }, id: '4f4fb700ef54' }
+    await tickUntil('the end of the pull', () => {
+      response.write(`${JSON.stringify(line)}\r\n`)
+      return told.at(-1)?.state === 'rejected'
+    })
+  })
+
+  it('an image that the containerd image store knows only by its digest starts without the registry', async () => {
+    const { run, engine } = await startWorker()
+    engine.images.set(DIGEST, {})
+    engine.imageFields.set(DIGEST, { Descriptor: { digest: DIGEST } })
+    expect([(await run(imageTask('t', { image: `${NAME}@${DIGEST}` }))).config.Image, engine.pulls]).toEqual([
+      DIGEST,
+      [],
+    ])
+  })
+
   it('removing a task cancels the pull of its image', async () => {
     const { apply, engine } = await startWorker()
     await apply(password(), imageTask('t', { image: 'registry.test/hangs' }))

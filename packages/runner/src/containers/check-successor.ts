@@ -34,7 +34,7 @@ export function createSuccessorCheck(api: EngineApi, createTrial: CreateTrialCon
     },
     check: async ({ id, serviceName }, image, volumes, signal) => {
       // An engine with a full disk can create no container, for the former version either.
-      await (await createTrial(id, image.reference, []))[Symbol.asyncDispose]()
+      await (await createTrial(id, image.nameInEngine, []))[Symbol.asyncDispose]()
       const images = history.get(serviceName) ?? []
       const [last] = images
       const { platform } = image

@@ -119,7 +119,7 @@ export function toContainerConfig(task: Task, facts: ContainerConfigInputs): Con
     [SECRETS_DIR_VARIABLE]: `${SECRETS_DIRECTORY}/..data`,
   }
   return {
-    Image: image.reference,
+    Image: image.nameInEngine,
     ...(ownHostName === null ? {} : { Hostname: ownHostName }),
     ...(words.length === 0 ? {} : { Cmd: words }),
     Env: [

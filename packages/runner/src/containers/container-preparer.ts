@@ -128,7 +128,7 @@ export function createContainerPreparer(parts: ContainerPreparerParts): PrepareC
       if (kept.length > 0) await engine.refreshVolumes()
       const binds = await bindCoveredPaths(listCoveredPaths(kept, image.volumes), {
         api,
-        createTrial: async (mounts) => await createTrial(taskId, image.reference, mounts),
+        createTrial: async (mounts) => await createTrial(taskId, image.nameInEngine, mounts),
         signal,
       }).catch(release)
       const directory = join(mount.root, taskId)

@@ -22,6 +22,8 @@ import { registryHostOf } from './registry-logins.ts'
 export interface PulledImage {
   /** The image's digest, or its id in the engine. This is never a tag. */
   readonly reference: string
+  /** The name by which the engine finds the image. It differs from `reference` if the image has lost its tag. */
+  readonly nameInEngine: string
   readonly entryPoint: readonly string[]
   /** The image's default command (`CMD`). */
   readonly command: readonly string[]
@@ -76,6 +78,7 @@ async function inspectImage(reference: string, { api, signal }: PullOptions) {
   if (!isSuccessStatus(status) || id === null) return null
   const image: PulledImage = {
     reference,
+    nameInEngine: reference,
     entryPoint: stringsIn(getNestedField(body, 'Config', 'Entrypoint')),
     command: stringsIn(getNestedField(body, 'Config', 'Cmd')),
     workingDirectory: stringOrNull(getNestedField(body, 'Config', 'WorkingDir')) ?? '/',
@@ -85,7 +88,7 @@ async function inspectImage(reference: string, { api, signal }: PullOptions) {
     healthCheck: readHealthCheck(getNestedField(body, 'Config')),
     volumes: readImageVolumes(getNestedField(body, 'Config', 'Volumes')),
   }
-  return { id, image }
+  return { id, image, manifestDigest: getNestedField(body, 'Descriptor', 'digest') }
 }
 
 /**
@@ -104,6 +107,21 @@ const encodeLogin = ({ identityToken, registryToken, ...user }: RegistryLogin, n
     .toString('base64')
     .replaceAll('+', '-')
     .replaceAll('/', '_')
+
+/**
+ * Returns a function that says whether a message of a pull differs from the last one about its layer. With the
+ * containerd image store, the engine repeats its messages while a download stalls.
+ */
+function createProgressCheck(): (message: unknown) => boolean {
+  const lastByLayer = new Map<unknown, string>()
+  return (message) => {
+    const layer = getNestedField(message, 'id')
+    const state = JSON.stringify([getNestedField(message, 'status'), getNestedField(message, 'progressDetail')])
+    if (lastByLayer.get(layer) === state) return false
+    lastByLayer.set(layer, state)
+    return true
+  }
+}
 
 /** Pulls a tag or a digest. Returns the digest that the engine reports, if it reports one. */
 async function pullTagOrDigest(name: string, version: string, options: PullOptions): Promise<string | null> {
@@ -133,10 +151,13 @@ async function pullTagOrDigest(name: string, version: string, options: PullOptio
     if (!isSuccessStatus(response.statusCode))
       throw imageUnavailableError(engineErrorMessageOf(await readEngineAnswer(response)))
     let digest: string | null = null
+    const isProgress = createProgressCheck()
     for await (const line of readLines(response)) {
-      watching[Symbol.dispose]()
-      watching = watch()
       const progress = parseJsonOrNull(line)
+      if (isProgress(progress)) {
+        watching[Symbol.dispose]()
+        watching = watch()
+      }
       // The engine reports a failure in the body, after the status 200.
       const failure = stringOrNull(
         getNestedField(progress, 'errorDetail', 'message') ?? getNestedField(progress, 'error'),
@@ -172,8 +193,10 @@ export async function pullImage({ name, tag, sha256 }: ImageReference, options: 
     const present = await inspectImage(`${name}@sha256:${sha256}`, options)
     if (present !== null) return present.image
     // An image that is not from a registry has no digest. A service names it by its id, after the tag.
-    const local = tag === null ? null : await inspectImage(`sha256:${sha256}`, options)
-    if (local !== null) return local.image
+    const local = await inspectImage(`sha256:${sha256}`, options)
+    if (local !== null && tag !== null) return local.image
+    // The containerd image store forgets the name of an image whose tag has moved, and knows it by its digest alone.
+    if (local?.manifestDigest === `sha256:${sha256}`) return { ...local.image, reference: `${name}@sha256:${sha256}` }
     await pullTagOrDigest(name, `sha256:${sha256}`, options)
     return await findPulled(`sha256:${sha256}`)
   }
@@ -186,5 +209,5 @@ export async function pullImage({ name, tag, sha256 }: ImageReference, options: 
   const local = await inspectImage(`${name}:${version}`, options)
   if (local === null) throw pulled ?? imageUnavailableError('the engine lacks its tag after the pull')
   if (pulled !== null) options.onStale(pulled)
-  return { ...local.image, reference: local.id }
+  return { ...local.image, reference: local.id, nameInEngine: local.id }
 }
