@@ -470,6 +470,17 @@ describe.skipIf(tmpfsMissing() !== null)('container tasks', () => {
     },
   )
 
+  it('a copy with a volume outlasts a long outage of the container engine, as under live-restore', async () => {
+    const { run, engine, clock, tickUntil } = await startWorker({ volumes: ['db=/data'] })
+    const container = await run(imageTask('t', {}, { serviceName: 'db', slot: 1 }))
+    await engine.goAway()
+    const backAt = clock.now() + 90_000
+    await tickUntil('the outage', () => clock.now() >= backAt)
+    await engine.listen()
+    await tickUntil('the new connection', () => container.attached.length > 0)
+    expect([container.isRunning, existsSync(container.secrets)]).toEqual([true, true])
+  })
+
   it.each(['it is removed', 'a minute passes'])(
     "a task's secrets are wiped if the container engine is down and %s, and the container is removed when the engine is back",
     async (cause) => {

@@ -1,3 +1,4 @@
+import { once } from 'node:events'
 import { existsSync, statSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { PassThrough } from 'node:stream'
@@ -132,6 +133,17 @@ describe.skipIf(tmpfsMissing() !== null)('nodes with a container engine', () => 
     for (const containers of ['', null, { socket, privileged: true }])
       await expect(openNode({ ...options, containers: containers as never })).rejects.toThrow(TypeError)
     expect(existsSync(options.directory)).toBe(false)
+  })
+
+  it('a node that has joined before waits for an engine that starts later', async () => {
+    const { open, engine } = await startCluster()
+    await (await open('node')).close()
+    await engine.goAway()
+    const warned = once(process, 'warning')
+    const opening = open('node')
+    expect(String(await warned)).toContain('The worker waits')
+    await engine.listen()
+    await opening
   })
 
   it("a killed worker's containers are removed, and the next worker to start removes any remaining containers and secret files", async () => {

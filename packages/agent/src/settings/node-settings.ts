@@ -92,6 +92,8 @@ export interface NodeSettings extends LinkOptions, Omit<NodeOptions, 'managers' 
   readonly observer?: NodeObserver
   readonly onNetworkKeys?: AgentOptions['onNetworkKeys']
   readonly signal: AbortSignal
+  /** Whether the start waits for the container engine. By default it does so if the node has joined before. */
+  readonly waitsForEngine?: boolean
   /** Called after `signal` has aborted. If it returns true, the node leaves the cluster after its tasks have ended. */
   readonly leaves?: () => boolean
   /**

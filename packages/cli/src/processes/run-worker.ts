@@ -57,6 +57,7 @@ export async function runWorker(given: ParsedArguments, profile: CommandProfile)
       : {}),
     secrets: readStringOption(given, 'secrets') ?? null,
     openPrograms: openNodePrograms,
+    waitsForEngine: true,
     serveAt,
     ...(trust === null ? {} : { trust }),
     ...(reader === null ? {} : { readerKey: reader.readerKey }),

@@ -152,6 +152,8 @@ export function createContainerPreparer(parts: ContainerPreparerParts): PrepareC
           await remover.remove({ task: taskId, run: owner.run })
           reservation[Symbol.dispose]()
         },
+        // A copy with a volume can start nowhere else, so giving it up would gain nothing.
+        outlastsEngine: kept.length > 0 ? 'always' : task.slot > 0 ? 'if-seen' : 'never',
         onEngineLost: warn,
         clock,
         signal,

@@ -1,15 +1,26 @@
 import { type ContainerOptions, type DeliveryMount, type EngineReporter, type RegistryLogin } from '@leastwise/agent'
 import type { Clock } from '@leastwise/base'
-import { type AnnounceNodeEvent, createSharedAbortController } from '@leastwise/contract'
+import {
+  type AnnounceNodeEvent,
+  createSharedAbortController,
+  errorCodeOf,
+  toPublicError,
+  warnOnce,
+} from '@leastwise/contract'
 import { parseImage } from '@leastwise/trust'
 import { openContainerFileMounts } from './container-files.ts'
 import { parseContainerOptions } from './container-options.ts'
 import { createContainerPreparer, type PrepareContainerTask } from './container-preparer.ts'
-import { createEngineApi } from './engine-api.ts'
+import { createEngineApi, type EngineApi } from './engine-api.ts'
 import { watchEngine } from './engine-watch.ts'
 import { guardAgainstLeftovers } from './leftover-containers.ts'
 import { checkRegistryLogins, findRegistryLogin } from './registry-logins.ts'
-import { createContainerRemover, createOwnerLabels, listWorkerContainers } from './remove-containers.ts'
+import {
+  createContainerRemover,
+  createOwnerLabels,
+  listWorkerContainers,
+  type WorkerContainer,
+} from './remove-containers.ts'
 
 /** Runs the containers of one node. */
 export interface ContainerRuntime {
@@ -29,8 +40,33 @@ export type OpenContainerRuntime = (nodeId: string, mount: DeliveryMount) => Pro
 export interface ContainerEngineDependencies {
   readonly announce: AnnounceNodeEvent
   readonly clock: Clock
+  /** Whether to wait for an engine that does not run yet. By default the start fails at once. */
+  readonly waitsForEngine?: boolean
   /** Cancels the start of the node. */
   readonly signal: AbortSignal
+}
+
+// Limit (Secrets and tasks): wait of a starting worker for its container engine | 5 minutes | `CONTAINER_ENGINE_UNREACHABLE`
+const ENGINE_WAIT_MS = 300_000
+const RETRY_PAUSE_MS = 1000
+
+async function listWhenEngineAnswers(
+  api: EngineApi,
+  { waitsForEngine = false, clock, signal }: ContainerEngineDependencies,
+): Promise<readonly WorkerContainer[]> {
+  const endsAt = clock.now() + ENGINE_WAIT_MS
+  for (;;) {
+    try {
+      return await listWorkerContainers(api, signal)
+    } catch (error) {
+      const { message } = toPublicError(error)
+      // A missing right does not come with time.
+      const isAway = errorCodeOf(error) === 'CONTAINER_ENGINE_UNREACHABLE' && !message.includes('EACCES')
+      if (!waitsForEngine || !isAway || clock.now() >= endsAt) throw error
+      warnOnce('LEASTWISE_CONTAINER', `The worker waits for five minutes. CONTAINER_ENGINE_UNREACHABLE: ${message}`)
+    }
+    await clock.sleep(RETRY_PAUSE_MS, { signal })
+  }
 }
 
 /**
@@ -41,15 +77,16 @@ export interface ContainerEngineDependencies {
  */
 export async function connectContainerEngine(
   options: ContainerOptions | string,
-  { announce, clock, signal }: ContainerEngineDependencies,
+  dependencies: ContainerEngineDependencies,
 ): Promise<OpenContainerRuntime> {
+  const { announce, clock, signal } = dependencies
   const settings = parseContainerOptions(options)
   const { socket, registryAuth } = settings
   const loginFor = async (image: string): Promise<RegistryLogin | undefined> =>
     registryAuth === null ? undefined : await findRegistryLogin(registryAuth, parseImage(image)?.name ?? '')
   if (registryAuth !== null) await checkRegistryLogins(registryAuth)
   const api = createEngineApi(socket, clock)
-  const earlier = await listWorkerContainers(api, signal)
+  const earlier = await listWhenEngineAnswers(api, dependencies)
 
   return async (nodeId, outer) => {
     const files = openContainerFileMounts(outer)

@@ -39,13 +39,18 @@ interface RunContainerOptions extends CreateContainerOptions {
   /** The stop signal that the image specifies in place of SIGTERM. */
   readonly stopSignal: string
   readonly remove: () => Promise<void>
+  /**
+   * When the container outlasts a long outage of the engine. `if-seen` means: while the worker sees its process. The
+   * engine's setting `live-restore` lets containers run on.
+   */
+  readonly outlastsEngine: 'always' | 'if-seen' | 'never'
   /** Called once each time that the connection to the engine is lost. */
   readonly onEngineLost: (error: unknown) => void
   readonly clock: Clock
 }
 
 const RETRY_PAUSE_MS = 1_000
-// Limit (Secrets and tasks): time that a task outlasts its container engine | 1 minute | the task fails
+// Limit (Secrets and tasks): time that a single task outlasts its container engine | 1 minute | the task fails
 const MAX_ENGINE_OUTAGE_MS = 60_000
 const KILLED_EXIT_CODE = 128 + constants.signals.SIGKILL
 /**
@@ -135,7 +140,7 @@ async function waitForExit(
   link: ContainerConnections,
   { id, exit: first }: { readonly id: string; readonly exit: IncomingMessage },
   { clock, onEngineLost, signal }: Pick<RunContainerOptions, 'clock' | 'onEngineLost' | 'signal'>,
-  isProcessGone: () => boolean,
+  { isProcessGone, maxOutageMs }: { readonly isProcessGone: () => boolean; readonly maxOutageMs: number },
 ): Promise<ContainerExit> {
   let exit: IncomingMessage | null = first
   let absentSince: number | null = null
@@ -165,7 +170,7 @@ async function waitForExit(
       if (absentSince === null) onEngineLost(error)
       else if (isProcessGone()) return createExitWithUnknownStatus(ENDED_DURING_OUTAGE_MESSAGE)
       absentSince ??= clock.now()
-      if (clock.now() - absentSince >= MAX_ENGINE_OUTAGE_MS)
+      if (clock.now() - absentSince >= maxOutageMs)
         return createExitWithUnknownStatus('the container engine was away for a minute')
       await clock.sleep(RETRY_PAUSE_MS, { signal })
     }
@@ -223,7 +228,9 @@ export async function runContainer(options: RunContainerOptions): Promise<Runnin
       resolve(createExitWithUnknownStatus('stopped while the container engine was away'))
     })
   })
-  const ended = waitForExit(link, { id, exit }, { ...options, signal: waiting.signal }, isProcessGone).catch(
+  const isPatient = options.outlastsEngine === 'always' || (options.outlastsEngine === 'if-seen' && wasVisible)
+  const outage = { isProcessGone, maxOutageMs: isPatient ? Infinity : MAX_ENGINE_OUTAGE_MS }
+  const ended = waitForExit(link, { id, exit }, { ...options, signal: waiting.signal }, outage).catch(
     async () => await abandoned,
   )
   const exited = Promise.race([ended, abandoned]).then(async (end): Promise<ContainerExit> => {

@@ -1,4 +1,5 @@
-import { resolve } from 'node:path'
+import { existsSync } from 'node:fs'
+import { join, resolve } from 'node:path'
 import {
   dangerouslyWriteSecretsToDisk,
   listJwtDirectoriesToHide,
@@ -25,7 +26,14 @@ export async function openNodePrograms(
   const { announce, clock = systemClock, secrets, share, signal } = settings
   const jwtFile = settings.join?.jwtFile
   if (jwtFile !== undefined) listJwtDirectoriesToHide(jwtFile, share)
-  const openContainers = await connectEngineIfConfigured(settings.containers, { announce, clock, signal })
+  // At the first start of `openNode`, an unreachable engine is more probably a wrong option than a late start.
+  const waitsForEngine = settings.waitsForEngine ?? existsSync(join(dataDirectory, 'node.key'))
+  const openContainers = await connectEngineIfConfigured(settings.containers, {
+    announce,
+    clock,
+    signal,
+    waitsForEngine,
+  })
   const chosen = secrets === null ? null : openSecretsTmpfs('chosen', resolve(secrets))
   const writeToDisk = settings[dangerouslyWriteSecretsToDisk] === true
   let place: SecretDeliveryLocation | null = null
