@@ -1,9 +1,11 @@
 import fc from 'fast-check'
+import { expect } from 'vitest'
 import { settle } from '../laws.ts'
 import { MACHINES, type Model, type ModelBackup } from '../model.ts'
 import type { System } from '../system.ts'
 import { type Command, command } from './command.ts'
 import { update } from './secrets.ts'
+import { definitionOf } from './services.ts'
 
 async function backUp(model: Model, system: System): Promise<ModelBackup> {
   await settle(model, system)
@@ -79,6 +81,31 @@ const loseUpdates = command(
   },
 )
 
+/** The law: a restore replaces no running copy by an older version before the operator has decided. */
+const loseVersions = command('back up, update all services, and restore under them', async (model, system) => {
+  await backUp(model, system)
+  for (const [name, before] of [...model.services]) {
+    const service = { ...before, spec: { ...before.spec, version: 2 }, restartOnSecretChange: true }
+    model.services.set(name, service)
+    await (await system.manager()).services.apply(definitionOf(service))
+  }
+  await settle(model, system)
+  const running = () => system.copies.flatMap(({ isRunning, task }) => (isRunning ? task.id : []))
+  const versionOf = (name: string) => model.backup?.copied.services.get(name)?.spec.version
+  const newer = system.copies.flatMap(({ isRunning, task: { id, spec } }) =>
+    isRunning && spec.version !== versionOf(spec.service) ? id : [],
+  )
+  await restore.run(model, system)
+  const { tasks } = await system.manager()
+  await system.until(() => {
+    expect(
+      tasks.list().map(({ id }) => id),
+      'adopted copies',
+    ).toEqual(expect.arrayContaining(newer))
+  })
+  expect(running(), 'copies after a restore').toEqual(expect.arrayContaining(newer))
+})
+
 export const restoreCommands: readonly fc.Arbitrary<Command>[] = [
   fc.constant(
     command('back up the manager', async (model, system) => {
@@ -87,4 +114,5 @@ export const restoreCommands: readonly fc.Arbitrary<Command>[] = [
   ),
   fc.constant(restore),
   fc.constant(loseUpdates),
+  fc.constant(loseVersions),
 ]

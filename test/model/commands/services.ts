@@ -1,3 +1,4 @@
+import type { NewService } from '@leastwise/cluster'
 import fc from 'fast-check'
 import { expect } from 'vitest'
 import { BROKEN_VERSION } from '../copies.ts'
@@ -6,11 +7,11 @@ import { type CopySpec, MACHINES, type Machine, type ModelService, SECRETS, ZONE
 import { type Command, command } from './command.ts'
 import { existingSecret } from './secrets.ts'
 
-const definitionOf = ({
+export const definitionOf = ({
   replicas,
   spec,
   restartOnSecretChange,
-}: Pick<ModelService, 'replicas' | 'restartOnSecretChange' | 'spec'>) => ({
+}: Pick<ModelService, 'replicas' | 'restartOnSecretChange' | 'spec'>): NewService => ({
   ...{ name: spec.service, replicas, zone: spec.zone, handler: 'copy', spec, restartOnSecretChange, monitorMs: 500 },
   secrets: Object.fromEntries(spec.secrets.map((secret) => [secret, secret])),
 })
@@ -61,6 +62,36 @@ const failUpdate = ([index, fault]: [number, 'connections' | 'manager' | 'none']
       )
     })
     expect((await services.rollback(name)).spec, 'the version after a rollback').toEqual(service.spec)
+    await services.apply(definitionOf(service))
+  })
+
+/** The law: a version that ran can run again until its successor has. */
+const waitUpdate = ([index, fault]: [number, 'crash' | 'restart']): Command =>
+  command(`let an update of service ${index} wait for a node, and ${fault} its copies`, async (model, system) => {
+    await settle(model, system)
+    const { services } = await system.manager()
+    const settled = services.list({ state: 'settled' }).filter(({ replicas }) => replicas > 0)
+    const { name = '' } = settled[index % settled.length] ?? {}
+    const service = model.services.get(name)
+    if (service === undefined) return
+    service.hasCrashed = true
+    await services.apply({ ...definitionOf(service), zone: 'nowhere' })
+    const running = () => system.copies.filter(({ isRunning, task }) => isRunning && task.spec.service === name)
+    const before = running()
+    if (fault === 'crash') for (const { crash } of before) crash()
+    for (const machine of fault === 'restart' ? MACHINES : []) {
+      for (const task of model.tasks)
+        if (task.nodeId === system.machines[machine].id && task.end === null) task.fate = 'node-closed'
+      await system.closeNode(machine)
+      await system.openNode(machine)
+    }
+    await system.until(() => {
+      const restarted = running().filter((copy) => !before.includes(copy))
+      expect(
+        restarted.map(({ task }) => task.spec),
+        'copies while an update waits',
+      ).toEqual(before.map(() => service.spec))
+    })
     await services.apply(definitionOf(service))
   })
 
@@ -126,6 +157,7 @@ const service = fc.record(
 export const serviceCommands: readonly fc.Arbitrary<Command>[] = [
   ...[1, 2, 3].map(() => service.map(apply)),
   name.map(remove),
+  fc.tuple(fc.nat(1), fc.constantFrom('crash' as const, 'restart' as const)).map(waitUpdate),
   fc.tuple(fc.nat(1), fc.constantFrom('manager' as const, 'connections' as const, 'none' as const)).map(failUpdate),
   ...[1, 2].map(() => fc.tuple(fc.nat(5), fc.constantFrom('crash' as const, 'remove' as const)).map(endCopy)),
   fc.constantFrom(...MACHINES).map(toggleDrain),
