@@ -18,6 +18,34 @@ describe('a restore under running services', () => {
     expect(cluster.running()).toMatchObject([{ value: 'third-value' }])
   })
 
+  it.each(['no rotation', 'a rotation'])(
+    'status names a copy that starts with a lost value after the restore, during %s',
+    async (during) => {
+      await using cluster = await openServiceBed({ a: 'api' })
+      await cluster.manager.secrets.create({ name: 'db', value: 'former-value' })
+      await cluster.apply({ replicas: 1, secrets: { db: 'db' } })
+      await cluster.settled()
+      const restore = await cluster.backUp()
+      await cluster.manager.secrets.update('db', 'lost-value')
+      await cluster.pass(2000)
+      await restore()
+      const change = (): Promise<void> => Promise.reject(new Error('the database refuses'))
+      if (during === 'a rotation')
+        await expect(cluster.drive(cluster.manager.secrets.rotate('db', { change }))).rejects.toThrow()
+      await cluster.apply({ replicas: 2, secrets: { db: 'db' } })
+      await cluster.settled()
+      const heldBack = () =>
+        cluster.manager.secrets.inspect('db').conditions?.flatMap(({ taskId }) => taskId ?? []) ?? []
+      expect(cluster.running().at(-1)).toMatchObject({ value: 'lost-value' })
+      expect(new Set(heldBack())).toEqual(new Set(cluster.running().map(({ taskId }) => taskId)))
+      if (during === 'a rotation') return
+      await cluster.manager.secrets.update('db', 'third-value')
+      await cluster.apply({ replicas: 3, secrets: { db: 'db' } })
+      await cluster.settled()
+      expect(heldBack()).toEqual([])
+    },
+  )
+
   it('newer copies keep running, and status names them until the operator gives the definition again', async () => {
     await using cluster = await openServiceBed({ a: 'api' })
     await cluster.apply({ replicas: 1, spec: 1 })

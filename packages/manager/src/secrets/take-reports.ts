@@ -31,6 +31,19 @@ function findSecretNameOfTask(state: ClusterState, taskId: string, secretId: str
 }
 
 /**
+ * Whether a report names a version above the current one that the log does not have. A version that a restore has lost
+ * can lie between the current version and the next version of a rotation. Its use must not clear the task's refusal.
+ */
+function isUnknownVersion(
+  { secrets }: ClusterState,
+  secretId: string,
+  { state, version }: Pick<SecretReport, 'state' | 'version'>,
+): boolean {
+  const known = secretVersions(secrets, secretId).map(({ valueVersion }) => valueVersion)
+  return state === 'held' || state === 'taken' ? !known.includes(version) : version > (known[0] ?? 0)
+}
+
+/**
  * Expands each report that covers all secrets of a task into one report for each secret version that the task holds.
  */
 export const expandReportsAboutAllSecrets = (
@@ -63,9 +76,7 @@ export function buildSecretReportCommands(
       if (parts === null || secret === null) return []
       const current = inspectSecret(state.secrets, parts.secretId)?.valueVersion ?? null
       // Listing all versions is slow, so the current version is compared first.
-      const isUnknown = (version: number): boolean =>
-        version > (secretVersions(state.secrets, parts.secretId)[0]?.valueVersion ?? 0)
-      if (current !== null && report.version > current && isUnknown(report.version)) return []
+      if (current !== null && report.version > current && isUnknownVersion(state, parts.secretId, report)) return []
       const isRemoved = current === null || findTask(state.tasks, taskId) === null
       const command = { type: 'report' as const, ...parts, ...report, secret, taskId, nodeId, nodeAt, isRemoved, now }
       return [{ part: 'receipts', command }]
