@@ -53,6 +53,6 @@ describe('the host API under random calls, restarts, restores, lost connections 
         },
       )
     },
-    RUNS * 10_000,
+    RUNS * 40_000,
   )
 })

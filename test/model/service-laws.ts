@@ -32,7 +32,9 @@ export function checkServicesAlways(model: Model, { copies, openManager: manager
 /** Does what an operator does after a copy has crashed during an update, or to return to a restored backup. */
 export function continueStoppedUpdates({ services, tasks }: ServiceReader): void {
   for (const { id } of tasks.list().filter(isNewerThanBackup)) tasks.remove(id).catch(() => undefined)
-  for (const { name } of services.list({ state: 'update-stopped' })) services.restart(name).catch(() => undefined)
+  for (const { name, state, reason = '' } of services.list())
+    if (state === 'update-stopped' || reason.includes('newer than the restored backup'))
+      services.restart(name).catch(() => undefined)
 }
 
 /** After the last fault, exactly the wanted copies run, on a drained node only if their zone has no other. */

@@ -107,4 +107,14 @@ describe("a worker's memory of verified images", () => {
       { roles: [{ name: 'db', role: 'targets' }] },
     ])
   })
+
+  it('the file that release 0.5 wrote in an unfinished update can be read', async () => {
+    const directory = tempDir()
+    copyFileSync(
+      new URL('../../vectors/cluster/verified-images-0.5.json', import.meta.url),
+      join(directory, 'verified-images.json'),
+    )
+    const image = `registry.example/mariadb:10@sha256:${sha256Of(TEN)}`
+    expect(await createVerdictMemory(directory).recall('db', image)).toMatchObject([{ fallback: 2 }])
+  })
 })

@@ -65,6 +65,68 @@ describe('a restore under running services', () => {
     expect((await cluster.manager.status()).conditions).toEqual([])
   })
 
+  it.each(['crashes', 'is removed', 'crashes while the manager is away', 'crashes during an update without a node'])(
+    'a newer copy that %s does not restart with the definition of the backup',
+    async (way) => {
+      await using cluster = await openServiceBed({ a: 'api' })
+      await cluster.apply({ replicas: 1, spec: 1 })
+      await cluster.settled()
+      const restore = await cluster.backUp()
+      await cluster.apply({ replicas: 1, spec: 2 })
+      await cluster.settled()
+      const { crash, taskId } = cluster.running()[0]!
+      await cluster.manager.close()
+      if (way.includes('away')) crash()
+      await restore()
+      if (way.includes('update')) await cluster.apply({ replicas: 1, spec: 2, zone: 'typo' })
+      if (way === 'is removed') await cluster.manager.tasks.remove(taskId)
+      else crash()
+      await cluster.pass(10_000)
+      const reason: unknown = expect.stringContaining(way.includes('update') ? 'typo' : 'backup, and has ended')
+      expect(cluster.manager.services.inspect('shop')).toMatchObject({ state: 'waiting', running: 0, reason })
+      expect((await cluster.manager.status()).conditions).toMatchObject([{ kind: 'service-failing', service: 'shop' }])
+      await cluster.apply({ replicas: 1, spec: 2 })
+      await cluster.settled()
+      expect(cluster.runs.map(({ spec }) => spec)).toEqual([1, 2, 2])
+      expect((await cluster.manager.status()).conditions).toEqual([])
+    },
+  )
+
+  it('a drain does not move a newer copy, and a restart of the service returns to the backup', async () => {
+    await using cluster = await openServiceBed({ a: 'api' })
+    await cluster.apply({ replicas: 1, spec: 1 })
+    await cluster.settled()
+    await cluster.open('b', 'api')
+    const restore = await cluster.backUp()
+    await cluster.apply({ replicas: 1, spec: 2 })
+    await cluster.settled()
+    await restore()
+    expect(cluster.manager.services.inspect('shop').reason).toContain(
+      'newer than the restored backup, and keeps running',
+    )
+    await cluster.manager.nodes.drain(cluster.nodes['a']!.id)
+    await cluster.pass(10_000)
+    expect(cluster.running()).toMatchObject([{ node: 'a', spec: 2 }])
+    await cluster.manager.services.restart('shop')
+    await cluster.settled()
+    expect(cluster.running()).toMatchObject([{ node: 'b', spec: 1 }])
+  })
+
+  it('status names a service that the backup lacks also after its copy has ended', async () => {
+    await using cluster = await openServiceBed({ a: 'api' })
+    const restore = await cluster.backUp()
+    await cluster.apply({ replicas: 1 })
+    await cluster.settled()
+    await restore()
+    cluster.running()[0]!.crash()
+    await cluster.pass(2000)
+    const reason: unknown = expect.stringContaining('has ended')
+    expect((await cluster.manager.status()).conditions).toMatchObject([{ service: 'shop', reason }])
+    await cluster.apply({ replicas: 1 })
+    await cluster.settled()
+    expect((await cluster.manager.status()).conditions).toEqual([])
+  })
+
   it('a service that the backup lacks keeps running, and a copy that is removed meanwhile is not adopted again', async () => {
     await using cluster = await openServiceBed({ a: 'api' })
     const restore = await cluster.backUp()

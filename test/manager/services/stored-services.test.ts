@@ -83,6 +83,17 @@ describe('stored services', () => {
     expect(findVolumeDetails(volumes, 'db', 'n1')).toEqual({ slot: 2, ids: ['0123456789ab'], isSpare: true })
   })
 
+  it('the facts of a copy, and the mark of a newer copy, that release 0.5 stored stay in a snapshot', () => {
+    const { entries } = JSON.parse(readFileSync(new URL('copy-facts.json', file), 'utf8')) as typeof stored
+    const state = [...snapshotEventsOf(replay([...versions.entries, ...entries]))].reduce(evolveCluster, emptyCluster)
+    expect(listTasks(state.tasks).at(-1)?.copyFacts).toEqual({
+      volumeIds: ['0123456789ab'],
+      fallback: 2,
+      mustPull: true,
+    })
+    expect(listServiceCopies(requireService(state, 'db'))).toMatchObject([{ isNewerThanBackup: true }])
+  })
+
   it('the checks after a restore that release 0.5 stored can be read, and stay in a snapshot', () => {
     const { entries } = JSON.parse(readFileSync(new URL('restore-checks.json', file), 'utf8')) as typeof stored
     const { restoreChecks } = [...snapshotEventsOf(replay(entries))].reduce(evolveCluster, emptyCluster)

@@ -1,3 +1,4 @@
+import type { Manager } from '@leastwise/cluster'
 import fc from 'fast-check'
 import { expect } from 'vitest'
 import { settle } from '../laws.ts'
@@ -81,30 +82,48 @@ const loseUpdates = command(
   },
 )
 
-/** The law: a restore replaces no running copy by an older version before the operator has decided. */
-const loseVersions = command('back up, update all services, and restore under them', async (model, system) => {
-  await backUp(model, system)
-  for (const [name, before] of [...model.services]) {
-    const service = { ...before, spec: { ...before.spec, version: 2 }, restartOnSecretChange: true }
-    model.services.set(name, service)
-    await (await system.manager()).services.apply(definitionOf(service))
-  }
-  await settle(model, system)
-  const running = () => system.copies.flatMap(({ isRunning, task }) => (isRunning ? task.id : []))
-  const versionOf = (name: string) => model.backup?.copied.services.get(name)?.spec.version
-  const newer = system.copies.flatMap(({ isRunning, task: { id, spec } }) =>
-    isRunning && spec.version !== versionOf(spec.service) ? id : [],
-  )
-  await restore.run(model, system)
-  const { tasks } = await system.manager()
-  await system.until(() => {
-    expect(
-      tasks.list().map(({ id }) => id),
-      'adopted copies',
-    ).toEqual(expect.arrayContaining(newer))
-  })
-  expect(running(), 'copies after a restore').toEqual(expect.arrayContaining(newer))
-})
+/** Returns the running tasks, each with its service, slot and node. */
+const listPlaces = (tasks: Manager['tasks']) =>
+  tasks
+    .list({ state: 'running' })
+    .map(({ id, service, slot, nodeId }) => ({ id, place: [service, slot, nodeId].join() }))
+
+/** The law: a restore replaces no copy by an older version before the operator has decided, also if that copy ends. */
+const loseVersions = command(
+  'back up, update all services, restore under them, and crash them',
+  async (model, system) => {
+    await backUp(model, system)
+    const placesInBackup = listPlaces((await system.manager()).tasks).map(({ place }) => place)
+    for (const [name, before] of [...model.services]) {
+      const service = { ...before, spec: { ...before.spec, version: 2 }, restartOnSecretChange: true }
+      model.services.set(name, service)
+      await (await system.manager()).services.apply(definitionOf(service))
+    }
+    await settle(model, system)
+    const running = () => system.copies.flatMap(({ isRunning, task }) => (isRunning ? task.id : []))
+    const versionOf = (name: string) => model.backup?.copied.services.get(name)?.spec.version
+    const newer = system.copies.flatMap(({ isRunning, task: { id, spec } }) =>
+      isRunning && spec.version !== versionOf(spec.service) ? id : [],
+    )
+    await restore.run(model, system)
+    const { tasks } = await system.manager()
+    await system.until(() => {
+      expect(
+        tasks.list().map(({ id }) => id),
+        'adopted copies',
+      ).toEqual(expect.arrayContaining(newer))
+    })
+    expect(running(), 'copies after a restore').toEqual(expect.arrayContaining(newer))
+    const places = listPlaces(tasks).filter(({ id, place }) => newer.includes(id) && placesInBackup.includes(place))
+    for (const { task, crash } of system.copies) if (newer.includes(task.id)) crash()
+    await system.until(() => {
+      expect(newer.map((id) => tasks.inspect(id).state)).not.toContain('running')
+    })
+    await system.testbed.advance(5000)
+    const successors = listPlaces(tasks).filter(({ place }) => places.some((one) => one.place === place))
+    expect(successors, 'successors of newer copies').toEqual([])
+  },
+)
 
 export const restoreCommands: readonly fc.Arbitrary<Command>[] = [
   fc.constant(

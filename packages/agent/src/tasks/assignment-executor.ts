@@ -22,7 +22,7 @@ import { createTaskSupervisor, nodeStoppingError, type TaskSupervisor } from './
 /** Runs exactly the tasks that are assigned to this node. */
 export interface TaskExecutor {
   readonly worker: Worker
-  /** Returns the running copies of services. */
+  /** Returns the copies of services that run, or have ended and are still assigned. */
   readonly copies: () => readonly Task[]
   /**
    * Stops accepting tasks, and stops each running task within its grace period. Resolves when all tasks have ended, or
@@ -147,6 +147,7 @@ export function createExecutor(options: TaskRunOptions): TaskExecutor {
   const { post } = runs
   const preparations = createAdvancePreparations(options, board, hold.release)
   const waiting = new Map<string, Waiting>()
+  const assignedCopies = new Map<string, Task>()
   const stopping = new AbortController()
   let starting = runs.ready
 
@@ -165,6 +166,7 @@ export function createExecutor(options: TaskRunOptions): TaskExecutor {
   }
 
   const remove = (taskId: string): void => {
+    assignedCopies.delete(taskId)
     dequeue(taskId)
     preparations.cancel(taskId)
     board.forget(taskId)
@@ -177,6 +179,7 @@ export function createExecutor(options: TaskRunOptions): TaskExecutor {
 
   const take = (task: Task, setNumber: number): void => {
     const action = desiredActionOf(task)
+    if (action === 'run' && task.slot > 0 && task.serviceId === '') assignedCopies.set(task.id, task)
     if (action !== 'wait') preparations.cancel(task.id)
     if (runs.has(task.id)) {
       identities.update(task)
@@ -246,9 +249,7 @@ export function createExecutor(options: TaskRunOptions): TaskExecutor {
       },
     },
     copies: () =>
-      hold
-        .tasks()
-        .flatMap(({ task }) => (task.slot > 0 && task.serviceId === '' && runs.isRunning(task.id) ? task : [])),
+      [...assignedCopies.values()].filter(({ id }) => (runs.has(id) ? runs.isRunning(id) : history.endOf(id) !== null)),
     stop: async () => {
       stopAccepting()
       await runs.stopAll()

@@ -29,7 +29,10 @@ export interface ServiceAnswer
    * - `waiting`: a copy has failed, is unhealthy, has no node, or cannot be created or prepared.
    */
   readonly state: 'changing' | 'settled' | 'update-stopped' | 'updating' | 'waiting'
-  /** Why the service is not `settled`. Absent if `state` already gives the whole reason. */
+  /**
+   * Why the service is not `settled`. Absent if `state` already gives the whole reason. A `settled` service has a reason
+   * only if a copy is newer than a restored backup.
+   */
   readonly reason?: string
   readonly zone?: string
   readonly nodeId?: string

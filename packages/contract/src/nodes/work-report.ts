@@ -5,7 +5,7 @@ import { ENV_TEMPLATES_LABEL, HANDLER_LABEL, SECRET_SIGNAL_LABEL, SPEC_LABEL, TE
 /** The label in a node's description that holds its {@link WorkReport}. Nodes before release 0.5 omit it. */
 export const WORK_REPORT_LABEL = 'leastwise.work'
 
-/** A copy of a service that runs on a node. */
+/** A copy of a service that runs on a node, or has ended there while the node had no manager. */
 export interface ReportedCopy {
   readonly service: string
   readonly slot: number

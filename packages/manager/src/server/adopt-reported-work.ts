@@ -70,7 +70,8 @@ function findKnownVersion(
 
 /**
  * Returns the commands that keep a copy running which the restored log does not know. The copy takes its slot only if
- * the log has that slot on the same node. So a node cannot displace the copy of another node, or gain a secret.
+ * the log has that slot on the same node. So a node cannot displace the copy of another node, or gain a secret. If the
+ * copy has ended meanwhile, its node reports that next.
  */
 function buildAdoptionCommands(
   state: ClusterState,
@@ -121,6 +122,7 @@ function buildAdoptionCommands(
     failedOn: [],
     state: 'running',
     startedAt: null,
+    ...(known === null ? { isNewerThanBackup: true } : {}),
   } as const
   const withoutTask = { ...service, copies: withEntry(service.copies, String(slot), { ...record, taskId: null }) }
   return [

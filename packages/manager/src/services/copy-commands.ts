@@ -69,9 +69,11 @@ export function buildStoreServiceCopyCommands(
     endedTaskIds = [],
     preparations = [],
     preparedNodeId,
+    isNewerThanBackup,
   } = findServiceCopy(service, copy.slot) ?? {}
   const ended = lastId === null ? endedTaskIds : [...endedTaskIds, lastId]
   const prepared = taskId === null && preparedNodeId !== undefined ? { preparedNodeId } : {}
+  const newer = taskId === null && isNewerThanBackup !== undefined ? { isNewerThanBackup } : {}
   // The preparation of another revision goes on while the copy restarts with its own.
   const pending = preparations.filter(({ revision }) => revision !== copy.revision)
   const over = preparations.filter((one) => !pending.includes(one))
@@ -81,6 +83,7 @@ export function buildStoreServiceCopyCommands(
     toSetCopyCommand(service, {
       ...copy,
       ...prepared,
+      ...newer,
       ...(pending.length === 0 ? {} : { preparations: pending }),
       taskId,
       endedTaskIds: ended.slice(-MAX_ENDED_TASKS_PER_COPY),

@@ -1,10 +1,17 @@
 import { valuesOfMap } from '@leastwise/base'
 import type { Condition } from '@leastwise/contract'
+import type { ServicePlan, ServiceStep } from '../planner/plan-types.ts'
 import { findManagerWithOlderGeneration } from '../state/cluster-decider.ts'
 import type { ClusterCommand, ClusterState } from '../state/cluster-state.ts'
 import { lastRestoreTimeOf } from '../state/last-restore.ts'
 import { RESTORE_CHECKS_GENERATION } from '../state/parts/restore-checks.ts'
-import { findService, findServiceCopy, listServiceCopies, type ServiceRecord } from '../state/parts/service-list.ts'
+import {
+  findService,
+  findServiceCopy,
+  listServiceCopies,
+  type ServiceCopyRecord,
+  type ServiceRecord,
+} from '../state/parts/service-list.ts'
 import { findTask, hasTaskEnded, type TaskRecord } from '../state/parts/task-list.ts'
 
 /**
@@ -13,25 +20,48 @@ import { findTask, hasTaskEnded, type TaskRecord } from '../state/parts/task-lis
  */
 export const NEWER_COPY_HANDLER = 'leastwise/newer-than-the-backup'
 
-const isNewerCopy = (task: TaskRecord | null): boolean =>
-  task?.handler === NEWER_COPY_HANDLER && task.slot !== undefined && !hasTaskEnded(task) && task.isUnwanted !== true
+const listNewerCopiesOf = (service: ServiceRecord): readonly ServiceCopyRecord[] =>
+  listServiceCopies(service).filter(({ isNewerThanBackup }) => isNewerThanBackup === true)
 
 export const hasNewerCopy = (state: ClusterState, service: ServiceRecord): boolean =>
-  lastRestoreTimeOf(state) > 0 &&
-  listServiceCopies(service).some(({ taskId }) => isNewerCopy(findTask(state.tasks, taskId ?? '')))
+  lastRestoreTimeOf(state) > 0 && listNewerCopiesOf(service).length > 0
 
-const listNewerCopies = (state: ClusterState): readonly TaskRecord[] =>
-  lastRestoreTimeOf(state) === 0 ? [] : [...valuesOfMap(state.tasks.byId)].filter(isNewerCopy)
+/** Returns the tasks of the newer copies that have no slot in a service. A task that has ended is included. */
+function listTasksWithoutSlot(state: ClusterState): readonly TaskRecord[] {
+  const hasSlot = ({ id, service: name = '', slot = 0 }: TaskRecord): boolean => {
+    const service = findService(state.services, name)
+    const copy = service && findServiceCopy(service, slot)
+    return copy !== null && (copy.taskId === id || copy.endedTaskIds.includes(id))
+  }
+  return (lastRestoreTimeOf(state) === 0 ? [] : [...valuesOfMap(state.tasks.byId)]).filter(
+    (task) => task.handler === NEWER_COPY_HANDLER && task.slot !== undefined && !hasSlot(task),
+  )
+}
 
 /** Returns the ids of the newer copies of a service that have no slot in it. */
-export function listNewerCopiesWithoutSlot(state: ClusterState, name: string): readonly string[] {
-  const service = findService(state.services, name)
-  return listNewerCopies(state)
-    .filter(
-      ({ id, slot = 0, ...task }) =>
-        task.service === name && (service && findServiceCopy(service, slot))?.taskId !== id,
-    )
-    .map(({ id }) => id)
+export const listNewerCopiesWithoutSlot = (state: ClusterState, name: string): readonly string[] =>
+  listTasksWithoutSlot(state).flatMap(({ id, service }) => (service === name ? id : []))
+
+function isStepToOlderVersion(service: ServiceRecord, step: ServiceStep): boolean {
+  if (step.type !== 'start' && step.type !== 'stop') return false
+  const revision = step.type === 'start' ? step.copy.revision : step.successor?.revision
+  const copy = findServiceCopy(service, step.copy.slot)
+  if (revision === undefined || copy?.isNewerThanBackup !== true) return false
+  return revision === copy.revision || revision !== service.current.number
+}
+
+/**
+ * Removes the steps that would give a newer copy a definition from the backup. An older program can destroy newer data.
+ * So such a copy takes only a revision that the operator has made after the restore.
+ */
+export function withoutStepsToOlderVersions(service: ServiceRecord, plan: ServicePlan): ServicePlan {
+  const held = plan.steps.filter((step) => isStepToOlderVersion(service, step))
+  if (held.length === 0) return plan
+  // In an update, the planner chooses a copy's own revision only if no node can run the new one.
+  const lacksNode =
+    service.update.state === 'running' &&
+    held.some((step) => step.type === 'start' && step.copy.revision !== service.current.number)
+  return { ...plan, steps: plan.steps.filter((step) => !held.includes(step)), lacksNode: plan.lacksNode || lacksNode }
 }
 
 /** Returns the command that ends the adoption of copies for a node or a service; none if the log was never restored. */
@@ -45,12 +75,42 @@ export function buildRestoreCheckCommands(
   return [{ part: 'restoreChecks', command: { type: 'restore-checked', subject, at: Math.max(now, restoredAt) } }]
 }
 
+const describeNewerCopy = (nodeId: string, task: TaskRecord | null, wayBack: string): string =>
+  `its copy on the node ${nodeId} is newer than the restored backup, and ${task === null || hasTaskEnded(task) ? 'has ended' : 'keeps running'}; give the service its present definition again, or ${wayBack}`
+
+/** Returns a condition for each newer copy in a slot of a service. The result is empty while an update replaces them. */
+export function listNewerCopyConditionsOf(state: ClusterState, service: ServiceRecord): readonly Condition[] {
+  const { name, current, update } = service
+  const since = lastRestoreTimeOf(state)
+  return (since === 0 ? [] : listNewerCopiesOf(service))
+    .filter(({ revision }) => update.state !== 'running' || revision === current.number)
+    .map(({ nodeId, taskId }) => ({
+      kind: 'service-failing',
+      service: name,
+      ...(taskId === null ? {} : { taskId }),
+      nodeId,
+      since,
+      reason: describeNewerCopy(
+        nodeId,
+        findTask(state.tasks, taskId ?? ''),
+        `run the definition of the backup with service restart ${name}`,
+      ),
+    }))
+}
+
 export const listNewerCopyConditions = (state: ClusterState): readonly Condition[] =>
-  listNewerCopies(state).map(({ id, service = '', nodeId, createdAt }) => ({
-    kind: 'service-failing',
-    service,
-    taskId: id,
-    nodeId,
-    since: createdAt,
-    reason: `its copy on the node ${nodeId} is newer than the restored backup, and keeps running; give the service its present definition again, or end the copy with task rm ${id}`,
-  }))
+  lastRestoreTimeOf(state) === 0
+    ? []
+    : [
+        ...[...valuesOfMap(state.services.byName)].flatMap((service) => listNewerCopyConditionsOf(state, service)),
+        ...listTasksWithoutSlot(state).map(
+          (task): Condition => ({
+            kind: 'service-failing',
+            service: task.service ?? '',
+            taskId: task.id,
+            nodeId: task.nodeId,
+            since: task.createdAt,
+            reason: describeNewerCopy(task.nodeId, task, `give the copy up with task rm ${task.id}`),
+          }),
+        ),
+      ]

@@ -5,6 +5,7 @@ import { findTask } from '../state/parts/task-list.ts'
 import { describeTaskEnd } from './copy-commands.ts'
 import { needsRestartForSecrets } from './define-service.ts'
 import { explainMissingNode } from './explain-missing-node.ts'
+import { listNewerCopyConditionsOf } from './newer-copies.ts'
 import { hasPreparationFailed } from './preparations.ts'
 import { findNodesThatLostLabels, isNodeDrained, type PlacementInputs } from './service-nodes.ts'
 import { findActiveFallback } from './service-versions.ts'
@@ -130,8 +131,12 @@ export function describeService(
   const { state } = facts
   const { copies, plan } = view
   const running = copies.filter(({ copy, isReachable }) => copy.state === 'running' && isReachable).length
-  if (service.update.state === 'stopped')
-    return { running, state: 'update-stopped', reason: explainStoppedUpdate(service, view, facts) }
+  const newer = listNewerCopyConditionsOf(state, service)[0]?.reason
+  if (service.update.state === 'stopped') {
+    const reason = explainStoppedUpdate(service, view, facts)
+    return { running, state: 'update-stopped', reason: newer === undefined ? reason : `${reason}; ${newer}` }
+  }
+  if (newer !== undefined) return { running, state: plan.isSettled ? 'settled' : 'waiting', reason: newer }
   const problem = explainCopyProblem(service, view, service.current.number, facts)
   if (problem !== null) {
     const unlabelled = findNodesThatLostLabels(state, service)

@@ -90,11 +90,12 @@ export function toSetServiceCommand(
 
 /** Returns the last version of a service that has worked. A version whose copies all keep failing does not count. */
 function findLastGoodVersion(state: ClusterState, service: ServiceRecord): ServiceVersion | null {
+  if (hasNewerCopy(state, service)) return null
   if (service.update.state !== 'none') return service.fallback ?? null
   const keepsFailing = ({ failedOn, taskId }: ServiceCopyRecord): boolean =>
     failedOn.length > 1 && findTask(state.tasks, taskId ?? '')?.state !== 'running'
   const isBroken = service.copies.size > 0 && listServiceCopies(service).every(keepsFailing)
-  return isBroken || hasNewerCopy(state, service) ? null : { request: service.request, revision: service.current }
+  return isBroken ? null : { request: service.request, revision: service.current }
 }
 
 /** Returns the command that begins an update to the revision `current`, and stores the version to return to. */

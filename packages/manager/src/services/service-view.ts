@@ -8,6 +8,7 @@ import { findTask, hasTaskEnded, isStoppingForWorkerShutdown, type TaskRecord } 
 import type { PresenceTracker } from '../state/presence-tracker.ts'
 import type { NodePresenceLookup } from '../tasks/node-fit.ts'
 import type { NodeConnectionTimes } from './connection-times.ts'
+import { withoutStepsToOlderVersions } from './newer-copies.ts'
 import {
   findReplacement,
   listPreparations,
@@ -94,13 +95,14 @@ function copyStateOf(task: TaskRecord | null, isReachable: boolean): ServiceCopy
 function buildServiceCopyView(
   state: ClusterState,
   presence: NodePresenceLookup,
-  { taskId, endedTaskIds, preparations: _, preparedNodeId, ...record }: ServiceCopyRecord,
+  { taskId, endedTaskIds, preparations: _, preparedNodeId, isNewerThanBackup, ...record }: ServiceCopyRecord,
   withData: Set<string>,
 ): ServiceCopyView {
   const { nodeId } = record
   const task = findTask(state.tasks, taskId ?? endedTaskIds.at(-1) ?? '')
   // A task is stopped for its successor only when that is prepared, or needs no preparation.
-  const keepsRevision = preparedNodeId === undefined && task?.isUnwanted !== true && !hasOlderServiceManager(state)
+  const isReplaced = preparedNodeId !== undefined || task?.isUnwanted === true
+  const keepsRevision = !isReplaced && isNewerThanBackup !== true && !hasOlderServiceManager(state)
   const copy = { ...record, hasData: withData.delete(nodeId), keepsRevision }
   const isReachable = nodeOf(state.membership, nodeId) !== null && isNodeReady(state, presence, nodeId)
   // The health check of a copy that stops is expected to fail.
@@ -240,7 +242,7 @@ export function buildServiceView(state: ClusterState, service: ServiceRecord, so
   // After a stopped update without a fallback, an added copy gets the revision of the copies that were not updated.
   const outdated = update.state === 'stopped' && fallback === undefined ? service.former[0] : undefined
   const returning = listReturningCopies(state, service, outdated ?? targetRevisionOf(state, service))
-  const plan = planService(
+  const wholePlan = planService(
     {
       replicas,
       monitorMs,
@@ -249,6 +251,7 @@ export function buildServiceView(state: ClusterState, service: ServiceRecord, so
     },
     { now, update: update.state, copies: [...copies.map(({ copy }) => copy), ...returning], nodes },
   )
+  const plan = withoutStepsToOlderVersions(service, wholePlan)
   if (plan.wakeAt !== null) lasts(plan.wakeAt - now)
   if (plan.lacksNode && described.some(({ obstacle }) => obstacle === 'secrets')) lasts(SOURCE_RESTRICTIONS_POLL_MS)
   const replacement = findReplacement(state, service, plan, { nodes, now })

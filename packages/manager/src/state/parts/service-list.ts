@@ -181,7 +181,7 @@ export const servicesStatePart: StatePart<ServiceList, ServiceCommand, ServiceEv
           step: {
             kind: 'service',
             id: 'all',
-            why: 'Services that were changed or removed since run their former definitions. Change them again',
+            why: 'Services that were changed or removed since have their former definitions. Change them again',
             command: ['service', 'ls'],
           },
         }

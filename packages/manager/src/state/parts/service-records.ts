@@ -82,6 +82,11 @@ export interface ServiceCopyRecord extends Omit<ServiceCopy, 'hasData' | 'keepsR
   readonly preparations?: readonly { readonly taskId: string; readonly revision: number }[]
   /** The node that has prepared the successor. Present from the stop of the copy's task to the start of the next. */
   readonly preparedNodeId?: string
+  /**
+   * Present if the copy runs or has run a definition that a restore has lost. `revision` then stands in for that
+   * definition. The next start removes the field.
+   */
+  readonly isNewerThanBackup?: true
 }
 
 /** A service without its copies. */
