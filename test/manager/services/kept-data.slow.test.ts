@@ -40,22 +40,42 @@ describe.skipIf(tmpfsMissing() !== null)('the VOLUMEs of an image', () => {
     expect(mounts()).toEqual(before)
   })
 
-  it('an update stops before the old copy does, if the new image has moved its VOLUME out of the kept path', async () => {
-    const { addWorker, apply, settled, push, running } = await startCluster()
-    const { engine } = await addWorker({ volumes })
+  it('a copy does not start empty after a wrong path is corrected, until its files are moved or named', async () => {
+    const { addWorker, apply, settled, reason, running } = await startCluster()
+    const typo = 'db=/var/lib/typo'
+    const { engine, close, open } = await addWorker({ volumes: [typo] })
     engine.images.set(imageOf('first'), declaring('/var/lib/db'))
-    engine.images.set(imageOf('moved'), declaring('/var/lib'))
-    engine.images.set(imageOf('more'), declaring('/var/lib/db', '/tmp'))
-    for (const content of ['moved', 'more']) push(content, content)
     await apply()
     await settled()
-    const before = running()
-    await apply({ image: `${NAME}:moved` })
-    await expect(settled()).rejects.toThrow('VOLUME at /var/lib, and would leave the volume at /var/lib/db unused')
-    expect(running()).toEqual(before)
-    await apply({ image: `${NAME}:more` })
-    await settled()
+    const { Source: name } = running()[0]!.config.HostConfig!.Mounts.at(-1)!
+    await close()
+    const corrected = await open({ volumes })
+    await reason(`the files of /var/lib/db are in the volume ${name}`)
+    expect(running()).toEqual([])
+    await corrected.close()
+    await open({ volumes: [typo, `db=${name}:/var/lib/db`] })
+    expect((await settled()).running).toBe(1)
   })
+
+  it.each(['db=/var/lib/db', 'db=/typo'])(
+    'with %s, an update stops before the old copy does, if the new image has moved its VOLUME out of the kept path',
+    async (option) => {
+      const { addWorker, apply, settled, push, running } = await startCluster()
+      const { engine } = await addWorker({ volumes: [option] })
+      engine.images.set(imageOf('first'), declaring('/var/lib/db'))
+      engine.images.set(imageOf('moved'), declaring('/var/lib'))
+      engine.images.set(imageOf('more'), declaring('/var/lib/db', '/tmp'))
+      for (const content of ['moved', 'more']) push(content, content)
+      await apply()
+      await settled()
+      const before = running()
+      await apply({ image: `${NAME}:moved` })
+      await expect(settled()).rejects.toThrow('VOLUME at /var/lib, and would leave the volume at /var/lib/db unused')
+      expect(running()).toEqual(before)
+      await apply({ image: `${NAME}:more` })
+      await settled()
+    },
+  )
 })
 
 describe.skipIf(tmpfsMissing() !== null)('the identity of a volume', () => {

@@ -19,13 +19,13 @@ import type { ContainerSettings } from './container-options.ts'
 import { createVolumeReservations, grantVolumes, type ServiceVolume } from './container-volumes.ts'
 import type { EngineApi } from './engine-api.ts'
 import type { EngineWatch } from './engine-watch.ts'
-import { listCoveredPaths, listRescueVolumes } from './image-volumes.ts'
+import { listCoveredPaths, listReplacedRescueVolumes, listRescueVolumes } from './image-volumes.ts'
 import { type PulledImage, pullImage, withDefaultPortOf } from './pull-image.ts'
 import type { ContainerRemover } from './remove-containers.ts'
 import { type RunningContainer, runContainer } from './run-container.ts'
 import { createEndpointGrants } from './service-endpoints.ts'
 import { createTrialContainers } from './trial-container.ts'
-import { ensureVolumes } from './volume-identities.ts'
+import { checkNoDataIsLeft, ensureVolumes } from './volume-identities.ts'
 
 /** A container task that is ready to start: its image is present in the engine. */
 export interface PreparedContainer {
@@ -116,6 +116,7 @@ export function createContainerPreparer(parts: ContainerPreparerParts): PrepareC
       const check = settings.noHealthCheck.includes(task.serviceName) ? null : image.healthCheck
       const [{ hostName }, { network }] = [endpoints, settings]
       const isNameDelayed = hostName !== null && check !== null && (await canReconnect(api, network, signal))
+      await checkNoDataIsLeft(api, listReplacedRescueVolumes(kept, image.volumes), signal)
       const volumes = withRescueVolumes(kept, image)
       const reservation = await reserveVolumes(volumes, signal)
       active.add(taskId)

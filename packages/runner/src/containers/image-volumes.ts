@@ -35,6 +35,11 @@ export function listCoveredPaths(
   })
 }
 
+function toRescueVolume(service: string, path: string): ServiceVolume {
+  const suffix = createHash('sha256').update(path).digest('hex').slice(0, NAME_SUFFIX_CHARS)
+  return { service, name: `leastwise-${service}.${suffix}`, path }
+}
+
 /**
  * Returns a named volume for each `VOLUME` of an image, if the volumes of its service keep none of them. The path in
  * the worker's option is then probably wrong, and the data would be deleted with the container.
@@ -45,10 +50,19 @@ export function listRescueVolumes(
 ): readonly ServiceVolume[] {
   const [first] = volumes
   if (first === undefined || declared.some((path) => isKept(path, volumes))) return []
-  return declared.map((path) => {
-    const suffix = createHash('sha256').update(path).digest('hex').slice(0, NAME_SUFFIX_CHARS)
-    return { service: first.service, name: `leastwise-${first.service}.${suffix}`, path }
-  })
+  return declared.map((path) => toRescueVolume(first.service, path))
+}
+
+/** Returns the volumes that {@link listRescueVolumes} would name for the kept `VOLUME`s, if the service lacks them. */
+export function listReplacedRescueVolumes(
+  volumes: readonly ServiceVolume[],
+  declared: readonly string[],
+): readonly ServiceVolume[] {
+  return declared
+    .flatMap((path) =>
+      volumes[0] !== undefined && isKept(path, volumes) ? toRescueVolume(volumes[0].service, path) : [],
+    )
+    .filter(({ name }) => !volumes.some((volume) => volume.name === name))
 }
 
 /**
@@ -63,7 +77,9 @@ export function checkVolumesStayInUse(
 ): void {
   const isUsedBy = (declared: readonly string[], volume: ServiceVolume): boolean =>
     declared.some((path) => isAtOrBelow(path, volume.path))
-  const unused = volumes.find((volume) => isUsedBy(before, volume) && !isUsedBy(after, volume))
+  const unused = [...volumes, ...listRescueVolumes(volumes, before)].find(
+    (volume) => isUsedBy(before, volume) && !isUsedBy(after, volume),
+  )
   const added = after.find((path) => !before.includes(path) && !isKept(path, volumes))
   if (unused !== undefined && added !== undefined)
     throw new ClusterError(

@@ -51,6 +51,26 @@ export async function reportVolumeIds(
 }
 
 /**
+ * Refuses a copy whose data is still in a volume that the worker has made for a wrong path in its options. The copy
+ * would start empty after the operator has corrected that path.
+ *
+ * @throws ClusterError `CONTAINER_REFUSED` or `CONTAINER_ENGINE_UNREACHABLE`
+ */
+export async function checkNoDataIsLeft(
+  api: EngineApi,
+  replaced: readonly ServiceVolume[],
+  signal: AbortSignal,
+): Promise<void> {
+  const ids = (await readVolumeIds(api, replaced, signal)) ?? []
+  const left = replaced.find((_, at) => typeof ids[at] === 'string')
+  if (left !== undefined)
+    throw new ClusterError(
+      'CONTAINER_REFUSED',
+      `the files of ${left.path} are in the volume ${left.name}; move them and remove that volume, or return to the former --container-volume`,
+    )
+}
+
+/**
  * Checks that the volumes of a copy are those that hold its data, and creates its other volumes with an identity.
  *
  * @throws ClusterError `CONTAINER_REFUSED` or `CONTAINER_ENGINE_UNREACHABLE`
