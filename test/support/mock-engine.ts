@@ -86,6 +86,8 @@ export class MockEngine {
   readonly volumes = new Map<string, object | null>()
   /** The modes of the files in all containers, by the last part of their paths. */
   readonly fileModes = new Map<string, number>()
+  /** Called when a container starts. */
+  onStart: (container: MockContainer) => void = () => undefined
   readonly #sockets = new Set<Socket>()
   readonly #server = createServer((request, response) => void this.#serve(request, response)).on(
     'connection',
@@ -172,13 +174,17 @@ export class MockEngine {
       response.socket!.write('HTTP/1.1 200 OK\r\nContent-Type: application/vnd.docker.raw-stream\r\n\r\n')
       container.attached.push(response.socket!)
     } else {
-      if (action === 'start') container.isRunning = true
+      if (action === 'start') this.#start(container)
       if (action === 'kill') container.signals.push(query.get('signal') ?? '')
       if (action === 'kill') container.reportSignal(constants.signals[query.get('signal') as NodeJS.Signals])
       if (action === '' || query.get('signal') === 'SIGKILL') container.exit(137)
       if (action === '') this.containers.delete(name)
       answer(response, 204)
     }
+  }
+  #start(container: MockContainer): void {
+    container.isRunning = true
+    this.onStart(container)
   }
   #volume(name: string, body: string, response: ServerResponse): void {
     const { Name = name, Labels = null } = JSON.parse(body || '{}') as { Name?: string; Labels?: object }

@@ -1,5 +1,13 @@
+import { rmSync } from 'node:fs'
 import { join } from 'node:path'
-import { type ContainerOptions, type NewService, openManager, openNode } from '@leastwise/cluster'
+import {
+  type ContainerOptions,
+  createUnlockKey,
+  type NewService,
+  openManager,
+  openNode,
+  restoreManager,
+} from '@leastwise/cluster'
 import { onTestFinished } from 'vitest'
 import { operate, withOptions } from '../../cluster/support/operator-command.ts'
 import { type MockContainer, MockEngine, mockDigestOf } from '../../support/mock-engine.ts'
@@ -13,7 +21,7 @@ export const imageOf = (content: string): string => `${NAME}@${mockDigestOf(cont
 export async function startCluster() {
   const directory = tempDir()
   const data = join(directory, 'manager')
-  const manager = await openManager({ directory: data, listen: '127.0.0.1:0' })
+  let manager = await openManager({ directory: data, listen: '127.0.0.1:0' })
   onTestFinished(manager.close)
   const engines: MockEngine[] = []
   const pushed = new Map<string, string>()
@@ -38,9 +46,29 @@ export async function startCluster() {
   }
   const running = (): readonly MockContainer[] =>
     engines.flatMap(({ containers }) => [...containers.values()].filter(({ isRunning }) => isRunning))
+  let unlockKey: string | null = null
+  let backups = 0
+  /** Backs the manager up, and returns a function that restores it at the same address. */
+  const backUp = async (): Promise<() => Promise<void>> => {
+    if (unlockKey === null) await manager.autolock.on({ unlockKey: (unlockKey = createUnlockKey()) })
+    const key = { unlockKey }
+    backups += 1
+    const { file, digest } = await manager.backup(join(directory, `backup-${backups}`))
+    return async () => {
+      const listen = manager.address
+      await manager.close()
+      rmSync(data, { recursive: true })
+      await restoreManager({ file, digest, ...key, directory: data })
+      manager = await openManager({ directory: data, listen, ...key })
+      onTestFinished(manager.close)
+    }
+  }
   push('1', 'first')
   return {
-    manager,
+    get manager() {
+      return manager
+    },
+    backUp,
     push,
     addWorker,
     running,
