@@ -1,4 +1,3 @@
-import type { Manager } from '@leastwise/cluster'
 import fc from 'fast-check'
 import { expect } from 'vitest'
 import { settle } from '../laws.ts'
@@ -82,18 +81,11 @@ const loseUpdates = command(
   },
 )
 
-/** Returns the running tasks, each with its service, slot and node. */
-const listPlaces = (tasks: Manager['tasks']) =>
-  tasks
-    .list({ state: 'running' })
-    .map(({ id, service, slot, nodeId }) => ({ id, place: [service, slot, nodeId].join() }))
-
 /** The law: a restore replaces no copy by an older version before the operator has decided, also if that copy ends. */
 const loseVersions = command(
   'back up, update all services, restore under them, and crash them',
   async (model, system) => {
     await backUp(model, system)
-    const placesInBackup = listPlaces((await system.manager()).tasks).map(({ place }) => place)
     for (const [name, before] of [...model.services]) {
       const service = { ...before, spec: { ...before.spec, version: 2 }, restartOnSecretChange: true }
       model.services.set(name, service)
@@ -106,7 +98,7 @@ const loseVersions = command(
       isRunning && spec.version !== versionOf(spec.service) ? id : [],
     )
     await restore.run(model, system)
-    const { tasks } = await system.manager()
+    const { services, tasks } = await system.manager()
     await system.until(() => {
       expect(
         tasks.list().map(({ id }) => id),
@@ -114,14 +106,17 @@ const loseVersions = command(
       ).toEqual(expect.arrayContaining(newer))
     })
     expect(running(), 'copies after a restore').toEqual(expect.arrayContaining(newer))
-    const places = listPlaces(tasks).filter(({ id, place }) => newer.includes(id) && placesInBackup.includes(place))
+    const tasksOf = (name: string) => services.inspect(name).tasks
+    const otherSlots = [...model.services].map(
+      ([name, { replicas }]) => [name, replicas - tasksOf(name).filter(({ id }) => newer.includes(id)).length] as const,
+    )
     for (const { task, crash } of system.copies) if (newer.includes(task.id)) crash()
     await system.until(() => {
       expect(newer.map((id) => tasks.inspect(id).state)).not.toContain('running')
     })
     await system.testbed.advance(5000)
-    const successors = listPlaces(tasks).filter(({ place }) => places.some((one) => one.place === place))
-    expect(successors, 'successors of newer copies').toEqual([])
+    for (const [name, slots] of otherSlots)
+      expect(tasksOf(name).length, 'copies after the newer ones have ended').toBeLessThanOrEqual(slots)
   },
 )
 
