@@ -1,4 +1,5 @@
 import { join } from 'node:path'
+import { isDeepStrictEqual } from 'node:util'
 import type { DeliveryMount, RegistryLogin } from '@leastwise/agent'
 import type { Clock } from '@leastwise/base'
 import { type AnnounceNodeEvent, ClusterError, copyFactsOf, toPublicError, warnOnce } from '@leastwise/contract'
@@ -165,7 +166,9 @@ export function createContainerPreparer(parts: ContainerPreparerParts): PrepareC
       const announceTo = async (ended: AbortSignal): Promise<void> => {
         if (isNameDelayed) await announceName({ api, name, network, hostName, onFailure: warn, clock, signal: ended })
       }
-      const ready = engine.watchCopy(task, { name, check, exited: running.exited }, announceTo)
+      const imageCommand = [...image.entryPoint, ...image.command]
+      const hasOwnCommand = !isDeepStrictEqual(containerCommandOf(task, image).words, imageCommand)
+      const ready = engine.watchCopy(task, { name, check, hasOwnCommand, exited: running.exited }, announceTo)
       return { ...running, ready }
     }
     return { image: image.reference, mount, start }
