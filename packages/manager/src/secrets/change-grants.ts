@@ -4,6 +4,7 @@ import { type NodeRecord, parseZone } from '@leastwise/identity'
 import { type Reach, type SecretSummary, SecretsError } from '@leastwise/secrets'
 import { type FindNodeOptions, findNode } from '../nodes/find-node.ts'
 import type { ClusterCommand, ClusterState } from '../state/cluster-state.ts'
+import { buildStoreGrantCommands } from '../state/grant-commands.ts'
 import { buildDropKeptGrantsCommands } from '../state/kept-grants.ts'
 import { findGrant, findGrantForNode } from '../state/parts/grant-book.ts'
 import { newestSecretVersionOf } from './node-readers.ts'
@@ -78,13 +79,7 @@ export function buildGrantCommands(
   at: number,
 ): readonly ClusterCommand[] {
   checkGrantRestrictions(secret, zone)
-  const { id: secretId, name, valueVersion: version } = secret
-  if (findGrant(state.grants, secretId, to) !== null) return []
-  const receipt = { at, state: 'granted', secretId, secret: name, version, ...to } as const
-  return [
-    { part: 'grants', command: { type: 'secret-granted', secretId, to } },
-    { part: 'receipts', command: { type: 'note', receipt } },
-  ]
+  return findGrant(state.grants, secret.id, to) === null ? buildStoreGrantCommands(secret, to, at) : []
 }
 
 export function buildRevokeSecretCommands(

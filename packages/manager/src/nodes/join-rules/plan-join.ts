@@ -2,8 +2,8 @@ import { lookUpEntry, valuesOfMap } from '@leastwise/base'
 import { JOIN_RULE_NODE_REMOVE_AFTER_MS } from '@leastwise/contract'
 import { type MembershipCommand, type NodeRecord, nodeOf, parseZone } from '@leastwise/identity'
 import { inspectSecret } from '@leastwise/secrets'
-import { buildGrantCommands } from '../../secrets/change-grants.ts'
 import type { ClusterCommand, ClusterState } from '../../state/cluster-state.ts'
+import { buildStoreGrantCommands } from '../../state/grant-commands.ts'
 import { planGrantsOfSuccessor } from '../../state/kept-grants.ts'
 import {
   countJoinRuleNodes,
@@ -108,9 +108,9 @@ function planGrants(state: ClusterState, request: RuleJoinRequest, node: JoinRul
   const { now } = request.admission
   const former = { nodeId: request.formerNodeId, isReplaced: replacesFormerNode(state, request) }
   const { secretIds, commands } = planGrantsOfSuccessor(state, node, former, now)
-  const target = { to: { nodeId: node.nodeId }, zone: request.rule.zone }
+  // Both nodes have the zone of their rule, and the restrictions of a secret never change.
   const secrets = secretIds.flatMap((secretId) => inspectSecret(state.secrets, secretId) ?? [])
-  return [...commands, ...secrets.flatMap((secret) => buildGrantCommands(state, secret, target, now))]
+  return [...commands, ...secrets.flatMap((secret) => buildStoreGrantCommands(secret, { nodeId: node.nodeId }, now))]
 }
 
 /** Returns the commands that remove the nodes which the new node replaces. Throws if the rule then has no room. */
