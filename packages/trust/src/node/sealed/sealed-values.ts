@@ -1,0 +1,89 @@
+import { equalBytes } from '@leastwise/base'
+import { TrustError } from '../../errors.ts'
+import { findSecret, type SealedFile, type SignedSecret, type SignedZone } from '../../sealed/sealed-targets.ts'
+import { decrypt, encrypt } from './age.ts'
+import type { Sealer } from './sealer-types.ts'
+import { checkNamed } from './sealing-options.ts'
+import { type PublishChanges, requireZone, toSecretTarget } from './target-changes.ts'
+import type { ZoneFiles } from './zone-files.ts'
+
+/** The largest secret, less the 312 bytes that age adds to it. */
+// Limit (Secrets and tasks): value of a sealed secret | 1 to $ | `SEALED_VALUE_SIZE`
+const MAX_SEALED_VALUE_BYTES = 511_687
+
+const spellingOf = ({ spelling }: Pick<SignedSecret, 'spelling'>): Pick<SignedSecret, 'spelling'> =>
+  spelling === undefined ? {} : { spelling }
+
+/** Returns the file of a secret's current value if it holds `value`. Without the zone key, the result is null. */
+async function findSameFile(files: ZoneFiles, zone: SignedZone, name: string, facts: SealedFile, value: Uint8Array) {
+  const [file, identity] = [await files.findValue(name, facts), await files.findKey(zone)]
+  if (file === null || identity === null) return null
+  const opened = await decrypt(identity, file)
+  const isSame = equalBytes(opened, value)
+  opened.fill(0)
+  return isSame ? file : null
+}
+
+/** Returns the calls that change which values of a secret are valid. */
+export function createValueCalls(publish: PublishChanges): Pick<Sealer, 'endRotation' | 'rollBack' | 'seal'> {
+  return {
+    seal: async (options) => {
+      const { zone, name, next } = checkNamed('seal', options, { value: 'a string or bytes', next: 'true or false?' })
+      if (options.value.length === 0 || Buffer.byteLength(options.value) > MAX_SEALED_VALUE_BYTES)
+        throw new TrustError(
+          'SEALED_VALUE_SIZE',
+          `a sealed value has 1 to ${MAX_SEALED_VALUE_BYTES} bytes; give a value of that size`,
+        )
+      const value = typeof options.value === 'string' ? new TextEncoder().encode(options.value) : options.value
+      let file: Uint8Array = new Uint8Array()
+      await publish(zone, name, async (published, files) => {
+        const [signed, found] = [requireZone(published, zone), findSecret(published.top.metadata, zone, name)]
+        const before = found?.sealedFor === undefined ? found : null
+        const spelled = options.name === name ? {} : { spelling: options.name }
+        const same = before === null ? null : await findSameFile(files, signed, name, before.current, value)
+        if (next === true && (before === null || same !== null))
+          throw new TrustError(
+            'NAME_INVALID',
+            'a rotation needs a sealed secret of this name, and another value for it',
+          )
+        file = same ?? (await encrypt(signed.recipient, value))
+        if (before !== null && same !== null && before.next === undefined) {
+          const { spelling, ...rest } = before
+          return spelling === spelled.spelling ? [] : [toSecretTarget(zone, name, { ...rest, ...spelled })]
+        }
+        const facts = await files.saveValue(name, file)
+        if (before === null) return [toSecretTarget(zone, name, { current: facts, exposed: [], ...spelled })]
+        if (next === true) return [toSecretTarget(zone, name, { ...before, next: facts })]
+        const former = same === null ? { former: before.current } : {}
+        return [toSecretTarget(zone, name, { current: facts, ...former, exposed: before.exposed, ...spelled })]
+      })
+      return file
+    },
+    endRotation: async (options) => {
+      const { zone, name, keep } = checkNamed('endRotation', options, { keep: "'former' or 'new'" })
+      await publish(zone, name, (published) => {
+        const { next, ...before } = findSecret(published.top.metadata, zone, name) ?? {}
+        if (!('current' in before)) throw new TrustError('NAME_INVALID', 'the zone has no sealed secret of this name')
+        if (next === undefined) return []
+        const { former: _, ...withoutFormer } = before
+        return [toSecretTarget(zone, name, keep === 'new' ? { ...withoutFormer, current: next } : before)]
+      })
+    },
+    rollBack: async (options) => {
+      const { zone, name } = checkNamed('rollBack', options)
+      let file: Uint8Array = new Uint8Array()
+      await publish(zone, name, async (published, files) => {
+        requireZone(published, zone)
+        const before = findSecret(published.top.metadata, zone, name)
+        if (before?.former === undefined)
+          throw new TrustError('SEALED_FILE_MISSING', 'the secret has no former value; seal a value')
+        file = await files.readValue(name, before.former)
+        // The two files change places, so one of them needs a copy under a third name.
+        await files.saveValue(name, file)
+        const { current: former, exposed } = before
+        return [toSecretTarget(zone, name, { current: before.former, former, exposed, ...spellingOf(before) })]
+      })
+      return file
+    },
+  }
+}

@@ -1,0 +1,163 @@
+import { checkOptions, formatHex } from '@leastwise/base'
+import { systemDigest } from '@leastwise/identity/node'
+import { TrustError } from '../../errors.ts'
+import {
+  findZone,
+  type SealedFile,
+  type SignedSecret,
+  type SignedZone,
+  secretsOfZone,
+  type ZoneKeyCopy,
+} from '../../sealed/sealed-targets.ts'
+import type { Publication } from '../publication.ts'
+import { type AgeKey, createAgeKey, decrypt, encrypt, encryptIdentity, isRecipient } from './age.ts'
+import { formatReaderKey } from './reader-key.ts'
+import type { Sealer } from './sealer-types.ts'
+import { checkNamed, TYPES } from './sealing-options.ts'
+import { type PublishChanges, requireZone, type TargetChange, toSecretTarget, toZoneTarget } from './target-changes.ts'
+import type { ZoneFiles } from './zone-files.ts'
+
+async function requireZoneKey(files: ZoneFiles, zone: SignedZone): Promise<string> {
+  const identity = await files.findKey(zone)
+  if (identity !== null) return identity
+  throw new TrustError(
+    'SEALED_FILE_MISSING',
+    'the zone key is not in the directory keys, or the passphrase does not open it; give the passphrase, or ask the operator who made the key',
+  )
+}
+
+const copyFor = async (recipient: string, identity: string): Promise<ZoneKeyCopy> => ({
+  recipient,
+  key: await encryptIdentity(recipient, identity),
+})
+
+/**
+ * Seals the valid values of secrets for `recipient`. If a file or its zone key is missing, the secret is marked as lost.
+ * That must not keep a stolen reader key valid.
+ */
+async function sealAgain(
+  { zone, recipient }: { readonly zone: string; readonly recipient: string },
+  secrets: Iterable<readonly [string, SignedSecret]>,
+  formerRecipient: string,
+  files: ZoneFiles,
+): Promise<readonly TargetChange[]> {
+  const keys = new Map<string, string | null>()
+  const changes: TargetChange[] = []
+  for (const [name, { former: _, sealedFor = formerRecipient, ...secret }] of secrets) {
+    if (!keys.has(sealedFor)) keys.set(sealedFor, await files.findKey({ recipient: sealedFor }))
+    const convert = async (facts: SealedFile): Promise<SealedFile | null> => {
+      const [identity = null, file] = [keys.get(sealedFor), await files.findValue(name, facts)]
+      if (identity === null || file === null) return null
+      const value = await decrypt(identity, file)
+      return await files.saveValue(name, await encrypt(recipient, value).finally(() => value.fill(0)))
+    }
+    const [current, next] = [await convert(secret.current), secret.next && (await convert(secret.next))]
+    const kept: SignedSecret =
+      current === null || next === null
+        ? { ...secret, sealedFor }
+        : { ...secret, current, ...(next === undefined ? {} : { next }) }
+    const exposed = [kept.current, kept.next ?? []].flat().map(({ sha256 }) => sha256)
+    changes.push(toSecretTarget(zone, name, { ...kept, exposed }))
+  }
+  return changes
+}
+
+/**
+ * Makes a new zone key with copies for the recipients of `wanted`, and seals each value of the zone for the new key.
+ */
+async function replaceZoneKey(
+  zone: string,
+  wanted: Pick<SignedZone, 'readers' | 'removed'> & { readonly rescue: string },
+  { top: { metadata } }: Publication,
+  { files, onNewKey }: { readonly files: ZoneFiles; readonly onNewKey: (key: AgeKey) => void },
+): Promise<readonly TargetChange[]> {
+  const key = await createAgeKey()
+  const [secrets, former] = [secretsOfZone(metadata, zone), findZone(metadata, zone)?.recipient ?? '']
+  const changes = await sealAgain({ zone, recipient: key.recipient }, secrets, former, files)
+  onNewKey(key)
+  const readers = new Map<string, ZoneKeyCopy>()
+  for (const [name, { recipient }] of wanted.readers) readers.set(name, await copyFor(recipient, key.identity))
+  const rescue = await copyFor(wanted.rescue, key.identity)
+  return [toZoneTarget(zone, { ...wanted, recipient: key.recipient, rescue, readers }), ...changes]
+}
+
+/** Returns the calls that change the key of a zone, or its readers. */
+export function createZoneKeyCalls(
+  publish: PublishChanges,
+  saveWhenSigned: (save: () => Promise<void>) => void,
+): Pick<Sealer, 'addReader' | 'createZone' | 'removeReader'> {
+  const forNewKey = (files: ZoneFiles): Parameters<typeof replaceZoneKey>[3] => ({
+    files,
+    onNewKey: (key) => {
+      saveWhenSigned(async () => {
+        await files.saveKey(key)
+      })
+    },
+  })
+
+  return {
+    createZone: async (options) => {
+      const types = {
+        zone: 'a string',
+        rescue: 'a string',
+        replace: 'true or false?',
+        newKey: 'true or false?',
+      } as const
+      checkOptions(
+        'createZone',
+        options,
+        (options as typeof options | undefined)?.newKey === true ? { ...types, rescue: 'a string?' } : types,
+        TYPES,
+      )
+      const { zone, newKey = false } = options
+      const given = options.rescue?.trim()
+      if (given !== undefined && !(await isRecipient(given)))
+        throw new TrustError('KEY_INVALID', 'the rescue key is not a public key of age; give what age-keygen -y prints')
+      await publish(zone, undefined, async (published, files) => {
+        const before = findZone(published.top.metadata, zone)
+        const rescue = given ?? requireZone(published, zone).rescue.recipient
+        const hasSameRescue = before?.rescue.recipient === rescue
+        if (hasSameRescue && !newKey) return []
+        if (before !== null && !hasSameRescue && options.replace !== true)
+          throw new TrustError('STATE_EXISTS', 'the zone has another rescue key; to change it, give the option replace')
+        return await replaceZoneKey(
+          zone,
+          { readers: before?.readers ?? new Map(), rescue },
+          published,
+          forNewKey(files),
+        )
+      })
+    },
+    addReader: async (options) => {
+      const { zone, name } = checkNamed('addReader', options)
+      const key = await createAgeKey()
+      let root = ''
+      await publish(zone, undefined, async (published, files) => {
+        const signed = requireZone(published, zone)
+        if (signed.readers.has(name))
+          throw new TrustError('NAME_INVALID', 'the zone has a reader of this name; choose another name, or remove it')
+        root = formatHex(systemDigest.sha256(published.root.bytes))
+        const copy = await copyFor(key.recipient, await requireZoneKey(files, signed))
+        return [toZoneTarget(zone, { ...signed, readers: new Map(signed.readers).set(name, copy) })]
+      })
+      return formatReaderKey(zone, root, key.identity)
+    },
+    removeReader: async (options) => {
+      const { zone, name } = checkNamed('removeReader', options)
+      await publish(zone, undefined, async (published, files) => {
+        const signed = requireZone(published, zone)
+        const readers = new Map(signed.readers)
+        if (readers.delete(name))
+          return await replaceZoneKey(
+            zone,
+            { readers, rescue: signed.rescue.recipient, removed: name },
+            published,
+            forNewKey(files),
+          )
+        const lost = [...secretsOfZone(published.top.metadata, zone)].filter(([, one]) => one.sealedFor !== undefined)
+        if (signed.removed === name) return await sealAgain({ zone, recipient: signed.recipient }, lost, '', files)
+        throw new TrustError('NAME_INVALID', 'the zone has no reader of this name; trust status lists its readers')
+      })
+    },
+  }
+}
