@@ -327,8 +327,8 @@ describe('a malicious manager and a sealed secret', () => {
 
   it('gets no plain value by denying that a secret is sealed, and no value from a stale directory', async () => {
     const { manager, data, directory, publisher, serve } = await takeOverManager()
-    const refusal = async (...words: readonly string[]): Promise<string> =>
-      refusalCode(await operate(['secret', ...words, '--data', data, '--json'], 'the new value'))
+    const refusal = async (line: string): Promise<string> =>
+      refusalCode(await operate(['secret', ...line.split(' '), '--data', data, '--json'], 'api=the-new-value'))
     const stale = join(tempDir(), 'stale')
     cpSync(directory, stale, { recursive: true })
     vi.stubEnv('LEASTWISE_TRUST', stale)
@@ -336,10 +336,10 @@ describe('a malicious manager and a sealed secret', () => {
     await manager.secrets.create({ name: 'api', value: 'plain' })
     await publisher.removeReader({ zone: 'pay', name: 'pool' })
     serve()
-    expect([await refusal('update', 'api'), await refusal('seal', 'db')]).toEqual([
-      'SECRET_SEALED',
-      'PUBLICATION_BEHIND',
-    ])
+    for (const line of ['update api', 'create api --replace', 'import -'])
+      expect(await refusal(line), line).toBe('SECRET_SEALED')
+    for (const line of ['seal db', 'rotate db --with true', 'rotate api --with true', 'import - --seal --prefix new.'])
+      expect(await refusal(line), line).toBe('PUBLICATION_BEHIND')
     expect(manager.secrets.list().map(({ valueVersion }) => valueVersion)).toEqual([1, 1, 1])
   })
 })

@@ -10,6 +10,7 @@ import {
   type RegistryLoginLookup,
 } from './judge-work.ts'
 import { formatReasons, toUntrustedTaskError } from './refusal.ts'
+import { createSealedVolumeGuard } from './sealed-volumes.ts'
 import { readTaskFieldsToVerify, type TaskFieldsToVerify } from './task-fields.ts'
 import { createVerdictMemory } from './verdict-memory.ts'
 
@@ -24,6 +25,12 @@ export interface AdmittedTask {
   readonly nameWithoutService: () => Promise<string | null>
   /** Whether the task's image may get the host name and the ports of the task's service. */
   readonly isImageOfService: () => Promise<boolean>
+  /**
+   * Call this function if the task gets volumes. `checkStart` then repeats the check.
+   *
+   * @throws ClusterError `TASK_UNTRUSTED` if another image with sealed secrets has used them.
+   */
+  readonly claimVolumes?: () => Promise<void>
   /** The verified image as `NAME@sha256:HEX`. Start exactly this reference. Null for a program or a function. */
   readonly image: string | null
   /** Whether the signers let managers read the output of this task, although it has sealed secrets. */
@@ -90,6 +97,7 @@ export function createSignedTaskAdmission(
   certifiedZone?: string,
 ): Admission {
   const memory = dataDirectory === undefined ? undefined : createVerdictMemory(dataDirectory)
+  const guardVolumes = dataDirectory === undefined ? undefined : createSealedVolumeGuard(dataDirectory)
   const refresh = createPolicyRefresher(policy)
   const { accessTo, fetchSignatures, judge, remember } = createWorkJudge(policy, loginFor, memory, certifiedZone)
   const zone = policy.zone ?? certifiedZone
@@ -170,8 +178,18 @@ export function createSignedTaskAdmission(
     }
     if (openOutput === true) checkOutput(await requireSignature(work, facts))
     const admittedAt = policy.now()
+    let hasVolumes = false
+    const claimVolumes = async (): Promise<void> => {
+      hasVolumes = true
+      if (guardVolumes === undefined || zone === undefined) return
+      const { name } = await requireSignature(work, facts)
+      const signed = { name, image: parseImage(image ?? '')?.name ?? '', command: work.command ?? [] }
+      const claim = { zone, service: task.serviceName, work: signed, hasSealedSecrets: work.sealed !== undefined }
+      await guardVolumes({ ...claim, repository: facts.repository ?? null })
+    }
     return {
       image,
+      claimVolumes,
       isOutputOpen: openOutput === true,
       nameWithoutService: async () => {
         const { service: _, ...alone } = work
@@ -197,6 +215,7 @@ export function createSignedTaskAdmission(
           facts.files = {}
           checkOutput(await requireSignature(work, facts))
         }
+        if (hasVolumes) await claimVolumes()
         await remember(work, facts)
       },
       checkRenewal: async () => {

@@ -44,6 +44,8 @@ interface AllowedImage {
   readonly image: string
   /** False if the operators have signed another image for the task's service. */
   readonly isImageOfService: boolean
+  /** Throws if the image must not get the volumes of its service. */
+  readonly claimVolumes?: (() => Promise<void>) | undefined
 }
 
 /**
@@ -91,12 +93,13 @@ export function createContainerPreparer(parts: ContainerPreparerParts): PrepareC
   const createTrial = createTrialContainers(api, parts)
   const successors = createSuccessorCheck(api, createTrial)
 
-  return async (task, { image: reference, isImageOfService }, signal) => {
+  return async (task, { image: reference, isImageOfService, claimVolumes }, signal) => {
     const taskId = task.id
     validateContainerTask(task)
     const facts = copyFactsOf(task)
     const endpoints = grantEndpoints(task, isImageOfService)
     const kept = grantVolumes(settings.volumes, task, isImageOfService)
+    if (kept.length > 0) await claimVolumes?.()
     const wanted = parseImage(reference)
     if (wanted === null)
       throw new ClusterError('TASK_INVALID', 'the image of the task has no valid name; write REGISTRY/NAME:TAG')

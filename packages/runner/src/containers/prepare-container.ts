@@ -19,7 +19,7 @@ export async function connectEngineIfConfigured(
 interface PrepareContainerOptions {
   readonly containers: ContainerRuntime | undefined
   /** The verdict on the task; undefined on a node without content trust. */
-  readonly admitted: Pick<AdmittedTask, 'image' | 'isImageOfService'> | undefined
+  readonly admitted: Pick<AdmittedTask, 'claimVolumes' | 'image' | 'isImageOfService'> | undefined
   readonly post: (taskId: string, state: 'preparing') => void
   readonly signal: AbortSignal
 }
@@ -37,5 +37,5 @@ export async function prepareContainer(
   if (image === null) throw new ClusterError('TASK_UNTRUSTED', 'NOT_SIGNED: the image of the task is not verified')
   post(task.id, 'preparing')
   const isImageOfService = (await admitted?.isImageOfService()) ?? true
-  return await containers.prepare(task, { image, isImageOfService }, signal)
+  return await containers.prepare(task, { image, isImageOfService, claimVolumes: admitted?.claimVolumes }, signal)
 }

@@ -55,11 +55,29 @@ export function listPlainUnderSealedNames(
  * signed for the service, it also has them if the same image is signed with sealed secrets for any service.
  *
  * @param name - The `name` from the verdict of {@link admit}.
+ * @param former - An image with sealed secrets that has run as the service, with the name of its signature. The work
+ *   must then be signed for the zone. It must also be signed for the service or under that name, or be another tag of
+ *   that image with the same command.
  */
-export function isBarredFromService(repository: Repository, name: string, service: string, zone: string): boolean {
+export function isBarredFromService(
+  repository: Repository,
+  name: string,
+  service: string,
+  zone: string,
+  former?: { readonly name: string; readonly image: string; readonly command: readonly string[] },
+): boolean {
   const { byName, imagesByService } = signedWorkOf(repository)
   const own = [...(byName.get(name) ?? [])]
-  if (own.length > 0 && own.every((statement) => statement.zone === zone)) return false
+  const isForZone = own.length > 0 && own.every((statement) => statement.zone === zone)
+  if (former !== undefined) {
+    const isSuccessor = (statement: Statement): boolean =>
+      [statement.exact?.service, name].includes(service) ||
+      name === former.name ||
+      (imageNameOf({ name, statement }) === former.image &&
+        workKey(statement) === workKey({ kind: 'image', command: former.command }))
+    return !(isForZone && own.every(isSuccessor))
+  }
+  if (isForZone) return false
   const isOwnImage = (other: NamedStatement): boolean =>
     other.statement.kind === 'image' && own.some((statement) => isSameCode(other, { name, statement }))
   return sealedWorkOf(repository, zone).some((other) => {
