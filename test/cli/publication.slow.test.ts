@@ -3,11 +3,13 @@ import { join } from 'node:path'
 import { gzipSync } from 'node:zlib'
 import { openManager } from '@leastwise/cluster'
 import { openAgent } from '@leastwise/cluster/agent'
-import { callManager } from '@leastwise/cluster/operator'
+import { callManager, connectManager } from '@leastwise/cluster/operator'
+import { clearWrapper } from '@leastwise/identity/node'
+import { openPublisher } from '@leastwise/trust/node'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { emptyCluster, evolveCluster, snapshotEventsOf } from '../../packages/manager/src/state/cluster-decider.ts'
 import { decodeEvents, requiredGenerationOf } from '../../packages/manager/src/state/event-kinds.ts'
-import { decodePublication } from '../../packages/manager/src/state/publication-form.ts'
+import { decodePublication } from '../../packages/operator/src/publication-form.ts'
 import { operate, refusalCode } from '../cluster/support/operator-command.ts'
 import { tempDir } from '../support/temp-dir.ts'
 import { createSealingZone } from '../trust/sealing-support.ts'
@@ -84,6 +86,39 @@ describe('the publication at a manager', () => {
     for (const name of ['a', 'b', 'c']) await succeed(`trust sign ${stale} ${name} --handler x`)
     expect(await refusal(`secret seal db ${at(stale)}`, 'new')).toBe('PUBLICATION_BEHIND')
     expect(manager.secrets.inspect('db').valueVersion).toBe(1)
+  })
+
+  it('stops a stale directory in a program, and gets the changes of a program', async () => {
+    const { directory, data, manager, read } = await openCluster()
+    await using client = await connectManager({ directory: data })
+    const publisher = await openPublisher({ directory, wrapper: clearWrapper, manager: client })
+    await publisher.addReader({ zone: 'pay', name: 'stolen' })
+    const stale = await openPublisher({ directory: copyOf(directory), wrapper: clearWrapper, manager })
+    const [db, before] = [{ zone: 'pay', name: 'db' }, await stale.status()]
+    const [, sealed] = await Promise.all([
+      publisher.removeReader({ zone: 'pay', name: 'stolen' }),
+      publisher.seal({ ...db, value: 'two' }),
+    ])
+    await client.secrets.update('db', { sealed })
+    expect(await read()).toBe('two')
+    for (const call of [
+      async () => await stale.seal({ ...db, value: 'three' }),
+      async () => await stale.sealedFiles({ zone: 'pay' }),
+      async () => await stale.sign({ x: { handler: 'x' } }),
+      async () => await manager.syncPublication(stale),
+    ])
+      await expect(call()).rejects.toThrowCode('PUBLICATION_BEHIND')
+    expect(await stale.status()).toEqual(before)
+    await expect(openPublisher({ directory, wrapper: clearWrapper, manager: data as never })).rejects.toThrow(TypeError)
+    await expect(manager.syncPublication({} as never)).rejects.toThrow(TypeError)
+  })
+
+  it('causes a warning in a program if it has other keys', async () => {
+    const [{ manager }, warnings] = [await openCluster(), [] as string[]]
+    const other = await createSealingZone({ manager, onWarning: (one) => void warnings.push(one) })
+    warnings.length = 0
+    await other.seal('db', 'two')
+    expect(warnings).toEqual([expect.stringContaining('a publication of other keys')])
   })
 
   it("is renewed by a timer that has only the timestamp's key, between the changes of an operator", async () => {

@@ -21,7 +21,7 @@ import { type ParsedArguments, readListOption } from './flags/command.ts'
 import { readPublisherOptions } from './flags/publisher-flags.ts'
 import { readTrustDirectory } from './flags/trust-directory.ts'
 import { lockOperatorDirectory } from './operator-lock.ts'
-import { createPublicationSync } from './publication-sync.ts'
+import { createRemotePublicationSync } from './remote-publication.ts'
 import { importSealedValues } from './sealed-import.ts'
 import { listSealedZones } from './trust-listing.ts'
 
@@ -54,7 +54,7 @@ async function openLockedPublisher(place: string, given: ParsedArguments, manage
   const warnings = new Set<string>()
   const onWarning = (warning: string): void => void warnings.add(warning)
   const publisher = await openPublisher({ ...(await readPublisherOptions(directory, given)), onWarning })
-  const sync = createPublicationSync(publisher, manager, { warn: onWarning })
+  const sync = createRemotePublicationSync(publisher, manager, { warn: onWarning })
   const use = async <Result>(work: (sealer: Publisher & Sealer) => Promise<Result>): Promise<Result> => {
     const leave = await lockOperatorDirectory(directory)
     try {

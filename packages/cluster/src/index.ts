@@ -47,6 +47,7 @@ export {
   type OperatorMethods,
   type PinnedSecret,
   type Place,
+  type PublicationSource,
   type Reading,
   type Receipt,
   type ReceiptsCheck,

@@ -168,7 +168,12 @@ export {
   type OperatorMethods,
   removeOperator,
 } from './operations/operators.ts'
-export { type PublicationAnswer, readPublication, storePublication } from './operations/publication.ts'
+export {
+  type PublicationAnswer,
+  type PublicationSource,
+  readPublication,
+  storePublication,
+} from './operations/publication.ts'
 export { OPERATIONS_OF_RELEASE_0_2 } from './operations/release-0-2.ts'
 export {
   abortRootRotation,

@@ -2,6 +2,7 @@ import type { Clock } from '@leastwise/base'
 import {
   applyService,
   type CaMethods,
+  checkArgument,
   createCaMethods,
   createHealthMethods,
   createJoinRuleMethods,
@@ -23,6 +24,7 @@ import {
   type OperationCaller,
   type OperatorMethods,
   type Place,
+  type PublicationSource,
   type RootMethods,
   type SecretMethods,
   type ServiceMethods,
@@ -50,6 +52,13 @@ export interface ManagerMethods<Where extends Place = 'here'> extends HealthMeth
   readonly oidc: OidcMethods<Where>
   readonly root: RootMethods<Where>
   readonly settings: SettingsMethods<Where>
+  /**
+   * Verifies the manager's publication of signed metadata, and sends that of the publisher if it is newer. A publisher
+   * with the option `manager` calls this method by itself. Each warning says why nodes may not get the publication.
+   *
+   * @throws TrustError `PUBLICATION_BEHIND` if the manager has a signed change that the publisher's directory lacks.
+   */
+  readonly syncPublication: (publisher: PublicationSource) => Promise<{ readonly warnings: readonly string[] }>
 }
 
 /** The methods of a manager in this process. */
@@ -83,4 +92,11 @@ export const createManagerMethods = <Where extends Place>(
   oidc: createOidcMethods(caller),
   root: createRootMethods(caller),
   settings: createSettingsMethods(caller),
+  syncPublication: async (publisher) => {
+    checkArgument('syncPublication', 'publisher', publisher, 'an object')
+    checkArgument('syncPublication', 'publisher.compare', publisher.compare, 'a function')
+    const [{ createPublicationSync }, warnings] = [await import('./publication-sync.ts'), new Set<string>()]
+    await createPublicationSync(publisher, caller, { warn: (warning) => void warnings.add(warning) }).upload()
+    return { warnings: [...warnings] }
+  },
 })

@@ -1,9 +1,10 @@
 import { asError, toPublicError } from '@leastwise/contract'
+import type { PublicationSync, PublicationSyncOptions } from '@leastwise/operator/publication-sync'
 import { TrustError } from '@leastwise/trust'
 import type { PublicationExchange } from '@leastwise/trust/node'
 import type { ParsedArguments } from '../flags/command.ts'
 import { readTargetManager, targetManagerOptions } from '../flags/target.ts'
-import { createPublicationSync, type PublicationSync } from '../publication-sync.ts'
+import { createRemotePublicationSync } from '../remote-publication.ts'
 
 /** The options with which a `trust` command names the manager that carries the publication. */
 export const TRUST_MANAGER_OPTIONS = { ...targetManagerOptions, postgres: { type: 'boolean' } } as const
@@ -24,10 +25,7 @@ export interface TrustManager extends AsyncDisposable {
  * Opens the manager that the flags or `LEASTWISE_DATA` name. If only the variable names it, it need not run, because
  * operators may sign before a manager exists.
  */
-export async function openTrustManager(
-  given: ParsedArguments,
-  options: Parameters<typeof createPublicationSync>[2],
-): Promise<TrustManager> {
+export async function openTrustManager(given: ParsedArguments, options: PublicationSyncOptions): Promise<TrustManager> {
   const isRequired = Object.keys(TRUST_MANAGER_OPTIONS).some((flag) => given.options[flag] !== undefined)
   const visitor =
     given.options['postgres'] === true
@@ -38,7 +36,7 @@ export async function openTrustManager(
   const ask = async (publisher: PublicationExchange, step: keyof PublicationSync): Promise<void> => {
     if (manager === null) return
     try {
-      await createPublicationSync(publisher, manager, options)[step]()
+      await createRemotePublicationSync(publisher, manager, options)[step]()
     } catch (error) {
       if (isRequired || error instanceof TrustError) throw error
       manager = null

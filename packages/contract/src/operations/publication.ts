@@ -10,7 +10,16 @@ export interface PublicationAnswer {
   readonly fromDirectory: string | null
 }
 
-const method = { reason: 'the commands that sign or seal use it, and a program gives the option `trustPublic`' }
+/** The calls of a publisher that `syncPublication` uses. See `PublicationExchange` in `leastwise/trust/node`. */
+export interface PublicationSource {
+  readonly compare: (
+    files: ReadonlyMap<string, Uint8Array>,
+    options?: { readonly follow?: boolean },
+  ) => Promise<'current' | 'foreign' | 'older'>
+  readonly publicFiles: () => Promise<ReadonlyMap<string, Uint8Array> | null>
+}
+
+const method = 'syncPublication'
 
 export const readPublication: CallOperation<NoFields, PublicationAnswer> = {
   path: 'trust/publication',

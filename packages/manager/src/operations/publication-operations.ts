@@ -1,9 +1,9 @@
 import { createHash } from 'node:crypto'
 import { readdir } from 'node:fs/promises'
 import { readPublication, storePublication } from '@leastwise/contract'
+import { checkPublication, encodePublication } from '@leastwise/operator/publication-form'
 import { readMetadataFile } from '../state/metadata-directory.ts'
 import type { StoredPublication } from '../state/parts/publication.ts'
-import { checkPublication, encodePublication } from '../state/publication-form.ts'
 import { defineHandler, type OperationHandler } from './handler.ts'
 import type { OperationContext } from './operation-context.ts'
 

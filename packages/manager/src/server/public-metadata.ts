@@ -2,8 +2,8 @@ import { constants, existsSync } from 'node:fs'
 import { type FileHandle, open } from 'node:fs/promises'
 import { join } from 'node:path'
 import { ClusterError, errorCodeOf } from '@leastwise/contract'
+import { METADATA_FILE_NAME_PATTERN } from '@leastwise/operator/publication-form'
 import type { MetadataPort } from '@leastwise/swarm'
-import { METADATA_FILE_NAME_PATTERN } from '../state/publication-form.ts'
 
 export const CHUNK_BYTES = 64 * 1024
 

@@ -1,8 +1,8 @@
 import { awaitUnlessAborted, createDeadline } from '@leastwise/base'
 import { systemClock } from '@leastwise/base/node'
+import { decodePublication, type PublicationFiles } from '@leastwise/operator/publication-form'
 import type { MetadataPort } from '@leastwise/swarm'
 import type { StoredPublication } from '../state/parts/publication.ts'
-import { decodePublication, type PublicationFiles } from '../state/publication-form.ts'
 import type { ClusterStore } from '../state/store.ts'
 import { CHUNK_BYTES } from './public-metadata.ts'
 

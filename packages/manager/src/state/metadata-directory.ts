@@ -1,6 +1,6 @@
 import { readFileSync, statSync } from 'node:fs'
 import { join } from 'node:path'
-import { METADATA_FILE_NAME_PATTERN } from './publication-form.ts'
+import { METADATA_FILE_NAME_PATTERN } from '@leastwise/operator/publication-form'
 
 /** The size of the largest file that a node accepts. */
 const MAX_FILE_BYTES = 16 * 1024 * 1024

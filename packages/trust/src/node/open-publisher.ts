@@ -17,6 +17,12 @@ import type { Sealer } from './sealed/sealer-types.ts'
 import { signingKeys } from './signing-keys.ts'
 import { policyTarget } from './work-to-sign.ts'
 
+function checkPublisherOptions({ freshMs, manager }: PublisherOptions): void {
+  checkFreshMs(freshMs)
+  if (manager !== undefined && typeof (manager as Partial<typeof manager> | null)?.syncPublication !== 'function')
+    throw new TypeError('the option manager has to be the result of openManager or connectManager')
+}
+
 /**
  * Creates a repository of signed work in a directory, and returns its publisher. It generates the signing keys and the
  * first root. The initial policy allows all work that the top role, `targets`, signs.
@@ -25,7 +31,7 @@ import { policyTarget } from './work-to-sign.ts'
  */
 export async function createPublisher(options: PublisherOptions): Promise<Publisher & Sealer & PublicationExchange> {
   const { directory, wrapper, signers = [] } = options
-  checkFreshMs(options.freshMs)
+  checkPublisherOptions(options)
   await mkdir(directory, { recursive: true })
   await mkdir(join(directory, 'keys'), { recursive: true, mode: 0o700 })
   const isThere =
@@ -67,7 +73,7 @@ export async function openPublisher(
   options: PublisherOptions & { readonly root?: Uint8Array },
 ): Promise<Publisher & Sealer & PublicationExchange> {
   const { directory, root } = options
-  checkFreshMs(options.freshMs)
+  checkPublisherOptions(options)
   const memory = fileMemory(join(directory, 'keys', 'seen'))
   if ((await memory.load()) === null) {
     if (root === undefined)

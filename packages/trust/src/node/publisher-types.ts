@@ -2,6 +2,7 @@ import type { KeyWrapper, Signer } from '@leastwise/identity'
 import type { Policy } from '../admit/policy.ts'
 import type { ZoneFacts } from '../sealed/sealed-targets.ts'
 import type { DraftFacts, RoleFacts } from './edition.ts'
+import type { PublicationExchange } from './exchange.ts'
 import type { Credentials } from './fetch-as.ts'
 import type { ListedWork, SignableWork } from './work-to-sign.ts'
 
@@ -24,6 +25,14 @@ export interface PublisherOptions {
    * newer publication from nodes for this long. The value is published, and stays until another one is given.
    */
   readonly freshMs?: number
+  /**
+   * The manager that carries the publication, from `openManager` or `connectManager`. Each call that signs or seals then
+   * fails with `PUBLICATION_BEHIND` if the directory lacks a change of another operator, and sends its publication.
+   * Without this option, a stale directory can seal a value for a removed reader key.
+   */
+  readonly manager?: {
+    readonly syncPublication: (publisher: PublicationExchange) => Promise<{ readonly warnings: readonly string[] }>
+  }
   /** Returns the current time in epoch milliseconds. Default: the system clock. */
   readonly now?: () => number
   /**

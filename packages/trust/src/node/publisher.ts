@@ -57,6 +57,7 @@ import { createSealer } from './sealed/sealer.ts'
 import type { Sealer } from './sealed/sealer-types.ts'
 import { readPublicKey, signingKeys } from './signing-keys.ts'
 import { directorySource } from './sources.ts'
+import { withManager } from './synced-publisher.ts'
 import { listWork, policyTarget, resolveWork, workTarget } from './work-to-sign.ts'
 
 const refuse = (code: TrustErrorCode, message: string): TrustError => new TrustError(code, message)
@@ -288,12 +289,10 @@ export function workshop(options: PublisherOptions): Workshop {
       return await read()
     },
   })
-  return {
-    publisher: {
-      ...publisher,
-      ...exchange,
-      ...createSealer({ directory, wrapper, change, whenPublished, saveWhenSigned }),
-    },
-    publish,
+  const whole = {
+    ...publisher,
+    ...exchange,
+    ...createSealer({ directory, wrapper, change, whenPublished, saveWhenSigned }),
   }
+  return { publisher: options.manager === undefined ? whole : withManager(whole, options.manager, warn), publish }
 }

@@ -1,7 +1,7 @@
 import type { Condition } from '@leastwise/contract'
+import { decodePublication } from '@leastwise/operator/publication-form'
 import { readMetadataFile } from '../../state/metadata-directory.ts'
 import type { StoredPublication } from '../../state/parts/publication.ts'
-import { decodePublication } from '../../state/publication-form.ts'
 
 const DAY_MS = 24 * 60 * 60 * 1000
 /** How long before its expiry a role that people sign has a condition. `trust status` warns from the same day. */

@@ -1,15 +1,15 @@
 import {
   ClusterError,
   errorCodeOf,
+  type OperationCaller,
+  type Place,
   type PublicationAnswer,
+  type PublicationSource,
   readPublication,
   storePublication,
   toPublicError,
 } from '@leastwise/contract'
-import { checkPublication, decodePublication, encodePublication } from '@leastwise/manager'
-import type { RemoteManager } from '@leastwise/operator'
-import { createRemoteCaller } from '@leastwise/operator/remote-caller'
-import type { PublicationExchange } from '@leastwise/trust/node'
+import { checkPublication, decodePublication, encodePublication } from './publication-form.ts'
 
 /** Keeps an operator's directory and the publication at a manager in step. */
 export interface PublicationSync {
@@ -27,7 +27,7 @@ export interface PublicationSync {
   readonly upload: () => Promise<void>
 }
 
-interface PublicationSyncOptions {
+export interface PublicationSyncOptions {
   readonly warn: (warning: string) => void
   /** Lets a directory that cannot sign work take a newer publication. */
   readonly follow?: boolean
@@ -35,7 +35,6 @@ interface PublicationSyncOptions {
   readonly replace?: boolean
 }
 
-const ANSWER_TIMEOUT_MS = 30_000
 /** An upload is repeated if a timer has renewed the manager's publication meanwhile. */
 const MAX_UPLOAD_ATTEMPTS = 3
 
@@ -43,11 +42,10 @@ const MAX_UPLOAD_ATTEMPTS = 3
 const CODES_OF_UNFIT_LOG: ReadonlySet<unknown> = new Set(['INPUT_TOO_LARGE', 'MANAGER_TOO_OLD'])
 
 export function createPublicationSync(
-  publisher: PublicationExchange,
-  manager: string | RemoteManager,
+  publisher: PublicationSource,
+  { call }: Pick<OperationCaller<Place>, 'call'>,
   { warn, follow = false, replace = false }: PublicationSyncOptions,
 ): PublicationSync {
-  const { call } = createRemoteCaller(manager, new AbortController().signal, ANSWER_TIMEOUT_MS)
   const compare = async (publication: string | null) => {
     if (publication === null) return null
     const files = decodePublication(publication)
