@@ -85,6 +85,10 @@ describe('the first use of sealed secrets', () => {
     await manager.secrets.remove('shop.NEW')
     expect(await refusal('secret import -', 'shop.NEW=5')).toBe('SECRET_SEALED')
     expect(await refusal('secret import - --seal --grant-zone web', 'A=1')).toBe('USAGE')
+
+    const before = await succeed('trust status')
+    expect(await refusal('secret import - --seal', `shop.KEY=4\nLONG=${'a'.repeat(511_700)}`)).toBe('SEALED_VALUE_SIZE')
+    expect(await succeed('trust status')).toBe(before)
   })
 
   it('creates nothing for a malformed zone, and takes a directory in place of the variable', async () => {

@@ -152,6 +152,12 @@ describe('the publication at a manager', () => {
     expect(await read()).toBe('one')
   })
 
+  it('causes a warning in a rotation if the manager serves an older copy', async () => {
+    const { directory, at } = await openCluster(true)
+    await succeed(`secret seal api ${at(directory)}`, 'one')
+    expect((await succeed(`secret rotate api --with true ${at(directory)}`)).match(/--trust-public/g)).toHaveLength(1)
+  })
+
   it('is replaced by a publication of other keys only on request', async () => {
     const [{ data, read }, other] = [await openCluster(), await createSealingZone({})]
     expect(await succeed(`trust renew ${other.directory} --data ${data}`)).toContain('trust renew --replace')

@@ -45,9 +45,11 @@ export async function importSealedValues(
     if (other)
       throw new SecretsError('SECRET_EXISTS', `${other.name}: the secret exists with other services; remove it first`)
     await publish(async (sealer) => {
-      for (const [at, { name, value }] of values.entries()) {
+      // The longest value comes first. If it is too long, nothing is signed.
+      const longestFirst = [...values.entries()].sort(([, one], [, other]) => other.value.length - one.value.length)
+      for (const [at, { name, value }] of longestFirst) {
         const found = before[at] ?? null
-        sealed.push({ name, found, file: await sealer.seal({ zone, name: found?.name ?? name, value }) })
+        sealed[at] = { name, found, file: await sealer.seal({ zone, name: found?.name ?? name, value }) }
       }
     })
   } finally {

@@ -43,6 +43,8 @@ export interface Sealing {
   ) => Promise<ImportedSecrets & Pick<SentSecret, 'warnings'>>
   readonly rollBack: (name: string) => Promise<SentSecret>
   readonly rotationCalls: (name: string) => Promise<SecretRotationCalls>
+  /** Returns the warnings that no earlier call of this function has returned. */
+  readonly takeWarnings: () => Pick<SentSecret, 'warnings'>
 }
 
 /** More than the largest value. The publisher refuses a value that is too large, and names the limit. */
@@ -80,7 +82,7 @@ async function openLockedPublisher(place: string, given: ParsedArguments, manage
       if ((await sealer.status()).draft === null) return result
       throw new TrustError(
         'DRAFT_WAITING',
-        'the change waits for signatures; when it has them, run secret seal --again',
+        'the change waits for signatures; when it has them, run secret seal --again. If you only lack a new key of another operator, get it, remove the folder draft, and repeat the command',
       )
     })
   return { use, useNewest, publish, warnings }
@@ -157,7 +159,14 @@ export async function openSealing(given: ParsedArguments, manager: string | Remo
     return warnings.size === 0 ? secret : { ...secret, warnings: [...warnings] }
   }
 
+  const taken = new Set<string>()
+
   return {
+    takeWarnings: () => {
+      const fresh = [...warnings].filter((warning) => !taken.has(warning))
+      for (const warning of fresh) taken.add(warning)
+      return fresh.length === 0 ? {} : { warnings: fresh }
+    },
     seal: async (name, readInput) => {
       // The manager is asked first, so that nothing is published for a secret that it would refuse.
       const found = await findSpelled(name)

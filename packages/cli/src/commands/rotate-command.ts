@@ -4,7 +4,7 @@ import type { RotateSecretOptions } from '@leastwise/operator/rotate-secret'
 import { type ClientSideCall, type OperatorCommand, type ParsedArguments, readStringOption } from '../flags/command.ts'
 import { readPlainInput } from '../plain-value.ts'
 import { defineCommand } from './define-command.ts'
-import { isSealedChange, loadSealing, SEALING_FLAGS } from './seal-command.ts'
+import { formatWarnings, isSealedChange, loadSealing, SEALING_FLAGS } from './seal-command.ts'
 
 /** One byte more than the largest secret. A value that is too large then reaches the manager, which refuses it. */
 const MAX_NEW_VALUE_STDIN_BYTES = 512_000
@@ -78,7 +78,15 @@ async function* runSecretRotation(
   const calls =
     (await sealing?.rotationCalls(secret)) ?? createSecretRotationCalls(secret, createRemoteCaller(manager, signal))
   try {
-    yield { secret, ...(yield* rotateSecret(calls, { prepare, unfinished, clock: systemClock, signal })) }
+    // The progress carries the warnings, because they may explain why the rotation waits or stops.
+    const steps = rotateSecret(calls, { prepare, unfinished, clock: systemClock, signal })
+    let step = await steps.next()
+    try {
+      for (; step.done !== true; step = await steps.next()) yield { ...step.value, ...sealing?.takeWarnings() }
+    } finally {
+      await steps.return({ value: 'former', unconfirmed: [] })
+    }
+    yield { secret, ...step.value, ...sealing?.takeWarnings() }
   } finally {
     value.fill(0)
   }
@@ -118,5 +126,6 @@ export const rotateCommand: OperatorCommand = defineCommand<
   ask: (_input, { given, readInput }) => ({ parts: (target) => runSecretRotation(given, readInput, target) }),
   show: (news) =>
     news === null ? '' : 'value' in news ? formatSecretRotationResult(news) : formatSecretRotationProgress(news),
+  notice: (news) => (news === null ? null : formatWarnings(news)),
   to: () => 'stdout',
 })
