@@ -12,7 +12,7 @@ import {
   translateFileSystemError,
 } from '@leastwise/contract'
 import { readLimitedFile } from '@leastwise/contract/read-file'
-import type { Policy } from '@leastwise/trust'
+import { type Policy, TrustError } from '@leastwise/trust'
 import { type DraftFacts, openPublisher, type Publisher, type PublisherStatus } from '@leastwise/trust/node'
 import { describeUsageProblem, type OutputStyle, type ParsedArguments, readStringOption } from '../flags/command.ts'
 import { readPublisherOptions } from '../flags/publisher-flags.ts'
@@ -99,7 +99,15 @@ const TRUST_COMMANDS: Readonly<Record<string, TrustCommand>> = {
   renew: {
     options: { fresh: { type: 'string' }, replace: { type: 'boolean' } },
     words: [0, Infinity],
-    act: async (publisher, roles) => await publisher.renew(roles),
+    act: async (publisher, roles) => {
+      const waiting = await publisher.renew(roles)
+      if (waiting === null || roles.length > 0) return waiting
+      // Such a renewal leaves no draft that others could sign. A timer has to notice that by the exit code.
+      throw new TrustError(
+        'METADATA_UNSIGNED',
+        `nothing was renewed, because the folder keys lacks the key of ${waiting.roles.map(({ role }) => role).join(' and ')}; get it from the operator who has made it`,
+      )
+    },
   },
   delegate: {
     words: [2, Infinity],

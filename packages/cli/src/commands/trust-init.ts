@@ -1,9 +1,10 @@
 import { existsSync } from 'node:fs'
-import { appendFile, readFile, writeFile } from 'node:fs/promises'
+import { appendFile, mkdir, readFile, rename, rm } from 'node:fs/promises'
 import { join } from 'node:path'
+import { replaceAtomically, syncDirectory } from '@leastwise/base/node'
 import { ClusterError } from '@leastwise/contract'
 import { parseZone } from '@leastwise/identity'
-import { createAgeKey, createPublisher, type PublisherOptions } from '@leastwise/trust/node'
+import { createAgeKey, createPublisher, openPublisher, type PublisherOptions } from '@leastwise/trust/node'
 
 /** Git must take no private key, and must not convert the line ends of files whose digests are signed. */
 const GIT_FILES = {
@@ -26,26 +27,56 @@ async function addMissingLines(path: string, lines: readonly string[]): Promise<
     await appendFile(path, `${text === '' || text.endsWith('\n') ? '' : '\n'}${missing.join('\n')}\n`)
 }
 
+type WholePublisher = Awaited<ReturnType<typeof createPublisher>>
+
+async function writeKeyFile(path: string, text: string): Promise<void> {
+  const temporary = `${path}.new.key`
+  await rm(temporary, { force: true })
+  await replaceAtomically(path, temporary, [Buffer.from(text)])
+}
+
+/** Creates the zone and its first reader. It continues where an interrupted call has stopped. */
+async function createFirstZone(
+  publisher: WholePublisher,
+  zone: string,
+  rescue: string,
+  readerPath: string,
+): Promise<void> {
+  await publisher.createZone({ zone, rescue })
+  if (existsSync(readerPath)) return
+  const [reader, { zones = [] }] = [{ zone, name: FIRST_READER_NAME }, await publisher.status()]
+  if (zones.some((each) => each.zone === zone && each.readers.includes(reader.name)))
+    await publisher.removeReader(reader)
+  await writeKeyFile(readerPath, await publisher.addReader(reader))
+}
+
 /**
  * Creates a trust directory that is safe to commit. With a zone, it also creates that zone, its rescue key and a reader
- * key.
+ * key. The rescue key is written first, and gets its final name last. So a later call can finish an interrupted one.
  */
-export async function initTrustDirectory(
-  options: PublisherOptions,
-  zone: string | undefined,
-): ReturnType<typeof createPublisher> {
+export async function initTrustDirectory(options: PublisherOptions, zone: string | undefined): Promise<WholePublisher> {
   const pathOf = (name: string): string => join(options.directory, name)
   const files = zone === undefined ? null : firstKeyFilesOf(parseZone(zone))
-  if (!existsSync(pathOf('public')) && Object.values(files ?? {}).some((name) => existsSync(pathOf(name))))
-    throw new ClusterError('USAGE', 'the directory has a rescue key or a reader key of this zone; move it away first')
-  const publisher = await createPublisher(options)
-  for (const [name, lines] of Object.entries(GIT_FILES)) await addMissingLines(pathOf(name), lines)
-  if (zone === undefined || files === null) return publisher
-  const rescue = await createAgeKey()
-  await publisher.createZone({ zone, rescue: rescue.recipient })
-  const readerKey = await publisher.addReader({ zone, name: FIRST_READER_NAME })
-  const onlyNew = { mode: 0o600, flag: 'wx', flush: true }
-  await writeFile(pathOf(files.rescue), `# public key: ${rescue.recipient}\n${rescue.identity}\n`, onlyNew)
-  await writeFile(pathOf(files.reader), readerKey, onlyNew)
+  const [rootPath, unfinishedPath] = [pathOf('public/root.json'), pathOf(`${zone ?? ''}.unfinished.key`)]
+  const isNew = !existsSync(rootPath) && !existsSync(pathOf('keys/seen'))
+  if (isNew) {
+    if (Object.values(files ?? {}).some((name) => existsSync(pathOf(name))))
+      throw new ClusterError('USAGE', 'the directory has a rescue key or a reader key of this zone; move it away first')
+    await mkdir(options.directory, { recursive: true })
+    for (const [name, lines] of Object.entries(GIT_FILES)) await addMissingLines(pathOf(name), lines)
+  }
+  if (zone === undefined || files === null) return await createPublisher(options)
+  if (isNew) {
+    const { recipient, identity } = await createAgeKey()
+    await writeKeyFile(unfinishedPath, `# public key: ${recipient}\n${identity}\n`)
+  }
+  const publisher =
+    !isNew && existsSync(unfinishedPath)
+      ? await openPublisher({ ...options, root: await readFile(rootPath) })
+      : await createPublisher(options)
+  const [rescue = ''] = /age1\w+/.exec(await readFile(unfinishedPath, 'utf8')) ?? []
+  await createFirstZone(publisher, zone, rescue, pathOf(files.reader))
+  await rename(unfinishedPath, pathOf(files.rescue))
+  await syncDirectory(options.directory)
   return publisher
 }

@@ -2,6 +2,7 @@ import { formatHex } from '@leastwise/base'
 import { systemDigest } from '@leastwise/identity/node'
 import { canonicalJson } from '../json/canonical-json.ts'
 import type { JsonObject } from '../json/json.ts'
+import { CLOCK_TOLERANCE_MS } from '../limits.ts'
 import type { Metadata, Root, Signers, Targets } from '../metadata.ts'
 import { emptyBody, stamped } from '../publish/bodies.ts'
 import { type Change, changesOf } from '../publish/changes.ts'
@@ -36,6 +37,17 @@ function publishedFreshMs(published: Publication | null): number {
   const timestamp = published?.files.get('timestamp')
   const freshMs = timestamp === undefined ? undefined : bodyOf(timestamp).get(FRESH_MEMBER)
   return typeof freshMs === 'number' ? Math.min(Math.max(freshMs, MIN_FRESH_MS), SIGNED_BY_PEOPLE_MS) : FRESH_MS
+}
+
+/** Warns if the last publication was made at a later time. Nodes refuse what a clock that is far behind has signed. */
+export function clockWarnings({ published, now }: Desk): readonly string[] {
+  const timestamp = published?.files.get('timestamp')
+  if (timestamp === undefined) return []
+  const madeAt = dialect.readTimestamp(timestamp).expires - publishedFreshMs(published)
+  if (madeAt <= now + CLOCK_TOLERANCE_MS) return []
+  return [
+    `the last publication was made at ${new Date(madeAt).toISOString()}, which is later than this machine's time; if this clock is wrong, set it, and run trust renew`,
+  ]
 }
 
 /** The state of one role's metadata in a draft, which is a change that waits for signatures. */

@@ -1,3 +1,4 @@
+import { existsSync } from 'node:fs'
 import { mkdir } from 'node:fs/promises'
 import { join } from 'node:path'
 import { POLICY_NAME } from '../admit/policy.ts'
@@ -79,7 +80,9 @@ export async function openPublisher(
     if (root === undefined)
       throw new TrustError(
         'STATE_LOST',
-        'this directory has no repository of this operator; give the right directory, or make one first',
+        existsSync(join(directory, 'public', 'root.json'))
+          ? 'the trust directory has a publication, but no file keys/seen; copy the folder keys from another operator'
+          : 'the trust directory has no repository; give the right directory, or make one first',
       )
     const { bytes } = readPinnedRoot(root, dialect)
     await mkdir(join(directory, 'keys'), { recursive: true, mode: 0o700 })

@@ -27,6 +27,7 @@ import { listZones } from '../sealed/sealed-targets.ts'
 import { decodeSeen, encodeSeen } from '../verify/seen.ts'
 import { type Draft, draftId, readDraft, writeDraft } from './draft.ts'
 import {
+  clockWarnings,
   complete,
   type Desk,
   type DraftFacts,
@@ -40,7 +41,8 @@ import {
 import { createExchange, type PublicationExchange } from './exchange.ts'
 import { fileMemory } from './file-memory.ts'
 import { openImageKey } from './images/image-key.ts'
-import { bodyOf, type Publication, readPublication, writePublication } from './publication.ts'
+import { readOwnPublication } from './own-publication.ts'
+import { bodyOf, type Publication, writePublication } from './publication.ts'
 import {
   checkKeepsZones,
   checkNames,
@@ -56,7 +58,6 @@ import type { Publisher, PublisherOptions, RoleKeys } from './publisher-types.ts
 import { createSealer } from './sealed/sealer.ts'
 import type { Sealer } from './sealed/sealer-types.ts'
 import { readPublicKey, signingKeys } from './signing-keys.ts'
-import { directorySource } from './sources.ts'
 import { withManager } from './synced-publisher.ts'
 import { listWork, policyTarget, resolveWork, workTarget } from './work-to-sign.ts'
 
@@ -106,7 +107,7 @@ export function workshop(options: PublisherOptions): Workshop {
   const read = async (): Promise<Publication> => {
     const seen = await memory.load()
     if (seen === null) throw refuse('STATE_LOST', 'what this operator had seen of the repository is gone; restore it')
-    const published = await readPublication(directorySource(places.open), decodeSeen(seen))
+    const published = await readOwnPublication(places.open, decodeSeen(seen))
     const versions = [...published.versions].map(
       ([role, own]) => [role, Math.max(own, usedVersions.get(role) ?? 0)] as const,
     )
@@ -132,6 +133,7 @@ export function workshop(options: PublisherOptions): Workshop {
     if (onWarning !== undefined || roles.some(({ expires }) => expires <= desk.now))
       for (const warning of findWarnings(done.top, roles, desk.now)) warn(warning)
     if (onWarning !== undefined) {
+      for (const warning of clockWarnings(desk)) onWarning(warning)
       for (const warning of refusedWorkWarnings(done.top, published?.top ?? done.top, desk.now)) onWarning(warning)
       for (const warning of changedWorkWarnings(done.top, published?.top ?? done.top)) onWarning(warning)
       for (const warning of replacedDigestWarnings(done.top, published?.top ?? done.top)) onWarning(warning)
@@ -152,7 +154,10 @@ export function workshop(options: PublisherOptions): Workshop {
   const change = async (edit: (published: Publication) => Edits | Promise<Edits>): Promise<DraftFacts | null> =>
     await inTurn(async () => {
       if ((await readDraft(places.draft)).size > 0)
-        throw refuse('DRAFT_WAITING', 'another change waits for signatures; countersign or discard it first')
+        throw refuse(
+          'DRAFT_WAITING',
+          'another change waits for signatures; countersign it, or discard it by removing the folder draft',
+        )
       const published = await read()
       try {
         return await publish(await edit(published), published)
