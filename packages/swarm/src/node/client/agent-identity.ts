@@ -151,6 +151,31 @@ async function waitForHandshake(
   })
 }
 
+/** Gets a new certificate with the key of the expired one. */
+async function recoverIdentity(
+  { clock, random, renewalJwt }: RunAgentOptions,
+  { identity, address, emit }: Omit<RenewalDependencies, 'onEvicted'>,
+  nextKey: NextKey,
+  signal: AbortSignal,
+): Promise<NodeCredentials> {
+  if (renewalJwt !== undefined)
+    throw new SwarmError('NODE_EVICTED', 'the certificate of this node has expired; let it join again')
+  const began = identity.current()
+  const key = await nextKey.take()
+  nextKey.hold()
+  return await recoverWhenApproved({
+    credentials: identity.current(),
+    key,
+    clock,
+    random,
+    signal,
+    open: () => identity.linkAnonymously(address(), began),
+    onWait: (retryInMs) => {
+      emit({ type: 'recovery-waits', code: 'RECOVERY_AWAITS_APPROVAL', retryInMs })
+    },
+  })
+}
+
 /**
  * Renews the node's certificate when the renewal is due or a manager requests it. Also recovers the identity after the
  * certificate has expired.
@@ -226,32 +251,15 @@ export function createCertificateRenewer(
     })
   }
 
-  const recoverIdentity = async (nextKey: NextKey, signal: AbortSignal): Promise<NodeCredentials> => {
-    if (options.renewalJwt !== undefined)
-      throw new SwarmError('NODE_EVICTED', 'the certificate of this node has expired; let it join again')
-    const began = current()
-    const key = await nextKey.take()
-    nextKey.hold()
-    return await recoverWhenApproved({
-      credentials: current(),
-      key,
-      clock,
-      random,
-      signal,
-      open: () => identity.linkAnonymously(address(), began),
-      onWait: (retryInMs) => {
-        emit({ type: 'recovery-waits', code: 'RECOVERY_AWAITS_APPROVAL', retryInMs })
-      },
-    })
-  }
-
   const renew = async (nextKey: NextKey, signal: AbortSignal): Promise<NodeCredentials> => {
     renewing = true
     requested = false
     if (expired()) wokenAt = readMonotonic(clock)
     const reason = expired() ? 'recovered' : asked ? 'asked' : 'due'
     try {
-      const given = await (reason === 'recovered' ? recoverIdentity : askForNext)(nextKey, signal)
+      const given = await (reason === 'recovered'
+        ? recoverIdentity(options, { identity, address, emit }, nextKey, signal)
+        : askForNext(nextKey, signal))
       const next = await identity.adopt(given)
       asked = false
       expiryEnded.request()
