@@ -162,9 +162,9 @@ describe('the repetition of a request that was refused because of its time', () 
 
   it('a proxy that forges a refusal gets no second acceptance, however long it waits', async () => {
     const fleet = await openAgentFleet()
-    const own = machineClock()
-    const agent = await fleet.open('agent', undefined, own)
     for (const waitMs of [0, 2 * MINUTE_MS, 40 * MINUTE_MS]) {
+      const own = machineClock()
+      const agent = await fleet.open(`agent-${waitMs}`, undefined, own)
       const { origin, verdicts, server } = await serve(async (request) => await verdictOf(replica, request))
       const replica = createReplica(fleet, origin, 0)
       const [verify] = server.listeners('request')
@@ -179,7 +179,6 @@ describe('the repetition of a request that was refused because of its time', () 
       })
       await post(agent, origin)
       expect(verdicts).toEqual([agent.id, expect.stringMatching(/^PROOF_(REPLAYED|EXPIRED)$/)])
-      own.step(-waitMs)
     }
   })
 
