@@ -1,7 +1,7 @@
 // A longer search: FLEET_SEED=100 FLEET_RUNS=200 npx vitest run test/model/fleet
 import { describe, expect, it } from 'vitest'
 import { LIBFAKETIME } from './fleet/machine.ts'
-import { simulate } from './fleet/simulate.ts'
+import { type Round, randomRound, simulate } from './fleet/simulate.ts'
 
 const { FLEET_SEED = '0', FLEET_RUNS } = process.env
 const seeds = Array.from({ length: Number(FLEET_RUNS ?? 4) }, (_, run) => Number(FLEET_SEED) + run)
@@ -9,6 +9,19 @@ const seeds = Array.from({ length: Number(FLEET_RUNS ?? 4) }, (_, run) => Number
 const timeout = 1_200_000
 
 const faultsIn = (history: string[]): string[] => history.filter((line) => /, for \d+ s$/.test(line))
+
+/** The manager's clock is ahead for two minutes, in which the worker renews and gets a new session. */
+const managerAhead =
+  (aheadMs: number, { restarts = false } = {}): Round =>
+  async (fleet) => {
+    const [manager, worker] = [fleet.managers[0]!, fleet.nodes[0]!]
+    manager.machine.clockOffsetMs = aheadMs
+    fleet.clockErrorMs = aheadMs
+    await fleet.world.call(manager.machine, 'manager.nodes.renew', worker.nodeId)
+    await fleet.world.sleep(120_000)
+    manager.machine.clockOffsetMs = 0
+    if (restarts) await fleet.start(manager)
+  }
 
 describe.skipIf(LIBFAKETIME === undefined)('simulated machines with faults [needs the Debian package faketime]', () => {
   it.each(seeds)(
@@ -20,9 +33,19 @@ describe.skipIf(LIBFAKETIME === undefined)('simulated machines with faults [need
     },
   )
 
+  it.runIf(FLEET_RUNS === undefined)(
+    'get tasks and connections again after a manager was ahead',
+    { timeout },
+    async () => {
+      const rounds = [managerAhead(600_000), managerAhead(7_200_000), managerAhead(7_200_000, { restarts: true })]
+      const history = await simulate(1000, rounds)
+      expect(history.filter((line) => /manager1 .*"event":"renewed"/.test(line)).length).toBeGreaterThanOrEqual(4)
+    },
+  )
+
   it.runIf(FLEET_RUNS === undefined)('repeat a run from its seed', { timeout }, async () => {
-    const history = await simulate(5, 2)
+    const history = await simulate(5, [randomRound, randomRound])
     expect(faultsIn(history)).not.toEqual([])
-    expect(await simulate(5, 2)).toEqual(history)
+    expect(await simulate(5, [randomRound, randomRound])).toEqual(history)
   })
 })

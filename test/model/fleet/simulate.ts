@@ -35,8 +35,14 @@ async function causeFaults(fleet: Fleet): Promise<void> {
   isOver = true
 }
 
+/** One round of faults. It resolves when they have stopped. */
+export type Round = (fleet: Fleet) => Promise<void>
+
+export const randomRound: Round = async (fleet) =>
+  await (fleet.world.below(12) === 0 ? suspendAll(fleet) : causeFaults(fleet))
+
 /** Runs one seed, and returns its history. If a law is broken, the error names a file with the history. */
-export async function simulate(seed: number, rounds = 4): Promise<string[]> {
+export async function simulate(seed: number, rounds = Array.from({ length: 4 }, () => randomRound)): Promise<string[]> {
   await using world = new World(seed)
   const fleet = new Fleet(world, SHAPES[seed % SHAPES.length]!)
   try {
@@ -44,8 +50,8 @@ export async function simulate(seed: number, rounds = 4): Promise<string[]> {
       await fleet.found()
       await settle(fleet)
       for (const member of fleet.members) await takeSnapshot(fleet, member)
-      for (let round = 0; round < rounds; round += 1) {
-        await (world.below(12) === 0 ? suspendAll(fleet) : causeFaults(fleet))
+      for (const round of rounds) {
+        await round(fleet)
         await settle(fleet)
       }
     })

@@ -57,7 +57,8 @@ function listBackgroundJobs(parts: BackgroundJobComponents): readonly Background
     {
       name: 'certificate-renewal',
       isAwaited: true,
-      run: ({ signal }) => keepManagerCertificateRenewed({ nodeId, keys, identity, announce, clock, wake }, signal),
+      run: ({ signal }) =>
+        keepManagerCertificateRenewed({ nodeId, store, keys, identity, announce, clock, wake }, signal),
     },
     { name: 'intermediate', isAwaited: true, run: ({ signal }) => parts.intermediate?.run(signal) },
     {

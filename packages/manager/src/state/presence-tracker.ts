@@ -115,7 +115,8 @@ export function createPresenceTracker(
     for (const listener of listeners) listener(nodeId)
   }
   let changes = 0
-  let currentFrom = 0
+  let currentFrom = -Infinity
+  let checkedAt = -Infinity
   const tell = (): void => {
     changes += 1
     sighted.request()
@@ -151,9 +152,16 @@ export function createPresenceTracker(
     get,
     currentFrom: (at) => {
       currentFrom = at
+      checkedAt = now()
       notify(null)
     },
-    isCurrent: () => now() >= currentFrom,
+    isCurrent: () => {
+      const at = now()
+      // A clock that is set back does not lengthen the wait, and does not start it again.
+      currentFrom -= Math.max(0, checkedAt - at)
+      checkedAt = at
+      return at >= currentFrom
+    },
     described: (nodeId, given) => {
       const known = abilities.get(nodeId)
       if (!isMember(nodeId) || (known !== undefined && formatAbilities(known) === formatAbilities(given))) return

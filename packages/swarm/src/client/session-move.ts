@@ -1,4 +1,4 @@
-import { raceJobs } from '@leastwise/base'
+import { raceJobs, readMonotonic } from '@leastwise/base'
 import { createTrigger, type Trigger } from '@leastwise/identity'
 import type { Clock, RandomSource } from '../ports.ts'
 import type { NodeCredentials } from './events.ts'
@@ -63,8 +63,9 @@ export function planSessionReconnect({
   // the renewal. The delay lets reports that are in flight arrive before the move.
   const waitForRenewal = async (signal: AbortSignal): Promise<void> => {
     while (current().certificateChain === initial.certificateChain) await certified.wake({ signal })
-    const moveAt = clock.now() + SESSION_RECONNECT_DELAY_MS + pickRandomDurationUpTo(SESSION_RECONNECT_DELAY_MS, random)
-    while (clock.now() < moveAt) await clock.sleep(moveAt - clock.now(), { signal })
+    const delayMs = SESSION_RECONNECT_DELAY_MS + pickRandomDurationUpTo(SESSION_RECONNECT_DELAY_MS, random)
+    const moveAt = readMonotonic(clock) + delayMs
+    while (readMonotonic(clock) < moveAt) await clock.sleep(moveAt - readMonotonic(clock), { signal })
   }
   const waitForRequest = async (signal: AbortSignal): Promise<void> => {
     await wake({ signal })

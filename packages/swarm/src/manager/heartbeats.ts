@@ -30,11 +30,24 @@ export function createHeartbeatMonitor(
   const connected = new Map<string, Session>()
   let sleep: { readonly until: number; readonly stop: AbortController } | null = null
 
+  /** The sessions whose last heartbeat has a later time than the clock, and the deadline that replaces theirs. */
+  const setBack = new WeakMap<Session, { readonly heardAt: number; readonly deadline: number }>()
+  /** If the clock was set back, the wait for a heartbeat starts again. It does not grow by the size of the step. */
+  const deadlineOf = (session: Session, now: number): number => {
+    const [deadline, heardAt] = [sessions.deadline(session) ?? Infinity, session.heardAt?.() ?? now]
+    const known = setBack.get(session)
+    const current = known?.heardAt === heardAt ? known.deadline : deadline
+    if (heardAt <= now) return current
+    const restarted = Math.min(current, now + (deadline - heardAt))
+    setBack.set(session, { heardAt, deadline: restarted })
+    return restarted
+  }
+
   /** Ends the overdue sessions, and returns the time of the next check. */
   const expireSessions = (now: number): number => {
     let next = Infinity
     for (const session of connected.values()) {
-      const deadline = sessions.deadline(session) ?? Infinity
+      const deadline = deadlineOf(session, now)
       if (now <= deadline) next = Math.min(next, deadline)
       else if (sessions.end(session, sessionLostError())) presence?.(session.nodeId, 'down', session.heardAt?.())
     }

@@ -111,7 +111,7 @@ class RegisteredSession implements Session {
   hasHeartbeat = false
   /** True if this process reconnects after a second running process with the same identity has replaced its session. */
   readonly isReturn: boolean
-  readonly rivalPossibleUntil: number
+  rivalPossibleUntil: number
   endListeners: readonly SessionEndListener[] = NO_LISTENERS
   #controller: AbortController | null = null
   #end: { readonly reason: SwarmError } | null = null
@@ -144,6 +144,8 @@ class RegisteredSession implements Session {
   }
   rival(now: number): 'certain' | 'possible' | null {
     if (this.isReturn) return this.hasHeartbeat ? 'certain' : 'possible'
+    // If the clock was set back, the wait starts again. It does not grow by the size of the step.
+    this.rivalPossibleUntil = Math.min(this.rivalPossibleUntil, now + RIVAL_WAIT_MS)
     return now < this.rivalPossibleUntil ? 'possible' : null
   }
   end(reason: SwarmError): void {
@@ -244,7 +246,7 @@ export function createSessionRegistry(options: SessionRegistryOptions): SessionR
         periodMs: periodMs + spreadMs,
         spread: randomSpread(),
         replaced: before === undefined ? [] : [...before.replaced, before.sessionId].slice(-MAX_REPLACED_SESSION_IDS),
-        rivalPossibleUntil: isKnown ? now : now + RIVAL_WAIT_MS,
+        rivalPossibleUntil: isKnown ? -Infinity : now + RIVAL_WAIT_MS,
       })
       entries.set(nodeId, session)
       return session
