@@ -79,7 +79,7 @@ export const SWARM_ERROR_CODES = [
   'SESSION_REPLACED',
   // The manager does not know the session. Cause: The node was silent for too long, or the manager was restarted. Remedy: Nothing. The agent opens a new one.
   'SESSION_UNKNOWN',
-  // The new trust bundle does not trust this node. Cause: A fault of the manager. Remedy: The node keeps its bundle. Look at this manager.
+  // The new trust bundle does not trust this node. Cause: A wrong clock of this node, or a fault of the manager. Remedy: Compare the clocks, and look at this manager. The node keeps its bundle, and checks the new one again each minute.
   'TRUST_BUNDLE_UNRELATED',
   // The cluster does not keep the unlock key. Cause: A node asked for it. Remedy: Ask the operator.
   'UNLOCK_KEY_NOT_KEPT',

@@ -76,7 +76,7 @@ export interface RenewalOptions<Identity extends Validity> {
  * - A requested attempt follows the previous attempt after at least {@link MIN_RENEWAL_SPACING_MS}.
  *
  * The clock is read again after each sleep of at most {@link MAX_SLEEP_MS}. Setting the clock back cannot lengthen a
- * pause.
+ * pause. If it makes an expired certificate valid again, the pause ends early.
  *
  * @param current - The identity in use.
  * @returns Each identity that `renew` has returned. If the signal aborts, the iterator rejects with its reason.
@@ -116,12 +116,15 @@ export async function* renewals<Identity extends Validity>(
   // even if the clock is set back.
   const pause = async (dueAt: number, longestMs: number): Promise<void> => {
     report(dueAt)
+    const wasExpired = clock.now() >= identity.notAfter
     let left = longestMs
     for (;;) {
       const ms = Math.min(dueAt - clock.now(), left, maxSleepMs)
       if (ms <= 0) return
       if ((await sleepOrWake(ms, options)) === 'woken' || options.isNeeded?.() === true) break
       left -= ms
+      // The clock was ahead, and is corrected. The pause for an expired certificate could outlast the valid one.
+      if (wasExpired && clock.now() < identity.notAfter) left = Math.min(left, RENEWAL_BASE_MS)
     }
     const spacing = Math.min(requestedFrom + MIN_RENEWAL_SPACING_MS - clock.now(), MIN_RENEWAL_SPACING_MS)
     if (spacing > 0) await sleepOrWake(spacing, { clock, signal })

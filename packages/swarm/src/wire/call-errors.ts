@@ -100,6 +100,12 @@ const GRPC_CODES_MEANING_NO_ANSWER: ReadonlySet<Code> = new Set([
 export const isUnimplementedError = (error: unknown): boolean =>
   error instanceof SwarmError && error.cause instanceof ConnectError && error.cause.code === Code.Unimplemented
 
+/** Whether a manager has refused a renewal because it has already received a request with the same key. */
+export const isKeyReusedError = (error: unknown): boolean =>
+  error instanceof SwarmError &&
+  error.cause instanceof ConnectError &&
+  error.cause.metadata.get(CODE_TRAILER) === 'NODE_KEY_REUSED'
+
 /** Whether a manager will always refuse this report, so that a retry is useless. */
 export const isPermanentReportRefusal = (error: unknown): boolean => {
   const code = errorCodeOf(error)

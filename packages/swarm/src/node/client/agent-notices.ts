@@ -20,7 +20,7 @@ export interface SessionNoticeHandlerOptions
 /** Handles the messages that a manager sends in a session. */
 export interface SessionNoticeHandler {
   readonly take: (notice: SessionNotice) => Promise<void>
-  /** Retries the failed saves of the trust bundle and of the list of managers, until the signal aborts. */
+  /** Retries a refused or unsaved trust bundle, and an unsaved list of managers, until the signal aborts. */
   readonly retrySaves: (signal: AbortSignal) => Promise<void>
 }
 
@@ -31,16 +31,20 @@ export function createSessionNoticeHandler(options: SessionNoticeHandlerOptions)
     (error: unknown, retryInMs: number): void => {
       emit({ type: 'save-failed', what, code: errorCodeForEvent(error), retryInMs })
     }
+  // A refused bundle is validated again like an unsaved one. The cause may be a wrong clock of this machine, and the
+  // manager may not send the bundle again. The refusal is reported once for each message.
+  let isRefusalReported = false
   const trustBundles = createRetryingSaver<Uint8Array>({
     save: async (pem) => {
-      try {
-        emit({ type: 'trust-bundle', credentials: await trust(pem) })
-      } catch (error) {
-        if (errorCodeOf(error) !== 'TRUST_BUNDLE_UNRELATED') throw error
+      emit({ type: 'trust-bundle', credentials: await trust(pem) })
+    },
+    onFailure: (error, retryInMs) => {
+      if (errorCodeOf(error) !== 'TRUST_BUNDLE_UNRELATED') failed('trust-bundle')(error, retryInMs)
+      else if (!isRefusalReported) {
+        isRefusalReported = true
         emit({ type: 'trust-bundle-refused', code: 'TRUST_BUNDLE_UNRELATED' })
       }
     },
-    onFailure: failed('trust-bundle'),
     clock,
     random,
   })
@@ -58,6 +62,7 @@ export function createSessionNoticeHandler(options: SessionNoticeHandlerOptions)
       const [first, ...rest] = notice.managers
       if (first !== undefined && pool.replace(notice.managers)) await managerLists.take([first, ...rest])
       if (notice.trustBundle !== null) {
+        isRefusalReported = false
         if (equalBytes(notice.trustBundle, trustBundle())) trustBundles.forget()
         else await trustBundles.take(notice.trustBundle)
       }

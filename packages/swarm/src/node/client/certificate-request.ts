@@ -7,6 +7,7 @@ import { validateIssuedCertificate } from '../../client/validate-issued.ts'
 import { SwarmError } from '../../errors.ts'
 import type { Availability, NodeRole } from '../../node-description.ts'
 import type { Clock, RandomSource } from '../../ports.ts'
+import { isKeyReusedError } from '../../wire/call-errors.ts'
 import { availabilityCodec, issuanceStateCodec, roleCodec } from '../../wire/enum-codecs.ts'
 import { validateIdField } from '../../wire/fields.ts'
 import { errorCodeOf } from '../../wire/status.ts'
@@ -19,8 +20,8 @@ export interface ObtainCredentialsOptions {
   readonly issue?: CertificateIssuanceClient['issue']
   /**
    * Set this if an earlier attempt with the same request may have been granted. The function is called when a manager
-   * refuses the request because the certificate was already issued. The function returns the node id, which is then
-   * used to fetch that certificate.
+   * refuses the old certificate, as it may after it has issued the new one. The function returns the node id, which is
+   * then used to fetch the new certificate.
    */
   readonly fetchInstead?: () => string
   /**
@@ -47,15 +48,10 @@ export interface ObtainCredentialsOptions {
 }
 
 /**
- * The error codes that a manager returns if the certificate for a request was already issued. If the old certificate is
- * no longer accepted, the manager sees an anonymous caller without a token. If the old certificate is still accepted,
- * the manager sees a key that was used before.
+ * The error codes that a manager returns if the certificate for a request was already issued, and the old certificate
+ * is not accepted. The manager then sees an anonymous caller without a token.
  */
-const ALREADY_ISSUED_ERROR_CODES: ReadonlySet<string> = new Set([
-  'CALLER_ANONYMOUS',
-  'JOIN_TOKEN_REJECTED',
-  'NODE_KEY_REUSED',
-])
+const ANONYMOUS_CALLER_CODES: ReadonlySet<string> = new Set(['CALLER_ANONYMOUS', 'JOIN_TOKEN_REJECTED'])
 
 export function requireRuleJoin({ ruleJoin }: ManagerLink): NonNullable<ManagerLink['ruleJoin']> {
   if (ruleJoin !== undefined) return ruleJoin
@@ -82,7 +78,10 @@ function createIssuanceClient(
         return await requireRuleJoin(link)[method]({ ...proof, csr: key.csr }, options)
       })
       const answer = await asking.catch((error: unknown) => {
-        if (fetchInstead === undefined || !ALREADY_ISSUED_ERROR_CODES.has(errorCodeOf(error) ?? '')) throw error
+        // The certificate was already issued, and the old one is still accepted. So the node may discard the key later.
+        if (fetchInstead !== undefined && expected.nodeId !== null && isKeyReusedError(error))
+          return { nodeId: expected.nodeId }
+        if (fetchInstead === undefined || !ANONYMOUS_CALLER_CODES.has(errorCodeOf(error) ?? '')) throw error
         return { nodeId: fetchInstead() }
       })
       return validateIdField(answer.nodeId, 'manager', 'node id')
