@@ -44,7 +44,9 @@ export function encodeSessionMessage(nodeId: string, sessionId: string, update: 
     })),
     rootCa: update.trustBundle,
     ...(update.formerRootsDrain === true ? { formerRootsDrain: true } : {}),
-    duplicatedNodeIds: update.duplicatedNodeIds?.slice(0, MAX_DUPLICATED_NODES) ?? [],
+    ...(update.duplicatedNodeIds?.[0] === undefined
+      ? {}
+      : { duplicatedNodeIds: update.duplicatedNodeIds.slice(0, MAX_DUPLICATED_NODES).join(' ') }),
   })
 }
 
@@ -71,7 +73,9 @@ export function decodeSessionMessage(message: SessionMessage): SessionNotice {
   if (message.managers.length > MAX_MANAGERS) throw malformedFieldError('manager', 'number of managers')
   if (message.networkBootstrapKeys.length > MAX_NETWORK_KEYS)
     throw malformedFieldError('manager', 'number of network keys')
-  const duplicatedNodeIds = message.duplicatedNodeIds.map((id) => validateIdField(id, 'manager', 'node id'))
+  const duplicatedNodeIds = (message.duplicatedNodeIds?.split(' ', MAX_DUPLICATED_NODES) ?? []).map((id) =>
+    validateIdField(id, 'manager', 'node id'),
+  )
   const state = message.node?.certificate?.status?.state
   const availability = message.node?.spec?.availability
   return {
