@@ -44,8 +44,11 @@ describe.skipIf(LIBFAKETIME === undefined)('simulated machines with faults [need
   )
 
   it.runIf(FLEET_RUNS === undefined)('repeat a run from its seed', { timeout }, async () => {
-    const history = await simulate(5, [randomRound, randomRound])
+    // The CA's own node id comes from its key, and OpenSSL makes that key.
+    const run = async (): Promise<string[]> =>
+      (await simulate(5, [randomRound, randomRound])).map((line) => line.replace(/(manager1 +is the node) .*/, '$1'))
+    const history = await run()
     expect(faultsIn(history)).not.toEqual([])
-    expect(await simulate(5, [randomRound, randomRound])).toEqual(history)
+    expect(await run()).toEqual(history)
   })
 })
