@@ -152,9 +152,9 @@ export const FAULTS = {
     await renew(fleet, node)
   },
 
-  /** The blocks do not promise that a snapshot outlives its root. */
+  /** The manual promises that a snapshot outlives one root rotation in a cluster, and none with the blocks. */
   restoreNode: onOwn('nodes', async (fleet, node) => {
-    if (fleet.shape.kind === 'blocks' && fleet.hasRotatedRoot) return
+    if (fleet.rotations > (fleet.shape.kind === 'blocks' ? 0 : 1)) return
     fleet.world.kill(node.machine)
     await fleet.world.sleep(lasting(fleet, node.machine, 'is restored from its snapshot'))
     copyDirectory(snapshotOf(node), node.machine.directory)
@@ -164,7 +164,7 @@ export const FAULTS = {
 
   /** The operator repeats the evictions, as the manual says. A node cannot tell a lost root from an impostor's. */
   restoreManager: onOwn('managers', async (fleet, manager) => {
-    if (fleet.shape.managers > 1 || fleet.hasRotatedRoot || manager.machine.clockOffsetMs !== 0) return
+    if (fleet.shape.managers > 1 || fleet.rotations > 0 || manager.machine.clockOffsetMs !== 0) return
     const { machine } = manager
     fleet.world.kill(machine)
     fleet.world.note(machine.name, 'is restored from its backup')

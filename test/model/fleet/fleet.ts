@@ -49,7 +49,7 @@ export class Fleet {
   readonly stolen = new Set<string>()
   /** The ids whose eviction a manager has confirmed. */
   readonly evicted = new Set<string>()
-  hasRotatedRoot = false
+  rotations = 0
   needsNewRoot = false
   /** The largest error of a clock in this round of faults. */
   clockErrorMs = 0
@@ -151,7 +151,7 @@ export class Fleet {
   }
 
   async rotateRoot(): Promise<void> {
-    this.hasRotatedRoot = true
+    this.rotations += 1
     const { failure } = await this.world.call(this.anyManager().machine, 'rotateRoot')
     this.world.note('operator', `rotates the root: ${failure?.code ?? 'begun'}`)
     if (failure === undefined) this.needsNewRoot = false
