@@ -115,8 +115,7 @@ export function createPresenceTracker(
     for (const listener of listeners) listener(nodeId)
   }
   let changes = 0
-  let currentFrom = -Infinity
-  let checkedAt = -Infinity
+  let currentFrom = 0
   const tell = (): void => {
     changes += 1
     sighted.request()
@@ -152,16 +151,9 @@ export function createPresenceTracker(
     get,
     currentFrom: (at) => {
       currentFrom = at
-      checkedAt = now()
       notify(null)
     },
-    isCurrent: () => {
-      const at = now()
-      // A clock that is set back does not lengthen the wait, and does not start it again.
-      currentFrom -= Math.max(0, checkedAt - at)
-      checkedAt = at
-      return at >= currentFrom
-    },
+    isCurrent: () => now() >= currentFrom,
     described: (nodeId, given) => {
       const known = abilities.get(nodeId)
       if (!isMember(nodeId) || (known !== undefined && formatAbilities(known) === formatAbilities(given))) return
