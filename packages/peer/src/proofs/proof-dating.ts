@@ -113,6 +113,7 @@ export function createProofDating(clock: SignerClock): ProofDating {
     redate: async (origin, sent, { headers }) => {
       const told = parseToldTime(headers.get(TIME_HEADER))
       const verifier = issuerOfTicket(told?.ticket ?? '')
+      if (told === null && sent.refusedBy.length > 0) return null
       if (sent.refusedBy.includes(verifier) || sent.refusedBy.push(verifier) > MAX_REPEATS) return null
       if (told !== null) return dateAt(sent.instant, servers.get(origin) ?? [])
       // The server does not tell its time. Its header `Date` is only a hint, because a proxy may have written it. The
