@@ -82,7 +82,7 @@ export function encodeKeyFile(file: SealedKeyFile): Uint8Array<ArrayBuffer> {
 const malformed = (): IdentityError =>
   new IdentityError(
     'KEY_FILE_MALFORMED',
-    'the key file is not in its format, or is damaged; restore it from a backup; a worker can also get a new identity with a join token',
+    'the key file is not in its format, or is damaged; restore it from a backup; a worker can also get a new identity with a join token, after you delete the file',
   )
 
 function bytesOf(value: unknown): Uint8Array<ArrayBuffer> {

@@ -152,7 +152,7 @@ async function open(file: SealedKeyFile, wrapper: KeyWrapper): Promise<KeyFileCo
   if (clear)
     throw new IdentityError(
       'KEY_FILE_MALFORMED',
-      'the key file was changed after it was saved; restore it from a backup; a worker can also get a new identity with a join token',
+      'the key file was changed after it was saved; restore it from a backup; a worker can also get a new identity with a join token, after you delete the file',
     )
   throw new IdentityError(
     'KEY_FILE_WRONG_KEY',

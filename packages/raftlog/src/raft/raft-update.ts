@@ -1,4 +1,4 @@
-import { checkArray, checkBytes, checkOptions, checkWholeNumber, OPTION_TYPES } from '@leastwise/base'
+import { checkArray, checkBytes, checkOptions, checkString, checkWholeNumber, OPTION_TYPES } from '@leastwise/base'
 import { checkEntries, checkState, checkTerm } from '../append-rules.ts'
 import { GROUP_COMMIT_BYTES, MAX_FRAME_ENTRIES } from '../entry.ts'
 import type { HardState } from '../format/hard-state.ts'
@@ -30,6 +30,7 @@ export function copyEntry(entry: RaftEntry): RaftEntry {
 function toLogState({ term, vote, commit }: RaftHardState): HardState {
   checkWholeNumber('term', term)
   checkWholeNumber('commit', commit)
+  if (vote !== null) checkString('vote', vote)
   return { term: BigInt(term), vote, commit: BigInt(commit) }
 }
 

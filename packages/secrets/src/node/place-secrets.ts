@@ -3,6 +3,7 @@ import { join } from 'node:path'
 import {
   checkObject,
   checkOptions,
+  checkString,
   createSerialQueue,
   isBytes,
   OPTION_TYPES,
@@ -81,6 +82,7 @@ async function withFiles<Result>(
     const { directory } = planDelivery('files', [], consumer)
     const owner = { uid: consumer?.uid ?? null, gid: consumer?.gid ?? null, mode: DEFAULT_FILE_MODE }
     const files = entriesOf(secrets).map(([name, given]) => {
+      checkString('the name of a secret', name)
       const value = copyValue(given)
       values.push(value)
       return { name, value, ...owner }
