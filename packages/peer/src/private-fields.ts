@@ -37,6 +37,7 @@ export function responseOf(request: IncomingMessage | Http2ServerRequest): Http2
   // With pipelining, the socket may still have the response to an earlier request.
   return response?.req === request ? response : null
 }
+
 /** Returns what HTTP/1 sends on a socket at present: the response of a server, or the request of a client. */
 export const currentMessageOf = (socket: Socket): ClientRequest | ServerResponse | null =>
   (Reflect.get(socket, '_httpMessage') as ClientRequest | ServerResponse | null | undefined) ?? null
