@@ -25,7 +25,7 @@ export const formatWarnings = ({ warnings }: object & Pick<SentSecret, 'warnings
 
 export const sealCommand: OperatorCommand = {
   ...defineCommand<object, SentSecret>(
-    { path: createSecret.path, form: 'call', method: createSecret.method, fields: {} },
+    { path: createSecret.path, form: 'call', needs: createSecret.needs, method: createSecret.method, fields: {} },
     {
       name: 'secret seal',
       usage: 'secret seal [NAME] [--trust DIR] [--zone ZONE] [--replace] [--again | < VALUE]',

@@ -59,6 +59,16 @@ export interface AnyOperation {
    * - `stream` gives an answer as a sequence of messages.
    */
   readonly form: 'call' | 'list' | 'read' | 'stream'
+  /**
+   * The least rights with which an operator can call the operation.
+   *
+   * - `read`: every operator. The answer has no secret and no output of a task.
+   * - `zone`: an operator of a zone, if the call stays in that zone.
+   * - `all`: only an operator with all rights.
+   *
+   * Each commit is checked too. So an operation with `read` changes nothing for a read-only operator.
+   */
+  readonly needs: 'all' | 'read' | 'zone'
   /** The method that programs call, or the reason why there is none. */
   readonly method: string | { readonly reason: string }
   readonly fields: object
@@ -136,7 +146,7 @@ export type OperationHandlerInput<Input> = {
 
 /** Defines an operation that returns a list. Commands of earlier releases send `after` and `filters` for every list. */
 export const defineListOperation = <Filter, Item>(
-  definition: Pick<ListOperation<Filter, Item>, 'filters' | 'method' | 'path'>,
+  definition: Pick<ListOperation<Filter, Item>, 'filters' | 'method' | 'needs' | 'path'>,
 ): ListOperation<Filter, Item> => ({
   ...definition,
   form: 'list',

@@ -12,12 +12,14 @@ import {
 export const readCa: ReadOperation<NoFields, CaAnswer> = {
   path: 'ca/info',
   form: 'read',
+  needs: 'read',
   method: 'ca.info',
   fields: {},
 }
 
 export const listIssuers: ListOperation<NoFields, IssuerAnswer> = defineListOperation({
   path: 'ca/issuers',
+  needs: 'read',
   method: 'ca.issuers',
   filters: [],
 })
@@ -25,6 +27,7 @@ export const listIssuers: ListOperation<NoFields, IssuerAnswer> = defineListOper
 export const readBundle: ReadOperation<NoFields, BundleAnswer> = {
   path: 'ca/bundle',
   form: 'read',
+  needs: 'read',
   method: 'ca.bundle',
   fields: {},
 }
@@ -32,6 +35,7 @@ export const readBundle: ReadOperation<NoFields, BundleAnswer> = {
 export const readTaskCa: CallOperation<NoFields, TaskCaAnswer> = {
   path: 'ca/tasks',
   form: 'call',
+  needs: 'read',
   method: 'ca.tasks',
   fields: {},
 }
@@ -39,6 +43,7 @@ export const readTaskCa: CallOperation<NoFields, TaskCaAnswer> = {
 export const signCrl: CallOperation<{ readonly lifetimeMs?: number }, CrlAnswer> = {
   path: 'cluster/crl',
   form: 'call',
+  needs: 'all',
   method: 'ca.crl',
   fields: {
     lifetimeMs: {

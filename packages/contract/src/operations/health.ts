@@ -6,6 +6,7 @@ import type { ManagerEvent } from '../events/events.ts'
 export const readStatus: CallOperation<{ readonly cluster?: boolean }, ManagerStatus> = {
   path: 'status',
   form: 'call',
+  needs: 'read',
   method: 'status',
   fields: { cluster: { kind: 'boolean', optional: true, isSetByMethod: true } },
 }
@@ -13,6 +14,7 @@ export const readStatus: CallOperation<{ readonly cluster?: boolean }, ManagerSt
 export const readOverview: CallOperation<NoFields, OverviewAnswer> = {
   path: 'cluster/overview',
   form: 'call',
+  needs: 'read',
   method: { reason: 'the answer of `status` includes it' },
   fields: {},
 }
@@ -20,6 +22,7 @@ export const readOverview: CallOperation<NoFields, OverviewAnswer> = {
 export const readMetrics: ReadOperation<NoFields, MetricsAnswer> = {
   path: 'metrics',
   form: 'read',
+  needs: 'read',
   method: 'metrics',
   fields: {},
 }
@@ -27,6 +30,7 @@ export const readMetrics: ReadOperation<NoFields, MetricsAnswer> = {
 export const followEvents: StreamOperation<{ readonly follow?: boolean }, ManagerEvent> = {
   path: 'events',
   form: 'stream',
+  needs: 'read',
   method: 'events',
   inQuery: true,
   fields: {

@@ -70,6 +70,7 @@ export interface NewJoinRule {
 export const createJoinRule: CallOperation<NewJoinRule, JoinRuleAnswer> = {
   path: 'join-rule/create',
   form: 'call',
+  needs: 'all',
   method: 'joinRules.create',
   refusesUndefined: true,
   fields: {
@@ -120,6 +121,7 @@ export const createJoinRule: CallOperation<NewJoinRule, JoinRuleAnswer> = {
 
 export const listJoinRules: ListOperation<NoFields, JoinRuleAnswer> = defineListOperation({
   path: 'join-rule/ls',
+  needs: 'read',
   method: 'joinRules.list',
   filters: [],
 })
@@ -130,6 +132,7 @@ export const removeJoinRule: CallOperation<
 > = {
   path: 'join-rule/rm',
   form: 'call',
+  needs: 'all',
   method: 'joinRules.remove',
   fields: { name: { kind: 'name', argument: 'NAME' } },
 }

@@ -16,6 +16,7 @@ const AUTOLOCK_FIELDS: OperationFields<AutolockInput> = { unlockKey: { kind: 'st
 export const startAutolock: CallOperation<AutolockInput, AutolockAnswer> = {
   path: 'autolock/on',
   form: 'call',
+  needs: 'all',
   method: 'autolock.on',
   fields: AUTOLOCK_FIELDS,
 }
@@ -28,6 +29,7 @@ export const rotateAutolock: CallOperation<AutolockInput, AutolockAnswer> = {
 export const stopAutolock: CallOperation<NoFields, AutolockAnswer> = {
   path: 'autolock/off',
   form: 'call',
+  needs: 'all',
   method: 'autolock.off',
   fields: {},
 }
@@ -39,6 +41,7 @@ export const stopAutolock: CallOperation<NoFields, AutolockAnswer> = {
 export const unlockManager: CallOperation<{ readonly unlockKey: string | Uint8Array }, StatusAnswer> = {
   path: 'unlock',
   form: 'call',
+  needs: 'all',
   method: 'unlock',
   fields: { unlockKey: { kind: 'bytes' } },
 }
@@ -46,6 +49,7 @@ export const unlockManager: CallOperation<{ readonly unlockKey: string | Uint8Ar
 export const pinManagerKey: CallOperation<NoFields, { readonly id: string; readonly key: string }> = {
   path: 'node/pin',
   form: 'call',
+  needs: 'all',
   method: 'pinKey',
   fields: {},
 }
@@ -53,6 +57,7 @@ export const pinManagerKey: CallOperation<NoFields, { readonly id: string; reado
 export const writeBackup: CallOperation<{ readonly file: string }, BackupAnswer> = {
   path: 'backup/create',
   form: 'call',
+  needs: 'all',
   method: 'backup',
   isLocalOnly: true,
   fields: { file: { kind: 'string', argument: 'FILE' } },

@@ -51,21 +51,28 @@ interface NodeIdInput {
 
 const NODE_ID_FIELDS: OperationFields<NodeIdInput> = { id: { kind: 'id', wire: 'node', argument: 'NODE' } }
 
-const defineNodeOperation = <Answer>(path: string, method: string): CallOperation<NodeIdInput, Answer> => ({
+const defineNodeOperation = <Answer>(
+  path: string,
+  method: string,
+  needs: 'all' | 'zone',
+): CallOperation<NodeIdInput, Answer> => ({
   path,
   form: 'call',
+  needs,
   method,
   fields: NODE_ID_FIELDS,
 })
 
 export const listNodes: ListOperation<NodeFilter, NodeAnswer> = defineListOperation({
   path: 'node/ls',
+  needs: 'read',
   method: 'nodes.list',
   filters: ['id', 'role', 'state', 'zone', 'token', 'label'],
 })
 
 export const listWaitingNodes: ListOperation<NoFields, WaitingNodeAnswer> = defineListOperation({
   path: 'node/waiting',
+  needs: 'read',
   method: 'nodes.waiting',
   filters: [],
 })
@@ -73,6 +80,7 @@ export const listWaitingNodes: ListOperation<NoFields, WaitingNodeAnswer> = defi
 export const readEvictions: ReadOperation<NoFields, EvictionsAnswer> = {
   path: 'node/evictions',
   form: 'read',
+  needs: 'read',
   method: 'nodes.evictions',
   fields: {},
 }
@@ -80,6 +88,7 @@ export const readEvictions: ReadOperation<NoFields, EvictionsAnswer> = {
 export const inspectNode: ReadOperation<NodeIdInput, NodeDetails> = {
   path: 'node/inspect',
   form: 'read',
+  needs: 'read',
   method: 'nodes.inspect',
   fields: NODE_ID_FIELDS,
 }
@@ -87,6 +96,7 @@ export const inspectNode: ReadOperation<NodeIdInput, NodeDetails> = {
 export const labelNode: CallOperation<NodeIdInput & LabelChange, NodeDetails> = {
   path: 'node/label',
   form: 'call',
+  needs: 'all',
   method: 'nodes.label',
   fields: {
     ...NODE_ID_FIELDS,
@@ -95,23 +105,46 @@ export const labelNode: CallOperation<NodeIdInput & LabelChange, NodeDetails> = 
   },
 }
 
-export const drainNode: CallOperation<NodeIdInput, NodeDetails> = defineNodeOperation('node/drain', 'nodes.drain')
-export const undrainNode: CallOperation<NodeIdInput, NodeDetails> = defineNodeOperation('node/undrain', 'nodes.undrain')
-export const promoteNode: CallOperation<NodeIdInput, RoleAnswer> = defineNodeOperation('node/promote', 'nodes.promote')
-export const demoteNode: CallOperation<NodeIdInput, RoleAnswer> = defineNodeOperation('node/demote', 'nodes.demote')
+export const drainNode: CallOperation<NodeIdInput, NodeDetails> = defineNodeOperation(
+  'node/drain',
+  'nodes.drain',
+  'zone',
+)
+export const undrainNode: CallOperation<NodeIdInput, NodeDetails> = defineNodeOperation(
+  'node/undrain',
+  'nodes.undrain',
+  'zone',
+)
+export const promoteNode: CallOperation<NodeIdInput, RoleAnswer> = defineNodeOperation(
+  'node/promote',
+  'nodes.promote',
+  'all',
+)
+export const demoteNode: CallOperation<NodeIdInput, RoleAnswer> = defineNodeOperation(
+  'node/demote',
+  'nodes.demote',
+  'all',
+)
 export const approveNode: CallOperation<NodeIdInput, ApprovedAnswer> = defineNodeOperation(
   'node/approve',
   'nodes.approve',
+  'zone',
 )
 export const renewNode: CallOperation<NodeIdInput, NodeIdInput & UnpinningAnswer> = defineNodeOperation(
   'node/renew',
   'nodes.renew',
+  'zone',
 )
-export const evictNode: CallOperation<NodeIdInput, NodeLossAnswer> = defineNodeOperation('node/rm', 'nodes.evict')
+export const evictNode: CallOperation<NodeIdInput, NodeLossAnswer> = defineNodeOperation(
+  'node/rm',
+  'nodes.evict',
+  'zone',
+)
 
 export const findBlastRadius: CallOperation<NodeIdInput & { readonly change?: boolean }, BlastRadiusAnswer> = {
   path: 'node/blast-radius',
   form: 'call',
+  needs: 'read',
   method: 'nodes.blastRadius',
   fields: {
     ...NODE_ID_FIELDS,

@@ -5,6 +5,7 @@ import type { CallOperation, NoFields, ReadOperation } from '../calls/operation.
 export const readOidcDocuments: ReadOperation<NoFields, OidcDocuments> = {
   path: 'oidc/documents',
   form: 'read',
+  needs: 'read',
   method: 'oidc.documents',
   fields: {},
 }
@@ -12,6 +13,7 @@ export const readOidcDocuments: ReadOperation<NoFields, OidcDocuments> = {
 export const rotateTaskKeys: CallOperation<{ readonly all?: boolean; readonly force?: boolean }, TaskKeysAnswer> = {
   path: 'oidc/rotate',
   form: 'call',
+  needs: 'all',
   method: 'oidc.rotate',
   fields: {
     all: {

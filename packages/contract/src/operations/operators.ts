@@ -16,6 +16,7 @@ export interface NewOperator {
 export const issueOperator: CallOperation<NewOperator, OperatorIdentityAnswer> = {
   path: 'operator/issue',
   form: 'call',
+  needs: 'all',
   method: 'operators.issue',
   fields: {
     name: { kind: 'name', argument: 'NAME' },
@@ -26,6 +27,7 @@ export const issueOperator: CallOperation<NewOperator, OperatorIdentityAnswer> =
 
 export const listOperators: ListOperation<NoFields, OperatorAnswer> = defineListOperation({
   path: 'operator/ls',
+  needs: 'read',
   method: 'operators.list',
   filters: [],
 })
@@ -33,6 +35,7 @@ export const listOperators: ListOperation<NoFields, OperatorAnswer> = defineList
 export const removeOperator: CallOperation<{ readonly operator: string }, RemovalAnswer> = {
   path: 'operator/rm',
   form: 'call',
+  needs: 'all',
   method: 'operators.remove',
   fields: { operator: { kind: 'name', argument: 'OPERATOR' } },
 }

@@ -24,6 +24,7 @@ const method = 'syncPublication'
 export const readPublication: CallOperation<NoFields, PublicationAnswer> = {
   path: 'trust/publication',
   form: 'call',
+  needs: 'read',
   method,
   fields: {},
 }
@@ -35,6 +36,7 @@ export const storePublication: CallOperation<
 > = {
   path: 'trust/publish',
   form: 'call',
+  needs: 'all',
   method,
   fields: { publication: { kind: 'string' }, replaces: { kind: 'string' } },
 }

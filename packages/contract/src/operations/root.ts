@@ -34,6 +34,7 @@ export const rotateRoot: CallOperation<
 > = {
   path: 'root/rotate',
   form: 'call',
+  needs: 'all',
   method: 'root.rotate',
   refusesUndefined: true,
   fields: {
@@ -63,6 +64,7 @@ export const rotateRoot: CallOperation<
 export const readRootStatus: ReadOperation<NoFields, RootAnswer> = {
   path: 'root/status',
   form: 'read',
+  needs: 'read',
   method: 'root.status',
   fields: {},
 }
@@ -70,6 +72,7 @@ export const readRootStatus: ReadOperation<NoFields, RootAnswer> = {
 export const abortRootRotation: CallOperation<NoFields, RootAnswer> = {
   path: 'root/abort',
   form: 'call',
+  needs: 'all',
   method: 'root.abort',
   fields: {},
 }
@@ -77,6 +80,7 @@ export const abortRootRotation: CallOperation<NoFields, RootAnswer> = {
 export const awaitRootRotation: StreamOperation<NoFields, RootAnswer> = {
   path: 'root/wait',
   form: 'stream',
+  needs: 'read',
   method: 'root.rotated',
   fields: {},
 }

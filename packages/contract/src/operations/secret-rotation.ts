@@ -7,6 +7,7 @@ import { SEALED_CHANGE_FIELD, type SealedChange } from '../secrets/sealed-value.
 export const followSecretRotation: StreamOperation<{ readonly secret: string }, SecretRotation | null> = {
   path: 'secret/rotation',
   form: 'stream',
+  needs: 'read',
   method: 'secrets.rotate',
   fields: { secret: { kind: 'name' } },
 }
@@ -21,6 +22,7 @@ interface OfferSecretValueInput extends SealedChange {
 export const offerSecretValue: CallOperation<OfferSecretValueInput, { readonly version: number }> = {
   path: 'secret/offer',
   form: 'call',
+  needs: 'zone',
   method: 'secrets.rotate',
   fields: {
     secret: { kind: 'name' },
@@ -33,6 +35,7 @@ export const offerSecretValue: CallOperation<OfferSecretValueInput, { readonly v
 export const switchSecretValue: CallOperation<{ readonly secret: string; readonly version: number }, NoFields> = {
   path: 'secret/switch',
   form: 'call',
+  needs: 'zone',
   method: 'secrets.rotate',
   fields: { secret: { kind: 'name' }, version: { kind: 'integer' } },
 }

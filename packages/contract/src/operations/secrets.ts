@@ -120,6 +120,7 @@ export const createSecret: CallOperation<
 > = {
   path: 'secret/create',
   form: 'call',
+  needs: 'zone',
   method: 'secrets.create',
   refusesUndefined: true,
   fields: {
@@ -154,6 +155,7 @@ export const updateSecret: CallOperation<
 > = {
   path: 'secret/update',
   form: 'call',
+  needs: 'zone',
   method: 'secrets.update',
   fields: {
     secret: secretNameField,
@@ -177,6 +179,7 @@ export const updateSecret: CallOperation<
 export const importSecrets: CallOperation<SecretImport & { readonly content: string | Uint8Array }, ImportedSecrets> = {
   path: 'secret/import',
   form: 'call',
+  needs: 'zone',
   method: 'secrets.import',
   refusesUndefined: true,
   fields: {
@@ -201,6 +204,7 @@ export const grantSecret: CallOperation<
 > = {
   path: 'secret/grant',
   form: 'call',
+  needs: 'zone',
   method: 'secrets.grant',
   refusesUndefined: true,
   fields: {
@@ -218,6 +222,7 @@ export const revokeSecret: CallOperation<
 export const rollBackSecret: CallOperation<SecretNameInput & SealedChange & { readonly to?: number }, SecretAnswer> = {
   path: 'secret/rollback',
   form: 'call',
+  needs: 'zone',
   method: 'secrets.rollback',
   fields: {
     secret: secretNameField,
@@ -232,6 +237,7 @@ export const retireSecretVersion: CallOperation<
 > = {
   path: 'secret/retire',
   form: 'call',
+  needs: 'zone',
   method: 'secrets.retire',
   fields: { secret: secretNameField, version: { kind: 'integer', argument: 'VERSION' }, ...SEALED_CHANGE_FIELD },
 }
@@ -239,12 +245,14 @@ export const retireSecretVersion: CallOperation<
 export const readSecretVersions: ReadOperation<SecretNameInput, readonly SecretVersion[]> = {
   path: 'secret/versions',
   form: 'read',
+  needs: 'read',
   method: 'secrets.versions',
   fields: { secret: secretNameField },
 }
 
 export const listSecrets: ListOperation<SecretFilter, SecretAnswer> = defineListOperation({
   path: 'secret/ls',
+  needs: 'read',
   method: 'secrets.list',
   filters: ['id', 'label', 'name', 'service', 'zone'],
 })
@@ -259,6 +267,7 @@ export const inspectSecret: ReadOperation<
 > = {
   path: 'secret/inspect',
   form: 'read',
+  needs: 'read',
   method: 'secrets.inspect',
   fields: { secret: secretNameField, versions: { kind: 'boolean', optional: true, isSetByMethod: true } },
 }
@@ -266,6 +275,7 @@ export const inspectSecret: ReadOperation<
 export const explainSecret: ReadOperation<SecretNameInput, SecretExplained> = {
   path: 'secret/explain',
   form: 'read',
+  needs: 'read',
   method: 'secrets.explain',
   fields: { secret: secretNameField },
 }
@@ -273,12 +283,14 @@ export const explainSecret: ReadOperation<SecretNameInput, SecretExplained> = {
 export const removeSecret: CallOperation<SecretNameInput, RemovalAnswer> = {
   path: 'secret/rm',
   form: 'call',
+  needs: 'zone',
   method: 'secrets.remove',
   fields: { secret: secretNameField },
 }
 
 export const listReceipts: ListOperation<NoFields, Receipt> = defineListOperation({
   path: 'receipt/ls',
+  needs: 'read',
   method: 'secrets.receipts',
   filters: [],
 })
@@ -286,6 +298,7 @@ export const listReceipts: ListOperation<NoFields, Receipt> = defineListOperatio
 export const signReceipts: StreamOperation<NoFields, Receipt | ReceiptsFileHeader | ReceiptsFileSignature> = {
   path: 'secret/receipts',
   form: 'stream',
+  needs: 'read',
   method: 'secrets.signedReceipts',
   fields: {},
 }

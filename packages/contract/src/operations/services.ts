@@ -105,6 +105,7 @@ const NEW_SERVICE_FIELDS: OperationFields<ServiceRequest> = {
 export const applyService: CallOperation<ServiceRequest, ServiceAnswer> = {
   path: 'service/apply',
   form: 'call',
+  needs: 'zone',
   method: 'services.apply',
   refusesUndefined: true,
   fields: NEW_SERVICE_FIELDS,
@@ -113,6 +114,7 @@ export const applyService: CallOperation<ServiceRequest, ServiceAnswer> = {
 export const createService: CallOperation<ServiceRequest, ServiceAnswer> = {
   path: 'service/create',
   form: 'call',
+  needs: 'zone',
   method: { reason: '`services.apply` also creates a service' },
   fields: NEW_SERVICE_FIELDS,
 }
@@ -121,6 +123,7 @@ export const createService: CallOperation<ServiceRequest, ServiceAnswer> = {
 export const updateService: CallOperation<ServiceRequest, ServiceAnswer> = {
   path: 'service/update',
   form: 'call',
+  needs: 'zone',
   method: { reason: '`services.apply` takes the whole service' },
   fields: { name: nameField, ...SERVICE_FIELDS },
 }
@@ -128,6 +131,7 @@ export const updateService: CallOperation<ServiceRequest, ServiceAnswer> = {
 export const restartService: CallOperation<ServiceNameInput, ServiceAnswer> = {
   path: 'service/restart',
   form: 'call',
+  needs: 'zone',
   method: 'services.restart',
   fields: { name: nameField },
 }
@@ -135,6 +139,7 @@ export const restartService: CallOperation<ServiceNameInput, ServiceAnswer> = {
 export const rollBackService: CallOperation<ServiceNameInput, ServiceAnswer> = {
   path: 'service/rollback',
   form: 'call',
+  needs: 'zone',
   method: 'services.rollback',
   fields: { name: nameField },
 }
@@ -142,12 +147,14 @@ export const rollBackService: CallOperation<ServiceNameInput, ServiceAnswer> = {
 export const forgetServiceVolume: CallOperation<ServiceNameInput & { readonly nodeId: string }, RemovalAnswer> = {
   path: 'service/forget-volume',
   form: 'call',
+  needs: 'zone',
   method: 'services.forgetVolume',
   fields: { name: nameField, nodeId: { kind: 'id', argument: 'NODE' } },
 }
 
 export const listServices: ListOperation<ServiceFilter, ServiceAnswer> = defineListOperation({
   path: 'service/ls',
+  needs: 'read',
   method: 'services.list',
   filters: ['name', 'secret', 'state', 'zone'],
 })
@@ -155,6 +162,7 @@ export const listServices: ListOperation<ServiceFilter, ServiceAnswer> = defineL
 export const inspectService: ReadOperation<ServiceNameInput, ServiceDetails> = {
   path: 'service/inspect',
   form: 'read',
+  needs: 'read',
   method: 'services.inspect',
   fields: { name: nameField },
 }
@@ -162,6 +170,7 @@ export const inspectService: ReadOperation<ServiceNameInput, ServiceDetails> = {
 export const awaitService: StreamOperation<ServiceNameInput, ServiceDetails> = {
   path: 'service/wait',
   form: 'stream',
+  needs: 'read',
   method: 'services.settled',
   fields: { name: nameField },
 }
@@ -169,6 +178,7 @@ export const awaitService: StreamOperation<ServiceNameInput, ServiceDetails> = {
 export const readServiceOutput: StreamOperation<ServiceNameInput, TaskLine & { readonly taskId: string }> = {
   path: 'service/logs',
   form: 'stream',
+  needs: 'zone',
   method: { reason: '`services.inspect` and `tasks.output` do the same' },
   fields: { name: nameField },
 }
@@ -176,6 +186,7 @@ export const readServiceOutput: StreamOperation<ServiceNameInput, TaskLine & { r
 export const removeService: CallOperation<ServiceNameInput, RemovalAnswer> = {
   path: 'service/rm',
   form: 'call',
+  needs: 'zone',
   method: 'services.remove',
   fields: { name: nameField },
 }

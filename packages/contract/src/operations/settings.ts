@@ -20,6 +20,7 @@ export interface SettingsUpdate {
 export const readSettings: ReadOperation<NoFields, ClusterSettingsAnswer> = {
   path: 'cluster/settings',
   form: 'read',
+  needs: 'read',
   method: 'settings.get',
   fields: {},
 }
@@ -27,6 +28,7 @@ export const readSettings: ReadOperation<NoFields, ClusterSettingsAnswer> = {
 export const updateSettings: CallOperation<SettingsUpdate, ClusterSettingsAnswer> = {
   path: 'cluster/update',
   form: 'call',
+  needs: 'all',
   method: 'settings.update',
   fields: {
     nodeCertificateLifetimeMs: {

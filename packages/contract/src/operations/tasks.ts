@@ -137,6 +137,7 @@ const NEW_TASK_FIELDS: OperationFields<TaskRequest> = {
 export const runTask: CallOperation<TaskRequest, TaskWithNodeState> = {
   path: 'task/run',
   form: 'call',
+  needs: 'zone',
   method: 'tasks.create',
   refusesUndefined: true,
   fields: NEW_TASK_FIELDS,
@@ -145,12 +146,14 @@ export const runTask: CallOperation<TaskRequest, TaskWithNodeState> = {
 export const runTaskToCompletion: StreamOperation<TaskRequest, TaskLine | TaskProgress> = {
   path: 'task/run-to-its-end',
   form: 'stream',
+  needs: 'zone',
   method: { reason: '`tasks.create`, `tasks.output` and `tasks.ended` do the same' },
   fields: NEW_TASK_FIELDS,
 }
 
 export const listTasks: ListOperation<TaskFilter, ListedTask> = defineListOperation({
   path: 'task/ls',
+  needs: 'read',
   method: 'tasks.list',
   filters: ['id', 'key', 'node', 'secret', 'service', 'state'],
 })
@@ -158,6 +161,7 @@ export const listTasks: ListOperation<TaskFilter, ListedTask> = defineListOperat
 export const inspectTask: ReadOperation<TaskIdInput, TaskDetails> = {
   path: 'task/inspect',
   form: 'read',
+  needs: 'read',
   method: 'tasks.inspect',
   fields: { id: taskIdField },
 }
@@ -165,6 +169,7 @@ export const inspectTask: ReadOperation<TaskIdInput, TaskDetails> = {
 export const awaitTask: StreamOperation<TaskIdInput & { readonly lostAfterMs?: number }, TaskAnswer> = {
   path: 'task/wait',
   form: 'stream',
+  needs: 'read',
   method: 'tasks.ended',
   fields: { id: taskIdField, lostAfterMs: { kind: 'number', optional: true } },
 }
@@ -172,6 +177,7 @@ export const awaitTask: StreamOperation<TaskIdInput & { readonly lostAfterMs?: n
 export const readTaskOutput: StreamOperation<TaskIdInput & { readonly follow?: boolean }, TaskLine> = {
   path: 'task/logs',
   form: 'stream',
+  needs: 'zone',
   method: 'tasks.output',
   fields: {
     id: taskIdField,
@@ -182,6 +188,7 @@ export const readTaskOutput: StreamOperation<TaskIdInput & { readonly follow?: b
 export const removeTask: CallOperation<TaskIdInput, RemovalAnswer> = {
   path: 'task/rm',
   form: 'call',
+  needs: 'zone',
   method: 'tasks.remove',
   fields: { id: taskIdField },
 }

@@ -86,6 +86,7 @@ const NEW_TOKEN_FIELDS: OperationFields<NewToken> = {
 export const createToken: CallOperation<NewToken, NewTokenAnswer> = {
   path: 'token/create',
   form: 'call',
+  needs: 'zone',
   method: 'tokens.create',
   fields: NEW_TOKEN_FIELDS,
 }
@@ -93,6 +94,7 @@ export const createToken: CallOperation<NewToken, NewTokenAnswer> = {
 export const rotateToken: CallOperation<TokenRotation, NewTokenAnswer> = {
   path: 'token/rotate',
   form: 'call',
+  needs: 'all',
   method: 'tokens.rotate',
   fields: {
     overlapMs: {
@@ -108,6 +110,7 @@ export const rotateToken: CallOperation<TokenRotation, NewTokenAnswer> = {
 
 export const listTokens: ListOperation<NoFields, TokenAnswer> = defineListOperation({
   path: 'token/ls',
+  needs: 'read',
   method: 'tokens.list',
   filters: [],
 })
@@ -115,6 +118,7 @@ export const listTokens: ListOperation<NoFields, TokenAnswer> = defineListOperat
 export const revokeToken: CallOperation<{ readonly id: string }, RemovalAnswer> = {
   path: 'token/revoke',
   form: 'call',
+  needs: 'zone',
   method: 'tokens.revoke',
   fields: { id: { kind: 'id', wire: 'token', argument: 'ID' } },
 }
