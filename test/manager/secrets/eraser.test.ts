@@ -50,7 +50,11 @@ async function start(log: SealedLog = memoryLog()) {
   const handlers = createSecretHandlers({ store, eraser, sources, now: clock.now } as unknown as OperationContext)
   const { find } = createDispatcher(handlers, () => Promise.resolve())
   const write = async (path: string, value: string, query: Record<string, string>) =>
-    await find(path)!({ query: new URLSearchParams(query), bytes: Uint8Array.from(Buffer.from(value)), isLocal: true })
+    await find(path, { by: { kind: 'socket' } })!({
+      query: new URLSearchParams(query),
+      bytes: Uint8Array.from(Buffer.from(value)),
+      isLocal: true,
+    })
   const remove = async (secret: string) => await write('secret/rm', JSON.stringify({ secret }), {})
   return { log, store, clock, eraser, seen, write, remove }
 }

@@ -1,7 +1,7 @@
 import { memoryLog } from '@leastwise/raftlog'
 import { listSecrets } from '@leastwise/secrets'
 import { describe, expect, it } from 'vitest'
-import { runWithCallerCheck, withCallerChecks } from '../../../packages/manager/src/server/caller-check.ts'
+import { runInCall, withCallerChecks } from '../../../packages/manager/src/operations/caller-check.ts'
 import type { ClusterState } from '../../../packages/manager/src/state/cluster-state.ts'
 import { type ClusterStore, openStore } from '../../../packages/manager/src/state/store.ts'
 import { createSecret } from '../../cluster/support/cluster-support.ts'
@@ -10,6 +10,7 @@ import { createSecret } from '../../cluster/support/cluster-support.ts'
 const judge = ({ secrets }: ClusterState): void => {
   if (listSecrets(secrets).length > 0) throw new Error('removed')
 }
+const call = { caller: { by: { kind: 'socket' }, judge }, operation: { path: 'secret/create' } } as const
 
 describe('authorization of a remote operator', () => {
   it('a commit is refused if the operator was removed after sending the request', async () => {
@@ -25,9 +26,7 @@ describe('authorization of a remote operator', () => {
       },
     }
     const { commit } = withCallerChecks(lagging)
-    await expect(runWithCallerCheck(judge, async () => await commit(() => [createSecret('his')]))).rejects.toThrow(
-      'removed',
-    )
+    await expect(runInCall(call, async () => await commit(() => [createSecret('his')]))).rejects.toThrow('removed')
     expect(listSecrets(store.state().secrets)).toHaveLength(1)
   })
 
@@ -42,7 +41,7 @@ describe('authorization of a remote operator', () => {
       },
     }
     const { upToDate } = withCallerChecks(lagging)
-    await expect(runWithCallerCheck(judge, upToDate)).rejects.toThrow('removed')
+    await expect(runInCall(call, upToDate)).rejects.toThrow('removed')
   })
 
   it("the manager's own commits need no operator authorization", async () => {

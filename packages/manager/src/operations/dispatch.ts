@@ -2,6 +2,7 @@ import { joinSignals } from '@leastwise/base'
 import {
   type AnyOperation,
   decodeRequest,
+  isStreamedAnswer,
   type OperationCaller,
   type OperationDefinition,
   type RequestResponder,
@@ -10,18 +11,40 @@ import {
   validateMethodInput,
   wipeSecretFields,
 } from '@leastwise/contract'
+import { type Call, type Caller, runInCall } from './caller-check.ts'
 import type { OperationHandler } from './handler.ts'
+
+/** Finds the responder for the path of a caller's request. */
+export type FindResponder = (path: string, caller: Caller) => RequestResponder | undefined
 
 /** The two ways to call a manager's operations: by a request, or by a method in this process. */
 export interface OperationDispatcher {
-  /** Finds the responder for the path of a request. */
-  readonly find: (path: string) => RequestResponder | undefined
+  readonly find: FindResponder
   /**
    * Returns the object that runs operations for method calls in this process. Aborting the signal rejects pending and
    * new calls.
    */
-  readonly caller: (closed: AbortSignal) => OperationCaller<'here'>
+  readonly caller: (closed: AbortSignal, caller?: Caller) => OperationCaller<'here'>
 }
+
+const PROGRAM: Caller = { by: { kind: 'program' } }
+
+/** A generator runs in the context of its reader. So each step of a stream has to enter the call again. */
+const streamInCall = (call: Call, answer: StreamedAnswer): StreamedAnswer =>
+  async function* (signal) {
+    const parts = (async function* () {
+      yield* answer(signal)
+    })()
+    try {
+      for (;;) {
+        const part = await runInCall(call, async () => await parts.next())
+        if (part.done === true) return
+        yield part.value
+      }
+    } finally {
+      await runInCall(call, async () => await parts.return())
+    }
+  }
 
 /**
  * Routes requests and method calls to their handlers.
@@ -38,43 +61,56 @@ export function createDispatcher(
     if (handler === undefined) throw new TypeError(`the operation ${path} has no handler`)
     return handler
   }
-  const run = async ({ operation, run, catchUp = upToDate }: OperationHandler, input: object): Promise<unknown> => {
+  const run = async (caller: Caller, handler: OperationHandler, input: object): Promise<unknown> => {
+    const { operation, catchUp = upToDate } = handler
+    const call = { caller, operation }
     try {
-      await catchUp()
-      return await run(input as never)
+      await runInCall(call, catchUp)
+      caller.admit?.(operation, input)
+      const answer = await runInCall(call, () => handler.run(input as never))
+      return isStreamedAnswer(answer) ? streamInCall(call, answer) : answer
     } finally {
       wipeSecretFields(operation, input)
     }
   }
   // The cast is safe, because `handle` has checked each answer type against the operation's definition.
   const readNow = <Answer>(
+    caller: Caller,
     operation: Pick<OperationDefinition<never, Answer>, 'answer'> & AnyOperation,
     input: object,
-  ): Answer => handlerOf(operation).run(input as never) as Answer
+  ): Answer => {
+    caller.admit?.(operation, input)
+    return handlerOf(operation).run(input as never) as Answer
+  }
   return {
-    find: (path) => {
+    find: (path, caller) => {
       const handler = byPath.get(path)
       if (handler === undefined) return undefined
       return async (request) => {
         try {
-          return await run(handler, decodeRequest(handler.operation as OperationDefinition<object, unknown>, request))
+          return await run(
+            caller,
+            handler,
+            decodeRequest(handler.operation as OperationDefinition<object, unknown>, request),
+          )
         } finally {
           request.bytes.fill(0)
         }
       }
     },
-    caller: (closed) => {
+    caller: (closed, caller = PROGRAM) => {
       const ask = async <Answer>(operation: AnyOperation, input: object): Promise<Answer> => {
         if (closed.aborted) wipeSecretFields(operation, input)
         closed.throwIfAborted()
-        return (await run(handlerOf(operation), input)) as Answer
+        return (await run(caller, handlerOf(operation), input)) as Answer
       }
       return {
         call: async (operation, ...given) => await ask(operation, validateMethodInput(operation, given)),
         read: (operation, input, pick = (answer) => answer as never) =>
-          pick(readNow(operation, validateMethodInput(operation, [input as object]))),
+          pick(readNow(caller, operation, validateMethodInput(operation, [input as object]))),
         // The request has no page cursor (`after`), so the answer is the whole list.
-        list: (operation, filter = {} as never) => readNow(operation, validateListFilter(operation, filter as object)),
+        list: (operation, filter = {} as never) =>
+          readNow(caller, operation, validateListFilter(operation, filter as object)),
         follow: async function* (operation, args, options = {} as never) {
           const input = validateMethodInput(operation, [args, options], { signal: 'an AbortSignal?' })
           const parts = await ask<StreamedAnswer<never>>(operation, input)

@@ -7,11 +7,12 @@ import {
   isStreamedAnswer,
   type RequestResponder,
 } from '@leastwise/contract'
-import { activeOperator, IdentityError, type OperatorIdentity } from '@leastwise/identity'
+import { activeOperator, IdentityError, type OperatorIdentity, operatorWithId } from '@leastwise/identity'
 import { type HotTls, type OperatorTrust, operatorOf, operatorServerOptions } from '@leastwise/identity/node'
+import type { Caller } from '../operations/caller-check.ts'
+import type { FindResponder } from '../operations/dispatch.ts'
 import type { ClusterState } from '../state/cluster-state.ts'
 import type { ClusterStore } from '../state/store.ts'
-import { runWithCallerCheck } from './caller-check.ts'
 import { createOperatorPort } from './operator-port.ts'
 import { answerOperatorRequest } from './operator-server.ts'
 
@@ -34,7 +35,7 @@ export interface OperatorEndpoint {
  * active operator at the time of each request. Nodes are refused, including managers.
  */
 export function createOperatorEndpoint(
-  find: (path: string) => RequestResponder | undefined,
+  find: FindResponder,
   { tls, trust, store, announce }: OperatorEndpointOptions,
 ): OperatorEndpoint {
   const judge = (operator: OperatorIdentity, state: ClusterState): void => {
@@ -52,17 +53,21 @@ export function createOperatorEndpoint(
     judge(operator, store.state())
     return operator
   }
+  const callerOf = (operator: OperatorIdentity): Caller => {
+    const { operatorId: id, serial } = operator
+    return {
+      by: { kind: 'operator', name: operatorWithId(store.state().operators, id)?.name ?? '', id, serial },
+      judge: (state) => {
+        judge(operator, state)
+      },
+    }
+  }
   /** Authorizes the operator again. The client may have delayed the body until after the operator was removed. */
   const judgedAgain =
     (socket: unknown, path: string, respond: RequestResponder): RequestResponder =>
     async (request) => {
       const operator = operatorBehind(socket)
-      const answer = await runWithCallerCheck(
-        (state) => {
-          judge(operator, state)
-        },
-        () => respond(request),
-      )
+      const answer = await respond(request)
       if (!isStreamedAnswer(answer)) return answer
       return async function* (signal: AbortSignal) {
         const over = new AbortController()
@@ -101,7 +106,7 @@ export function createOperatorEndpoint(
       const [path = ''] = (request.url ?? '').split('?')
       announce({ event: 'operator-call', operator, path: path.slice(1) })
       const findJudged = (asked: string): RequestResponder | undefined => {
-        const respond = find(asked)
+        const respond = find(asked, callerOf(operatorBehind(request.socket)))
         return respond === undefined ? undefined : judgedAgain(request.socket, asked, respond)
       }
       void answerOperatorRequest(request, response, findJudged, { isLocal: false })

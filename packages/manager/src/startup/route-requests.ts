@@ -8,7 +8,7 @@ import {
   unlockManager,
 } from '@leastwise/contract'
 import { VERSION } from '@leastwise/contract/version'
-import { createDispatcher } from '../operations/dispatch.ts'
+import { createDispatcher, type FindResponder } from '../operations/dispatch.ts'
 import { defineHandler } from '../operations/handler.ts'
 import { toStatusAnswer } from '../operations/health-operations.ts'
 import type { ServingManager } from './serving.ts'
@@ -34,7 +34,7 @@ export function createOperatorRequestRouter({
   open,
   events,
   command,
-}: ManagerLifecycle): (path: string) => RequestResponder | undefined {
+}: ManagerLifecycle): FindResponder {
   const status = () => {
     const now = serving()
     const state = isStarting() ? 'starting' : 'locked'
@@ -73,8 +73,10 @@ export function createOperatorRequestRouter({
     if (isStarting()) throw new ClusterError('STARTING', 'the manager is starting; try again in a moment')
     throw new ClusterError('LOCKED', `the manager is locked; give it its unlock key with ${command} unlock`)
   }
-  return (path) => {
+  return (path, caller) => {
     const now = serving()
-    return now === null ? (own.find(path) ?? refuse) : (now.operations.find(path) ?? own.find(path))
+    return now === null
+      ? (own.find(path, caller) ?? refuse)
+      : (now.operations.find(path, caller) ?? own.find(path, caller))
   }
 }

@@ -1,19 +1,14 @@
 import { setMaxListeners } from 'node:events'
 import { resolve } from 'node:path'
-import {
-  ClusterError,
-  type EventStream,
-  formatAddress,
-  type ManagerAnnouncement,
-  type RequestResponder,
-} from '@leastwise/contract'
+import { ClusterError, type EventStream, formatAddress, type ManagerAnnouncement } from '@leastwise/contract'
 import type { OperatorTrust } from '@leastwise/identity/node'
 import { createOperations } from '../operations/all-operations.ts'
+import { withCallerChecks } from '../operations/caller-check.ts'
+import type { FindResponder } from '../operations/dispatch.ts'
 import { createHealthConditionTracker } from '../operations/health/condition-tracker.ts'
 import { createLogHealth } from '../operations/health/log-health.ts'
 import { createEraser } from '../secrets/eraser.ts'
 import { createExternalSources } from '../secrets/sources/external-sources.ts'
-import { withCallerChecks } from '../server/caller-check.ts'
 import { listenOnAddress } from '../server/listen.ts'
 import { createHttpAttachMethod, createUrlTunnelServer } from '../server/manager-url.ts'
 import { createOperatorEndpoint, type OperatorEndpoint } from '../server/serve-operators.ts'
@@ -30,7 +25,7 @@ export interface ServeOptions
   extends Omit<ListenForNodesOptions & LocalManagerComponentsOptions, 'announce' | 'isCutOff' | 'signal' | 'tunnels'> {
   readonly events: EventStream<ManagerAnnouncement>
   /** Routes the requests of remote operators. By default the requests go to the manager's operations. */
-  readonly find?: (path: string) => RequestResponder | undefined
+  readonly find?: FindResponder
 }
 
 /** Opens the cluster's state, and serves nodes and operators until the manager is closed. */

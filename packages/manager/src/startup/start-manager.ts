@@ -181,7 +181,8 @@ async function tryStartManager(settings: ManagerSettings): Promise<RunningManage
   const ended = new Promise<Error | null>((resolve) => {
     tellEnd = resolve
   })
-  const home = await openManagerDirectory(settings.directory, find)
+  const by = { kind: replicas?.isVisitor === true ? 'database' : 'socket' } as const
+  const home = await openManagerDirectory(settings.directory, (path) => find(path, { by }))
   const end = async (): Promise<void> => {
     stopped.abort()
     home.close()

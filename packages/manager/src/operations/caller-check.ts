@@ -1,0 +1,51 @@
+import { AsyncLocalStorage } from 'node:async_hooks'
+import type { Actor, AnyOperation } from '@leastwise/contract'
+import type { ClusterCommand, ClusterState } from '../state/cluster-state.ts'
+import type { ClusterStore } from '../state/store.ts'
+
+/** Who calls operations. A caller without checks has all rights. */
+export interface Caller {
+  readonly by: Actor
+  /** Throws if the caller may not call the operation. Runs before each handler, with the validated input. */
+  readonly admit?: (operation: AnyOperation, input: object) => void
+  /**
+   * Throws if the caller may not commit the commands in this state. Also runs without commands: after an operation has
+   * read the log, and before it plans a commit.
+   */
+  readonly judge?: (state: ClusterState, commands: readonly ClusterCommand[]) => void
+}
+
+/** An operation that is running. */
+export interface Call {
+  readonly caller: Caller
+  readonly operation: Pick<AnyOperation, 'path'>
+}
+
+const calls = new AsyncLocalStorage<Call>()
+
+/** Runs a step of an operation. A store from {@link withCallerChecks} knows the call during that step. */
+export const runInCall = <Answer>(call: Call, step: () => Answer): Answer => calls.run(call, step)
+
+/** Returns the running call. Never use it inside the plan of a commit, which may run in the context of another call. */
+export const currentCall = (): Call | undefined => calls.getStore()
+
+/**
+ * Wraps the store for operations. The caller is authorized against the newest state before a read. In each commit, the
+ * caller is authorized against exactly the state that the commit changes, including changes by other managers.
+ */
+export const withCallerChecks = (store: ClusterStore): ClusterStore => ({
+  ...store,
+  upToDate: async () => {
+    await store.upToDate()
+    currentCall()?.caller.judge?.(store.state(), [])
+  },
+  commit: async (plan) => {
+    const judge = currentCall()?.caller.judge
+    return await store.commit((state) => {
+      judge?.(state, [])
+      const commands = plan(state)
+      judge?.(state, commands)
+      return commands
+    })
+  },
+})
