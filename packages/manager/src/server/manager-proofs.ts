@@ -65,7 +65,7 @@ export function createManagerProofVerifier(options: ManagerProofVerifierOptions)
   let startedAt = clock.now()
   const isRevokedIssuer = createRevokedIssuerCheck(store.state, clock.now)
   const supersededAt = new Map<string, number>()
-  if (origins.length > 0) recordSupersededCertificates(supersededAt, options).catch(() => undefined)
+  recordSupersededCertificates(supersededAt, options).catch(() => undefined)
 
   /**
    * Whether a proof's certificate is still acceptable because it was only superseded by a renewal. The certificate must

@@ -31,6 +31,11 @@ export interface PeerOfOptions {
    */
   readonly maxUploadAgeMs?: number
   /**
+   * The origin that this request's proof must name, or a list of them. It replaces the option `origin` of the manager or
+   * node. Never take it from the request unchecked: the caller could then pass on a proof for another server.
+   */
+  readonly origin?: string | readonly string[]
+  /**
    * The path and query with which the request arrived, such as `ctx.originalUrl` of Koa. Pass it if a router has
    * rewritten the request's URL. Express and Fastify need no such option.
    */

@@ -16,7 +16,7 @@ import type { LastUseRecord } from './last-use-file.ts'
 import { hashContent, type ProofClaims } from './proof-format.ts'
 import { createFreshnessGuard, type DatedProof, isUploadProof, MAX_UPLOAD_AGE_MS } from './proof-freshness.ts'
 import type { PeerOfOptions, RequestPeer, RequestVerifier } from './proof-types.ts'
-import { normalizeEncoding, splitTarget, toCanonicalPath, toCanonicalQuery } from './proof-url.ts'
+import { normalizeEncoding, parseOrigins, splitTarget, toCanonicalPath, toCanonicalQuery } from './proof-url.ts'
 import { createVerifiedSignerCache, type ProofSignerAcceptanceRules, type VerifiedSigner } from './proven-signers.ts'
 import { PROOF_LIFETIME_MS } from './replay-guard.ts'
 import { createTicketIssuer, formatToldTime, TIME_HEADER } from './time-tickets.ts'
@@ -32,6 +32,7 @@ const VERIFY_REQUEST_OPTION_TYPES = {
   maxBodyBytes: 'a whole number?',
   maxUploadAgeMs: 'a whole number from 1 up?',
   onRefused: 'a function?',
+  origin: 'a string or a list of strings?',
   setHeader: 'a function?',
   url: 'a string?',
 } as const
@@ -74,6 +75,9 @@ export interface InternalRequestVerifier extends RequestVerifier {
 interface AcceptedRequest {
   readonly signer: VerifiedSigner
   readonly claims: ProofClaims
+  /** The origins and the path with which the proof was compared. */
+  readonly origins: readonly string[]
+  readonly url: string
   /** Resolves with the digest of the body that was read from the request, or that the application has passed. */
   bodyDigest?: Promise<string> | undefined
 }
@@ -165,7 +169,7 @@ async function checkBody(accepted: AcceptedRequest, request: IncomingRequest, op
 }
 
 export function createRequestVerifier(options: RequestVerifierOptions): InternalRequestVerifier {
-  const { origins, clock, catchUp, lastUse, announce } = options
+  const { clock, catchUp, lastUse, announce } = options
   const over = createSharedAbortController()
   const judge: ProofSignerAcceptanceRules['judge'] = (signer, madeAt) => {
     options.judge(signer, madeAt)
@@ -195,6 +199,7 @@ export function createRequestVerifier(options: RequestVerifierOptions): Internal
   const accept = async (
     request: IncomingRequest,
     found: KnownRequestDetails,
+    origins: readonly string[],
     {
       url = request.pathAndQuery,
       maxUploadAgeMs = MAX_UPLOAD_AGE_MS,
@@ -246,12 +251,13 @@ export function createRequestVerifier(options: RequestVerifierOptions): Internal
       await clock.sleep(madeAt - clock.now(), { signal: over.signal })
     }
     lastUse?.note(clock.now())
-    return { signer, claims }
+    return { signer, claims, origins, url }
   }
 
   const peerOf: RequestVerifier['peerOf'] = async (given, passed) => {
     const settings = passed === undefined ? {} : validatePeerOfOptions(passed)
-    const { onRefused } = settings
+    const { onRefused, origin } = settings
+    const origins = origin === undefined ? options.origins : parseOrigins('http.peerOf', origin)
     const request = toIncomingRequest(given)
     if (origins.length === 0)
       throw new TypeError("http.peerOf needs the option origin, such as 'https://app.example', or url of a manager")
@@ -259,11 +265,13 @@ export function createRequestVerifier(options: RequestVerifierOptions): Internal
     seen.set(given, found)
     try {
       // A failure is not kept, because a later call may have other options.
-      found.accepting ??= accept(request, found, settings).catch((error: unknown) => {
+      found.accepting ??= accept(request, found, origins, settings).catch((error: unknown) => {
         found.accepting = null
         throw error
       })
       const accepted = await found.accepting
+      if (accepted.origins !== origins)
+        checkProofTarget(accepted.claims, { method: request.method, pathAndQuery: accepted.url }, origins)
       await checkBody(accepted, request, settings)
       const { signer } = accepted
       // The signer is checked again, because the node may have been evicted while the request body was being received.
