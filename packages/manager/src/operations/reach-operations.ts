@@ -8,7 +8,7 @@ import { listIdentityUses, tasksOnNode } from '../state/parts/task-list.ts'
 import { defineHandler, type OperationHandler } from './handler.ts'
 import type { OperationContext } from './operation-context.ts'
 import { isStolenManager, listCompromiseRecoverySteps, recoverFromCompromise } from './reach/blast-radius.ts'
-import { listSealedSecretReaders, listSecretReaders } from './reach/explain-secret.ts'
+import { listSecretReaders } from './reach/explain-secret.ts'
 
 /** The operations that show which nodes, tasks and operators can access which secrets. */
 export function createSecretAccessHandlers(context: OperationContext): readonly OperationHandler[] {
@@ -29,9 +29,8 @@ export function createSecretAccessHandlers(context: OperationContext): readonly 
     defineHandler(explainSecret, ({ secret: given }) => {
       const state = store.state()
       const secret = findSecret(state, given)
-      if (isSealedSecret(state, secret.id))
-        return { name: secret.name, sealed: true as const, readers: listSealedSecretReaders(state, secret) }
-      return { name: secret.name, readers: listSecretReaders(state, secret, sources.copiesOf(state, secret.id)) }
+      const readers = listSecretReaders(state, secret, sources.copiesOf(state, secret.id), now())
+      return { name: secret.name, ...(isSealedSecret(state, secret.id) ? { sealed: true as const } : {}), readers }
     }),
     defineHandler(findBlastRadius, async ({ id, change = false }) => {
       const nodeId = known(id)

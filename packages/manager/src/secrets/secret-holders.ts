@@ -11,8 +11,8 @@ import type { ClusterState } from '../state/cluster-state.ts'
 import { activeNodeReadersOf } from '../state/parts/grant-book.ts'
 import { type HeldVersion, heldSecretStateOf, type Refusal } from '../state/parts/holdings.ts'
 import { heldSecretKey } from '../state/parts/receipt-book.ts'
+import { findSecretUses } from '../state/parts/secret-uses.ts'
 import { findTask } from '../state/parts/task-list.ts'
-import { findSecretUses } from './secret-uses.ts'
 
 interface SecretConsumer {
   /** The task's id, or the node's id if the node reads the secret without a task. */

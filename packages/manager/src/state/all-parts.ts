@@ -1,6 +1,6 @@
 import { absencesStatePart } from './parts/absences.ts'
 import { drainsStatePart } from './parts/drains.ts'
-import { grantsStatePart } from './parts/grant-book.ts'
+import { grantsStatePart } from './parts/grants.ts'
 import { appStatesStatePart } from './parts/host-state.ts'
 import { authorityStatePart } from './parts/identity/authority.ts'
 import { evictionsStatePart } from './parts/identity/evictions.ts'

@@ -1,5 +1,6 @@
 import type { Decider } from '@leastwise/base'
 import type { IncidentResponses } from './incident.ts'
+import type { ReaderDeclaration } from './reach.ts'
 
 /** Describes one kind of event. */
 export type EventKind<Event> =
@@ -21,7 +22,7 @@ export type EventKind<Event> =
 /**
  * One part of the cluster's state. Each part is registered in `all-parts.ts`.
  *
- * @typeParam Cluster - The other state parts that `incidents` reads, by name.
+ * @typeParam Cluster - The other state parts that `incidents` and `readers` read, by name.
  */
 export interface StatePart<State, Command, Event extends { readonly type: string }, Cluster = unknown>
   extends Decider<State, Command, Event> {
@@ -29,6 +30,8 @@ export interface StatePart<State, Command, Event extends { readonly type: string
   readonly history: (state: State) => Iterable<Event>
   /** Every kind of event of this state part. A missing kind causes a compile error. */
   readonly kinds: { readonly [Type in Event['type']]: EventKind<Event & { readonly type: Type }> }
+  /** Who can read a secret because of this state part? `secret explain` lists the answers of all parts. */
+  readonly readers: ReaderDeclaration<State, Cluster>
   /** What a break-in, a restore and the retirement of a manager mean for this state part. */
   readonly incidents: IncidentResponses<State, Command, Cluster>
   /**

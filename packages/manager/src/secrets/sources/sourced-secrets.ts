@@ -2,20 +2,7 @@ import { isDeepStrictEqual } from 'node:util'
 import { ClusterError } from '@leastwise/contract'
 import { inspectSecret, reachOf, type SecretSummary } from '@leastwise/secrets'
 import type { ClusterCommand, ClusterState } from '../../state/cluster-state.ts'
-
-/** The label that holds the source of a secret's value, as `SOURCE:PATH`. */
-const SOURCE_PATH_LABEL = 'leastwise.from'
-/** The label that holds a {@link SourceLease} as JSON. A value without this label does not expire at its source. */
-const LEASE_LABEL = 'leastwise.lease'
-/**
- * The label that holds the id of the task for which the secret was created. The secret is removed when that task ends.
- */
-const TASK_LABEL = 'leastwise.task'
-/**
- * The label that holds a {@link SourceFailure} as JSON. The label is present only while the secret cannot be updated
- * from its source.
- */
-const STALE_LABEL = 'leastwise.stale'
+import { LEASE_LABEL, SOURCE_PATH_LABEL, STALE_LABEL, TASK_LABEL } from '../../state/parts/source-labels.ts'
 
 type SecretLabels = Readonly<Record<string, string>>
 

@@ -82,6 +82,7 @@ export const absencesStatePart: StatePart<Absences, AbsenceCommand, AbsenceEvent
     if (nodes.size > 0) yield { type: 'absences-noted', absences: [...valuesOfMap(nodes)] }
   },
 
+  readers: { none: 'An absent node is a member until it is removed.' },
   incidents: {
     breakIn: { unaffected: 'An absence gives no right.' },
     restore: { unaffected: 'A node that reconnects ends its absence.' },

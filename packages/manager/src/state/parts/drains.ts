@@ -40,6 +40,7 @@ export const drainsStatePart: StatePart<DrainedNodeIds, DrainCommand, DrainEvent
     for (const nodeId of valuesOfMap(drains)) yield { type: 'node-drained', nodeId }
   },
 
+  readers: { none: 'A drained node keeps its grants.' },
   incidents: {
     breakIn: { unaffected: 'A drain gives no right, and the list of nodes shows it.' },
     restore: { unaffected: 'The list of nodes shows the drains.' },

@@ -35,6 +35,7 @@ export const appStatesStatePart: StatePart<AppStates, AppStateCommand, AppStateE
     for (const [name, history] of states) for (const record of history.records()) yield { ...record, name }
   },
 
+  readers: { none: 'The manager gives no access because of the state of its host.' },
   incidents: {
     breakIn: (states, { isManager }) =>
       (isManager ? [...states.keys()] : []).map((name) => ({

@@ -151,6 +151,7 @@ export const issuersStatePart: StatePart<IssuersByManagerId, IssuerCommand, Issu
     }
   },
 
+  readers: { none: 'Each issuer is a manager.' },
   incidents: {
     breakIn: { unaffected: 'The removal of a manager revokes its intermediates.' },
     restore: { unaffected: 'Serial numbers are random, and a manager without an intermediate requests one.' },

@@ -60,6 +60,7 @@ export const labelsStatePart: StatePart<Labels, LabelsSet, LabelsSet> = {
     yield* valuesOfMap(tokens)
   },
 
+  readers: { none: 'Secrets are not granted or restricted by labels.' },
   incidents: {
     breakIn: ({ nodes }, { isManager }) =>
       isManager && nodes.size > 0

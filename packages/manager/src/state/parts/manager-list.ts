@@ -104,6 +104,7 @@ export const managersStatePart: StatePart<ManagersById, ManagerListCommand, Mana
       yield { type: 'manager-announced', nodeId, ...rest, ...(reads === 1 ? {} : { reads }) }
   },
 
+  readers: { none: 'Each listed manager is a member.' },
   incidents: {
     breakIn: { unaffected: 'The removal of a manager removes its entry. The membership covers other managers.' },
     restore: { unaffected: 'Each manager announces itself at its start.' },

@@ -95,6 +95,7 @@ export const networkKeysStatePart: StatePart<NetworkKeyRing | null, NetworkKeysC
           },
         ],
 
+  readers: { none: 'Network keys encrypt no secret.' },
   incidents: {
     breakIn: { unaffected: 'Each eviction causes the replacement of all keys.' },
     restore: { unaffected: 'The keys rotate by themselves, and `minNumber` makes new keys skip the lost numbers.' },

@@ -15,6 +15,7 @@ export const publicationStatePart: StatePart<StoredPublication, PublicationStore
   evolve: (_stored, { publication }) => publication,
   history: (publication) => (publication === null ? [] : [{ type: 'publication-stored', publication }]),
 
+  readers: { none: 'Signed metadata holds no plain value.' },
   incidents: {
     breakIn: { unaffected: 'The publication is public, and nodes verify its signatures.' },
     *restore(stored) {

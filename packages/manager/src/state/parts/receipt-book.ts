@@ -242,6 +242,7 @@ export const receiptsStatePart: StatePart<ReceiptsState, ReceiptCommand, Receipt
     }
   },
 
+  readers: { none: 'Receipts hold no part of a value.' },
   incidents: {
     breakIn: { unaffected: 'Receipts give no right. A hash from an earlier export reveals changes.' },
     restore: { unaffected: 'The numbers must have no gap. A hash from a later export reveals the loss.' },

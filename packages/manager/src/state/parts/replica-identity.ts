@@ -27,6 +27,7 @@ export const replicaIdentityStatePart: StatePart<ReplicaIdentity | null, Replica
 
     history: (identity) => (identity === null ? [] : [{ type: 'replica-identity-set', identity }]),
 
+    readers: { none: 'Replicas are one manager, which is a member.' },
     incidents: {
       breakIn: { unaffected: 'A new unlock key replaces the identity. That step is listed for every locked manager.' },
       restore: { unaffected: 'The restore moves the identity to the key file or to the database.' },

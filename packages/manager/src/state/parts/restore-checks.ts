@@ -24,6 +24,7 @@ export const restoreChecksStatePart: StatePart<RestoreChecks, RestoreCheck, Rest
   decide: (checks, command) => (isCheckedSince(checks, command.subject, command.at) ? [] : [command]),
   evolve: (checks, event) => withEntry(checks, event.subject, event),
   history: (checks) => valuesOfMap(checks),
+  readers: { none: 'A check after a restore gives no access.' },
   incidents: {
     breakIn: { unaffected: 'A check gives no right.' },
     restore: { unaffected: 'A check counts only if it is later than the last restore.' },

@@ -79,6 +79,15 @@ export const sealedStatePart: StatePart<
     for (const secretId of valuesOfMap(sealed)) yield { type: 'secret-sealed', secretId }
   },
 
+  *readers(_sealed, { isSealed }) {
+    if (isSealed)
+      yield {
+        kind: 'operator',
+        id: 'with the zone key',
+        why: 'it is sealed, and the zone key or the rescue key opens it',
+      }
+  },
+
   incidents: {
     *breakIn(sealed, { cluster, ...breakIn }) {
       if (sealed.size > 0) for (const step of listBreakInSteps(sealed, cluster, breakIn)) yield { step }

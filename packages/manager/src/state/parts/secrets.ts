@@ -17,6 +17,9 @@ import { jsonByteLength } from '../stored-size.ts'
 import { findGrantForNode } from './grant-book.ts'
 import { isSealedSecret, type SealedSecretIds } from './sealed-secrets.ts'
 import { findSecretsExposedToNode, type SecretDeliveries } from './secret-exposure.ts'
+import { describeSecretUses } from './secret-uses.ts'
+import { SOURCE_PATH_LABEL } from './source-labels.ts'
+import { findTask } from './task-records.ts'
 
 /** The estimated size of a secret's names, ids and timestamps in a snapshot. */
 const SECRET_OVERHEAD_BYTES = 512
@@ -82,6 +85,16 @@ export const secretsStatePart: StatePart<
 > = {
   ...secretCatalogue,
   history: catalogueHistory,
+  *readers(catalogue, { cluster, secrets }) {
+    for (const { id, what } of secrets)
+      for (const { taskId, nodeId } of inspectSecret(catalogue, id)?.users ?? []) {
+        const uses = describeSecretUses(findTask(cluster.tasks, taskId), id)
+        yield { kind: 'task', id: taskId, nodeId, why: `it has ${what} ${uses}` }
+      }
+    const from = secrets[0].labels[SOURCE_PATH_LABEL]
+    if (from !== undefined)
+      yield { kind: 'source', id: from, why: 'the value comes from there; check who has access to the source' }
+  },
   incidents: {
     *breakIn(secrets, { cluster, nodeId, isManager }) {
       const reached = findSecretsExposedToNode(cluster, nodeId)

@@ -6,6 +6,7 @@ import {
   findService,
   findServiceCopy,
   listServiceCopies,
+  listServicesUsingSecret,
   revisionsOf,
   type ServiceCopyRecord,
   type ServiceDefinition,
@@ -161,6 +162,12 @@ export const servicesStatePart: StatePart<ServiceList, ServiceCommand, ServiceEv
       const { copies: _, ...service } = record
       yield { type: 'service-kept', service, copies: listServiceCopies(record) }
     }
+  },
+
+  *readers(list, { secrets }) {
+    for (const { id: secretId, what } of secrets)
+      for (const id of listServicesUsingSecret(list, secretId))
+        yield { kind: 'service', id, why: `each new copy gets ${what}, on the node where it starts` }
   },
 
   incidents: {

@@ -210,6 +210,7 @@ export const tasksStatePart: StatePart<TaskList, TaskCommand, TaskEvent> = {
     for (const use of listPastIdentities(tasks.pastIdentities)) yield { type: 'past-identity-kept', use }
   },
 
+  readers: { none: 'A task has a secret only by a grant in the catalogue of secrets.' },
   incidents: {
     *breakIn({ living }, { isManager }) {
       if (isManager && living.size > 0)

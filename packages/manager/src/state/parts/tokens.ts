@@ -1,4 +1,5 @@
 import { listTokens, type TokenCommand, type TokenEvent, type TokenRegistry, tokenRegistry } from '@leastwise/tokens'
+import { describeReachOfNewWorker } from '../reach.ts'
 import type { StatePart } from '../state-part.ts'
 import { requiredEventGenerationOfJoin } from './absences.ts'
 
@@ -28,6 +29,12 @@ export const tokensStatePart: StatePart<TokenRegistry, RetireTokensCommand | Tok
   // This state part yields no events for a snapshot. A snapshot stores the whole token registry in the event
   // `tokens-kept`.
   history: () => [],
+  *readers(registry, question) {
+    for (const { id, role, zone } of question.isSealed ? [] : listLiveTokens(registry, question.now)) {
+      const reach = role === 'manager' ? 'can join as a manager' : describeReachOfNewWorker(question, zone)
+      if (reach !== null) yield { kind: 'token', id, why: `its holder ${reach}` }
+    }
+  },
   incidents: {
     breakIn: (registry, { isManager, now }) =>
       (isManager ? listLiveTokens(registry, now) : []).map(({ id, role }) => ({

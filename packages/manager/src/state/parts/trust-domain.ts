@@ -39,6 +39,7 @@ export const trustDomainStatePart: StatePart<ClusterTrustDomain, TrustDomainComm
 
   history: (trustDomain) => (trustDomain === null ? [] : [{ type: 'trust-domain-set', trustDomain }]),
 
+  readers: { none: 'A name gives no access.' },
   incidents: {
     breakIn: { unaffected: 'The name is public and gives no right.' },
     restore: { unaffected: 'A manager with the option sets the name again at its start.' },

@@ -85,6 +85,7 @@ export const volumesStatePart: StatePart<VolumeList, VolumeEvent, VolumeEvent> =
     }
   },
 
+  readers: { none: 'A volume only binds a copy to a node.' },
   incidents: {
     breakIn: (volumes, { nodeId }) =>
       [...valuesOfMap(volumes)]

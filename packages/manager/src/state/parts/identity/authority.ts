@@ -19,6 +19,7 @@ export const listRootsWithKeyInLog = ({ roots, rotation }: FoundedAuthority): re
 export const authorityStatePart: StatePart<AuthorityState, AuthorityCommand, AuthorityEvent> = {
   ...clusterAuthority,
   history: authorityEvents,
+  readers: { none: 'A certificate gives access only to a member or an operator.' },
   incidents: {
     *breakIn(authority, { isManager }) {
       if (!isManager || authority.phase === 'unfounded') return

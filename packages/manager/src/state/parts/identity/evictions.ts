@@ -22,6 +22,7 @@ export const evictionsStatePart: StatePart<
 > = {
   ...evictionBook,
   history: evictionBookEvents,
+  readers: { none: 'An eviction only takes access away.' },
   incidents: {
     breakIn: { unaffected: 'An eviction gives no right, and cannot be taken back.' },
 

@@ -7,6 +7,7 @@ import {
   withoutEntry,
 } from '@leastwise/base'
 import { NODE_LABELS_GENERATION, type NodeLabels } from '@leastwise/contract'
+import { describeReachOfNewWorker } from '../../reach.ts'
 import type { StatePart } from '../../state-part.ts'
 
 export interface JoinRule {
@@ -206,6 +207,14 @@ export const joinRulesStatePart: StatePart<JoinRules, JoinRuleCommand, JoinRuleE
     for (const rule of valuesOfMap(rules)) yield { type: 'join-rule-set', rule }
     for (const node of valuesOfMap(nodes)) yield { type: 'rule-node-joined', node }
     for (const instance of valuesOfMap(instances)) yield { type: 'join-instance-recorded', instance }
+  },
+
+  *readers({ rules }, question) {
+    for (const { name, issuer, zone } of valuesOfMap(rules)) {
+      const reach = describeReachOfNewWorker(question, zone)
+      if (reach !== null)
+        yield { kind: 'join-rule', id: name, why: `the holder of a matching JWT of ${issuer} ${reach}` }
+    }
   },
 
   incidents: {

@@ -1,4 +1,5 @@
 import {
+  listNodes,
   type Membership,
   type MembershipCommand,
   type MembershipEvent,
@@ -6,6 +7,7 @@ import {
   membershipEvents,
   nodeOf,
 } from '@leastwise/identity'
+import { describeTasksOf, reachesTasksOfZone } from '../../reach.ts'
 import type { StatePart } from '../../state-part.ts'
 import { requiredEventGenerationOfJoin } from '../absences.ts'
 import { listNodesCertifiedByManager } from './intermediates.ts'
@@ -14,6 +16,21 @@ import { listNodesCertifiedByManager } from './intermediates.ts'
 export const membershipStatePart: StatePart<Membership, MembershipCommand, MembershipEvent> = {
   ...membership,
   history: membershipEvents,
+  *readers(members, { secrets, isSealed }) {
+    const workers = new Map<string | undefined, number>()
+    for (const { nodeId, role, zone } of listNodes(members))
+      if (role === 'worker') workers.set(zone, (workers.get(zone) ?? 0) + 1)
+      else if (!isSealed)
+        yield { kind: 'manager', id: nodeId, why: 'a manager reads every secret while it is unlocked' }
+    for (const [at, secret] of secrets.entries()) {
+      const why = isSealed
+        ? 'it is sealed, and those with a reader key of its zone can open it'
+        : `${describeTasksOf(secret)} that is started there can get ${at === 0 ? 'it' : secret.what}`
+      for (const [zone, count] of workers)
+        if (reachesTasksOfZone(secret, zone))
+          yield { kind: 'workers', count, ...(zone === undefined ? {} : { zone }), why }
+    }
+  },
   incidents: {
     *breakIn(members, { nodeId, isManager }) {
       const node = nodeOf(members, nodeId)

@@ -14,6 +14,12 @@ const listActiveOperators = (state: Operators) => listOperators(state).filter(({
 export const operatorsStatePart: StatePart<Operators, OperatorCommand, OperatorEvent> = {
   ...operators,
   history: operatorEvents,
+  readers: (state, { isSealed }) =>
+    (isSealed ? [] : listActiveOperators(state)).map(({ name }) => ({
+      kind: 'operator',
+      id: name,
+      why: 'an operator may start a task that prints it',
+    })),
   incidents: {
     // Operators are not removed automatically, because the operator who recovers the cluster may be one of them.
     breakIn: (state, { isManager }) =>

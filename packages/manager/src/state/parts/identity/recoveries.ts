@@ -12,6 +12,7 @@ import type { StatePart } from '../../state-part.ts'
 export const recoveriesStatePart: StatePart<Recoveries, RecoveryCommand, RecoveryEvent> = {
   ...recoveries,
   history: recoveryEvents,
+  readers: { none: 'A node that waits is a member, and is counted with the members.' },
   incidents: {
     // The manager may have approved a node for which it has an expired key. An honest node asks again.
     breakIn: (state, { isManager }) =>

@@ -120,6 +120,7 @@ export const taskKeysStatePart: StatePart<TaskKeys, TaskKeysCommand, TaskKeysEve
     if (sequence > 0) yield { type: 'task-keys-changed', ring: convertKeyRing(ring, copySecretBytes), sequence }
   },
 
+  readers: { none: 'Managers accept no identity of a task.' },
   incidents: {
     *breakIn(keys, { cluster, nodeId, isManager, now }) {
       const isDone = ({ sequence }: TaskKeys): boolean => sequence > keys.sequence

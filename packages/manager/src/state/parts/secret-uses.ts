@@ -1,5 +1,5 @@
 import { filesOf, type Template } from '@leastwise/secrets'
-import type { TaskRecord } from '../state/parts/task-list.ts'
+import type { TaskRecord } from './task-records.ts'
 
 /** The names of the files, templates and environment variables through which a task reads one secret. */
 export interface SecretUses {
@@ -15,4 +15,13 @@ export function findSecretUses(task: TaskRecord | null, secretId: string): Secre
       filesOf(template).some((file) => files.includes(file)) ? name : [],
     )
   return { files, templates: namesIn(task?.templates), variables: namesIn(task?.env) }
+}
+
+export function describeSecretUses(task: TaskRecord | null, secretId: string): string {
+  const { files, templates, variables } = findSecretUses(task, secretId)
+  return [
+    `as file ${files.join(', ') || '-'}`,
+    ...templates.map((name) => `in the template ${name}`),
+    ...variables.map((name) => `in the variable ${name}`),
+  ].join(', ')
 }

@@ -1,0 +1,47 @@
+import type { Grantee, SecretReader } from '@leastwise/contract'
+import type { SecretSummary } from '@leastwise/secrets'
+
+/** A secret that has the value in question. Several secrets have one value if they read the same path of a source. */
+export interface SecretWithValue extends Pick<SecretSummary, 'id' | 'labels' | 'services' | 'zones'> {
+  /** How a reason names the value. */
+  readonly what: string
+  readonly grantees: readonly Grantee[]
+  /** True for another secret that was created for a single task. */
+  readonly isForOneTask: boolean
+}
+
+/** The question who can read a value. `Cluster` names the other state parts that a declaration reads. */
+export interface ReachQuestion<Cluster = unknown> {
+  readonly cluster: Cluster
+  readonly now: number
+  /** The secret that was asked for comes first. */
+  readonly secrets: readonly [SecretWithValue, ...SecretWithValue[]]
+  /** Only a key opens a sealed value. No role, credential or grant is enough. */
+  readonly isSealed: boolean
+}
+
+/** Either those who can read a value because of a state part, or the reason why the state part gives no access. */
+export type ReaderDeclaration<State, Cluster> =
+  | ((state: State, question: ReachQuestion<Cluster>) => Iterable<SecretReader>)
+  | { readonly none: string }
+
+/** Whether a new task on a worker of this zone can get the secret. */
+export const reachesTasksOfZone = ({ zones, isForOneTask }: SecretWithValue, zone: string | undefined): boolean =>
+  !isForOneTask && (zones === undefined || (zone !== undefined && zones.includes(zone)))
+
+/** Names the tasks that can get the secret. */
+export const describeTasksOf = ({ services }: SecretWithValue): string =>
+  services === undefined ? 'a task' : `a task of service ${services.join(' or ')}`
+
+/** Says how somebody who may join this zone gets the value. Returns null if such a worker cannot get it. */
+export function describeReachOfNewWorker(
+  { secrets, isSealed }: ReachQuestion,
+  zone: string | undefined,
+): string | null {
+  if (isSealed) return null
+  const join = `can join ${zone === undefined ? 'without a zone' : `zone ${zone}`}`
+  const granted = secrets.find(({ grantees }) => zone !== undefined && grantees.some((to) => to.zone === zone))
+  if (granted !== undefined) return `${join}, and read ${granted.what} by the zone's grant`
+  const allowed = secrets.find((secret) => reachesTasksOfZone(secret, zone))
+  return allowed === undefined ? null : `${join}, and get ${describeTasksOf(allowed)} with ${allowed.what}`
+}
