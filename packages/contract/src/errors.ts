@@ -17,7 +17,7 @@ export const CLUSTER_ERROR_CODES = [
   'ALREADY_FOUNDED',
   // Autolock is on already. Cause: It was switched on twice. Remedy: `autolock rotate` makes a new unlock key.
   'ALREADY_LOCKED',
-  // A manager or worker runs with this data directory already. Cause: It was started twice. Remedy: Stop the other one, use another directory, or [wait for it or share the node](../operations/processes.md).
+  // A manager or worker runs with this data directory already. Cause: It was started twice. Remedy: Stop the other one, use another directory, or [wait for it or share the node](../operations/data-directories.md).
   'ALREADY_RUNNING',
   // The command may have taken effect, but its answer was lost. Cause: The manager ended, or standard output cannot be
   // written. Remedy: Check whether it took effect before you repeat it.
