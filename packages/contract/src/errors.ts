@@ -20,7 +20,8 @@ export const CLUSTER_ERROR_CODES = [
   // A manager or worker runs with this data directory already. Cause: It was started twice. Remedy: Stop the other one, use another directory, or [wait for it or share the node](../operations/data-directories.md).
   'ALREADY_RUNNING',
   // The command may have taken effect, but its answer was lost. Cause: The manager ended, or standard output cannot be
-  // written. Remedy: Check whether it took effect before you repeat it.
+  // written. Or the manager has reached its limit of open files: each local call and each local wait uses one. Remedy:
+  // Check whether it took effect before you repeat it.
   'ANSWER_LOST',
   // The clock of this machine is years behind. Cause: The clock has no battery. Remedy: Set the clock, then create the
   // cluster.
@@ -99,7 +100,8 @@ export const CLUSTER_ERROR_CODES = [
   // The manager is locked. Cause: It was restarted with autolock on. Remedy: Run `leastwise unlock`.
   'LOCKED',
   // No manager runs with this data directory, or the program has closed the manager. Cause: The manager was not
-  // started, or `--data` is wrong. Remedy: Start the manager, or correct `--data`.
+  // started, or `--data` is wrong. At a URL, the proxy may not reach the server. Remedy: Start the manager, or correct
+  // `--data`.
   'MANAGER_NOT_RUNNING',
   // A manager of the cluster runs a release that cannot read this change. Cause: Not all managers are updated. Remedy:
   // Update the manager that the message names, or remove it.
@@ -111,8 +113,8 @@ export const CLUSTER_ERROR_CODES = [
   // This manager was made a worker. Cause: An operator ran `node demote`. Remedy: Remove the node with `node rm`, erase
   // its data directory, and let it join again.
   'NODE_DEMOTED',
-  // The node has 50,000 tasks. Cause: A program starts tasks and never removes them. Remedy: Remove some tasks, or
-  // choose another node.
+  // The node has 50,000 tasks, or would read more than 500 granted secrets. Cause: A program starts tasks and never
+  // removes them. Remedy: Remove some tasks, or choose another node. Give `secrets.env` a longer prefix.
   'NODE_FULL',
   // The program has closed the node. Cause: The node was used after `close`. Remedy: Open the node again.
   'NODE_CLOSED',
@@ -188,7 +190,8 @@ export const CLUSTER_ERROR_CODES = [
   // Remedy: Repeat the restore. To found a new cluster instead, use an empty directory.
   'RESTORE_UNFINISHED',
   // The operation needs the root key, which this manager does not have. Cause: An external CA, an HSM or another
-  // manager has the key. Remedy: Run the operation where the key is.
+  // manager has the key. Or the HSM token lacks the key of this cluster's root. Remedy: Run the operation where the key
+  // is.
   'ROOT_KEY_OUTSIDE',
   // The log has a root that no trusted root has signed. Cause: Someone without the root key has written to the log.
   // Remedy: Find out who can write to the log, and restore a backup.
@@ -211,7 +214,8 @@ export const CLUSTER_ERROR_CODES = [
   // The path of the data directory is too long for a socket. Cause: The directory is deeply nested. Remedy: Use a shorter path.
   'SOCKET_PATH_TOO_LONG',
   // A source of secrets outside the cluster gave no value. The message says why. Cause: The source does not answer or
-  // is sealed, or another service has the source's address. Remedy: Look at this source. Tasks keep their values.
+  // is sealed, or another service has the source's address. Or Vault's mount is of version 1, the field is not a
+  // string, or the manager was started without the source. Remedy: Look at this source. Tasks keep their values.
   'SOURCE_FAILED',
   // The manager has not opened its state yet. Cause: The command came too early. Remedy: Try again in a moment.
   'STARTING',
@@ -221,11 +225,12 @@ export const CLUSTER_ERROR_CODES = [
   'STATE_NOT_KEPT',
   // Your application's states in a manager, or the state of a journal, would take more than 256 MiB. Cause: No event
   // removes data from a state, or a state holds a value that is not plain data. Remedy: Commit events that remove data.
+  // Only those are accepted.
   'STATE_TOO_LARGE',
   // A higher version of your decider has written this state. Cause: An upgrade is under way, or the program was
   // downgraded. Remedy: Use a manager that runs the new version, or update this program.
   'STATE_TOO_NEW',
-  // `evolve` or `migrate` fails on the stored data. `cause` has the error. Cause: The decider was changed, or release 0.2 stored an event that it cannot apply. Remedy: Correct the function, or give `recover`. See [own state](../guides/own-state.md#repair-a-state).
+  // `evolve` or `migrate` fails on the stored data. `cause` has the error. Cause: The decider was changed, or release 0.2 stored an event that it cannot apply. Remedy: Correct the function, or give `recover`. See [own state](../reference/own-state.md#repair-a-state).
   'STATE_UNREADABLE',
   // The command or files of the task are wrong, or the task has ended. Cause: The command is missing, or two files have the same name. Remedy: Do what the message says.
   'TASK_INVALID',
@@ -238,8 +243,9 @@ export const CLUSTER_ERROR_CODES = [
   // the log. Remedy: Try again in a moment.
   'TASK_KEYS_WITHDRAWN',
   // The operators have not signed the task, or have not allowed its secrets. The message says why. Cause: The task is
-  // not signed, the task differs from the signed definition, or the metadata has expired. Remedy: Check and run the
-  // command line in the message, or run `leastwise trust renew`. See [content trust](../guides/content-trust.md).
+  // not signed, the task differs from the signed definition, or the metadata has expired. Or it is signed for another
+  // zone, or with `--secret` in place of `--sealed`. Remedy: Check and run the command line in the message, or run
+  // `leastwise trust renew`. See [content trust](../guides/content-trust.md).
   'TASK_UNTRUSTED',
   // The managers will never accept the identity of this node again, and the node could not join anew. Cause: The node's
   // disk or the cluster was restored from an older copy, or a copy of the node has renewed the certificate. Remedy:
@@ -265,7 +271,8 @@ export const CLUSTER_ERROR_CODES = [
   // This operating system or runtime does not support the operation. Cause: A task starts a program on Windows, or the
   // runtime lacks or forbids a part of Node. Remedy: The message names the limit; use Node on Linux.
   'UNSUPPORTED_SYSTEM',
-  // The command line is wrong. Cause: An option is missing or unknown. Remedy: Run `leastwise help COMMAND`.
+  // The command line is wrong. Cause: An option is missing or unknown. Or the token file or identity file of a source
+  // is missing, or every user can read it. Remedy: Run `leastwise help COMMAND`.
   'USAGE',
 ] as const
 

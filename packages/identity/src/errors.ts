@@ -36,14 +36,15 @@ export const IDENTITY_ERROR_CODES = [
   // The trust bundle has more than 65,536 bytes or 16 roots. Cause: Old roots were never removed. Remedy: Send only the
   // roots that are in use.
   'TRUST_BUNDLE_TOO_LARGE',
-  // A certificate in the trust bundle is not a root that is valid today. Cause: It is an intermediate, it has
-  // expired, or a clock is wrong. Remedy: Check the clock. If it is right, remove the certificate from the bundle.
+  // A certificate in the trust bundle is not a root that is valid today. Cause: It is an intermediate, it has expired,
+  // or a clock is wrong. The clock may have been ahead when the root was made. Remedy: Check the clock. If it is right,
+  // remove the certificate from the bundle.
   'TRUST_BUNDLE_ROOT_INVALID',
   // The private key does not belong to the CA certificate. Cause: Files of two CAs were mixed. Remedy: Use the key and
   // the certificate that were created together.
   'AUTHORITY_KEY_MISMATCH',
-  // The certificate cannot issue other certificates. Cause: The certificate of a node was passed. Remedy: Use a CA
-  // certificate with a subject key identifier.
+  // The certificate cannot issue other certificates. Cause: The certificate of a node was passed. Or `openCa` got an
+  // intermediate. Remedy: Use a CA certificate with a subject key identifier.
   'AUTHORITY_UNFIT',
   // The intermediates do not lead from the CA certificate to its root. Cause: Their order is wrong, or the chain is too
   // long. Remedy: Begin with the CA certificate itself or its cross-signed copy, followed by its issuer.
@@ -70,7 +71,7 @@ export const IDENTITY_ERROR_CODES = [
   // Remedy: Configure the peer with the chain that was issued to it.
   'PEER_CHAIN_INVALID',
   // The peer's certificate does not chain to a trusted root. Cause: The peer belongs to another cluster, or another
-  // server answers in its place. Remedy: Check the address, or join this cluster.
+  // server answers in its place. Or a proxy ends TLS. Remedy: Check the address, or join this cluster.
   'PEER_UNTRUSTED',
   // An issuer in the peer's chain is not a valid CA at this time. Cause: An intermediate has expired, or the chain is
   // too long. Remedy: Renew the issuer, and let the peer present its current chain.
@@ -97,7 +98,8 @@ export const IDENTITY_ERROR_CODES = [
   // The peer's certificate has expired. Cause: The node was off or could not renew it, or a clock is wrong. Remedy:
   // Compare the clocks. Start the node, and approve it with `leastwise node approve`.
   'PEER_EXPIRED',
-  // The peer is a node of another cluster. Cause: The address is wrong. Remedy: Check the address.
+  // The peer is a node of another cluster. Cause: The address is wrong. Or `ca.sign` got a result of `peerOf` for
+  // another CA. Remedy: Check the address.
   'PEER_WRONG_CLUSTER',
   // The peer's role does not allow this call, or differs from its current role in the cluster. Cause: A worker made a
   // call that only managers may make, or the node's role was changed. Remedy: Call from a node with the right role.
@@ -117,12 +119,13 @@ export const IDENTITY_ERROR_CODES = [
   // The connection ended before its peer was admitted. Cause: The peer left, or was refused. Remedy: Check why the peer
   // was refused.
   'PEER_DISCONNECTED',
-  // A cluster already exists here. Cause: A cluster was created twice with the same state. Remedy: Use another
-  // directory or log.
+  // A cluster already exists here. Cause: A cluster was created twice with the same state. Or the directory of `openCa`
+  // holds another root. Remedy: Use another directory or log.
   'CLUSTER_EXISTS',
   // No cluster exists here yet. Cause: The directory is wrong. Remedy: Create the cluster first.
   'CLUSTER_MISSING',
-  // Another node has this id. Cause: The application used an id twice. Remedy: Admit the node with a new id.
+  // Another node has this id. Cause: The application used an id twice. Or `ca.sign` got another role than the node has.
+  // Remedy: Admit the node with a new id. Change a role with `setRole`.
   'NODE_EXISTS',
   // No node has this id. Cause: A typing error, or the node never joined. Remedy: List the nodes.
   'NODE_UNKNOWN',
@@ -209,10 +212,11 @@ export const IDENTITY_ERROR_CODES = [
   // A later release wrote the key file. Cause: This machine was downgraded to an older release. Remedy: Use the later
   // release.
   'KEY_FILE_UNSUPPORTED_VERSION',
-  // The key file is locked, and no unlock key was given. Cause: Autolock is on. Remedy: Give the unlock key.
+  // The key file is locked, and no unlock key was given. Cause: Autolock is on. Remedy: Give the unlock key. For
+  // signing keys, give `--passphrase-file`.
   'KEY_FILE_LOCKED',
   // The unlock key does not open the key file. Cause: It is an older unlock key, or the file was replaced. Remedy: Use
-  // the unlock key that was printed last.
+  // the unlock key that was printed last. For signing keys, check `--passphrase-file`.
   'KEY_FILE_WRONG_KEY',
   // Other users may read or replace the key file. Cause: Wrong owner or permissions, or a symbolic link. Remedy: Do
   // what the message says. If others could read the file, replace the key.
@@ -239,7 +243,8 @@ export const IDENTITY_ERROR_CODES = [
   // fault of its database or signer. Remedy: Try again later.
   'EXTERNAL_CA_BUSY',
   // The server that answers is not the external CA of this URL. Cause: The trusted roots for it are wrong, or another
-  // server answers in its place. Remedy: Check the URL and the roots of its TLS certificate.
+  // server answers in its place. Remedy: Check the URL and the roots of its TLS certificate. A manager takes them from
+  // `--external-ca-server-root`.
   'EXTERNAL_CA_UNTRUSTED',
   // The external CA refuses the request or the client certificate. Cause: The token key or the path is wrong, or its
   // profile requires a token. Remedy: See the status and the code in the message.
@@ -366,7 +371,7 @@ export const IDENTITY_ERROR_CODES = [
   // the path of the library that came with the HSM.
   'HSM_LIBRARY_INVALID',
   // The HSM has no such token, or has several. Cause: It is unplugged, or two have the same label. Remedy: Plug it in,
-  // or give its serial number.
+  // or give its serial number. With SoftHSM, check `SOFTHSM2_CONF`.
   'HSM_TOKEN_ABSENT',
   // This process has opened the token already. Cause: It was opened twice. Remedy: Share the token that was opened
   // first.
@@ -396,8 +401,8 @@ export const IDENTITY_ERROR_CODES = [
   // An unlock key was given, but the state is not locked. Cause: The state was created without a key, or its file was
   // replaced. Remedy: If you created it without a key, open it without one and call `lock`.
   'NOT_LOCKED',
-  // The state file fails its integrity check. Cause: The disk is damaged, or the file was edited. Remedy: Restore the
-  // file from a backup.
+  // The state file fails its integrity check. Cause: The disk is damaged, or the file was edited. Or a record of the
+  // `store` was changed or removed. Remedy: Restore the file or the store from a backup.
   'STATE_FILE_DAMAGED',
   // A call of the host's `store` has failed, or has a wrong result. Cause: The database is unreachable, or the store
   // has a fault. Remedy: Read `cause`, and try again. The change may have been stored.
@@ -440,10 +445,11 @@ export const IDENTITY_ERROR_CODES = [
   // answers in its place. Remedy: Check the address. If it is right, suspect the network.
   'CA_DIGEST_MISMATCH',
   // The machine's certificate has expired, and the renewal has failed. Cause: The machine was off for too long, or its
-  // clock is wrong. Remedy: Check the clock. Otherwise remove the directory, and join with a new token.
+  // clock is wrong. Remedy: Check the clock. Otherwise open the identity with a new token.
   'IDENTITY_EXPIRED',
   // The identity in the directory was issued by another CA than the one that the token or the trust bundle names.
-  // Cause: The CA was created anew. Remedy: Remove the directory to join the new CA.
+  // Cause: The CA was created anew. Remedy: If the former CA has lost its state, restore it. Otherwise remove the
+  // directory to join the new CA.
   'IDENTITY_OF_ANOTHER_CA',
   // The server is another node than the client asked for. Cause: The address now belongs to another machine. Remedy:
   // Check the address.

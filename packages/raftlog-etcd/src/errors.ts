@@ -6,9 +6,9 @@ export const ETCD_LOG_ERROR_CODES = [
   // Remedy: **etcd:** check that most members run. **PostgreSQL:** check the address, and that the primary and its
   // synchronous standby run. Then try again.
   'ETCD_UNREACHABLE',
-  // The login to the store failed. Cause: A wrong password, root certificate or name, or an expired certificate.
-  // Remedy: **etcd:** check the roots, names and certificates on both sides. **PostgreSQL:** check the user, the
-  // password, `sslmode` and `pg_hba.conf`.
+  // The login to the store failed. Cause: A wrong password, root certificate or name, or an expired certificate. If the
+  // certificates of etcd name another host, `--etcd-name` is missing. Remedy: **etcd:** check the roots, names and
+  // certificates on both sides. **PostgreSQL:** check the user, the password, `sslmode` and `pg_hba.conf`.
   'ETCD_UNTRUSTED',
   // The store refused the request. Nothing was changed. Cause: Missing rights, a read-only database, or a limit of the
   // store. Remedy: **etcd:** read its log, and check the manager's role. **PostgreSQL:** the message has the server's

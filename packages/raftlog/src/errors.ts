@@ -1,21 +1,22 @@
 /** All error codes of this package. `docs/reference/errors.md` explains each one. */
 export const RAFT_LOG_ERROR_CODES = [
-  // The log or its keys were not found. Cause: The directory is wrong. Remedy: Give the right directory, or create the
-  // log first.
+  // The log or its keys were not found. Cause: The directory is wrong, or its files were removed, perhaps while the log
+  // was open. Remedy: Give the right directory, or create the log first. Or restore the whole directory.
   'LOG_MISSING',
   // The directory already holds a log. Cause: The log was created twice. Remedy: Open the log, or choose another
   // directory.
   'LOG_EXISTS',
   // Another process has the log open. Cause: Two managers use one directory, perhaps in two containers. Remedy: Stop
-  // the other one. If the message names a container that has ended, remove the file `LOCK`.
+  // the other one. If the message names a container that has ended, remove the file `LOCK`. A journal can wait with
+  // `waitForDirectoryMs`.
   'LOG_BUSY',
   // The log has stopped, because a write failed. Cause: A fault of the disk. Remedy: Check the disk, then open the log
   // again.
   'LOG_FAILED',
   // The log is closed. Cause: A method was called after `close`. Remedy: Open the log again.
   'LOG_CLOSED',
-  // A file belongs to another cluster or log. Cause: Files of two directories were mixed. Remedy: Give the directory of
-  // this log.
+  // A file belongs to another cluster or log. Cause: Files of two directories were mixed. Or a journal was opened in
+  // the directory of a Raft storage. Remedy: Give the directory of this log.
   'LOG_FOREIGN',
   // Entries of the log are missing. Cause: They were replaced by a snapshot, or a file is gone. Remedy: Load the
   // snapshot. If a file is gone, restore a backup.
@@ -33,7 +34,7 @@ export const RAFT_LOG_ERROR_CODES = [
   // release.
   'RECORD_UNSUPPORTED_VERSION',
   // The key file does not have the data key of the log. Cause: The key file was replaced by an older copy. Remedy:
-  // Restore the key file that belongs to the log.
+  // Restore the key file that belongs to the log. For a journal, remove the directory and restore the backup again.
   'RECORD_UNKNOWN_KEY',
   // The keys of the log are locked, and no unlock key was given. Cause: Autolock is on. Remedy: Give the unlock key.
   'KEYS_LOCKED',
@@ -50,7 +51,8 @@ export const RAFT_LOG_ERROR_CODES = [
   // then open the log again.
   'DISK_FULL',
   // Other users can write to the directory, or read the key file. Cause: Wrong owner or permissions, or a symbolic
-  // link. Remedy: Use mode 0700 for the directory, and 0600 for the key file.
+  // link. Remedy: Use mode 0700 for the directory, and 0600 for the key file. After a copy without modes, run `chmod -R
+  // go= DIRECTORY`.
   'DIRECTORY_UNSAFE',
   // The directory is missing, or this process has no access to it. Cause: Missing permissions, a read-only file system,
   // or a missing parent directory. Remedy: Give the process access, or create the parent directory.
@@ -129,8 +131,8 @@ export const RAFT_LOG_ERROR_CODES = [
   // A stored event or state has an unknown form. Cause: A later release wrote the journal, or the bytes are not from
   // `encodeEvent`. Remedy: Use the release that wrote them.
   'JOURNAL_UNREADABLE',
-  // An unlock key was given for a journal that is not locked. Cause: The journal was created without a key. Remedy:
-  // Open it without a key, and call `lock`.
+  // An unlock key was given for a journal that is not locked. Cause: The journal was created without a key, or somebody
+  // has replaced it. Remedy: If you created it without a key, open it without one and call `lock`.
   'NOT_LOCKED',
   // The state of a journal would take more than 256 MiB. Cause: No event removes data. Remedy: Append events that
   // remove data.
@@ -139,10 +141,10 @@ export const RAFT_LOG_ERROR_CODES = [
   // program.
   'STATE_TOO_NEW',
   // `evolve` or `migrate` fails on the stored data. `cause` has the error. Cause: The decider was changed. Remedy:
-  // Correct the function, or give `recover`. See [own state](../guides/own-state.md#repair-a-state).
+  // Correct the function, or give `recover`. See [own state](../reference/own-state.md#repair-a-state).
   'STATE_UNREADABLE',
   // The text is not one unlock key. Cause: A part is missing, or the text has several keys. Remedy: Copy the whole key
-  // as it was printed.
+  // as it was printed. Spaces, quotes and line ends around it do no harm.
   'UNLOCK_KEY_MALFORMED',
   // The unlock key has a version other than 1. Cause: A later release made it. Remedy: Use that release.
   'UNLOCK_KEY_UNSUPPORTED_VERSION',

@@ -6,7 +6,8 @@ export const SECRETS_ERROR_CODES = [
   // Remedy: Choose another name.
   'SECRET_NAME_INVALID',
   // The value is empty, or has more than 511,999 bytes. Cause: The input was empty, or is a whole archive. Remedy:
-  // Encrypt large data and store it elsewhere, with only its key as the secret.
+  // Encrypt large data and store it elsewhere, with only its key as the secret. An import skips empty values with
+  // `skipEmpty`.
   'SECRET_VALUE_SIZE',
   // There are too many labels, or one is too long or not plain text. Cause: There are more than 64, or one has control
   // characters. Remedy: Shorten them.
@@ -15,7 +16,8 @@ export const SECRETS_ERROR_CODES = [
   // created again in order to change its value. Remedy: Update the secret.
   'SECRET_EXISTS',
   // No secret has this id, or this node does not have its value. Cause: The secret was removed, or has not reached the
-  // node yet. Remedy: List the secrets.
+  // node yet. Or a source has no such path, field, file or mount, or the newest version in Vault was deleted. Remedy:
+  // List the secrets.
   'SECRET_UNKNOWN',
   // The labels have changed since they were read. Cause: Two operators work at the same time. Remedy: Inspect the
   // secret, then update it again.
@@ -32,7 +34,8 @@ export const SECRETS_ERROR_CODES = [
   // removes or replaces the secret too early. Remedy: End these tasks, and revoke the secret's grants.
   'SECRET_IN_USE',
   // The task or the node may not read this secret. Cause: The secret is missing in the list of the task, is not granted
-  // to the node, or does not exist. Remedy: Add it to the task, or run `secret grant`.
+  // to the node, or does not exist. Or the token for Vault has ended, or its policy forbids the path. Remedy: Add it to
+  // the task, or run `secret grant`.
   'SECRET_NOT_GRANTED',
   // The value was erased from the memory of this process. Cause: A `Secret` was used after it was disposed. Remedy:
   // Read it again from its source.
@@ -50,7 +53,7 @@ export const SECRETS_ERROR_CODES = [
   // Remedy: Use the id that the cluster gave.
   'ID_INVALID',
   // The file name, mode or owner for a secret of the task is wrong. Cause: A path in place of a file name, or a mode
-  // above 0777. Remedy: Do what the message says.
+  // above 0777. Or there are too many files. Remedy: Do what the message says.
   'REFERENCE_INVALID',
   // Two secrets of the task would be files with the same name. Cause: They have the same target. Remedy: Give each
   // secret a different target.
@@ -68,7 +71,8 @@ export const SECRETS_ERROR_CODES = [
   // `withdraw`.
   'TASK_DELIVERED',
   // The files of the task were removed before their delivery had finished. Cause: The task was removed while it
-  // started. Remedy: None is needed. Deliver the files again if the task is still wanted.
+  // started. Or `update` of `placeSecrets` was called after `close`. Remedy: None is needed. Deliver the files again if
+  // the task is still wanted.
   'TASK_WITHDRAWN',
   // An earlier message of the assignment stream is missing. Cause: The message was lost. Remedy: Open the stream again.
   // It begins with a complete set.
@@ -85,11 +89,12 @@ export const SECRETS_ERROR_CODES = [
   // Other users can replace the directory for secrets. Cause: It is a symbolic link, or has a wrong owner or wrong
   // permissions. Remedy: Do what the message says.
   'MOUNT_UNSAFE',
-  // The directory for secrets has no room for the files of the task. Cause: The tmpfs is small. Remedy: End tasks, or
-  // enlarge it.
+  // The directory for secrets has no room for the files of the task. Cause: The tmpfs is small. An update needs room
+  // for the former and the new files. Remedy: End tasks, or enlarge it.
   'MOUNT_FULL',
   // An operation in the directory for secrets failed. Cause: A fault of the file system, or another file system is
-  // mounted there. Remedy: Unmount it, or read the error's field `cause`.
+  // mounted there. Or the `tmpfs` of `placeSecrets` is missing or unwritable, or its path is longer than 74 bytes.
+  // Remedy: Unmount it, or read the error's field `cause`.
   'MOUNT_FAILED',
   // The owner or group of a secret file cannot be set. Cause: The worker does not run as root. Remedy: Run it as root,
   // or leave out uid and gid.

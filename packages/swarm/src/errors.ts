@@ -34,8 +34,8 @@ export const SWARM_ERROR_CODES = [
   'JOIN_TOKEN_REJECTED',
   // The manager refused the call, or another service answers there. Cause: The manager's output says why. Remedy: Look at its output, or check the address.
   'MANAGER_REFUSED',
-  // No manager answers. Cause: The address is wrong, the network is cut, or the manager does not run. Remedy: Check
-  // these. A node keeps trying.
+  // No manager answers. Cause: The address is wrong, the network is cut, or the manager does not run. With HTTP 502 or
+  // 503, the proxy does not reach the server. Remedy: Check these. A node keeps trying.
   'MANAGER_UNREACHABLE',
   // The operators have not signed for this manager. Cause: It is new or has another key, the metadata has expired, or
   // an attacker has the key of the CA. Remedy: See `leastwise trust managers` and [content
@@ -85,7 +85,10 @@ export const SWARM_ERROR_CODES = [
   'UNLOCK_KEY_NOT_KEPT',
   // The request reached the manager's URL without its `Upgrade` header. Cause: A proxy does not pass WebSockets on. Remedy: Configure the proxy as in [one port](../guides/one-port.md).
   'UPGRADE_MISSING',
-  // No WebSocket to the manager's URL was opened. The message names the cause. Cause: A proxy answered with an error page, a login or a redirect, the path is wrong, or the HTTPS certificate is not trusted. Remedy: Do what the message says.
+  // No WebSocket to the manager's URL was opened. The message names the cause. Cause: A proxy answered with an error
+  // page, a login or a redirect, the path is wrong, or the HTTPS certificate is not trusted. Remedy: Do what the
+  // message says. For a certificate, add its chain at the proxy, or set `tunnel.ca`. For a public address, pass
+  // `allowPublicAddress`.
   'UPGRADE_REFUSED',
   // The host application failed to apply its tasks, and gave no error code. Cause: A fault in its `applyAssignments`.
   // Remedy: Look at the output of the worker.

@@ -14,8 +14,8 @@ export const TRUST_ERROR_CODES = [
   // The file is not signed by enough of the right keys. Cause: It was changed, or keys were replaced and it was not
   // signed again. Remedy: Sign it with the current keys. If it was not changed on purpose, suspect the source.
   'METADATA_UNSIGNED',
-  // The signed metadata has expired. Cause: It was not renewed, or the source withholds newer metadata. Remedy: Run
-  // `trust renew`, or compare with another source.
+  // The signed metadata has expired. A node then starts no task, and opens no new sealed value. Cause: It was not
+  // renewed, or the source withholds newer metadata. Remedy: Run `trust renew`, or compare with another source.
   'METADATA_EXPIRED',
   // The metadata is older than a version that this node has already seen. Cause: An old copy, or an attack. Remedy: Use
   // another source.
@@ -27,13 +27,14 @@ export const TRUST_ERROR_CODES = [
   // keys without a new delegation. Remedy: Replace the keys of the role, or delegate the name to it.
   'DELEGATION_REFUSED',
   // The source does not answer. Cause: The network is down, or the server answers with an error. Remedy: Read the
-  // error's field `cause`. The metadata that was verified last stays valid until it expires.
+  // error's field `cause`. The metadata that was verified last stays valid until it expires. For a registry or a Notary
+  // server, check the login and the CA.
   'SOURCE_UNREACHABLE',
   // The clock shows an earlier time than at the last refresh. Cause: The clock has no battery, or it was set back.
   // Remedy: Set the clock.
   'CLOCK_SET_BACK',
-  // The file with the trusted root is missing. Cause: It was deleted, or the path is wrong. Remedy: Restore it, or give
-  // the trusted root again manually.
+  // The file with the trusted root is missing. A worker's file is `trust.json` in its data directory. Cause: It was
+  // deleted, or the path is wrong. Remedy: Restore it, or give the trusted root again manually.
   'STATE_LOST',
   // A trusted root is stored here already. Cause: It was set up twice. Remedy: Open the existing one.
   'STATE_EXISTS',
@@ -49,7 +50,8 @@ export const TRUST_ERROR_CODES = [
   // Choose another name.
   'NAME_INVALID',
   // The file is not a public key that can sign, or there are too few different keys. Cause: It is a private key or a
-  // certificate. Remedy: Give PEM public keys of the kinds Ed25519, P-256 or P-384.
+  // certificate. Or a key in a rule for images is unreadable or too weak. Remedy: Give PEM public keys of the kinds
+  // Ed25519, P-256 or P-384.
   'KEY_INVALID',
   // An earlier change is waiting for signatures. Cause: Other operators have not signed it yet. Remedy: Let them sign
   // it with the publisher's `countersign`, or remove it with `discard`.
@@ -61,7 +63,8 @@ export const TRUST_ERROR_CODES = [
   // `trust zone` first.
   'ZONE_UNKNOWN',
   // The reader key cannot be used. Cause: It is damaged or incomplete, was removed, or belongs to another zone or to
-  // other operators. Remedy: Give the whole output of `trust reader add`, and publish the newest metadata.
+  // other operators. Or the node cannot get metadata that lists the key. Remedy: Give the whole output of `trust reader
+  // add`, and publish the newest metadata.
   'READER_KEY_INVALID',
   // A node refuses the value of a sealed secret. Cause: The manager has an older value, the node has older metadata, or
   // the manager has replaced the value. Remedy: Publish the newest metadata, and run `secret seal --again`. If that

@@ -21,8 +21,10 @@ import type { SigningKeys } from './signing-keys.ts'
 // - `snapshot`, `timestamp` | that nothing newer exists | 14 days, or `--fresh` | `trust renew DIR`, also by a timer
 const DAY_MS = 24 * 60 * 60 * 1000
 /** How long what people sign is valid. */
+// Limit (Signed work): lifetime of `root`, `targets` and delegated roles | $ | `METADATA_EXPIRED`
 const SIGNED_BY_PEOPLE_MS = 366 * DAY_MS
 /** How long nodes believe that there is nothing newer. */
+// Limit (Signed work): time between two runs of `trust renew` | $, or `--fresh` | `METADATA_EXPIRED`
 const FRESH_MS = 14 * DAY_MS
 const MIN_FRESH_MS = 60_000
 /** The member of the timestamp that keeps the option `freshMs` for later publications. Nodes ignore it. */
