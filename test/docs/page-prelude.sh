@@ -12,7 +12,7 @@ enter_project() {
 }
 
 # The real npx takes half a second to find the same command.
-npx() { "$@"; }
+npx() { [ "$1" != --no-install ] || shift; "$@"; }
 
 # await COMMAND...: repeats the command until it succeeds.
 await() { until "$@" > /dev/null 2>&1; do sleep 0.05; done; }

@@ -1,0 +1,59 @@
+import { readdirSync, readFileSync } from 'node:fs'
+import { join, resolve } from 'node:path'
+import { describe, expect, it } from 'vitest'
+import { PACKAGES } from '../architecture/repository.ts'
+
+const ROOT = resolve(import.meta.dirname, '../..')
+
+const filesIn = (folder: string): readonly string[] =>
+  readdirSync(join(ROOT, folder), { withFileTypes: true })
+    .filter(({ name }) => name !== 'node_modules' && !name.endsWith('.webp'))
+    .flatMap((entry) => (entry.isDirectory() ? filesIn(join(folder, entry.name)) : join(folder, entry.name)))
+
+/** Each line from which a user may copy a command: in pages, examples and messages. */
+const lines = [
+  ...readdirSync(ROOT).filter((name) => name.endsWith('.md')),
+  ...['docs', 'examples'].flatMap(filesIn),
+  ...PACKAGES.flatMap((name) => [`packages/${name}/README.md`, ...filesIn(`packages/${name}/src`)]),
+].flatMap((file) =>
+  readFileSync(join(ROOT, file), 'utf8')
+    .split('\n')
+    .map((text, index) => ({ text, place: `${file}:${index + 1}` })),
+)
+
+const placesOf = (isUnsafe: (text: string) => boolean): readonly string[] =>
+  lines.filter(({ text }) => isUnsafe(text)).map(({ place }) => place)
+
+/** The project owns no name in the registry, so a stranger could publish under each of them. */
+const installsOurName = (text: string): boolean =>
+  [...text.matchAll(/\b(?:npm|pnpm|yarn|bun) (?:install|i|add|exec|dlx) ([^`#&;]*)/g)]
+    .flatMap(([, operands]) => operands!.split(' '))
+    .some((word) => /^['"]?@?leastwise/.test(word) && !word.includes('.tgz'))
+
+/** Commands whose makers own the package of the same name. `npx` downloads that package if the command is missing. */
+const OWN_PACKAGE = ['esbuild', 'next', 'vitest']
+
+const downloadsCommand = (text: string): boolean =>
+  [...text.matchAll(/\bnpx ([\w@-]+)/g)].some(([, word]) => word !== '--no-install' && !OWN_PACKAGE.includes(word!))
+
+const PRINTS_KEY_TO_FILE =
+  /\b(autolock (on|rotate|new-key)|trust reader add|token (create|rotate))\b[^`;&)]* > (?!\/dev\/null)/
+
+const writesOpenKey = (text: string): boolean => PRINTS_KEY_TO_FILE.test(text) && !text.includes('umask 077')
+
+describe('a command that a user may copy', () => {
+  it('installs Leastwise from a file, and never by its name', () => {
+    expect(['npm install express leastwise', 'yarn add @leastwise/tokens'].every(installsOurName)).toBe(true)
+    expect(placesOf(installsOurName)).toEqual([])
+  })
+
+  it("never lets npx download a stranger's package", () => {
+    expect(['npx leastwise status', 'npx tsc', 'npx -y leastwise'].every(downloadsCommand)).toBe(true)
+    expect(placesOf(downloadsCommand)).toEqual([])
+  })
+
+  it('writes a key or a token only to a file that other users cannot read', () => {
+    expect(writesOpenKey('leastwise autolock on | head -n 1 > unlock-key')).toBe(true)
+    expect(placesOf(writesOpenKey)).toEqual([])
+  })
+})
