@@ -35,8 +35,17 @@ describe('the help of leastwise', () => {
       expect(text).toContain(`leastwise ${step}`)
   })
 
-  it('lists every subcommand, in lines of at most 100 characters', async () => {
+  it('fits on a screen of 80 by 24 with the prompt, and names the first word of every subcommand', async () => {
     const text = await shown('help')
+    expect(text.split('\n').length).toBeLessThanOrEqual(24)
+    for (const line of text.split('\n')) expect(line.length).toBeLessThanOrEqual(80)
+    for (const { name } of JSON.parse(await shown('help', '--json')) as { name: string }[])
+      expect(text).toMatch(new RegExp(`(^ |,) ${name.split(' ')[0]}(  |,|$)`, 'm'))
+    expect(text.indexOf('status')).toBeLessThan(text.indexOf('trust'))
+  })
+
+  it('lists every subcommand with --all, in lines of at most 100 characters', async () => {
+    const text = await shown('help', '--all')
     const names = ['manager', 'worker', 'restore', 'operator request']
     for (const name of [...names, ...listOperatorCommands(COMMAND_PROFILES.leastwise).map((command) => command.name)])
       expect(text).toMatch(new RegExp(`^  ${name}  `, 'm'))

@@ -258,6 +258,10 @@ async function dispatchCommand(
     const count = args[1] === 'reader' ? 3 : 2
     return await runTrustCommand(args.slice(1, count).join(' '), (options) => given(count, options), profile, streams)
   }
+  if (args[0] === 'completion') {
+    const { printCompletion } = await import('./help/completion.ts')
+    return await printCompletion(given(1, {}), streams.stdin, streams.stdout)
+  }
   // Health checks run `status` often, so it does not load the other commands.
   const isOverview = args[0] === overviewCommand.name && !profile.isForScripts
   const all = isOverview ? [overviewCommand] : (await import('./commands/commands.ts')).listOperatorCommands(profile)

@@ -33,6 +33,7 @@ const PACKAGES = {
   openssl: 'openssl',
   pgbouncer: 'pgbouncer',
   psql: 'postgresql-client-15',
+  script: 'bsdutils',
   setpriv: 'util-linux',
   'softhsm2-util': 'softhsm2',
   strace: 'strace',
@@ -40,6 +41,7 @@ const PACKAGES = {
   unshare: 'util-linux',
   'wine-stable': 'wine',
   'wineserver-stable': 'wine',
+  zsh: 'zsh',
 } as const
 
 /** Those that Debian has not; conda-forge has them. */

@@ -4,6 +4,8 @@ import type { OperatorCommand } from '../flags/command.ts'
 import { toHelpRows } from '../flags/flag-table.ts'
 import { tunnelFlags } from '../flags/process-flags.ts'
 import { COMMAND_PROFILES, type CommandProfile } from '../profile.ts'
+import { formatTwoColumns, HELP_LINE_WIDTH, wrapText } from './columns.ts'
+import { formatOverview } from './overview.ts'
 import type { ProcessHelp } from './process-help.ts'
 import { processCommandHelp } from './processes.ts'
 import { unknownCommandError } from './unknown-command.ts'
@@ -20,12 +22,13 @@ Then, in another terminal:
   leastwise task run -- COMMAND       run a command on a worker
   leastwise task logs TASK            read what it prints
 
-leastwise help lists everything, and leastwise help COMMAND explains one.`
+leastwise help lists the commands, and leastwise help COMMAND explains one.`
 
 /** The most frequently used commands. The help lists them first. */
 const EVERYDAY_COMMANDS = ['status', 'task', 'service', 'secret', 'node', 'token'] as const
 
-const MANAGER_OPTION_HELP = [
+/** The options of every command that asks a manager. */
+export const MANAGER_OPTION_HELP = [
   ['--data DIR', 'the manager of this machine with that directory; $LEASTWISE_DATA unless given'],
   ['--manager HOST:PORT', 'a manager elsewhere, or its URL'],
   ['--identity FILE', 'your identity there: a file of operator request and operator issue'],
@@ -38,6 +41,8 @@ const MANAGER_OPTION_HELP = [
 
 /** Additional help text for some commands, shown after the usage and the options. */
 const EXTRA_HELP_BY_COMMAND: Readonly<Record<string, string>> = {
+  completion:
+    'Put this line into ~/.bashrc, or with zsh in place of bash into ~/.zshrc: eval "$(leastwise completion bash)"',
   'secret retire': 'Nothing that is written from now on has it. Backups from before still do.',
   'secret rotate': 'Without a value on standard input, a random one is made.',
   'task run': [
@@ -45,22 +50,6 @@ const EXTRA_HELP_BY_COMMAND: Readonly<Record<string, string>> = {
     'Other workers show it the programs of the system, an empty /tmp, and the directories that they were given with --share DIR.',
     'The task goes on if leastwise is stopped. While its node is away, it waits; leastwise task rm gives it up.',
   ].join(' '),
-}
-
-const HELP_LINE_WIDTH = 100
-
-const wrapText = (text: string, width: number): readonly string[] =>
-  (text.match(new RegExp(`.{1,${width}}(?= |$)`, 'g')) ?? []).map((line) => line.trim())
-
-/** Formats two columns. Long text in the second column is wrapped. */
-function formatTwoColumns(rows: readonly (readonly [string, string])[]): string {
-  const first = Math.max(...rows.map(([name]) => name.length)) + 4
-  return rows
-    .map(([name, text]) => {
-      const lines = wrapText(text, Math.max(HELP_LINE_WIDTH - first, 40))
-      return `  ${name}`.padEnd(first) + lines.join(`\n${' '.repeat(first)}`)
-    })
-    .join('\n')
 }
 
 const formatCommandSummaries = (commands: readonly { readonly name: string; readonly summary: string }[]): string =>
@@ -155,12 +144,13 @@ export function formatHelp(profile: CommandProfile, words: readonly string[]): s
         ...(EXTRA_HELP_BY_COMMAND[each.name] === undefined ? {} : { more: EXTRA_HELP_BY_COMMAND[each.name] }),
       })),
     )
+  if (asked.length === 0 && !words.includes('--all')) return formatOverview(all.map(({ name }) => name))
   if (asked.length === 0)
     return [
       'usage: leastwise COMMAND; leastwise help COMMAND explains one',
-      formatCommandSummaries(processCommandHelp),
-      `The other commands ask a manager:\n${formatTwoColumns(MANAGER_OPTION_HELP)}`,
       formatCommandSummaries(groupByFirstWord(listOperatorCommands(profile))),
+      `The commands above ask a manager:\n${formatTwoColumns(MANAGER_OPTION_HELP)}`,
+      formatCommandSummaries(processCommandHelp),
     ].join('\n\n')
   const one = all.find(({ name }) => name.split(' ').every((word, at) => asked[at] === word))
   if (one !== undefined) return formatCommandHelp(profile, one)

@@ -48,4 +48,10 @@ export const processCommandHelp: readonly ProcessHelp[] = [
     options: toHelpRows([['--identity FILE', 'the new file'], jsonFlagRow]),
   },
   ...trustCommandHelp,
+  {
+    name: 'completion',
+    usage: 'completion bash|zsh',
+    summary: 'print a script with which the shell completes commands and flags',
+    options: [],
+  },
 ]
