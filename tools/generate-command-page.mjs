@@ -7,7 +7,7 @@ const INTRO = `<!-- npm run generate makes this page from the help of the comman
 
 # The command line
 
-\`leastwise\` runs managers and workers, and asks a manager what an operator wants to know or to change. \`leastwise help\` lists everything, and \`leastwise help COMMAND\` explains one command.
+\`leastwise\` runs managers and workers, and asks a manager what an operator wants to know or to change. \`leastwise help\` shows the common commands, \`leastwise help --all\` lists all, and \`leastwise help COMMAND\` explains one. Bash and zsh can [complete](#completion) them.
 
 These options belong to every command that asks a manager:
 
@@ -25,6 +25,8 @@ ${table(
   ],
 )}
 
+A new token or unlock key is alone on standard output, so \`TOKEN=$(leastwise token create worker)\` works. The advice on it goes to standard error.
+
 The exit code is 0 for what was done, 1 for what was refused or has failed, and 2 for a wrong command line. [Errors](errors.md) have codes.
 
 The package also installs \`leastwise-orchestrator\`, the name of the first release, for scripts that use it. It has the same commands, and works on the same data:
@@ -34,6 +36,7 @@ ${table(
   [
     ['first start of a manager', 'says what to do next', 'prints a join token for each role'],
     ['new join tokens', 'for one node, within an hour', 'for any number of nodes, without an end'],
+    ['advice on a new token or unlock key', 'on standard error', 'on standard output'],
     ['`status`', 'the whole cluster', 'one line about the manager'],
     ['times', 'local, to the minute', 'in UTC, exact'],
     ['`node ls`', 'fits 100 columns', 'has serial numbers, too, and cuts no name'],

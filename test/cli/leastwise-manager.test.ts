@@ -20,8 +20,11 @@ it('"leastwise manager" creates a cluster but no join token, and prints the comm
   expect(JSON.parse(await leastwise(['token', 'ls', '--json']))).toEqual([])
 
   const locking = await operate(['autolock', 'on', '--data', data], '', 'leastwise')
-  expect(locking).toMatchObject({ code: 0, stderr: expect.stringMatching(/^leastwise: .* root rotate\n$/) as string })
-  const [unlockKey = ''] = locking.stdout.split('\n')
+  expect(locking).toMatchObject({
+    code: 0,
+    stderr: expect.stringMatching(/^leastwise: .* root rotate\n\nAfter a restart .*\n.* shown\.\n$/) as string,
+  })
+  const unlockKey = locking.stdout.trimEnd()
   expect(unlockKey).toHaveLength(createUnlockKey().length)
   await first.kill('SIGTERM')
   const second = start()

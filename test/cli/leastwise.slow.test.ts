@@ -225,8 +225,10 @@ describe('the leastwise CLI with a running manager', () => {
     expect(await make('create', 'worker', '--uses', '7', '--ttl', '2d')).toMatchObject({ maxUses: 7 })
     const former = await operateFormer(['token', 'create', 'worker', '--data', directory, '--json'])
     expect(answerOf<NewTokenAnswer>(former)).toMatchObject({ maxUses: null, expiresAt: null })
-    const text = await shown('token', 'create', 'worker', '--data', directory)
-    expect(text).toMatch(/^SWMTKN-1-\S+\n\nIt lets one worker join until \d{4}-\d\d-\d\d \d\d:\d\d\./)
+    const { code, stdout, stderr: text } = await leastwise('token', 'create', 'worker', '--data', directory)
+    expect([code, stdout]).toEqual([0, expect.stringMatching(/^SWMTKN-1-\S+\n$/)])
+    expect(text).not.toContain('SWMTKN')
+    expect(text).toMatch(/^\nIt lets one worker join until \d{4}-\d\d-\d\d \d\d:\d\d\./)
     expect(text).toContain(`leastwise worker --data worker --join ${manager.address} --token-file FILE`)
   })
 

@@ -95,7 +95,8 @@ describe.skipIf(missing !== null)(`an operator${missing === null ? '' : ` (skipp
   it('labels are given, shown, filtered and required with the command', async () => {
     const human = async (...args: readonly string[]) =>
       (await operate([...args, '--data', join(directory, 'manager')], '', 'leastwise')).stdout
-    expect(await human('token', 'create', 'worker', '--label', 'b=2', '--label', 'a=1')).toContain('labels a=1,b=2')
+    const flags = ['--label', 'b=2', '--label', 'a=1', '--data', join(directory, 'manager')]
+    expect((await operate(['token', 'create', 'worker', ...flags])).stderr).toContain('labels a=1,b=2')
     expect(await human('token', 'ls')).toMatch(/LABELS\n[^]*a=1,b=2/)
     const task = ['task', 'run', '--node-label', 'disk=ssd', '--', 'true']
     expect(refusalCode(await askForData(task))).toBe('NO_NODE_READY')

@@ -10,8 +10,12 @@ const VARYING: readonly (readonly [RegExp, string])[] = [
   [/(?<=^ID +)[0-9a-z]{8}(?= +[a-z]+ +(-|\d+) )/gm, 'ID'],
 ]
 
+/** `token create` and `autolock on` print this on standard error. Pages leave it out. */
+const ADVICE =
+  /^It lets .+ join .+\n(?:.*\n)+?To end it before: .+|^After a restart the manager .+\nIt is not stored .+/gm
+
 const normalize = (text: string): string =>
-  VARYING.reduce((rest, [pattern, word]) => rest.replaceAll(pattern, word), text)
+  VARYING.reduce((rest, [pattern, word]) => rest.replaceAll(pattern, word), text.replaceAll(ADVICE, ''))
     .split('\n')
     .map((line) => line.trim().replaceAll(/\s+/g, ' '))
     .filter((line) => line !== '')

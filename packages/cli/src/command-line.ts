@@ -172,12 +172,12 @@ async function runOperatorCommand(
     }
     const notice = command.notice?.(escapeAnswerStrings(answer), profile) ?? null
     if (notice !== null) streams.stderr.write(`${profile.command}: ${notice}\n`)
-    const text =
-      show === 'json'
-        ? toTerminalSafeJson(answer, 2)
-        : show(escapeAnswerStrings(answer, pem), createOutputStyle(profile, streams.stdout, isFiltered))
-    if (to === undefined) await printAndFlush(text, streams.stdout)
-    else await printAndFlush(text, streams[to(answer)], '')
+    const style = createOutputStyle(profile, streams.stdout, isFiltered)
+    const text = show === 'json' ? toTerminalSafeJson(answer, 2) : show(escapeAnswerStrings(answer, pem), style)
+    const advice = command.advice?.(escapeAnswerStrings(answer), style) ?? null
+    if (to !== undefined) await printAndFlush(text, streams[to(answer)], '')
+    else await printAndFlush(advice !== null && profile.isForScripts ? `${text}\n\n${advice}` : text, streams.stdout)
+    if (advice !== null && !profile.isForScripts) streams.stderr.write(`\n${advice}\n`)
   }
   const ask = async (): Promise<void> => {
     if ('parts' in call) for await (const part of call.parts(meant)) await tell(part as never)

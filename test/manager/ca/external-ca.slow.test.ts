@@ -163,8 +163,8 @@ describe('a cluster whose root key is held by an external CA', () => {
   )
 
   it("a worker's single-use join token stays usable after the external CA has refused the worker's certificate request", async () => {
-    const made = await operate(['token', 'create', 'worker', '--uses', '1', '--data', manager.data])
-    const token = answerOf(made, (text) => text).split('\n')[0]!
+    const made = await operate(['token', 'create', 'worker', '--uses', '1', '--data', manager.data, '--json'])
+    const { token } = answerOf<{ readonly token: string }>(made)
     ca.mood = 'refusing'
     const words = ['--data', sandbox.path('once'), '--join', manager.address, '--token-file', sandbox.tokenFile(token)]
     expect(refusalCode(await run(['worker', ...words, '--json']))).toBe('MANAGER_REFUSED')

@@ -61,17 +61,23 @@ function formatAutolockNotice(answer: AutolockAnswer, profile: CommandProfile): 
   return lines.length === 0 ? null : lines.join('\n')
 }
 
-function formatAutolock({ autolock, unlockKey, oldKeyStays }: AutolockAnswer, { command }: OutputStyle): string {
-  if (!autolock) return 'autolock is off'
-  const done =
-    unlockKey === undefined
-      ? 'The first key in LEASTWISE_UNLOCK_KEY is now the only one that opens the database. Roll it out alone.\nOlder dumps and backups still open with the old key.'
-      : `${unlockKey}\n\nAfter a restart the manager stays locked until it gets this key (${command} unlock).\nIt is not stored anywhere: keep it safe. This is the only time that it is shown.`
-  if (oldKeyStays === undefined) return done
-  const remedy =
-    unlockKey === undefined ? 'Run the command again.' : 'The manager tries again, and reports it in its events.'
-  return `${done}\n\nThe former keys could not be replaced completely yet (${oldKeyStays}). ${remedy}`
+const formatKeptKeys = ({ oldKeyStays }: AutolockAnswer, remedy: string): string =>
+  oldKeyStays === undefined
+    ? ''
+    : `\n\nThe former keys could not be replaced completely yet (${oldKeyStays}). ${remedy}`
+
+function formatAutolock(answer: AutolockAnswer): string {
+  if (!answer.autolock) return 'autolock is off'
+  return (
+    answer.unlockKey ??
+    `The first key in LEASTWISE_UNLOCK_KEY is now the only one that opens the database. Roll it out alone.\nOlder dumps and backups still open with the old key.${formatKeptKeys(answer, 'Run the command again.')}`
+  )
 }
+
+const describeNewUnlockKey = (answer: AutolockAnswer, { command }: OutputStyle): string | null =>
+  answer.unlockKey === undefined
+    ? null
+    : `After a restart the manager stays locked until it gets this key (${command} unlock).\nIt is not stored anywhere: keep it safe. This is the only time that it is shown.${formatKeptKeys(answer, 'The manager tries again, and reports it in its events.')}`
 
 /** The `status` command of `leastwise-orchestrator`. */
 export const statusCommand: OperatorCommand = defineCommand(readStatus, {
@@ -173,6 +179,7 @@ export const clusterCommands: readonly OperatorCommand[] = [
         : `${made}\n\nThe manager may have taken this unlock key before that: keep it until ca info and a restart show whether it did.`
     },
     show: formatAutolock,
+    advice: describeNewUnlockKey,
   }),
   defineCommand(unlockManager, {
     name: 'unlock',

@@ -36,6 +36,7 @@ export interface CommandDefinition<Input, Answer>
   readonly pem?: readonly (Answer extends unknown ? keyof Answer & string : never)[]
   readonly to?: (answer: Answer) => 'stderr' | 'stdout'
   readonly notice?: (answer: Answer, profile: CommandProfile) => string | null
+  readonly advice?: (answer: Answer, style: OutputStyle) => string | null
   readonly isPrinted?: (answer: Answer, profile: CommandProfile) => boolean
   readonly exitCode?: (answer: Answer) => number
 }

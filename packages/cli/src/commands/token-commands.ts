@@ -11,14 +11,13 @@ import {
 import type { OperatorCommand, OutputStyle } from '../flags/command.ts'
 import { defineCommand } from './define-command.ts'
 
-function formatNewToken(made: NewTokenAnswer, style: OutputStyle): string {
-  if (style.isForScripts) return formatNewTokenForScripts(made, style)
-  const { token, id, role, managers = [], expiresAt, maxUses, zone, removeAfterMs } = made
+function describeNewToken(made: NewTokenAnswer, style: OutputStyle): string {
+  if (style.isForScripts) return describeNewTokenForScripts(made, style)
+  const { id, role, managers = [], expiresAt, maxUses, zone, removeAfterMs } = made
   const nodes = maxUses === 1 ? `one ${role}` : `${maxUses ?? 'any number of'} ${role}s`
   const until = expiresAt === null ? 'it is revoked' : style.instant(expiresAt)
   const [manager = 'HOST:PORT'] = managers
   return [
-    token,
     `It lets ${nodes} join${zone === undefined ? '' : ` zone ${zone}`} until ${until}. Save it now: it is not shown again.`,
     ...(removeAfterMs === undefined ? [] : [`Such a node is removed after ${formatDuration(removeAfterMs)} away.`]),
     ...(made.labels === undefined ? [] : [`Such a node gets the labels ${formatLabels(made.labels)}`]),
@@ -31,8 +30,8 @@ function formatNewToken(made: NewTokenAnswer, style: OutputStyle): string {
   ].join('\n\n')
 }
 
-const formatNewTokenForScripts = (made: NewTokenAnswer, { instant }: OutputStyle): string =>
-  `${made.token}\n\nid ${made.id}, role ${made.role}${made.zone === undefined ? '' : `, zone ${made.zone}`}, valid until ${made.expiresAt === null ? 'revoked or rotated' : instant(made.expiresAt)}, uses ${made.maxUses ?? 'unlimited'}\nThis is the only time that the token is shown.`
+const describeNewTokenForScripts = (made: NewTokenAnswer, { instant }: OutputStyle): string =>
+  `id ${made.id}, role ${made.role}${made.zone === undefined ? '' : `, zone ${made.zone}`}, valid until ${made.expiresAt === null ? 'revoked or rotated' : instant(made.expiresAt)}, uses ${made.maxUses ?? 'unlimited'}\nThis is the only time that the token is shown.`
 
 const hasTokenForTemporaryNodes = (tokens: readonly TokenAnswer[]): boolean =>
   tokens.some((one) => one.removeAfterMs !== undefined)
@@ -41,7 +40,8 @@ export const tokenCommands: readonly OperatorCommand[] = [
   defineCommand(createToken, {
     name: 'token create',
     summary: 'make a join token; it is shown only now',
-    show: formatNewToken,
+    show: ({ token }) => token,
+    advice: describeNewToken,
   }),
   defineCommand(listTokens, {
     name: 'token ls',
@@ -79,7 +79,8 @@ export const tokenCommands: readonly OperatorCommand[] = [
   defineCommand(rotateToken, {
     name: 'token rotate',
     summary: 'make a new token for a role; the older ones end now, or after the overlap',
-    show: formatNewToken,
+    show: ({ token }) => token,
+    advice: describeNewToken,
   }),
   defineCommand(revokeToken, {
     name: 'token revoke',

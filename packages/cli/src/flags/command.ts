@@ -83,6 +83,11 @@ export interface OperatorCommand {
   readonly to?: (answer: never) => 'stderr' | 'stdout'
   /** A note for the user that goes to standard error; null if there is none. */
   readonly notice?: (answer: never, profile: CommandProfile) => string | null
+  /**
+   * What to do with the value that `show` prints. It follows on standard error, so that a script captures only the value.
+   * `leastwise-orchestrator` prints it on standard output.
+   */
+  readonly advice?: (answer: never, style: OutputStyle) => string | null
   /** For a command that waits: the call that shows its progress, and the line for that call's answer. */
   readonly progress?: (given: ParsedArguments) => CommandProgress
   /** Whether this message of a streamed answer is printed. By default every message is printed. */
