@@ -114,8 +114,8 @@ export const trustCommandHelp: readonly ProcessHelp[] = [
   },
   {
     name: 'trust reader add',
-    usage: 'trust reader add DIR ZONE NAME > FILE',
-    summary: 'print a new reader key, with which one machine or a pool opens the sealed secrets of a zone',
+    usage: 'trust reader add DIR ZONE NAME',
+    summary: 'print a new reader key for the sealed secrets of a zone; keep it in a file with mode 0600',
     options: commonTrustOptionHelp,
   },
   {
