@@ -1,6 +1,7 @@
 export { type Agent, type NodePorts, openAgentWithDependencies } from './api/agent.ts'
 export type { NetworkKeys } from './api/network-keys.ts'
 export { openAgent } from './api/open-agent.ts'
+export type { IdentityBundle, ServiceIdentity } from './identities/identity-api.ts'
 export { evictedError } from './joining/evicted-error.ts'
 export type { DeliveryMount, SecretDeliveryLocation } from './secrets/delivery-place.ts'
 export type { SecretEnvOptions } from './secrets/secret-variables.ts'

@@ -67,7 +67,8 @@ export const CLUSTER_ERROR_CODES = [
   // The cluster cannot issue identities for tasks. Cause: The cluster has no trust domain, or no issuer for JWTs.
   // Remedy: Give a manager the options `trustDomain` and `issuer`.
   'IDENTITY_NOT_CONFIGURED',
-  // A worker has asked for an identity that none of its active tasks has. Cause: The task was just removed. Remedy: Nothing.
+  // A node has asked for an identity that it may not have. Cause: The service or the audience is not granted to the
+  // node's zone, or the task was just removed. Remedy: For a service, run `leastwise identity grant`.
   'IDENTITY_NOT_GRANTED',
   // A worker has asked too often for one JWT or certificate. Cause: The keys were rotated many times, or the worker is
   // faulty. Remedy: Nothing. The worker asks again.

@@ -121,6 +121,15 @@ export {
   readStatus,
 } from './operations/health.ts'
 export {
+  createIdentityMethods,
+  grantIdentity,
+  type IdentityGrant,
+  type IdentityGrantAnswer,
+  type IdentityMethods,
+  listIdentityGrants,
+  revokeIdentity,
+} from './operations/identities.ts'
+export {
   createJoinRule,
   createJoinRuleMethods,
   type JoinRuleMethods,

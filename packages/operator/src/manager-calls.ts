@@ -5,6 +5,7 @@ import {
   checkArgument,
   createCaMethods,
   createHealthMethods,
+  createIdentityMethods,
   createJoinRuleMethods,
   createKeyMethods,
   createNodeMethods,
@@ -17,6 +18,7 @@ import {
   createTaskMethods,
   createTokenMethods,
   type HealthMethods,
+  type IdentityMethods,
   type JoinRuleMethods,
   type KeyMethods,
   type NodeMethods,
@@ -49,6 +51,7 @@ export interface ManagerMethods<Where extends Place = 'here'> extends HealthMeth
   readonly nodes: NodeMethods<Where>
   readonly operators: OperatorMethods<Where>
   readonly ca: CaMethods<Where>
+  readonly identities: IdentityMethods<Where>
   readonly oidc: OidcMethods<Where>
   readonly root: RootMethods<Where>
   readonly settings: SettingsMethods<Where>
@@ -89,6 +92,7 @@ export const createManagerMethods = <Where extends Place>(
   nodes: createNodeMethods(caller),
   operators: createOperatorIdentityMethods(caller),
   ca: createCaMethods(caller),
+  identities: createIdentityMethods(caller),
   oidc: createOidcMethods(caller),
   root: createRootMethods(caller),
   settings: createSettingsMethods(caller),

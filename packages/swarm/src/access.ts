@@ -43,6 +43,8 @@ export const ACCESS_TABLE: Readonly<Record<string, Access>> = {
   'leastwise.v1.SecretReports/Ask': ANY_NODE_ACCESS,
   'leastwise.v1.SecretReports/ListGranted': ANY_NODE_ACCESS,
   'leastwise.v1.SecretReports/Report': ANY_NODE_ACCESS,
+  'leastwise.v1.ServiceIdentities/Issue': WORKERS_ONLY,
+  'leastwise.v1.ServiceIdentities/Watch': WORKERS_ONLY,
   'leastwise.v1.TaskIdentities/Issue': WORKERS_ONLY,
 }
 

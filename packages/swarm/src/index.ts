@@ -44,6 +44,7 @@ export type {
   SecretReportState,
   SecretRequest,
 } from './secret-report.ts'
+export type { IdentityUpdate, ServiceIdentityCalls } from './service-identity.ts'
 export type { IssuanceState, ManagerList, ManagerPeer, NetworkKey, SessionUpdate } from './session-update.ts'
 export type {
   AssignedItem,

@@ -25,7 +25,7 @@ async function openSample() {
   await log.append(stored.entries.map((entry) => Buffer.from(entry)))
   const store = await openStore(log)
   const time = { now: stored.now }
-  const issue = createIdentityIssuer({ store, now: () => time.now })
+  const issue = createIdentityIssuer({ store, now: () => time.now, announce: () => undefined })
   const ask = async (node: number, file = 'vault.jwt', csr: Uint8Array = NO_CSR, taskId = 't1') =>
     await issue(idOf(node), { taskId, file, csr })
   return { log, store, time, ask }
@@ -131,7 +131,7 @@ it('stored task identities and their signing keys can be read from the state log
   for (const state of [log, decodeClusterSnapshot(Buffer.from(stored.snapshot))]) {
     expect(findTask(state.tasks, 't1')?.identity).toEqual({ jwt: { 'vault.jwt': 'vault' }, certificate: 'svid.pem' })
     const store = { state: () => state, upToDate: () => Promise.resolve() } as never
-    const issue = createIdentityIssuer({ store, now: Date.now })
+    const issue = createIdentityIssuer({ store, now: Date.now, announce: () => undefined })
     const answer = await issue(idOf(1), { taskId: 't1', file: 'vault.jwt', csr: NO_CSR })
     const keys = JSON.parse(formatOidcDocuments(state)['.well-known/jwks.json']) as { keys: object[] }
     expect(keys.keys).toHaveLength(3)

@@ -10,6 +10,7 @@ import {
 import type { HeldEvictions } from '@leastwise/identity'
 import type { NodeHttp, ServiceTls } from '@leastwise/peer'
 import { SwarmError } from '@leastwise/swarm'
+import type { IdentityBundle, ServiceIdentity } from '../identities/identity-api.ts'
 import { evictedError } from '../joining/evicted-error.ts'
 import type { AgentSecrets } from '../secrets/secrets-api.ts'
 import { type NodeOptions, type OpenCall, validateNodeOptions } from '../settings/node-options.ts'
@@ -36,6 +37,20 @@ export interface Agent extends AsyncDisposable {
   readonly http: NodeHttp
   /** The secrets that are granted to this node or its zone. */
   readonly secrets: AgentSecrets
+  /**
+   * Returns the certificate and the JWTs of a service that is granted to this node's zone. With them, a program logs in
+   * to PostgreSQL, Vault or a cloud without a password.
+   *
+   * @throws `IDENTITY_NOT_GRANTED`, `MANAGER_UNREACHABLE`, `MANAGER_TOO_OLD`
+   */
+  readonly identity: (service: string) => Promise<ServiceIdentity>
+  /**
+   * Returns the keys that verify services and tasks. This needs no grant. Only the first call waits for a manager, which
+   * then sends each change.
+   *
+   * @throws `IDENTITY_NOT_CONFIGURED`, `MANAGER_UNREACHABLE`, `MANAGER_TOO_OLD`
+   */
+  readonly identityBundle: () => Promise<IdentityBundle>
   /**
    * Registers a function that runs tasks. A function with a name runs the tasks that have this name as their `handler`.
    * A function without a name runs the tasks that have only a `spec`. Each name can be registered once, at any time. If
@@ -175,7 +190,7 @@ export async function openAgentWithDependencies(
   })
   // Prevents an unhandled rejection if the caller never awaits `closed`.
   tooEarly.catch(() => undefined)
-  const { credentials, nodeId, evictions, http, secrets, tls } = await Promise.race([joining, tooEarly])
+  const { credentials, nodeId, evictions, http, identities, secrets, tls } = await Promise.race([joining, tooEarly])
   await Promise.race([waitForFirstEvictionList(evictions), tooEarly])
   const { clusterId } = credentials
   const end = async (): Promise<void> => {
@@ -190,6 +205,8 @@ export async function openAgentWithDependencies(
     tls,
     http,
     secrets,
+    identity: identities.identity,
+    identityBundle: identities.bundle,
     run: handlers.add,
     networkKeys: (given = {}) => {
       const { signal: until } = validateOptions('node.networkKeys', given, { signal: 'an AbortSignal?' })

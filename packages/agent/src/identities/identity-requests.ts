@@ -20,6 +20,8 @@ export interface IdentityFileContent {
 
 const JWT_PATTERN = /^[\w-]{1,512}\.([\w-]{1,8192})\.[\w-]{1,2048}$/
 const PEM_LINE_CHARS = 64
+const KEY_BEGIN = '-----BEGIN PRIVATE KEY-----\n'
+const KEY_END = '\n-----END PRIVATE KEY-----\n'
 
 function toIdentityRefusalError(code: string): Error {
   if (code === 'IDENTITY_NOT_GRANTED')
@@ -48,21 +50,43 @@ function isJwtForAudience(audience: string, text: string): boolean {
   }
 }
 
-/** Checks that a certificate has the expected public key, and returns the certificate in canonical PEM. */
-function checkCertificate(text: string, publicKey: Uint8Array): string {
+/** Returns a certificate in canonical PEM; null unless it has the expected public key. */
+function normalizeCertificate(text: string, publicKey: Uint8Array): string | null {
   try {
     const certificate = parseCertificate(text)
-    if (Buffer.compare(certificate.publicKey, publicKey) === 0) return certificate.pem
+    return Buffer.compare(certificate.publicKey, publicKey) === 0 ? certificate.pem : null
   } catch {
-    // The parse error is ignored, because the function throws its own error below.
+    return null
   }
-  throw wrongIdentityAnswerError()
+}
+
+/**
+ * Asks for a JWT, or for a certificate if the audience is null. Each certificate gets a new key, which stays on this
+ * node. Returns null if the answer is something else than was asked for.
+ */
+export async function requestCredential<Answer extends { readonly credential: string }>(
+  audience: string | null,
+  send: (csr: Uint8Array) => Promise<Answer>,
+): Promise<{ readonly answer: Answer; readonly text: string; readonly key: string } | null> {
+  if (audience !== null) {
+    const answer = await send(new Uint8Array())
+    return isJwtForAudience(audience, answer.credential) ? { answer, text: answer.credential, key: '' } : null
+  }
+  const key = createNodeKey()
+  const answer = await send((await createCsr(key)).der)
+  const text = normalizeCertificate(answer.credential, key.publicKey)
+  if (text === null) return null
+  const der = exportPrivateKey(key)
+  const encoded = Buffer.from(der.buffer).toString('base64')
+  der.fill(0)
+  const lines = (encoded.match(new RegExp(`.{1,${PEM_LINE_CHARS}}`, 'g')) ?? []).join('\n')
+  return { answer, text, key: `${KEY_BEGIN}${lines}${KEY_END}` }
 }
 
 const toSecret = (text: string): Secret => new Secret(new TextEncoder().encode(text))
 
 /**
- * Asks the manager once for the content of a file. Each certificate gets a new key, which stays on this node.
+ * Asks the manager once for the content of a file.
  *
  * @param ask - Null if the node has had no session yet.
  * @throws ClusterError `TASK_INVALID` if a retry cannot help.
@@ -79,20 +103,11 @@ export async function requestIdentityFileContent(
     if ('refusal' in answer) throw toIdentityRefusalError(answer.refusal)
     return answer
   }
-  if (audience !== null) {
-    const { credential, keyId } = await send(new Uint8Array())
-    if (!isJwtForAudience(audience, credential)) throw wrongIdentityAnswerError()
-    return { content: toSecret(credential), privateKey: null, keyId, askedAt }
-  }
-  const key = createNodeKey()
-  const { credential, keyId } = await send((await createCsr(key)).der)
-  const certificate = checkCertificate(credential, key.publicKey)
-  const der = exportPrivateKey(key)
-  const encoded = Buffer.from(der.buffer).toString('base64')
-  der.fill(0)
-  const lines = (encoded.match(new RegExp(`.{1,${PEM_LINE_CHARS}}`, 'g')) ?? []).join('\n')
-  const content = toSecret(`${certificate}-----BEGIN PRIVATE KEY-----\n${lines}\n-----END PRIVATE KEY-----\n`)
-  return { content, privateKey: toSecret(lines), keyId, askedAt }
+  const issued = await requestCredential(audience, send)
+  if (issued === null) throw wrongIdentityAnswerError()
+  const { answer, text, key } = issued
+  const privateKey = key === '' ? null : toSecret(key.slice(KEY_BEGIN.length, -KEY_END.length))
+  return { content: toSecret(`${text}${key}`), privateKey, keyId: answer.keyId, askedAt }
 }
 
 export function wipeIdentityFileContent(credential: IdentityFileContent | null): void {

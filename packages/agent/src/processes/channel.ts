@@ -4,7 +4,7 @@ import { MAX_EVICTION_VIEW_BYTES } from '@leastwise/identity'
 
 // The size of a frame header. A frame consists of the length of its JSON (4 bytes), the length of its binary data (4
 // bytes), the JSON, and the binary data. Keys and secrets are sent only in the binary data, because a string cannot be
-// wiped.
+// wiped. The keys and JWTs of services are the exception, because programs get them as strings.
 const FRAME_HEADER_BYTES = 8
 /** The size limit of a frame. The largest message is the one with a list of evictions. */
 const MAX_FRAME_BYTES = MAX_EVICTION_VIEW_BYTES + 1024 * 1024

@@ -5,15 +5,42 @@ import { systemDigest } from '@leastwise/identity/node'
 import type { JoinedNode, NodeSettings } from '../settings/node-settings.ts'
 import { runNode } from '../startup/run-node.ts'
 import { openChannel } from './channel.ts'
-import { type FollowerMessage, type NodeStateUpdate, type Protocol, type SessionHolderMessage } from './messages.ts'
+import {
+  type FollowerMessage,
+  type IdentityAnswer,
+  type IdentityRequest,
+  type NodeStateUpdate,
+  type Protocol,
+  type SecretAnswer,
+  type SecretRequest,
+  type SessionHolderMessage,
+} from './messages.ts'
 import type { NodeMirror } from './node-mirror.ts'
-import { createSecretServer, type SecretServer } from './shared-secrets.ts'
+import { createIdentityServer, isIdentityRequest } from './shared-identities.ts'
+import { createSecretServer } from './shared-secrets.ts'
 
 /**
  * The events that every process of the node emits. All other events are about the manager session and the tasks, and
  * only the process that holds the session emits them.
  */
 const EVENTS_FOR_ALL_PROCESSES: ReadonlySet<NodeAnnouncement['event']> = new Set(['evicted', 'renewed', 'trust-bundle'])
+
+/** Answers the requests of one process for secrets and identities. */
+function createRequestServer(node: JoinedNode, send: (answer: IdentityAnswer | SecretAnswer) => void) {
+  const [secrets, identities] = [createSecretServer(node.secrets, send), createIdentityServer(node.identities, send)]
+  return {
+    take: (request: IdentityRequest | SecretRequest): void => {
+      if (isIdentityRequest(request)) identities.take(request)
+      else secrets.take(request)
+    },
+    close: (): void => {
+      secrets.close()
+      identities.close()
+    },
+  }
+}
+
+type RequestServer = ReturnType<typeof createRequestServer>
 
 /** Sends the state of the node to the `NodeMirror` of this process, and to each of the node's other processes. */
 function createNodeStatePublisher(mirror: NodeMirror, protocol: Protocol, rule: string | null) {
@@ -23,23 +50,23 @@ function createNodeStatePublisher(mirror: NodeMirror, protocol: Protocol, rule: 
   const latest = new Map<NodeStateUpdate['type'], NodeStateUpdate>()
   const receivers = new Set([mirror.take])
   const sockets = new Set<Socket>()
-  let setSecrets = (_secrets: JoinedNode['secrets']): void => undefined
-  const secrets = new Promise<JoinedNode['secrets']>((resolve) => {
-    setSecrets = resolve
+  let setNode = (_node: JoinedNode): void => undefined
+  const joining = new Promise<JoinedNode>((resolve) => {
+    setNode = resolve
   })
   const publish = (message: SessionHolderMessage): void => {
     for (const send of receivers) send(message)
   }
   const accept = (socket: Socket): void => {
-    let server: Promise<SecretServer> | null = null
+    let server: Promise<RequestServer> | null = null
     const send = openChannel<{ sent: SessionHolderMessage; received: FollowerMessage }>(socket, (message) => {
       if (message.type !== 'hello')
         void server?.then(({ take }) => {
           take(message)
         })
       else if (message.protocol === protocol) {
-        server ??= secrets.then((source) => createSecretServer(source, send))
-        for (const each of [{ ...message, rule }, ...latest.values()]) send(each)
+        server ??= joining.then((node) => createRequestServer(node, send))
+        for (const each of [{ ...message, rule, servesIdentities: true }, ...latest.values()]) send(each)
         receivers.add(send)
       } else socket.destroy()
     })
@@ -55,7 +82,7 @@ function createNodeStatePublisher(mirror: NodeMirror, protocol: Protocol, rule: 
   return {
     accept,
     publish,
-    setSecrets,
+    setNode,
     update: (update: NodeStateUpdate): void => {
       latest.set(update.type, update)
       publish(update)
@@ -78,21 +105,26 @@ export async function runAsSessionHolder(
   mirror: NodeMirror,
   protocol: Protocol,
 ): Promise<'evicted' | 'stopped'> {
-  const { accept, publish, update, setSecrets, close } = createNodeStatePublisher(
+  const { accept, publish, update, setNode, close } = createNodeStatePublisher(
     mirror,
     protocol,
     settings.join?.rule ?? null,
   )
-  const own: { server?: SecretServer; onEvictions?: (view: EvictionView) => void } = {}
-  const joined = ({ credentials, evictions, secrets }: JoinedNode): void => {
+  const own: { server?: RequestServer; onEvictions?: (view: EvictionView) => void } = {}
+  const joined = (node: JoinedNode): void => {
+    const { credentials, evictions } = node
     own.onEvictions = (view) => {
       update({ type: 'evictions', view: encodeEvictionView(view, evictions.clusterId, systemDigest) })
     }
-    own.server = createSecretServer(secrets, (answer) => {
-      mirror.take(answer.value === undefined ? answer : { ...answer, value: Uint8Array.from(answer.value) })
+    own.server = createRequestServer(node, (answer) => {
+      mirror.take(
+        answer.type !== 'secret' || answer.value === undefined
+          ? answer
+          : { ...answer, value: Uint8Array.from(answer.value) },
+      )
     })
-    setSecrets(secrets)
-    mirror.connect(own.server.take)
+    setNode(node)
+    mirror.connect(own.server.take, true)
     settings.announce({ event: 'process-role', role: 'holder' })
     update({ type: 'identity', credentials })
     own.onEvictions(evictions.view)

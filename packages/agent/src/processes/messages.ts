@@ -1,6 +1,7 @@
 import type { NodeAnnouncement } from '@leastwise/contract'
 import type { ClockSkew } from '@leastwise/identity'
 import type { NetworkKey, NodeCredentials } from '@leastwise/swarm'
+import type { Credential, CredentialName, IdentityView } from '../identities/identity-source.ts'
 import type { NodeSettings, SignedManagers } from '../settings/node-settings.ts'
 
 /**
@@ -53,17 +54,30 @@ export interface SecretAnswer {
   readonly error?: { readonly name: string; readonly code: string; readonly message: string }
 }
 
+/** `identity-views` has an answer for each view, until `identity-cancel` or an error. */
+export type IdentityRequest =
+  | { readonly type: 'identity-views' | 'identity-cancel'; readonly id: number }
+  | { readonly type: 'identity-obtain'; readonly id: number; readonly name: CredentialName }
+
+export interface IdentityAnswer extends Pick<SecretAnswer, 'error' | 'id'> {
+  readonly type: 'identity-answer'
+  readonly value?: Credential | IdentityView
+}
+
 interface HelloMessage {
   readonly type: 'hello'
   readonly protocol: Protocol
   /** The option `join.rule` of the process that holds the session, or null. Release 0.3 does not send this field. */
   readonly rule?: string | null
+  /** Whether the process that holds the session answers an {@link IdentityRequest}. Release 0.4 does not. */
+  readonly servesIdentities?: boolean
 }
 
 /** A message from the process that holds the node's session to another process of the node. */
 export type SessionHolderMessage =
   | HelloMessage
   | SecretAnswer
+  | IdentityAnswer
   | NodeStateUpdate
   | { readonly type: 'event'; readonly event: NodeAnnouncement }
 
@@ -77,4 +91,4 @@ export type SecretRequest =
   | { readonly type: 'cancel'; readonly id: number }
 
 /** A message from another process of the node to the process that holds the session. */
-export type FollowerMessage = HelloMessage | SecretRequest
+export type FollowerMessage = HelloMessage | IdentityRequest | SecretRequest

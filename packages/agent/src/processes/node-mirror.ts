@@ -13,18 +13,25 @@ import { systemDigest, systemVerifier } from '@leastwise/identity/node'
 import { parseOrigins } from '@leastwise/peer'
 import type { NodeCredentials } from '@leastwise/swarm'
 import { openLastProofUse } from '../directory/last-proof.ts'
+import { createIdentityFeed } from '../identities/identity-feed.ts'
 import { createManagerSyncedClock } from '../peers/manager-time.ts'
 import { createNodeTls, type NodeTls } from '../peers/node-tls.ts'
 import type { NodeSettings, SignedManagers } from '../settings/node-settings.ts'
-import type { SessionHolderMessage } from './messages.ts'
-import { createSecretClient, type SecretClient } from './shared-secrets.ts'
+import type { IdentityRequest, SecretRequest, SessionHolderMessage } from './messages.ts'
+import { createIdentityClient } from './shared-identities.ts'
+import { createSecretClient } from './shared-secrets.ts'
 
 /**
  * One process's copy of the node's state. The holder (the process with the manager session) updates each copy through
  * messages, including the copy in its own process. The copy is kept when another process becomes the holder, so the
  * program's servers and HTTP agents keep working.
  */
-export interface NodeMirror extends Pick<SecretClient, 'connect'> {
+export interface NodeMirror {
+  /** Sets the function that sends requests to the holder. Pass null while no process holds the session. */
+  readonly connect: (
+    send: ((request: IdentityRequest | SecretRequest) => void) | null,
+    servesIdentities?: boolean,
+  ) => void
   readonly take: (message: SessionHolderMessage) => void
   /** Returns the node's id, or null until this process has received the node's identity. */
   readonly nodeId: () => string | null
@@ -70,6 +77,8 @@ export function createNodeMirror(settings: NodeSettings): NodeMirror {
   const closed = createSharedAbortController()
   const evicted = new AbortController()
   const client = createSecretClient(closed.signal, clock)
+  const identities = createIdentityFeed(clock, announce)
+  let identityClient: ReturnType<typeof createIdentityClient> | null = null
   const time = createManagerSyncedClock(clock, closed.signal, acceptStaleEvictions)
   let signed: SignedManagers = { keys: [], expires: 0 }
   const signedChanged = createNotifier()
@@ -94,7 +103,15 @@ export function createNodeMirror(settings: NodeSettings): NodeMirror {
       })
       node = { id: credentials.nodeId, own, takeEvictions: take }
       const nodeId = (): string => node?.id ?? ''
-      settings.joined?.({ credentials, nodeId, evictions, secrets: client.secrets, tls: own.tls, http: own.http })
+      settings.joined?.({
+        credentials,
+        nodeId,
+        evictions,
+        identities,
+        secrets: client.secrets,
+        tls: own.tls,
+        http: own.http,
+      })
     } else if (node.id === credentials.nodeId || node.id === formerId) {
       node.id = credentials.nodeId
       node.own.adopt(credentials)
@@ -103,7 +120,12 @@ export function createNodeMirror(settings: NodeSettings): NodeMirror {
   return {
     nodeId: () => node?.id ?? null,
     evicted: evicted.signal,
-    connect: client.connect,
+    connect: (send, servesIdentities = false) => {
+      client.connect(send)
+      identityClient?.close()
+      identityClient = send && createIdentityClient(servesIdentities ? send : null)
+      identities.connect(identityClient?.source ?? 'connecting')
+    },
     take: (message) => {
       if (closed.signal.aborted || evicted.signal.aborted) return
       if (message.type === 'identity') takeIdentity(message.credentials, message.formerId)
@@ -114,6 +136,7 @@ export function createNodeMirror(settings: NodeSettings): NodeMirror {
       else if (message.type === 'clock') time.measure(message.skew)
       else if (message.type === 'network-keys') settings.onNetworkKeys?.(message.keys)
       else if (message.type === 'secret') client.take(message)
+      else if (message.type === 'identity-answer') identityClient?.take(message)
       else if (message.type === 'signed-managers') {
         signed = message.managers
         signedChanged.notify()
@@ -125,6 +148,7 @@ export function createNodeMirror(settings: NodeSettings): NodeMirror {
     close: (reason) => {
       if (closed.signal.aborted) return
       closed.abort(reason)
+      identities.close(reason)
       node?.own.end(reason)
       node?.own.close()
     },

@@ -87,7 +87,7 @@ async function followSessionHolder(
   const apply = (message: SessionHolderMessage): void => {
     if (message.type === 'hello') {
       announce({ event: 'process-role', role: 'follower' })
-      mirror.connect(send)
+      mirror.connect(send, message.servesIdentities)
     } else mirror.take(message)
   }
   /** A process that is still opening its node holds all messages back until it has checked the identity. */

@@ -69,9 +69,7 @@ export function createSecretServer(secrets: AgentSecrets, send: (answer: SecretA
           value?.fill(0)
         },
         (failure: unknown) => {
-          const isClosing = errorCodeOf(failure) === 'NODE_CLOSED' || errorCodeOf(failure) === 'NODE_EVICTED'
-          const error = { name: asError(failure).name, ...toPublicError(failure) }
-          send({ type: 'secret', id, ...(isClosing ? {} : { error }) })
+          send({ type: 'secret', id, ...serializeError(failure) })
         },
       )
     },
@@ -102,7 +100,13 @@ export interface SecretClient {
 // Limit (Secrets and tasks): wait of `node.secrets.get` for the process with the session | $ | `MANAGER_UNREACHABLE`
 const SESSION_HOLDER_TIMEOUT_MS = 35_000
 
-function deserializeError({ name, code, message }: NonNullable<SecretAnswer['error']>): Error {
+/** Returns null if the node is ending. The request then waits for the next process that holds the session. */
+export function serializeError(failure: unknown): Pick<SecretAnswer, 'error'> | null {
+  const isClosing = errorCodeOf(failure) === 'NODE_CLOSED' || errorCodeOf(failure) === 'NODE_EVICTED'
+  return isClosing ? null : { error: { name: asError(failure).name, ...toPublicError(failure) } }
+}
+
+export function deserializeError({ name, code, message }: NonNullable<SecretAnswer['error']>): Error {
   if (name === 'SecretsError') return new SecretsError(code as SecretsError['code'], message)
   if (name === 'SwarmError') return new SwarmError(code as SwarmError['code'], message)
   return new ClusterError(code as ClusterError['code'], message)

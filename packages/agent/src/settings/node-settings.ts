@@ -14,6 +14,7 @@ import type { NodeHttp, ServiceTls } from '@leastwise/peer'
 import type { NodeTrust } from '@leastwise/peer/node-trust'
 import type { AgentOptions, NodeCredentials } from '@leastwise/swarm'
 import { type LinkOptions, openManagerLink, type TunnelOptions } from '@leastwise/swarm/node'
+import type { IdentityFeed } from '../identities/identity-feed.ts'
 import type { AgentSecrets } from '../secrets/secrets-api.ts'
 import type { HandlerRegistry } from '../tasks/handlers/handler-registry.ts'
 import type { NodePrograms } from '../tasks/program-port.ts'
@@ -30,6 +31,7 @@ export interface JoinedNode {
   readonly tls: ServiceTls
   readonly http: NodeHttp
   readonly secrets: AgentSecrets
+  readonly identities: IdentityFeed
 }
 
 /** The managers that the operators have signed. */

@@ -1,5 +1,6 @@
 import { systemClock } from '@leastwise/base/node'
 import type { NodeCredentials } from '@leastwise/swarm'
+import type { IdentityFeed } from '../identities/identity-feed.ts'
 import type { Member } from '../joining/join-node.ts'
 import { zoneOfNode } from '../secrets/secret-reach.ts'
 import type { NodeSettings } from '../settings/node-settings.ts'
@@ -21,6 +22,7 @@ export async function openExecutor(
   { announce, clock = systemClock, echo, handlers, maxTasks }: NodeSettings,
   { history, policy, reader, storage }: Member,
   { nodeId, certificateChain }: NodeCredentials,
+  identityFeed: IdentityFeed,
 ): Promise<OpenExecutor> {
   const { path } = storage
   const zone = zoneOfNode(certificateChain)
@@ -38,6 +40,7 @@ export async function openExecutor(
     launchSealed,
     zone,
     history,
+    identityFeed,
     echo: echo ?? null,
     announce,
     clock,

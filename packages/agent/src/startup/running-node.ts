@@ -2,6 +2,7 @@ import { systemClock } from '@leastwise/base/node'
 import { ClusterError } from '@leastwise/contract'
 import { parseOrigins, serveIdentityEndpoint } from '@leastwise/peer'
 import type { NodeCredentials } from '@leastwise/swarm'
+import { createIdentityFeed, type IdentityFeed } from '../identities/identity-feed.ts'
 import { evictedError } from '../joining/evicted-error.ts'
 import type { Member } from '../joining/join-node.ts'
 import { createManagerSyncedClock } from '../peers/manager-time.ts'
@@ -18,6 +19,7 @@ export interface RunningNode {
   readonly member: Member
   readonly credentials: () => NodeCredentials
   readonly executor: () => OpenExecutor
+  readonly identities: IdentityFeed
   readonly labels: ReturnType<typeof createAbilityLabels>
   readonly secretReader: ReturnType<typeof createNodeSecretReader>
   readonly time: ReturnType<typeof createManagerSyncedClock>
@@ -40,7 +42,8 @@ export async function openRunningNode(settings: NodeSettings, member: Member, li
   const { evictions, policy, reader } = member
   let { credentials } = member
   const origins = parseOrigins('openNode', settings.origin)
-  let executor = await openExecutor(settings, member, credentials)
+  const identities = createIdentityFeed(clock, announce)
+  let executor = await openExecutor(settings, member, credentials, identities)
   const obstacle = executor.programs?.findObstacle() ?? null
   if (obstacle !== null) announce({ event: 'programs-unavailable', ...obstacle })
   const labels = createAbilityLabels(settings, member.trustRefreshes, () => executor.programs)
@@ -59,6 +62,7 @@ export async function openRunningNode(settings: NodeSettings, member: Member, li
     member,
     credentials: () => credentials,
     executor: () => executor,
+    identities,
     labels,
     secretReader,
     time,
@@ -67,20 +71,22 @@ export async function openRunningNode(settings: NodeSettings, member: Member, li
       const { http, tls } = own
       if (serveAt !== null) endService = await serveIdentityEndpoint(serveAt, { tls, announce })
       const nodeId = (): string => credentials.nodeId
-      settings.joined?.({ credentials, nodeId, evictions, http, secrets: secretReader.secrets, tls })
+      settings.joined?.({ credentials, nodeId, evictions, http, identities, secrets: secretReader.secrets, tls })
     },
     adopt,
     dropIdentity: async () => {
       secretReader.forget()
+      identities.forget()
       await executor.close()
     },
     takeIdentity: async (next) => {
       adopt(next)
-      executor = await openExecutor(settings, member, next)
+      executor = await openExecutor(settings, member, next, identities)
     },
     close: async (end) => {
       const reason = end === 'evicted' ? evictedError(settings) : nodeClosedError()
       own.end(reason)
+      identities.close(reason)
       void secretReader.close(reason)
       endService()
       own.close()

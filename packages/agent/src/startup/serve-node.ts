@@ -13,6 +13,7 @@ import type { Member } from '../joining/join-node.ts'
 import { createRejoiner, rejoinWithToken } from '../joining/rejoin.ts'
 import type { NodeSettings } from '../settings/node-settings.ts'
 import { createRuleJoin } from '../settings/rule-join.ts'
+import { connectIdentitiesToSessions } from './identity-sessions.ts'
 import { runSessions, type SessionsEnd } from './run-sessions.ts'
 import { nodeClosedError, type RunningNode } from './running-node.ts'
 
@@ -101,8 +102,10 @@ export async function serveNode(settings: NodeSettings, node: RunningNode, stop:
 
   /** Whether a node without a join rule has to replace its identity. An evicted one must not. */
   const token = { isNeeded: false }
+  const identityLine = connectIdentitiesToSessions(node.identities, settings.managers.length)
   const onEvent = async (event: AgentEvent): Promise<boolean> => {
     if (event.type === 'renewed' || event.type === 'trust-bundle') node.adopt(event.credentials)
+    identityLine.onEvent(event)
     const announcement = event.type === 'evicted' ? null : toNodeAnnouncement(event)
     if (announcement !== null) announce(announcement)
     if (token.isNeeded) return true
@@ -123,7 +126,7 @@ export async function serveNode(settings: NodeSettings, node: RunningNode, stop:
       credentials: node.credentials(),
       executor: node.executor(),
       description: describeThisNode(secretReader.labels, settings.name),
-      worker: { ...secretReader.wrap(node.executor().worker), labels },
+      worker: { ...secretReader.wrap(node.executor().worker), labels, onIdentityCalls: identityLine.onCalls },
       ...(recoveryKey === null ? {} : { recoveryKey }),
       ...(byRule === null ? { onIdentityLost: () => void (token.isNeeded = true) } : { renewalJwt: byRule.jwt }),
       onFormerRoots: (drain) => {

@@ -3,6 +3,7 @@ import type { CommandProfile } from '../profile.ts'
 import { backupCommands } from './backup-commands.ts'
 import { clusterCommands, statusCommand } from './cluster-commands.ts'
 import { eventCommands } from './event-commands.ts'
+import { identityGrantCommands } from './identity-commands.ts'
 import { joinRuleCommands } from './join-rule-commands.ts'
 import { nodeCommands } from './node-commands.ts'
 import { oidcCommands } from './oidc-commands.ts'
@@ -30,6 +31,7 @@ export const listOperatorCommands = (profile: CommandProfile): readonly Operator
   ...nodeCommands,
   ...identityCommands,
   ...rootCommands,
+  ...identityGrantCommands,
   ...oidcCommands,
   ...recoveryCommands,
   ...secretCommands,

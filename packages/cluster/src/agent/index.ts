@@ -1,1 +1,9 @@
-export { type Agent, type AgentOptions, type AgentTask, type AgentTaskHandler, openAgent } from '@leastwise/agent'
+export {
+  type Agent,
+  type AgentOptions,
+  type AgentTask,
+  type AgentTaskHandler,
+  type IdentityBundle,
+  openAgent,
+  type ServiceIdentity,
+} from '@leastwise/agent'

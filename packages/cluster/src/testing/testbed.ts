@@ -104,9 +104,16 @@ const withIdentityRequestTracking =
   (openLink: NodeConnections['openLink'], { track }: SourceCallTracker): NodeConnections['openLink'] =>
   (address, trust) => {
     const link = openLink(address, trust)
-    const issue = link.taskIdentities?.issue
-    if (issue === undefined) return link
-    return { ...link, taskIdentities: { issue: async (...given) => await track('identity', () => issue(...given)) } }
+    const { taskIdentities: tasks, serviceIdentities: services } = link
+    if (tasks === undefined || services === undefined) return link
+    return {
+      ...link,
+      taskIdentities: { issue: async (...given) => await track('identity', () => tasks.issue(...given)) },
+      serviceIdentities: {
+        ...services,
+        issue: async (...given) => await track('identity', () => services.issue(...given)),
+      },
+    }
   }
 
 /** Closes all managers or nodes, including those that are still opening. */

@@ -103,6 +103,20 @@ export type ManagerAnnouncement =
    */
   | { readonly event: 'task-keys-changed'; readonly keyId: string; readonly all: boolean }
   /**
+   * This manager has issued a certificate with this `serial`, or a JWT with this `jti` and `audience`. `taskId` is absent
+   * for a service that is granted to the node's zone.
+   */
+  | {
+      readonly event: 'identity-issued'
+      readonly nodeId: string
+      readonly spiffeId: string
+      readonly taskId?: string
+      readonly serial?: string
+      readonly jti?: string
+      readonly audience?: string
+      readonly notAfter: number
+    }
+  /**
    * A node remembers changes that the log does not have, so the log is an older copy. Removed nodes and revoked tokens
    * may be valid again: check what you would check after a restore. A malicious worker can cause this event, too.
    */
@@ -325,6 +339,8 @@ export type NodeAnnouncement =
     }
   /** The node could not save that a task has ended. After a restart, the node may not know that the task has ended. */
   | { readonly event: 'task-history-failed'; readonly taskId: string; readonly code: string; readonly message: string }
+  /** The certificate of a service could not be renewed. The node tries again. */
+  | { readonly event: 'identity-delayed'; readonly service: string; readonly code: string; readonly message: string }
   /** A running task has new values of its secrets. */
   | { readonly event: 'secrets-updated'; readonly taskId: string }
   /**

@@ -11,7 +11,10 @@ export { parseSignal } from './secret-signal.ts'
 export { DEFAULT_STOP_GRACE_MS, MAX_STOP_GRACE_MS, stopGracefully } from './stop-grace.ts'
 export {
   type AssignedTaskIdentity,
+  defaultIdentityLifetimeMs,
   type IdentityFile,
+  isAudience,
+  isIdentityLifetime,
   listIdentityFiles,
   longestIdentityLifetimeMs,
   parseAssignedIdentity,

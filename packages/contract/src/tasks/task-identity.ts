@@ -63,6 +63,14 @@ const AUDIENCE_PATTERN = /^(?!certificate$)[!-~]{1,512}$/
 const isWholeNumber = (value: unknown, least: number, most: number): value is number =>
   Number.isInteger(value) && Number(value) >= least && Number(value) <= most
 
+export const isAudience = (text: string): boolean => AUDIENCE_PATTERN.test(text)
+
+export const isIdentityLifetime = (value: unknown): value is number => isWholeNumber(value, MINUTE_MS, MAX_LIFETIME_MS)
+
+/** Returns the default lifetime of a JWT, or of a certificate if the audience is null. */
+export const defaultIdentityLifetimeMs = (audience: string | null): number =>
+  audience === null ? CERTIFICATE_LIFETIME_MS : JWT_LIFETIME_MS
+
 const invalidTaskIdentityError = (problem: string): ClusterError =>
   new ClusterError('TASK_INVALID', `the identity of the task ${problem}`)
 
@@ -83,7 +91,7 @@ export function parseTaskIdentity(given: unknown): TaskIdentity {
   const audiences = Object.entries(jwt as Readonly<Record<string, string>>).sort(([a], [b]) => (a < b ? -1 : 1))
   if (audiences.length > MAX_JWTS_PER_TASK)
     throw invalidTaskIdentityError(`has more than ${MAX_JWTS_PER_TASK} JWTs; leave some out`)
-  if (!audiences.every(([, audience]) => AUDIENCE_PATTERN.test(audience)))
+  if (!audiences.every(([, audience]) => isAudience(audience)))
     throw invalidTaskIdentityError(
       'has an invalid audience; give 1 to 512 ASCII characters without spaces, other than certificate',
     )
@@ -91,7 +99,7 @@ export function parseTaskIdentity(given: unknown): TaskIdentity {
     throw invalidTaskIdentityError("has an invalid certificate; give the name of a file, such as 'svid.pem'")
   if (audiences.length === 0 && certificate === undefined)
     throw invalidTaskIdentityError('has no file; give a JWT or a certificate')
-  if (lifetimeMs !== undefined && !isWholeNumber(lifetimeMs, MINUTE_MS, MAX_LIFETIME_MS))
+  if (lifetimeMs !== undefined && !isIdentityLifetime(lifetimeMs))
     throw invalidTaskIdentityError('has an invalid lifetime; give one minute to one day')
   if (uid !== undefined && !isWholeNumber(uid, 0, MAX_UID))
     throw invalidTaskIdentityError('has an invalid uid; give a user id')

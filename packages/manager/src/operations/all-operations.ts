@@ -3,6 +3,7 @@ import { createCaHandlers } from './ca-operations.ts'
 import { createDispatcher, type OperationDispatcher } from './dispatch.ts'
 import type { OperationHandler } from './handler.ts'
 import { createHealthHandlers } from './health-operations.ts'
+import { createIdentityHandlers } from './identity-operations.ts'
 import { createJoinRuleHandlers } from './join-rule-operations.ts'
 import { createAutolockHandlers } from './lock-operations.ts'
 import { createNodeHandlers } from './node-operations.ts'
@@ -30,6 +31,7 @@ const HANDLER_FACTORIES: readonly ((context: OperationContext, signal: AbortSign
     createBackupHandlers,
     createCaHandlers,
     createHealthHandlers,
+    createIdentityHandlers,
     createJoinRuleHandlers,
     createAutolockHandlers,
     createNodeHandlers,

@@ -21,7 +21,11 @@ export function createSecretAccessHandlers(context: OperationContext): readonly 
     const state = store.state()
     if (tasksOnNode(state.tasks, given).size > 0 || isStolenManager(state, given)) return given
     if (nodeOf(state.membership, given) === null)
-      for (const { nodeId } of [...listStoredReceipts(state.receipts), ...listIdentityUses(state.tasks, now())])
+      for (const { nodeId } of [
+        ...listStoredReceipts(state.receipts),
+        ...listIdentityUses(state.tasks, now()),
+        ...state.identityGrants.removedNodes,
+      ])
         if (nodeId === given) return given
     return findNode(state, given).nodeId
   }

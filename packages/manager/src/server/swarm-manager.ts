@@ -30,6 +30,7 @@ import type { Follower } from '../state/log/follow.ts'
 import { toWireKeys } from '../state/parts/network-ring.ts'
 import { findTask, hasTaskEnded } from '../state/parts/task-list.ts'
 import type { PresenceTracker } from '../state/presence-tracker.ts'
+import { followIdentityUpdates } from '../tasks/identities/identity-updates.ts'
 import { createIdentityIssuer } from '../tasks/identities/issue-identity.ts'
 import { prepareAdoption } from './adopt-reported-work.ts'
 import { followAssignmentSets } from './assignment-sets.ts'
@@ -245,6 +246,11 @@ export function createSwarmManager(
     grantedSecrets: async ({ nodeId }, prefix) => await listNamesGrantedToNode(options, nodeId, prefix),
 
     taskIdentities: async ({ nodeId }, request) => await issueIdentity(nodeId, request),
+
+    serviceIdentities: {
+      watch: ({ nodeId }) => followIdentityUpdates(store, nodeId),
+      issue: async (request, { nodeId }) => await issueIdentity(nodeId, request),
+    },
 
     rival,
 

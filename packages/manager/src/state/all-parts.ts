@@ -4,6 +4,7 @@ import { grantsStatePart } from './parts/grants.ts'
 import { appStatesStatePart } from './parts/host-state.ts'
 import { authorityStatePart } from './parts/identity/authority.ts'
 import { evictionsStatePart } from './parts/identity/evictions.ts'
+import { identityGrantsStatePart } from './parts/identity/identity-grants.ts'
 import { joinRulesStatePart } from './parts/identity/join-rules.ts'
 import { membershipStatePart } from './parts/identity/membership.ts'
 import { operatorsStatePart } from './parts/identity/operators.ts'
@@ -56,4 +57,5 @@ export const STATE_PARTS = {
   volumes: volumesStatePart,
   publication: publicationStatePart,
   restoreChecks: restoreChecksStatePart,
+  identityGrants: identityGrantsStatePart,
 } as const

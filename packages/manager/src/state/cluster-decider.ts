@@ -20,6 +20,7 @@ import { minNextVersionOf } from './last-restore.ts'
 import { TEMPORARY_NODES_GENERATION } from './parts/absences.ts'
 import { withoutDrainedNode } from './parts/drains.ts'
 import { indexEntriesOf } from './parts/grant-book.ts'
+import { withRemovedNode } from './parts/identity/identity-grants.ts'
 import { JOIN_RULES_GENERATION, withoutJoinRuleNode } from './parts/identity/join-rules.ts'
 import { withoutLabels } from './parts/labels.ts'
 import type { ListedManager } from './parts/manager-list.ts'
@@ -155,6 +156,11 @@ function applyEvent(state: ClusterState, change: ClusterEvent): ClusterState {
     return {
       ...after,
       drains: withoutDrainedNode(after.drains, change.event.nodeId),
+      identityGrants: withRemovedNode(
+        after.identityGrants,
+        change.event,
+        nodeOf(state.membership, change.event.nodeId)?.zone,
+      ),
       joinRules: withoutJoinRuleNode(after.joinRules, change.event.nodeId),
       labels: withoutLabels(after.labels, 'nodes', change.event.nodeId),
     }

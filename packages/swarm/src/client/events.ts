@@ -1,6 +1,7 @@
 import type { HeldEvictions } from '@leastwise/identity'
 import type { NodeDescription, NodeRole } from '../node-description.ts'
 import type { AskForSecrets, ListGrantedSecrets } from '../secret-report.ts'
+import type { ServiceIdentityCalls } from '../service-identity.ts'
 import type { ManagerList, ManagerPeer, NetworkKey } from '../session-update.ts'
 import type { AssignmentSet, TaskStatusUpdate } from '../task.ts'
 import type { AskForTaskIdentity } from '../task-identity.ts'
@@ -76,6 +77,8 @@ export interface Worker {
     askForIdentity?: AskForTaskIdentity,
     listGranted?: ListGrantedSecrets,
   ) => void
+  /** Called for each new session, with the calls for the identities of services. They work until `ended` aborts. */
+  readonly onIdentityCalls?: (calls: ServiceIdentityCalls, ended: AbortSignal) => void
   /** Node labels that can change during a session. These labels are added to the labels in the node's description. */
   readonly labels?: {
     readonly current: () => NodeDescription['labels']

@@ -1,6 +1,7 @@
 import type { PeerIdentity } from '@leastwise/identity'
 import type { Availability, NodeDescription, NodeRole } from '../node-description.ts'
 import type { SecretReport, SecretRequest } from '../secret-report.ts'
+import type { ServiceIdentityCalls } from '../service-identity.ts'
 import type { IssuanceState, SessionUpdate } from '../session-update.ts'
 import type { AssignmentSet, TaskStatusUpdate } from '../task.ts'
 import type { TaskIdentityAnswer, TaskIdentityRequest } from '../task-identity.ts'
@@ -258,6 +259,8 @@ export interface SwarmManager {
    * certificate request are not validated yet. Stock Docker engines do not use it.
    */
   readonly taskIdentities?: (session: NodeSession, request: TaskIdentityRequest) => Promise<TaskIdentityAnswer>
+  /** Serves the identities of services. Refuse a service that is not granted to the session's node. */
+  readonly serviceIdentities?: ServiceIdentityCalls<NodeSession>
   /**
    * Called when two running processes with the same node identity connect alternately, for example after a disk was
    * cloned. Send nothing new to either process until an operator has resolved the conflict. The function is called

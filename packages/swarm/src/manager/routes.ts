@@ -11,6 +11,7 @@ import { Metadata } from '../gen/leastwise/v1/metadata_pb.ts'
 import { Recovery } from '../gen/leastwise/v1/recovery_pb.ts'
 import { IdentityStanding, RuleJoin } from '../gen/leastwise/v1/rule_join_pb.ts'
 import { SecretReports } from '../gen/leastwise/v1/secret_reports_pb.ts'
+import { ServiceIdentities } from '../gen/leastwise/v1/service_identities_pb.ts'
 import { TaskIdentities } from '../gen/leastwise/v1/task_identities_pb.ts'
 import type { Clock } from '../ports.ts'
 import { MAX_REQUEST_BYTES } from '../wire/limits.ts'
@@ -26,6 +27,7 @@ import { recoveryService } from './recovery.ts'
 import { ruleJoinService } from './rule-join.ts'
 import { secretReportsService } from './secret-reports.ts'
 import { ServerStream } from './server-stream.ts'
+import { serviceIdentitiesService } from './service-identities.ts'
 import type { SessionRegistry } from './sessions.ts'
 import { taskIdentitiesService } from './task-identities.ts'
 
@@ -86,6 +88,8 @@ export function createSwarmRoutes(manager: SwarmManager, options: SwarmRoutesOpt
       router.service(SecretReports, secretReportsService(manager, sessions), handling)
     if (manager.taskIdentities !== undefined)
       router.service(TaskIdentities, taskIdentitiesService(manager.taskIdentities, sessions), handling)
+    if (manager.serviceIdentities !== undefined)
+      router.service(ServiceIdentities, serviceIdentitiesService(manager.serviceIdentities, sessions), handling)
     if (logs !== undefined) router.service(Logs, logsService(logs), handling)
     router.service(
       LogBrokerService,

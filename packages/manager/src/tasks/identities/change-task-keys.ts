@@ -6,6 +6,7 @@ import { selfSignedRoot, type TrustDomain } from '@leastwise/identity'
 import { createNodeKey, exportPrivateKey, systemRandom, systemVerifier } from '@leastwise/identity/node'
 import type { ManagerComponents } from '../../ports/components.ts'
 import type { ClusterState } from '../../state/cluster-state.ts'
+import { listGrantPeriods } from '../../state/parts/identity/identity-grants.ts'
 import type { NewTaskKeySet, TaskKeyRing, TaskKeysCommand } from '../../state/parts/identity/task-keys.ts'
 import { listIdentityUses } from '../../state/parts/task-list.ts'
 import { requireJwtIssuer, requireTrustDomain } from './task-names.ts'
@@ -114,10 +115,13 @@ export async function prepareTaskKeys(
 }
 
 /** Refuses to drop the former keys while a JWT or certificate that was signed with those keys may still be valid. */
-function checkFormerKeysUnused({ taskKeys: { ring }, tasks }: ClusterState, now: number): void {
+function checkFormerKeysUnused({ taskKeys: { ring }, tasks, identityGrants }: ClusterState, now: number): void {
   if (!ring?.former) return
   let until = 0
-  for (const { createdAt, endedAt, lifetimeMs } of listIdentityUses(tasks, now))
+  for (const { createdAt, endedAt, lifetimeMs } of [
+    ...listIdentityUses(tasks, now),
+    ...listGrantPeriods(identityGrants, now),
+  ])
     if (createdAt <= ring.changedAt) until = Math.max(until, Math.min(endedAt, ring.changedAt) + lifetimeMs)
   if (now < until)
     throw new ClusterError(

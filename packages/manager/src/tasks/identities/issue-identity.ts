@@ -1,17 +1,26 @@
-import { createPrivateKey, type KeyObject, randomUUID, sign } from 'node:crypto'
-import { errorCodeOf, type IdentityFile, listIdentityFiles } from '@leastwise/contract'
-import { type Authority, issueSvid, nodeOf, openAuthority, parseCertificate, parseCsr } from '@leastwise/identity'
-import { openSigner, systemDigest, systemRandom, systemVerifier } from '@leastwise/identity/node'
-import type { TaskIdentityAnswer, TaskIdentityRequest } from '@leastwise/swarm'
+import { defaultIdentityLifetimeMs, errorCodeOf, listIdentityFiles } from '@leastwise/contract'
+import { nodeOf } from '@leastwise/identity'
+import type { ServiceIdentityCalls, TaskIdentityRequest } from '@leastwise/swarm'
 import { checkIdentityNotDuplicated } from '../../nodes/duplicated-identity.ts'
-import type { ManagerComponents } from '../../ports/components.ts'
-import type { TaskKeySet } from '../../state/parts/identity/task-keys.ts'
-import { findTask, hasTaskEnded, type TaskRecord } from '../../state/parts/task-list.ts'
-import { requireJwtIssuer, resolveTaskIdentityNames } from './task-names.ts'
+import type { ClusterState } from '../../state/cluster-state.ts'
+import { findIdentityGrant } from '../../state/parts/identity/identity-grants.ts'
+import { findTask, hasTaskEnded } from '../../state/parts/task-list.ts'
+import { type AllowedIdentity, type SigningParts, signIdentity } from './sign-identity.ts'
+import { identityNamesOf, requireTrustDomain, resolveTaskIdentityNames } from './task-names.ts'
+
+type ServiceRequest = Parameters<ServiceIdentityCalls['issue']>[0]
+type IssueIdentity = (
+  nodeId: string,
+  request: ServiceRequest | TaskIdentityRequest,
+) => ReturnType<ServiceIdentityCalls['issue']>
 
 // Limit (Secrets and tasks): requests of a worker for one identity file, at one manager | $ at once, then one in 10 seconds | `IDENTITY_TOO_OFTEN`
 const MAX_IDENTITY_REQUEST_BURST = 10
 const IDENTITY_REQUEST_INTERVAL_MS = 10_000
+/** A service has a higher limit, because it asks at each start of its program. */
+// Limit (Secrets and tasks): requests of a node for one JWT or certificate of a service, at one manager | $ at once, then one in a second | `IDENTITY_TOO_OFTEN`
+const MAX_SERVICE_REQUEST_BURST = 60
+const SERVICE_REQUEST_INTERVAL_MS = 1000
 
 /**
  * The error codes that are sent to the worker, because the worker can react to them. All other errors are sent as
@@ -19,116 +28,78 @@ const IDENTITY_REQUEST_INTERVAL_MS = 10_000
  */
 const REFUSAL_CODE_PATTERN = /^(?:CSR_|TASK_|IDENTITY_NOT_CONFIGURED$)/
 
-/** Parsed keys are cached, because parsing a key takes longer than signing. */
-const jwtKeyCache = new WeakMap<TaskKeySet, KeyObject>()
-const authorityCache = new WeakMap<TaskKeySet, Promise<Authority>>()
-
-const encodeJsonAsBase64Url = (value: object): string => Buffer.from(JSON.stringify(value)).toString('base64url')
-
-function signJwt(keys: TaskKeySet, claims: object): string {
-  const key =
-    jwtKeyCache.get(keys) ??
-    keys.jwtKey.expose(({ buffer, byteOffset, length }) =>
-      createPrivateKey({ key: Buffer.from(buffer, byteOffset, length), format: 'der', type: 'pkcs8' }),
-    )
-  jwtKeyCache.set(keys, key)
-  // The SPIFFE JWT-SVID standard allows only the header fields `alg`, `kid` and `typ`.
-  const signed = `${encodeJsonAsBase64Url({ alg: 'RS256', kid: keys.id, typ: 'JWT' })}.${encodeJsonAsBase64Url(claims)}`
-  return `${signed}.${sign('sha256', Buffer.from(signed), key).toString('base64url')}`
-}
-
-async function openTaskCertificateAuthority(keys: TaskKeySet): Promise<Authority> {
-  const authority =
-    authorityCache.get(keys) ??
-    openAuthority(
-      { certificate: parseCertificate(keys.caCertificate), signer: keys.caKey.expose(openSigner) },
-      { verifier: systemVerifier },
-    )
-  authorityCache.set(keys, authority)
-  return await authority
-}
-
-/**
- * Returns a rate limiter for identity files. Each call counts one request, and returns whether the request is within
- * the limit.
- */
-function createIdentityRequestLimit(now: () => number): (task: TaskRecord, file: IdentityFile) => boolean {
-  // For each task and identity file, the time at which the rate limit allows a full burst again. The map's key is the
-  // task's `secrets` array, which stays the same object for the task's lifetime. So the entry is garbage-collected with
-  // the task.
-  const paidUntil = new WeakMap<TaskRecord['secrets'], Map<string, number>>()
-  return ({ id, secrets }, { name }) => {
-    const ofTask = paidUntil.get(secrets) ?? new Map<string, number>()
-    paidUntil.set(secrets, ofTask)
-    const [key, at, burstMs] = [`${id}/${name}`, now(), MAX_IDENTITY_REQUEST_BURST * IDENTITY_REQUEST_INTERVAL_MS]
+/** Returns a rate limiter. Each call counts one request for a key, and returns whether it is within the limit. */
+function createRequestLimit(now: () => number, burst: number, intervalMs: number): (key: string) => boolean {
+  /** For each key, the time at which the limit allows a full burst again. */
+  const paidUntil = new Map<string, number>()
+  const burstMs = burst * intervalMs
+  let sweptAt = now()
+  return (key) => {
+    const at = now()
+    if (Math.abs(at - sweptAt) > burstMs) {
+      sweptAt = at
+      for (const [other, until] of paidUntil) if (until <= at) paidUntil.delete(other)
+    }
     // The stored time is capped at `at + burstMs`. Otherwise a clock that was set back would block requests for a long
     // time.
-    const from = Math.min(Math.max(ofTask.get(key) ?? at, at), at + burstMs)
-    const isAllowed = from + IDENTITY_REQUEST_INTERVAL_MS <= at + burstMs
-    ofTask.set(key, isAllowed ? from + IDENTITY_REQUEST_INTERVAL_MS : from)
+    const from = Math.min(Math.max(paidUntil.get(key) ?? at, at), at + burstMs)
+    const isAllowed = from + intervalMs <= at + burstMs
+    paidUntil.set(key, isAllowed ? from + intervalMs : from)
     return isAllowed
   }
 }
 
-/**
- * Returns the function that answers a worker's request for a JWT or a certificate. A worker gets these files only for
- * its own active tasks. The request supplies a public key, but no claims. The request is not written to the log.
- */
-export function createIdentityIssuer({
-  store,
-  now,
-}: Pick<ManagerComponents, 'now' | 'store'>): (
-  nodeId: string,
-  request: TaskIdentityRequest,
-) => Promise<TaskIdentityAnswer> {
-  const isWithinLimit = createIdentityRequestLimit(now)
+/** The requests with the same `limitKey` share a rate limit. */
+type FoundIdentity = (AllowedIdentity & { readonly limitKey: string }) | null
 
-  const findGrant = (nodeId: string, { taskId, file: name }: TaskIdentityRequest) => {
+function findTaskIdentity(
+  state: ClusterState,
+  nodeId: string,
+  { taskId, file: name }: TaskIdentityRequest,
+): FoundIdentity {
+  const task = findTask(state.tasks, taskId)
+  if (task?.nodeId !== nodeId || hasTaskEnded(task) || nodeOf(state.membership, nodeId) === null) return null
+  const file = listIdentityFiles(task.identity).find((one) => one.name === name)
+  const names = resolveTaskIdentityNames(state, task)
+  // A new task may have the id of a removed one.
+  const limitKey = `${taskId} ${task.sequence ?? 0} ${task.createdAt} ${name}`
+  return file === undefined || names === null ? null : { ...file, nodeId, taskId, names, limitKey }
+}
+
+function findServiceIdentity(state: ClusterState, nodeId: string, request: ServiceRequest): FoundIdentity {
+  const { service } = request
+  const zone = nodeOf(state.membership, nodeId)?.zone
+  const grant = zone === undefined ? null : findIdentityGrant(state.identityGrants, { service, zone })
+  const audience = request.audience === '' ? null : request.audience
+  if (grant === null || (audience !== null && !grant.audiences.includes(audience))) return null
+  const { lifetimeMs = defaultIdentityLifetimeMs(audience) } = grant
+  const names = identityNamesOf(requireTrustDomain(state), service, zone)
+  return { nodeId, names, audience, lifetimeMs, limitKey: `${nodeId} ${service} ${request.audience}` }
+}
+
+/**
+ * Returns the function that answers a node's request for a JWT or a certificate. A node gets them only for its own
+ * active tasks, and for the services that are granted to its zone. The request is not written to the log.
+ */
+export function createIdentityIssuer(parts: SigningParts): IssueIdentity {
+  const { store, now } = parts
+  const mayTaskAsk = createRequestLimit(now, MAX_IDENTITY_REQUEST_BURST, IDENTITY_REQUEST_INTERVAL_MS)
+  const mayServiceAsk = createRequestLimit(now, MAX_SERVICE_REQUEST_BURST, SERVICE_REQUEST_INTERVAL_MS)
+
+  const issue: IssueIdentity = async (nodeId, request) => {
+    // The log is read first. Another manager may have removed the node, the task or the grant, or replaced the keys.
+    await store.upToDate()
     const state = store.state()
     checkIdentityNotDuplicated(state, nodeId)
-    const task = findTask(state.tasks, taskId)
-    if (task?.nodeId !== nodeId || hasTaskEnded(task) || nodeOf(state.membership, nodeId) === null) return null
-    const file = listIdentityFiles(task.identity).find((one) => one.name === name)
-    const names = resolveTaskIdentityNames(state, task)
-    return file === undefined || names === null ? null : { state, task, file, names }
-  }
-
-  const issue = async (nodeId: string, request: TaskIdentityRequest): Promise<TaskIdentityAnswer> => {
-    // The log is read first, because another manager may have evicted the node, removed the task, or replaced the keys.
-    await store.upToDate()
-    const grant = findGrant(nodeId, request)
-    // The refusal is the same for an unknown task and for a task of another node. So it does not reveal the tasks of
-    // other nodes.
-    if (grant === null) return { refusal: 'IDENTITY_NOT_GRANTED' }
-    const { state, task, file, names } = grant
+    const isTask = 'taskId' in request
+    const found = isTask ? findTaskIdentity(state, nodeId, request) : findServiceIdentity(state, nodeId, request)
+    // The refusal is the same for an unknown name and for that of another node. So it reveals nothing about other nodes.
+    if (found === null) return { refusal: 'IDENTITY_NOT_GRANTED' }
     const keys = state.taskKeys.ring?.current
     if (keys === undefined) return { refusal: 'TASK_KEYS_WITHDRAWN' }
-    if (!isWithinLimit(task, file)) return { refusal: 'IDENTITY_TOO_OFTEN' }
-    const { audience, lifetimeMs } = file
-    if (audience === null) {
-      const options = { now: now(), random: systemRandom, verifier: systemVerifier, digest: systemDigest }
-      const { pem } = await issueSvid(
-        await openTaskCertificateAuthority(keys),
-        parseCsr(request.csr),
-        { ...names, lifetimeMs },
-        options,
-      )
-      return { credential: pem, keyId: keys.id }
-    }
-    const iat = Math.floor(now() / 1000)
-    const claims = {
-      iss: requireJwtIssuer(state),
-      sub: names.spiffeId,
-      aud: audience,
-      iat,
-      exp: iat + Math.floor(lifetimeMs / 1000),
-      jti: randomUUID(),
-      zone: names.zone,
-      service: names.service,
-      task: task.id,
-      node: nodeId,
-    }
-    return { credential: signJwt(keys, claims), keyId: keys.id }
+    if (!(isTask ? mayTaskAsk : mayServiceAsk)(found.limitKey)) return { refusal: 'IDENTITY_TOO_OFTEN' }
+    const credential = await signIdentity(parts, keys, found, request.csr)
+    return { credential, keyId: keys.id, lifetimeMs: found.lifetimeMs }
   }
 
   return async (nodeId, request) =>

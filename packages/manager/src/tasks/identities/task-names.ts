@@ -12,7 +12,7 @@ export interface TaskIdentityNames {
 }
 
 // Limit (Secrets and tasks): `SERVICE.ZONE` of a task with a certificate | $ characters | `TASK_INVALID`
-const MAX_COMMON_NAME_CHARS = 64
+export const MAX_COMMON_NAME_CHARS = 64
 
 /** @throws ClusterError `IDENTITY_NOT_CONFIGURED` */
 export function requireTrustDomain({ spiffe }: Pick<ClusterState, 'spiffe'>): TrustDomain {
@@ -32,6 +32,14 @@ export function requireJwtIssuer({ taskKeys: { issuer } }: Pick<ClusterState, 't
   )
 }
 
+export const identityNamesOf = (domain: TrustDomain, service: string, zone: string | undefined): TaskIdentityNames => ({
+  spiffeId: parseSpiffeId(`${spiffeIdOf(domain)}${zone === undefined ? '' : `/zone/${zone}`}/service/${service}`),
+  // Service names and zone names contain no dot, so each pair gives a unique common name.
+  commonName: zone === undefined ? service : `${service}.${zone}`,
+  service,
+  zone,
+})
+
 /**
  * Returns the names of a task, or null if it has no identity. The zone of a task comes from the record of its node.
  *
@@ -49,13 +57,12 @@ export function resolveTaskIdentityNames(
   const domain = requireTrustDomain(state)
   if (identity.jwt !== undefined) requireJwtIssuer(state)
   const zone = nodeId === undefined ? task.zone : nodeOf(state.membership, nodeId)?.zone
-  // Service names and zone names contain no dot, so each pair gives a unique common name.
-  const commonName = zone === undefined ? service : `${service}.${zone}`
+  const names = identityNamesOf(domain, service, zone)
+  const { commonName } = names
   if (identity.certificate !== undefined && commonName.length > MAX_COMMON_NAME_CHARS)
     throw new ClusterError(
       'TASK_INVALID',
       `the name ${commonName} is longer than the ${MAX_COMMON_NAME_CHARS} characters that a certificate allows; choose a shorter name for the service`,
     )
-  const spiffeId = parseSpiffeId(`${spiffeIdOf(domain)}${zone === undefined ? '' : `/zone/${zone}`}/service/${service}`)
-  return { spiffeId, commonName, service, zone }
+  return names
 }

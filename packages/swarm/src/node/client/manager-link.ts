@@ -37,6 +37,7 @@ import { Metadata } from '../../gen/leastwise/v1/metadata_pb.ts'
 import { Recovery } from '../../gen/leastwise/v1/recovery_pb.ts'
 import { IdentityStanding, RuleJoin } from '../../gen/leastwise/v1/rule_join_pb.ts'
 import { SecretReports } from '../../gen/leastwise/v1/secret_reports_pb.ts'
+import { ServiceIdentities } from '../../gen/leastwise/v1/service_identities_pb.ts'
 import { TaskIdentities } from '../../gen/leastwise/v1/task_identities_pb.ts'
 import { toManagerCallError } from '../../wire/call-errors.ts'
 import { MAX_ANSWER_BYTES, MAX_BOOTSTRAP_ANSWER_BYTES, MAX_METADATA_PART_BYTES } from '../../wire/limits.ts'
@@ -105,6 +106,7 @@ export interface ManagerLink extends Disposable {
   readonly ruleJoin?: Client<typeof RuleJoin>
   readonly identityStanding?: Client<typeof IdentityStanding>
   readonly departure?: Client<typeof Departure>
+  readonly serviceIdentities?: Client<typeof ServiceIdentities>
   readonly taskIdentities?: Client<typeof TaskIdentities>
   readonly evictions: Client<typeof Evictions>
   readonly logBroker: Client<typeof LogBroker>
@@ -186,6 +188,7 @@ export const createServiceClients = (
   ruleJoin: createClient(RuleJoin, transport),
   identityStanding: createClient(IdentityStanding, transport),
   departure: createClient(Departure, transport),
+  serviceIdentities: createClient(ServiceIdentities, transport),
   taskIdentities: createClient(TaskIdentities, transport),
   evictions: createClient(Evictions, transport),
   logBroker: createClient(LogBroker, transport),

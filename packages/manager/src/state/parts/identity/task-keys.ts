@@ -1,6 +1,8 @@
+import { type Membership, nodeOf } from '@leastwise/identity'
 import { Secret } from '@leastwise/secrets'
 import type { StatePart } from '../../state-part.ts'
 import { listIdentityUses, type TaskList } from '../task-records.ts'
+import { type IdentityGrants, listGrantUsesOfNode } from './identity-grants.ts'
 
 /** A key for JWTs and a CA for certificates, which are rotated together. Private keys are PKCS #8 in DER. */
 export interface TaskKeySet<PrivateKey = Secret> {
@@ -71,15 +73,23 @@ const copySecretBytes = (key: Secret): Uint8Array => key.expose((bytes) => Uint8
 export const listTaskKeySets = (ring: TaskKeyRing | null): readonly TaskKeySet[] =>
   ring === null ? [] : [ring.current, ring.next, ...(ring.former === null ? [] : [ring.former])]
 
+/** The state parts that tell which node has which identity. */
+export interface IdentityHolders {
+  readonly tasks: TaskList
+  readonly identityGrants: IdentityGrants
+  readonly membership: Membership
+}
+
 /** Returns the services for which a node may have a valid JWT or certificate, each with the end of the validity. */
 function findExposedIdentities(
   ring: TaskKeyRing | null,
-  tasks: TaskList,
+  { tasks, identityGrants, membership }: IdentityHolders,
   nodeId: string,
   now: number,
 ): ReadonlyMap<string, number> {
   const untilByService = new Map<string, number>()
-  for (const { nodeId: holder, service, endedAt, lifetimeMs } of listIdentityUses(tasks, now)) {
+  const granted = listGrantUsesOfNode(identityGrants, { nodeId, zone: nodeOf(membership, nodeId)?.zone }, now)
+  for (const { nodeId: holder, service, endedAt, lifetimeMs } of [...listIdentityUses(tasks, now), ...granted]) {
     const until = endedAt + lifetimeMs
     const isReplaced = ring === null || (ring.former === null && ring.changedAt > endedAt)
     if (holder === nodeId && until > now && !isReplaced)
@@ -88,7 +98,7 @@ function findExposedIdentities(
   return untilByService
 }
 
-export const taskKeysStatePart: StatePart<TaskKeys, TaskKeysCommand, TaskKeysEvent, { readonly tasks: TaskList }> = {
+export const taskKeysStatePart: StatePart<TaskKeys, TaskKeysCommand, TaskKeysEvent, IdentityHolders> = {
   initial: { issuer: null, ring: null, sequence: 0 },
 
   decide({ issuer, ring, sequence }, command): readonly TaskKeysEvent[] {
@@ -127,7 +137,7 @@ export const taskKeysStatePart: StatePart<TaskKeys, TaskKeysCommand, TaskKeysEve
       const command = ['oidc', 'rotate', '--all']
       if (isManager && keys.ring !== null)
         yield { step: { kind: 'task-identity', id: 'keys', why: 'a manager can sign as any task', command }, isDone }
-      for (const [id, until] of findExposedIdentities(keys.ring, cluster.tasks, nodeId, now)) {
+      for (const [id, until] of findExposedIdentities(keys.ring, cluster, nodeId, now)) {
         const why = `a thief can log in as this service; once the node is removed, for ${Math.ceil((until - now) / 60_000)} more minute(s)`
         yield { step: { kind: 'task-identity', id, why, command }, isDone }
       }

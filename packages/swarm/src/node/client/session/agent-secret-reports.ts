@@ -5,6 +5,7 @@ import { isPermanentReportRefusal, isUnimplementedError } from '../../../wire/ca
 import { encodeSecretReport } from '../../../wire/secret-report.ts'
 import { errorCodeForEvent } from '../../../wire/status.ts'
 import { runUnaryCall } from '../manager-link.ts'
+import { createServiceIdentityCalls } from './agent-service-identities.ts'
 import { createTaskIdentityRequester } from './agent-task-identities.ts'
 import type { RunningSession } from './session-options.ts'
 
@@ -26,6 +27,7 @@ export async function sendSecretReports(options: SendSecretReportsOptions): Prom
     createTaskIdentityRequester(options),
     createGrantLister(options),
   )
+  options.worker.onIdentityCalls?.(createServiceIdentityCalls(options), signal)
   const queue = options.worker.secretReports
   for (let backoffMs = 0; queue !== undefined; ) {
     const batch = await queue.take({ signal })

@@ -1,0 +1,55 @@
+/** The public keys that verify the certificates and JWTs of all services and tasks of a cluster. */
+export interface IdentityBundle {
+  readonly trustDomain: string
+  /** The `iss` of the JWTs; null if the cluster issues none. */
+  readonly issuer: string | null
+  /** The CAs in PEM, as `ca tasks` prints them. */
+  readonly ca: string
+  /** The keys for JWTs, as a JWK Set. */
+  readonly jwks: {
+    readonly keys: {
+      readonly kty: 'RSA'
+      readonly alg: 'RS256'
+      readonly kid: string
+      readonly n: string
+      readonly e: string
+    }[]
+  }
+}
+
+/**
+ * The certificate and the JWTs of a service. The node renews the certificate after half of its lifetime, and when the
+ * keys rotate. The private key is never stored, and never leaves the machine.
+ */
+export interface ServiceIdentity {
+  /** `spiffe://DOMAIN/zone/ZONE/service/SERVICE`. The subject of the certificate is `CN=SERVICE.ZONE`. */
+  readonly spiffeId: string
+  /** The newest keys that the node has received. */
+  readonly bundle: IdentityBundle
+  /**
+   * Returns a JWT with at least half of its lifetime left. JWTs are cached, so call this method for each use. While no
+   * manager answers, it returns the last JWT until that expires.
+   *
+   * @throws `IDENTITY_NOT_GRANTED`, `MANAGER_UNREACHABLE`, `NODE_CLOSED`, `NODE_EVICTED`
+   */
+  readonly jwt: (audience: string) => Promise<string>
+  /**
+   * Returns the given TLS options, together with `cert` and `key` in PEM. These two are getters, so a client that reads
+   * them for each connection follows the renewals. They are empty while the grant is revoked, and after the node has
+   * ended.
+   *
+   * @throws the errors of `jwt`, if the service has no valid certificate.
+   */
+  readonly tls: <Options extends object = object>(
+    options?: Options,
+  ) => Options & { readonly cert: string; readonly key: string }
+  /**
+   * Yields the certificate, its key and the bundle: at once, and after each change. Use it for servers, and for clients
+   * that copy their options. It ends when the signal aborts or the node ends.
+   *
+   * @throws ClusterError `IDENTITY_NOT_GRANTED` when the grant is revoked.
+   */
+  readonly watch: (options?: {
+    readonly signal?: AbortSignal
+  }) => AsyncGenerator<{ readonly cert: string; readonly key: string; readonly bundle: IdentityBundle }, void, void>
+}
