@@ -6,6 +6,8 @@ import type { PresenceTracker } from '../state/presence-tracker.ts'
 export interface ReplicaFeatures {
   /** Resolves after this replica's first attempt to exchange lists of connected nodes with the other replicas. */
   readonly introduced: Promise<void>
+  /** Whether a replica of an older release runs. */
+  readonly hasOlderReplica: () => Promise<boolean>
   /**
    * Makes the given key the only unlock key, and changes the data key. The call can be repeated after a failure.
    *

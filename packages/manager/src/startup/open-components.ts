@@ -66,9 +66,9 @@ export async function openLocalManagerComponents(opened: UnlockedManager, option
   })
   const { now, sleep } = clock
   // This manager may have run release 0.1 before. So it announces which generation (format version) of events it can
-  // read now.
+  // read now. Replicas share one announcement, which has to hold for the oldest of them.
   const known = store.state().managers.get(nodeId)
-  if (known !== undefined)
+  if (known !== undefined && (await engine.replicas?.hasOlderReplica()) !== true)
     await store.commit(() => [{ part: 'managers', command: { type: 'announce', nodeId, address: known.address } }])
   if (trustDomain !== null)
     await store.commit(() => [{ part: 'spiffe', command: { type: 'set-trust-domain', trustDomain } }])

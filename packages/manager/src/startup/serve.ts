@@ -44,7 +44,8 @@ export async function serveCluster(opened: UnlockedManager, options: ServeOption
   const listening = await listenForNodes(parts, { ...options, tunnels, signal, isCutOff: logHealth.isCutOff })
   const { address, swarm, tls, services, identity, recheck } = listening
   if (settings.replicas?.isVisitor !== true) {
-    await store.commit(() => [{ part: 'managers', command: { type: 'announce', nodeId, address } }])
+    const keepsGeneration = engine.replicas !== undefined
+    await store.commit(() => [{ part: 'managers', command: { type: 'announce', nodeId, address, keepsGeneration } }])
     if (!(await identity.settle(keys.locked()).catch(() => false))) listening.renewal.request()
   }
 

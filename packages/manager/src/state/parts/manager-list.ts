@@ -31,6 +31,8 @@ export type ManagerListCommand =
        * entry from a snapshot of release 0.1, in which the field `reads` is missing.
        */
       readonly again?: boolean
+      /** If true, a listed manager keeps its generation, because older replicas may share its entry. */
+      readonly keepsGeneration?: boolean
     }
   | { readonly type: 'note-unlocked-keys'; readonly nodeId: string; readonly keyIds: readonly string[] }
   | { readonly type: 'withdraw'; readonly nodeId: string }
@@ -73,11 +75,13 @@ export const managersStatePart: StatePart<ManagersById, ManagerListCommand, Mana
       case 'announce': {
         const { nodeId, address, again = false } = command
         const before = managers.get(nodeId)
-        if (before?.address === address && before.reads === EVENT_GENERATION && !again) return []
+        const reads =
+          command.keepsGeneration === true ? Math.min(before?.reads ?? Infinity, EVENT_GENERATION) : EVENT_GENERATION
+        if (before?.address === address && before.reads === reads && !again) return []
         if (before === undefined && managers.size >= MAX_MANAGERS)
           throw new ClusterError('TOO_MANY_MANAGERS', `a cluster has at most ${MAX_MANAGERS} managers; remove one`)
         if (isUrl(address) && before?.address !== address) checkManagersSupportUrls(managers, nodeId)
-        return [{ type: 'manager-announced', nodeId, ...before, address, reads: EVENT_GENERATION }]
+        return [{ type: 'manager-announced', nodeId, ...before, address, reads }]
       }
       case 'note-unlocked-keys': {
         const { nodeId, keyIds: unlockedKeyIds } = command

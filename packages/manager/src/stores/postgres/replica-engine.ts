@@ -15,14 +15,10 @@ import { followRows, readRows } from '../shared/read-rows.ts'
 import { openSharedStore } from '../shared/shared-store.ts'
 import { type OpenedReplicaLog, retireOtherUnlockKeys, switchToUnlockKey, wrongUnlockKeyError } from './claim.ts'
 import { answerOutputRequests, createOutputReader } from './output-relay.ts'
+import { hasOlderReplica, raiseGenerationAfterUpgrade } from './replica-generation.ts'
 import { deriveReplicaKey } from './replica-key.ts'
 import { createReplicaKeys, replicasUnsupportedError } from './replica-keys.ts'
-import {
-  countReplicasNotUsingUnlockKey,
-  type LocalReplica,
-  publishPresence,
-  receivePresence,
-} from './replica-presence.ts'
+import { type LocalReplica, publishPresence, readOtherReplicas, receivePresence } from './replica-presence.ts'
 import { databaseRolledBackError, ROLLBACK_MARKER_ROW_KEY, writeRollbackMarker } from './rollback-marker.ts'
 import { replicaRowKey } from './rows.ts'
 
@@ -193,6 +189,10 @@ export function createReplicaComponents(
         },
         { name: 'output-relay', run: () => answerOutputRequests(replica, work, signal) },
         { name: 'rollback-marker', run: () => obeyStopMark(signal) },
+        {
+          name: 'event-generation',
+          run: () => raiseGenerationAfterUpgrade(replica, { store: work.store, nodeId }, signal),
+        },
         { name: 'write-turns', run: () => turns.follow(signal) },
       ]
       await awaitedAtClose(runJobsWithRestart(jobs, [], work.announce, signal))
@@ -208,10 +208,11 @@ export function createReplicaComponents(
     },
     replicas: {
       introduced: Promise.all([told.reached, heard.reached]).then(() => undefined),
+      hasOlderReplica: async () => await hasOlderReplica(replica, closed),
       outputThrough: createOutputReader(replica),
       keepOnlyKey: async (unlockKey, snapshot) => {
         const next = deriveReplicaKey(unlockKey)
-        const lacking = await countReplicasNotUsingUnlockKey(replica, next.id, closed)
+        const lacking = (await readOtherReplicas(replica, closed)).filter((other) => other?.keyId !== next.id).length
         if (lacking > 0)
           throw new ClusterError(
             'REPLICA_LACKS_KEY',

@@ -29,6 +29,7 @@ export interface LocalReplica {
 /** The report that a replica publishes about itself. */
 interface ReplicaPresenceStatement extends PresenceReport {
   readonly keyId: string
+  readonly reads: number
   /**
    * The nodes that have disconnected since the previous report. This list gives all replicas the same times of last
    * contact.
@@ -46,10 +47,11 @@ function decryptReplicaPresence(
 ): ReplicaPresenceStatement | null {
   const said = decryptRow(keys.identity().privateKey, key, value)
   const known = readTypedFields(said, { keyId: 'string', version: 'string' })
-  const { abilities, nodes, hosts, left } = Object(said) as Readonly<Record<string, unknown>>
+  const { abilities, nodes, hosts, left, reads } = Object(said) as Readonly<Record<string, unknown>>
   if (known === null || !isStringArray(nodes) || !isStringArray(hosts) || !Array.isArray(left)) return null
   return {
     ...known,
+    reads: typeof reads === 'number' ? reads : 1,
     nodes,
     hosts,
     ...(isGroupedNodeAbilities(abilities) ? { abilities } : {}),
@@ -124,13 +126,12 @@ export async function receivePresence(
   }
 }
 
-/** Counts the other running replicas that do not report using the unlock key with this id. */
-export async function countReplicasNotUsingUnlockKey(
+/** Returns the statement of each other running replica, or null for one that cannot be decrypted. */
+export async function readOtherReplicas(
   replica: LocalReplica,
-  keyId: string,
   signal: AbortSignal,
-): Promise<number> {
+): Promise<readonly (ReplicaPresenceStatement | null)[]> {
   const rows = [...(await readRows(replica.client, PRESENCE_KEY_RANGE, signal))]
   const others = rows.filter(([key]) => key !== PRESENCE_KEY_RANGE.key + replica.replicaId)
-  return others.filter(([key, value]) => decryptReplicaPresence(replica, key, value)?.keyId !== keyId).length
+  return others.map(([key, value]) => decryptReplicaPresence(replica, key, value))
 }
